@@ -5,15 +5,16 @@ import (
 	"slices"
 )
 
-// Access marks a sandbox that is no container: it forwards the connections of one client into its networks, with SNAT. To
-// policies, services and DNS the client is then a container like any other. The zero Access is a container.
+// Access marks a sandbox that is a gateway instead of a container: it forwards one client's connections (the host's, or
+// a WireGuard peer's) into its networks with SNAT. Policies, services and DNS then treat the client like any container.
+// The zero value means an ordinary container.
 type Access struct {
 	Kind AccessKind `json:"kind,omitempty"`
-	// Number selects the addresses of a peer's tunnel.
+	// Number determines the tunnel addresses of a WireGuard peer.
 	Number uint16 `json:"number,omitempty"`
 }
 
-// AccessKind says who the client of an access sandbox is. It is also the value of LabelAccess.
+// AccessKind identifies the type of client that an access sandbox serves. It is also the value of LabelAccess.
 type AccessKind string
 
 // Kinds of client.
@@ -27,17 +28,18 @@ const (
 // Labels by which policies select the endpoints of access sandboxes.
 const (
 	LabelAccess = "dnet.access"
-	// LabelHost has the name of the host.
+	// LabelHost holds the name of the host on a host-access endpoint.
 	LabelHost = "dnet.host"
 )
 
-// IsHostAccess reports whether an endpoint is the host's own. It does not keep its network from being deleted.
+// IsHostAccess reports whether ep gives the host's own processes access to its network. Such an endpoint does not block
+// the network's deletion.
 func (v *View) IsHostAccess(ep *Endpoint) bool {
 	sb := v.Sandbox(ep.SandboxID)
 	return sb != nil && sb.Access.Kind == AccessHost
 }
 
-// InUse reports whether a network has an endpoint here, besides that for host access.
+// InUse reports whether the network has any endpoint on this host other than the host-access endpoint.
 func (v *View) InUse(networkID string) bool {
 	for _, ep := range v.EndpointsOf(networkID) {
 		if !v.IsHostAccess(ep) {

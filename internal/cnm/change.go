@@ -8,12 +8,11 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Pair is a record before and after a change. If Was is nil the record is created, if Is is
-// nil it is deleted; if both are equal the record stays, and the machine is repaired to match
-// it.
+// Pair holds a record before and after a change. A nil Was creates the record, and a nil Is deletes it. If both are
+// equal, the record is unchanged and the kernel state is repaired to match it.
 type Pair[R any] struct{ Was, Is *R }
 
-// one returns the record of a pair, the new one if there is one.
+// one returns the new record, or the old one if the pair is a deletion.
 func (p Pair[R]) one() *R {
 	if p.Is != nil {
 		return p.Is
@@ -27,38 +26,41 @@ type Change struct {
 	Networks  []Pair[Network]
 	Endpoints []Pair[Endpoint]
 	Sandboxes []Pair[Sandbox]
-	// Self is committed like these, unless it is zero. Its fields are stored as Entries, in the formats of their owners.
+	// Self changes this host's own record; the zero Pair leaves it alone. Its fields are persisted through Entries, raw
+	// store keys in the format of the package that owns each field.
 	Self    Pair[Self]
 	Entries []Pair[KeyValue]
-	// Forwarding is committed like these, and not stored.
+	// Forwarding changes the overlay forwarding records. They are committed with the rest but not persisted.
 	Forwarding []Pair[Forwarding]
-	// Cluster, if it is not nil, and the four lists below are facts, which are learned and never rolled back.
+	// Cluster (if not nil), Elsewhere, RoutingMeshes, Health and Drained carry observed state, such as other hosts'
+	// records. They are never rolled back.
 	Cluster       *Cluster
 	Elsewhere     []Pair[Elsewhere]
 	RoutingMeshes []Pair[RoutingMesh]
 	Health        []Pair[Health]
 	// Drained are the backends whose connections have been reset at the end of their drains.
 	Drained []*Endpoint
-	// Messages are those to other processes that begin to wait for delivery, or need no
-	// delivery any more.
+	// Messages are the outbox messages that the change adds, or removes because they no longer need delivery.
 	Messages []Pair[Message]
-	// Source is the path of the namespace that a sandbox is bound to by the change.
+	// Source is the path of the network namespace that the change binds a sandbox to.
 	Source string
-	// Here says of networks of global scope, and of their services, that only this host's copies come or go.
+	// Here limits the change to this host's copies of global-scope networks and their services. Other hosts keep
+	// theirs.
 	Here bool
-	// Repair says that the records stay, and that the machine is made to match them, as after
-	// a restart. What fails is logged and tried again at the next repair; the rest goes on.
+	// Repair marks a change that leaves the records as they are and reconciles the kernel with them, as after a
+	// restart. A failed step is logged and retried at the next repair; the other steps continue.
 	Repair bool
-	// Found, if it is not nil, returns what the machine holds of wanted parts, in place of
-	// what it holds by the records before.
+	// Found, if not nil, returns the observed kernel state for the wanted parts. The commit diffs against it instead of
+	// the state derived from the old records.
 	Found func(wanted []netstate.Part) []netstate.Part
-	// Keep are parts that other records have too, which stay if the change is taken back.
+	// Keep lists parts that are shared with other records and must survive a rollback of this change.
 	Keep []netstate.Part
-	// Gone are the paths of namespaces in which nothing must be done any more.
+	// Gone lists the paths of namespaces that are gone, in which no kernel change may be attempted.
 	Gone []string
-	// Subjects are what errors about records begin with, by their ids, where a user has declared several at once.
+	// Subjects maps record IDs to the prefix of their error messages. It is set when a user declares several records at
+	// once.
 	Subjects map[string]string
-	// Applied are the changes that were made to the machine, when the change is committed.
+	// Applied is set by the commit to the kernel changes that it made.
 	Applied netstate.Changes
 
 	backends []*Endpoint
@@ -69,7 +71,7 @@ type Change struct {
 	late   []func(context.Context)
 }
 
-// About gives an error about a record its subject, if there is one.
+// About prefixes err with the entry of Subjects for the record id, if there is one.
 func (c *Change) About(id string, err error) error {
 	if subject := c.Subjects[id]; subject != "" {
 		return Wrap(subject, err)
@@ -77,21 +79,21 @@ func (c *Change) About(id string, err error) error {
 	return err
 }
 
-// Done adds a function that is called as soon as the change is committed. It cannot fail.
+// Done registers a function to call as soon as the change is committed. The function cannot fail.
 func (c *Change) Done(do func()) { c.done = append(c.done, do) }
 
-// DoDone calls the functions of Done, in order.
+// DoDone calls the functions registered with Done, in order.
 func (c *Change) DoDone() {
 	for _, do := range c.done {
 		do()
 	}
 }
 
-// Beside adds a function that is called while the records and the machine are changed, and needs neither. If
-// it fails, the whole change is rolled back.
+// Beside registers a function to run concurrently with the store write and the kernel changes, so it must depend on
+// neither. If it fails, the whole change is rolled back.
 func (c *Change) Beside(do func(context.Context) error) { c.beside = append(c.beside, do) }
 
-// DoBeside calls the functions of Beside, in order.
+// DoBeside calls the functions registered with Beside, in order, and stops at the first error.
 func (c *Change) DoBeside(ctx context.Context) error {
 	for _, do := range c.beside {
 		if err := do(ctx); err != nil {
@@ -101,11 +103,11 @@ func (c *Change) DoBeside(ctx context.Context) error {
 	return nil
 }
 
-// Then adds a function that is called when the machine matches the records. If it fails, the
-// whole change is rolled back.
+// Then registers a function to call once the kernel state matches the records. If it fails, the whole change is rolled
+// back.
 func (c *Change) Then(do func(context.Context) error) { c.then = append(c.then, do) }
 
-// DoThen calls the functions of Then, in order.
+// DoThen calls the functions registered with Then, in order, and stops at the first error.
 func (c *Change) DoThen(ctx context.Context) error {
 	for _, do := range c.then {
 		if err := do(ctx); err != nil {
@@ -115,11 +117,11 @@ func (c *Change) DoThen(ctx context.Context) error {
 	return nil
 }
 
-// Later adds a function that is called when the change is committed and the locks of its
-// records are released, before the operation returns.
+// Later registers a function to call after the change is committed and its record locks are released, but before the
+// operation returns.
 func (c *Change) Later(do func(context.Context)) { c.late = append(c.late, do) }
 
-// DoLate calls the functions of Later, once.
+// DoLate calls the functions registered with Later, and clears them so that each runs once.
 func (c *Change) DoLate(ctx context.Context) {
 	late := c.late
 	c.late = nil
@@ -128,7 +130,7 @@ func (c *Change) DoLate(ctx context.Context) {
 	}
 }
 
-// NetworkIDs returns the ids of the networks that the change concerns, sorted.
+// NetworkIDs returns the sorted IDs of the networks in c.Networks.
 func (c *Change) NetworkIDs() []string {
 	var ids []string
 	for _, p := range c.Networks {
@@ -138,8 +140,8 @@ func (c *Change) NetworkIDs() []string {
 	return slices.Compact(ids)
 }
 
-// SandboxIDs returns the ids of the sandboxes that the change concerns, sorted: its own, and
-// those that its endpoints are in, or were.
+// SandboxIDs returns the sorted IDs of the sandboxes affected by the change: those in c.Sandboxes, and those that its
+// endpoints are in before or after it.
 func (c *Change) SandboxIDs() []string {
 	var ids []string
 	for _, p := range c.Sandboxes {
@@ -156,7 +158,7 @@ func (c *Change) SandboxIDs() []string {
 	return slices.Compact(ids)
 }
 
-// Owners returns the owners of what the change's records describe.
+// Owners returns the owner names (such as "network/ID") that mark the kernel state of the change's records.
 func (c *Change) Owners() []string {
 	var out []string
 	for _, p := range c.Networks {
@@ -174,7 +176,7 @@ func (c *Change) Owners() []string {
 	return out
 }
 
-// DropUnchanged turns pairs whose drafts equal the old records into pairs that keep them.
+// DropUnchanged finds pairs whose new record equals the old one, and makes both sides point to the old record.
 func (c *Change) DropUnchanged() {
 	dropUnchanged(c.Networks)
 	dropUnchanged(c.Endpoints)
@@ -189,12 +191,13 @@ func dropUnchanged[R any](pairs []Pair[R]) {
 	}
 }
 
-// Since returns the part of the change that was added after an earlier state of it.
+// Since returns a change with only the network and endpoint pairs that were appended after the given counts.
 func (c *Change) Since(networks, endpoints int) *Change {
 	return &Change{Networks: slices.Clip(c.Networks[networks:]), Endpoints: slices.Clip(c.Endpoints[endpoints:]), Repair: c.Repair}
 }
 
-// Take adds the functions that features registered while they processed a part of the change.
+// Take merges into c the callbacks, messages, health records and kept parts that features added to part, a change
+// returned by Since.
 func (c *Change) Take(part *Change) {
 	c.Messages = append(c.Messages, part.Messages...)
 	c.Health = append(c.Health, part.Health...)
@@ -204,8 +207,8 @@ func (c *Change) Take(part *Change) {
 	c.Keep = append(c.Keep, part.Keep...)
 }
 
-// EditEndpoint returns the draft of an endpoint's record, which becomes part of the change if
-// it is not yet. Is is the current record.
+// EditEndpoint returns a mutable draft of the endpoint whose current record is is, and adds it to the change if
+// necessary.
 func (c *Change) EditEndpoint(is *Endpoint) *Endpoint {
 	for i, p := range c.Endpoints {
 		if p.one().ID != is.ID {
@@ -222,12 +225,12 @@ func (c *Change) EditEndpoint(is *Endpoint) *Endpoint {
 	return &draft
 }
 
-// Joins reports whether a pair puts the endpoint into a sandbox that it is not in.
+// Joins reports whether p moves the endpoint into a sandbox.
 func Joins(p Pair[Endpoint]) bool {
 	return p.Is != nil && p.Is.SandboxID != "" && (p.Was == nil || p.Was.SandboxID != p.Is.SandboxID)
 }
 
-// Leaves reports whether a pair takes the endpoint out of the sandbox that it is in.
+// Leaves reports whether p removes the endpoint from its current sandbox.
 func Leaves(p Pair[Endpoint]) bool {
 	return p.Was != nil && p.Was.SandboxID != "" && (p.Is == nil || p.Is.SandboxID != p.Was.SandboxID)
 }

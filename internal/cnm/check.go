@@ -14,11 +14,11 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// This file refuses input that cannot be right.
+// This file validates drafts of networks, endpoints and sandboxes.
 
 func invalid(format string, args ...any) error { return E("", Invalid, fmt.Errorf(format, args...)) }
 
-// Check returns an error if no network can be made of the draft.
+// Check validates a network draft.
 func (n *Network) Check() error {
 	if n.Scope != "" && n.Scope != Local && n.Scope != Global {
 		return invalid("scope %q: want %q or %q", n.Scope, Local, Global)
@@ -40,7 +40,7 @@ func (n *Network) Check() error {
 	return checkServers(n.DNS)
 }
 
-// Check returns an error if no endpoint can be made of the draft, and merges published ports into ranges.
+// Check validates an endpoint draft, and merges consecutive published ports into ranges.
 func (e *Endpoint) Check() (err error) {
 	if e.IPv4.IsValid() && !e.IPv4.Addr().Is4() {
 		return invalid("IP address %q: is of the other address family", e.IPv4.Addr())
@@ -49,7 +49,7 @@ func (e *Endpoint) Check() (err error) {
 		return invalid("IP address %q: is of the other address family", e.IPv6.Addr())
 	}
 	for i, prefix := range e.LinkLocal {
-		// 169.254.0.0/16 (RFC 3927) and fe80::/10 (RFC 4291 section 2.5.6)
+		// Link-local addresses are 169.254.0.0/16 (RFC 3927) and fe80::/10 (RFC 4291 section 2.5.6).
 		if !prefix.Addr().IsLinkLocalUnicast() {
 			return invalid("link-local address %q: is neither in 169.254.0.0/16 nor in fe80::/10", prefix.Addr())
 		}
@@ -74,10 +74,11 @@ func (e *Endpoint) Check() (err error) {
 	return checkServers(e.DNS)
 }
 
-// HostGateway stands for the host in place of an address, as the container reaches it.
+// HostGateway can replace the address in a hosts entry. It resolves to the address at which the container reaches the
+// host.
 const HostGateway = "host-gateway"
 
-// Check returns an error if no sandbox can be made of the draft, and merges published ports into ranges.
+// Check validates a sandbox draft, and merges consecutive published ports into ranges.
 func (s *Sandbox) Check() (err error) {
 	if s.Namespace.Kind == Given && !strings.HasPrefix(s.Namespace.Path, "/") {
 		return invalid("namespace %q: want the absolute path of a network namespace, as /run/netns/web", s.Namespace.Path)
@@ -101,7 +102,7 @@ func (s *Sandbox) Check() (err error) {
 		}
 	}
 	for what, lines := range map[string][]string{"search domain": s.DNSSearch, "resolver option": s.DNSOptions} {
-		for _, text := range lines { // what would not stay on its line of resolv.conf
+		for _, text := range lines { // a line break would inject a line into resolv.conf
 			if strings.ContainsFunc(text, unicode.IsControl) {
 				return invalid("%s %q: must not hold line breaks or other control characters", what, text)
 			}
@@ -122,7 +123,7 @@ func checkServers(servers []string) error {
 	return nil
 }
 
-// checkHost refuses a line of a hosts file. The word may stand in place of the address.
+// checkHost validates a hosts file entry. The keyword word, such as HostGateway, is accepted instead of an IP address.
 func checkHost(name, ip, word string) error {
 	if err := CheckHostName(name); err != nil {
 		return err
@@ -133,8 +134,8 @@ func checkHost(name, ip, word string) error {
 	return nil
 }
 
-// CheckHostName refuses a name that a hosts file cannot hold as one word. It does not ask for a valid DNS
-// name: resolvers do not either.
+// CheckHostName returns an error if name cannot be written as a single word in a hosts file. Like resolvers, it does
+// not require a valid DNS name.
 func CheckHostName(name string) error {
 	const op = "check host name"
 	if name == "" {
@@ -151,7 +152,7 @@ func CheckHostName(name string) error {
 	return nil
 }
 
-// checkPorts refuses bindings that cannot be published. It returns the others, many in a row as one range.
+// checkPorts validates port bindings and returns them with consecutive ports merged into ranges.
 func checkPorts(bindings []PortBinding) ([]PortBinding, error) {
 	var out []PortBinding
 	for _, b := range bindings {
@@ -270,7 +271,8 @@ const mostIngressPorts = 64
 // MostProxiedPorts is the length of the longest range that a service publishes on the loopback. The proxy needs a socket for each port.
 const MostProxiedPorts = 256
 
-// follows reports whether a binding goes on where another ends, on both sides.
+// follows reports whether b continues the range of before in both container and host ports, so that the two can be
+// merged.
 func (b PortBinding) follows(before PortBinding) bool {
 	count := uint16(before.Count())
 	return b.HostPort != 0 && b.HostPortEnd == 0 && before.HostPortEnd == 0 &&
@@ -278,8 +280,8 @@ func (b PortBinding) follows(before PortBinding) bool {
 		b.Port > before.Port && b.Port-before.Port == count && b.HostPort-before.HostPort == count && b.HostPort > before.HostPort
 }
 
-// Check refuses a range or addresses that are not in the subnet. An unspecified subnet, such as 0.0.0.0/8,
-// asks for any subnet of that length, so that no address can be checked against it.
+// Check returns an error if the address range, gateway or an auxiliary address lies outside the subnet. An unspecified
+// subnet, such as 0.0.0.0/8, requests any subnet of that length, so no address can be checked against it.
 func (c PoolConfig) Check() error {
 	if c.SubPool.IsValid() && (!c.Pool.IsValid() || !c.Pool.Contains(c.SubPool.Addr()) || c.SubPool.Bits() < c.Pool.Bits()) {
 		return invalid("address range %q: is not within the subnet %q", c.SubPool, c.Pool)

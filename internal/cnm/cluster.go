@@ -7,30 +7,33 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// This file has the records of other hosts. They are not stored with this host's own: internal/cluster learns them from its tables.
+// This file defines the records that describe other hosts. They are not persisted with this host's records:
+// internal/cluster derives them from its tables.
 
 // Cluster is the record of the hosts that share a store with this one.
 type Cluster struct {
-	// Nodes are the other hosts, sorted by id; nil as long as they are not known.
+	// Nodes are the other hosts, sorted by ID. It is nil until they are known.
 	Nodes []Node
-	// Live says that the records come from the store, and not from the last view on disk.
+	// Live is true if the records come from the cluster store, and false if they come from the snapshot saved on disk.
 	Live bool
-	// Moved says that the last view was saved at another address. This may be a clone, which must not take the original's tunnels.
+	// Moved is true if the host had a different address when it saved its snapshot of the cluster. The host may be a
+	// clone, which must not take over the original's tunnels.
 	Moved bool
 	// Legacy has the names of the hosts that run an earlier release.
 	Legacy []string
-	// Formats has the format of each other host, by name. See Requirement.
+	// Formats maps the name of each other host to the record format version that it supports. See Requirement.
 	Formats map[string]int
 	// Worker is true if this host is a worker.
 	Worker bool
 }
 
-// Node is another host.
+// Node describes another host in the cluster.
 type Node struct {
 	ID string
-	// Address is its end of unencrypted tunnels; zero if none leads there.
+	// Address is the host's VTEP for unencrypted networks; zero if no such tunnel reaches it.
 	Address netip.Addr
-	// Peers are its ends of the encrypted tunnel, the sending one first. It has two while it changes its key.
+	// Peers are the host's WireGuard peer entries, starting with the key that it sends with. There are two during a key
+	// rotation.
 	Peers []netstate.WireGuardPeer
 	// Name is its host name, or else its short ID. Down is true if it answers no probes.
 	Name string
@@ -40,7 +43,7 @@ type Node struct {
 	Candidacies []Candidacy
 }
 
-// Sources returns the addresses from which the host sends encrypted, the current one first.
+// Sources returns the source addresses of the host's traffic inside the WireGuard tunnel, the current one first.
 func (n Node) Sources() (out []netip.Addr) {
 	for _, p := range n.Peers {
 		out = append(out, p.Sources...)
@@ -48,36 +51,36 @@ func (n Node) Sources() (out []netip.Addr) {
 	return out
 }
 
-// Elsewhere is the record of what other hosts have in a network.
+// Elsewhere records the endpoints that other hosts have in one network.
 type Elsewhere struct {
 	NetworkID string
-	// Endpoints are their containers and services, by id.
+	// Endpoints holds the other hosts' containers and services, by endpoint ID.
 	Endpoints map[string]*Remote
-	// Down has the hosts whose containers cannot be reached, by id. Those in Fenced are cut off from the network here, because
-	// addresses that they know have been reused.
+	// Down holds the IDs of unreachable hosts. Fenced holds the IDs of hosts that this host has cut off from the
+	// network, because addresses in their stale view have been reused.
 	Down, Fenced map[string]bool
 	// Lost has the hosts that have been down for so long that TCP connections to their backends are reset.
 	Lost map[string]bool
-	// Cursor says how far Endpoints reflects the cluster store. It is acknowledged to the other hosts once the kernel has the
-	// endpoints. It is nil while they come from the last view on disk, or from gossip.
+	// Cursor is the position in the cluster store that Endpoints reflects. It is acknowledged to the other hosts once
+	// the kernel has the endpoints. It is nil while they come from the snapshot on disk or from gossip.
 	Cursor map[string]int64
 }
 
-// Forwarding is the record of the remote endpoints that the kernel forwards a network's frames to. It follows Elsewhere by a commit,
-// so that a concurrent change of policies starts from what the kernel has.
+// Forwarding records the remote endpoints for which the kernel has forwarding entries in a network. It catches up with
+// Elsewhere in a separate commit, so that a concurrent policy change starts from the actual kernel state.
 type Forwarding struct {
 	NetworkID string
 	Endpoints map[string]*Remote
-	// Altered are the ids of the endpoints whose entries may differ from those of the record before.
+	// Altered lists the IDs of the endpoints whose forwarding entries may differ from the previous record.
 	Altered []string
-	// Hosts are the tunnel addresses of the endpoints.
+	// Hosts is the set of VTEP addresses of the hosts that Endpoints are on.
 	Hosts map[netip.Addr]bool
-	// Admitted are the tunnel addresses that frames are accepted from, with the time since when a host has had no endpoint; zero while
-	// it has one.
+	// Admitted holds the VTEP addresses from which frames are accepted. The value is when that host lost its last
+	// endpoint; zero while it has one.
 	Admitted map[netip.Addr]time.Time
 }
 
-// putLearned applies what a change says of other hosts. The caller holds mu.
+// putLearned applies the records of c that describe other hosts. The caller holds mu.
 func (r *Records) putLearned(c *Change, changes backendChanges) {
 	if c.Cluster != nil {
 		r.cluster = c.Cluster
@@ -100,7 +103,7 @@ func (r *Records) putLearned(c *Change, changes backendChanges) {
 	}
 }
 
-// Learned returns the ids of the networks in which a change concerns other hosts.
+// Learned returns the IDs of the networks whose remote endpoints the change updates.
 func (c *Change) Learned() (ids []string) {
 	for _, p := range c.Elsewhere {
 		ids = append(ids, p.one().NetworkID)
@@ -108,7 +111,7 @@ func (c *Change) Learned() (ids []string) {
 	return ids
 }
 
-// Cluster returns nil on a host that shares no store.
+// Cluster returns the record of the other hosts, or nil if this host has no cluster store.
 func (v *View) Cluster() *Cluster {
 	v.records.mu.RLock()
 	defer v.records.mu.RUnlock()
@@ -123,14 +126,15 @@ func (v *View) Legacy() []string {
 	return nil
 }
 
-// Elsewhere returns nil as long as other hosts' endpoints in the network are not known. Nothing may be pruned then.
+// Elsewhere returns the other hosts' endpoints in a network. It returns nil until they are known; callers must not
+// prune anything until then.
 func (v *View) Elsewhere(networkID string) *Elsewhere {
 	v.records.mu.RLock()
 	defer v.records.mu.RUnlock()
 	return v.records.elsewhere[networkID]
 }
 
-// Remotes returns the Endpoints of Elsewhere; nil as long as they are not known.
+// Remotes returns the other hosts' endpoints in a network by ID, or nil until they are known.
 func (v *View) Remotes(networkID string) map[string]*Remote {
 	if e := v.Elsewhere(networkID); e != nil {
 		return e.Endpoints
@@ -138,7 +142,8 @@ func (v *View) Remotes(networkID string) map[string]*Remote {
 	return nil
 }
 
-// Forwarding returns nil until this process has compared the network's entries with the kernel's.
+// Forwarding returns a network's forwarding record, or nil until this process has reconciled the network's forwarding
+// entries with the kernel.
 func (v *View) Forwarding(networkID string) *Forwarding {
 	if f, ok := laidOver(v.changes, func(c *Change) []Pair[Forwarding] { return c.Forwarding }, func(f *Forwarding) bool { return f.NetworkID == networkID }); ok {
 		return f
@@ -148,7 +153,8 @@ func (v *View) Forwarding(networkID string) *Forwarding {
 	return v.records.forwarding[networkID]
 }
 
-// WithServices returns a view in which the services that other hosts keep are endpoints like this host's. Those of a swarm are not.
+// WithServices returns a view in which services owned by other hosts appear as local endpoints. Swarm services are left
+// out.
 func (v *View) WithServices() *View {
 	all := &Change{Self: Pair[Self]{Is: v.Self()}}
 	for _, n := range v.Networks() {

@@ -7,7 +7,8 @@ import (
 	"maps"
 )
 
-// TakeConfig gives a draft the settings of the network that it names as ConfigFrom. Labels of its own are kept.
+// TakeConfig copies the settings of the config-only network named by n.ConfigFrom into the draft n. The draft's own
+// labels take precedence.
 func (n *Network) TakeConfig(v *View) error {
 	if n.ConfigFrom == "" {
 		return nil

@@ -12,55 +12,52 @@ import (
 	"github.com/docker/libnetwork/internal/util/undo"
 )
 
-// Driver turns records into the parts that namespaces must hold. Its methods are functions of
-// their arguments: they do no kernel work, wait for nothing, and keep nothing. Drafts are
-// the caller's own copies, which they may complete where the method says so.
+// Driver translates records into parts, the desired kernel state of namespaces. Its methods are pure: they make no
+// system calls, never block and keep no state. Drafts are the caller's own copies, and a method may fill in the fields
+// that its comment names.
 type Driver interface {
-	// Plan checks the options of a network that has no addresses yet, and says which addresses it
-	// needs.
+	// Plan validates the options of a network before address allocation, and returns what the network requires.
 	Plan(*Network) (Plan, error)
-	// Network returns what the network itself needs.
+	// Network returns the kernel state of the network itself, such as its bridge.
 	Network(*Self, *Network) ([]netstate.Part, error)
-	// Endpoint checks a new endpoint, and completes its MAC.
+	// Endpoint validates a new endpoint and fills in its MAC address.
 	Endpoint(*Self, *Network, *Endpoint) error
-	// Attach returns what the endpoint needs, on the host and in the sandbox, and completes
-	// Interface, Gateway4 and Gateway6.
+	// Attach returns the endpoint's kernel state on the host and in the sandbox, and fills in Interface, Gateway4 and
+	// Gateway6.
 	Attach(*Self, *Network, *Endpoint, *Sandbox) ([]netstate.Part, error)
-	// PortBindings returns the bindings that a requested one expands to: one for each address of
-	// the host, all with the same port; none if the driver publishes nothing.
+	// PortBindings expands a requested binding into one binding per host address, all with the same port. It returns
+	// none if the driver does not publish ports.
 	PortBindings(*Network, *Endpoint, PortBinding) ([]PortBinding, error)
-	// Publications returns what the packet filter shall do for Endpoint.Published.
+	// Publications returns the firewall intents that implement Endpoint.Published.
 	Publications(*Network, *Endpoint) ([]netstate.Intent, error)
 }
 
-// Feature is one of the things that containers get, such as addresses or published ports. An
-// operation is a Change that all features see, one after the other. Records that a feature adds to
-// the change are also given to the features before it.
+// Feature implements one aspect of container networking, such as addresses or published ports. Every Change passes
+// through all features in order. Records that a feature adds to the change are also passed to the features before it.
 type Feature interface {
-	// Reserve allocates what the new records need, completes them, and pushes the steps that undo
-	// this onto the stack. What a record has already, as after a restart, is reserved again as it
-	// is; a second call for the same record does nothing. The view is that of before the change.
+	// Reserve allocates resources for the new records, fills them in, and pushes undo steps onto the stack. Resources
+	// that a record already holds, as after a restart, are reserved again unchanged; a second call for the same record
+	// is a no-op. The view shows the state before the change.
 	Reserve(context.Context, *undo.Stack, *View, *Change) error
-	// Parts returns what the machine must hold for the networks and sandboxes that the change
-	// concerns, by the records of the view. It is a function of them.
+	// Parts returns the desired kernel state of the networks and sandboxes affected by the change. It is a pure
+	// function of the records in the view.
 	Parts(*View, *Change) ([]netstate.Part, error)
-	// Follow releases what the old records had, and publishes what is new; the last feature is
-	// called first. The change is committed, so this cannot fail. It must not wait for anything
-	// that a container can delay: that belongs into Change.Later. The view is that of after the
-	// change.
+	// Follow runs after the commit, in reverse feature order. It releases the old records' resources and publishes the
+	// new state, and cannot fail. It must not wait for anything that a container can delay; use Change.Later for that.
+	// The view shows the state after the change.
 	Follow(context.Context, *View, *Change)
 }
 
-// IPAM hands out pools and addresses. What it holds derives from records: after a
-// restart the same requests, with their answers filled in, are made again.
+// IPAM allocates address pools and addresses. Its state is rebuilt from the records: after a restart, each request is
+// replayed with the previously allocated value filled in.
 type IPAM interface {
 	// AddressSpaces returns the default spaces of local and global networks.
 	AddressSpaces(context.Context) (local, global string, err error)
 	RequestPool(context.Context, PoolRequest) (Pool, error)
-	// ReleasePool of an unknown id is NotFound.
+	// ReleasePool frees a pool. It returns NotFound for an unknown ID.
 	ReleasePool(ctx context.Context, poolID string) error
 	RequestAddress(context.Context, AddressRequest) (Address, error)
-	// ReleaseAddress of a free address is no error.
+	// ReleaseAddress frees an address. Releasing a free address is not an error.
 	ReleaseAddress(ctx context.Context, poolID string, address netip.Addr) error
 }
 
@@ -79,14 +76,15 @@ type PoolRequest struct {
 	Avoid []netip.Prefix
 	// Holder names the requester, for error messages: `network "web"`.
 	Holder string
-	// Creating says that the holder does not exist yet, so a pool that another host has taken under its name is not its own.
+	// Creating is true if the holder does not exist yet. A pool that another host has claimed under the same name then
+	// belongs to a different network.
 	Creating bool
-	// Segment is where the network's endpoints will be.
+	// Segment is the LAN segment that the network's endpoints will be attached to.
 	Segment Segment
 	Options map[string]string
 }
 
-// RequestFor returns the request that gets one of a network's subnets again.
+// RequestFor returns the request that reallocates one of a network's existing subnets.
 func RequestFor(n *Network, subnet Subnet) PoolRequest {
 	request := PoolRequest{
 		AddressSpace: n.IPAM.AddressSpace, Pool: subnet.Pool.Prefix, IPv6: subnet.Pool.Prefix.Addr().Is6(),
@@ -104,7 +102,7 @@ func RequestFor(n *Network, subnet Subnet) PoolRequest {
 type Pool struct {
 	ID     string       `json:"id"`
 	Prefix netip.Prefix `json:"prefix"`
-	// Meta is what the IPAM wants remembered, for instance a gateway of its choice.
+	// Meta is data that the IPAM driver wants stored with the pool, such as a gateway that it chose.
 	Meta map[string]string `json:"meta,omitempty"`
 }
 
@@ -113,7 +111,7 @@ type AddressRequest struct {
 	PoolID string
 	// Address is the address wanted; the zero Addr means any.
 	Address netip.Addr
-	// Subnets, if set, are all that the address may be in. A swarm's manager chooses the subnet itself.
+	// Subnets, if set, lists the subnets that the address must be in. In a swarm, the manager chooses among them.
 	Subnets []netip.Prefix
 	// Gateway says that the address is for the network's gateway.
 	Gateway bool
@@ -121,7 +119,8 @@ type AddressRequest struct {
 	Serial  bool
 	MAC     netstate.MAC
 	Options map[string]string
-	// Endpoint is the id of the endpoint that the address is for, if any, and Rights is its RightsOf.
+	// Endpoint is the ID of the endpoint that the address is for, if any. Rights is that endpoint's policy identity
+	// digest; see RightsOf.
 	Endpoint, Rights string
 }
 
@@ -131,7 +130,7 @@ type Address struct {
 	Meta   map[string]string
 }
 
-// Store keeps records by key. Keys are slash-separated paths.
+// Store is a transactional key-value store. Keys are slash-separated paths.
 type Store interface {
 	// View runs fn on a consistent snapshot.
 	View(context.Context, func(Tx) error) error
@@ -157,9 +156,9 @@ func IsOptimistic(ctx context.Context) bool { return ctx.Value(optimisticKey{}) 
 type Tx interface {
 	// Get returns a copy of the value. A missing key is NotFound.
 	Get(key string) ([]byte, error)
-	// Put is Forbidden in a View.
+	// Put writes a value. It returns Forbidden in a View.
 	Put(key string, value []byte) error
-	// Delete of a missing key is no error. It is Forbidden in a View.
+	// Delete removes a key; a missing key is not an error. It returns Forbidden in a View.
 	Delete(key string) error
 	// List returns the keys that start with prefix, in byte order, with copies of
 	// their values.
@@ -177,16 +176,15 @@ func CheckWrite(key string, writable bool) error {
 	return nil
 }
 
-// SocketStore keeps the sockets of containers' DNS servers open while no process serves them:
-// questions wait there in place of being refused. Sockets are known by the id of their sandbox.
+// SocketStore keeps the sockets of containers' DNS servers open across a daemon restart, so that queries queue up
+// instead of being refused. Sockets are keyed by sandbox ID.
 type SocketStore interface {
-	// Take returns the sockets that an earlier process has kept, once; nil if there are none. They
-	// are the caller's, and stay kept.
+	// Take returns the sockets that an earlier process stored, or nil if there are none. It returns them only once. The
+	// caller owns them, and the store keeps its copies.
 	Take(sandboxID string) (net.PacketConn, net.Listener)
-	// Keep stores sockets until Remove; the caller keeps them too. Their namespace lives until
-	// then.
+	// Keep stores the sockets until Remove, which keeps their namespace alive. The caller still owns its copies.
 	Keep(sandboxID string, packets net.PacketConn, streams net.Listener) error
-	// Remove lets go of a sandbox's sockets. It is no error if there are none.
+	// Remove drops a sandbox's sockets from the store. It is not an error if there are none.
 	Remove(sandboxID string) error
 }
 
@@ -202,11 +200,11 @@ const DefaultIPAM = "default"
 // IPAMPlugin is an IPAM driver in another process.
 type IPAMPlugin interface {
 	IPAM
-	// RequiresMAC asks whether it wants to know the MAC address that an address is for.
+	// RequiresMAC reports whether the plugin needs the endpoint's MAC address in address requests.
 	RequiresMAC(context.Context) (bool, error)
-	// RequiresReplay reports whether the manager forgets its allocations when it or this
-	// process restarts, so that they must be requested again.
+	// RequiresReplay reports whether the plugin forgets its allocations when it or this process restarts, so that they
+	// must be requested again.
 	RequiresReplay(context.Context) (bool, error)
-	// Restore gives the manager a pool that it allocated for an earlier process.
+	// Restore registers a pool that the plugin allocated before this process started.
 	Restore(Pool)
 }

@@ -13,11 +13,11 @@ type Addition struct {
 	Ports  []PortBinding     `json:"ports,omitempty"`
 }
 
-// longestName is the length of a DNS name, in bytes.
+// longestName is the maximum length of a DNS name, in bytes.
 const longestName = 253
 
-// CheckNewName is the rule for the names and aliases that commands and declarations create. It does not apply to look-ups:
-// the legacy API and earlier releases accept more.
+// CheckNewName validates a name or alias that a command or declaration creates. Do not use it for look-ups: the legacy
+// API and earlier releases accept more names.
 func CheckNewName(what, name string) error {
 	switch {
 	case strings.TrimSpace(name) == "":

@@ -1,8 +1,6 @@
-// Package cnm is the vocabulary of the Container Network Model: the records of
-// networks, endpoints and sandboxes, the kinds of error, and the small contracts
-// that drivers, address managers and stores fulfil.
+// Package cnm defines the Container Network Model: the records of networks, endpoints and sandboxes, the error kinds,
+// and the interfaces that network drivers, IPAM drivers and stores implement.
 //
-// It has no behaviour of its own. Records are the truth of the system: whatever
-// the kernel holds is a function of them. A record is immutable once it has been
-// published; to change one, clone it, edit the clone and commit that.
+// The package performs no I/O. Records are the source of truth, and all kernel state is derived from them. A published
+// record is immutable; to change one, clone it, edit the clone and commit it.
 package cnm

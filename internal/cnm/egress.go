@@ -9,7 +9,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Egress makes a Policy limit where the containers that it selects may connect to, on all their networks.
+// Egress turns a Policy into an egress policy, which restricts the outbound connections of the selected containers on
+// all their networks.
 type Egress struct {
 	// Allow are the destinations; an empty list allows none.
 	Allow []Destination `json:"allow,omitempty"`
@@ -20,9 +21,10 @@ type Egress struct {
 	KeepOpen time.Duration `json:"keepOpen,omitempty"`
 }
 
-// Destination is what an egress policy allows. One of the fields before Ports is set. Its JSON form is its text.
+// Destination is one target that an egress policy allows. Exactly one of the fields before Ports is set. It is encoded
+// in JSON as its String form.
 type Destination struct {
-	// Everything is every address, and every DNS name.
+	// Everything matches every address and every DNS name.
 	Everything bool
 	Prefix     netip.Prefix
 	// Name is a DNS name in lower case, without a final dot. "*.example.org" matches all names below that domain, and "*" any name.
@@ -30,26 +32,26 @@ type Destination struct {
 	// Labels select containers of the policy's network, and Service the backends of one of its services.
 	Labels  map[string]string
 	Service string
-	// Ports zero is all ports of all protocols.
+	// Ports restricts the allowed ports. The zero value allows all ports of all protocols.
 	Ports PolicyPorts
-	// Lookup lets Name resolve and opens no address, as for SRV, TXT and MX records.
+	// Lookup allows DNS queries for Name but no connections to its addresses, as needed for SRV, TXT and MX records.
 	Lookup bool
-	// Network is the name of the network in which Labels or Service select; empty is the policy's own.
+	// Network names the network in which Labels or Service are matched. Empty means the policy's own network.
 	Network string
 }
 
 const (
 	destinationService = "service:"
 	destinationLookup  = "lookup:"
-	// longestKeepOpen is within the timeouts that every kernel accepts.
+	// longestKeepOpen is the maximum of Egress.KeepOpen. Every supported kernel accepts a timeout this long.
 	longestKeepOpen = 30 * 24 * time.Hour
 	// widestNameRange bounds a port range of a DNS name, because each address takes a firewall entry for each port.
 	widestNameRange = 64
-	// longestDomain is the length of a DNS name as text (RFC 1035 section 2.3.4).
+	// longestDomain is the maximum length of a DNS name in text form (RFC 1035 section 2.3.4).
 	longestDomain = 253
 )
 
-// ParseEgress reads the destinations of an egress policy; "none" alone stands for no destination.
+// ParseEgress parses the destinations of an egress policy. The single word "none" allows no destination.
 func ParseEgress(allow []string, audit bool) (*Egress, error) {
 	out := &Egress{Audit: audit}
 	for _, text := range allow {
@@ -68,7 +70,7 @@ func ParseEgress(allow []string, audit bool) (*Egress, error) {
 	return out, nil
 }
 
-// ParseKeepOpen reads Egress.KeepOpen; empty is zero.
+// ParseKeepOpen parses a duration for Egress.KeepOpen. An empty string yields zero.
 func ParseKeepOpen(text string) (time.Duration, error) {
 	if text == "" {
 		return 0, nil
@@ -80,7 +82,7 @@ func ParseKeepOpen(text string) (time.Duration, error) {
 	return d, nil
 }
 
-// KeepOpenText returns what ParseKeepOpen reads.
+// KeepOpenText formats KeepOpen in the syntax of ParseKeepOpen.
 func (e *Egress) KeepOpenText() string {
 	if e.KeepOpen == 0 {
 		return ""
@@ -116,7 +118,8 @@ func ParseDestination(text string) (d Destination, err error) {
 	return d, nil
 }
 
-// cutPorts cuts at the last colon, unless that belongs to an IPv6 address or to "service:".
+// cutPorts splits text into target and ports at the last colon, unless that colon is part of an IPv6 address or of
+// "service:".
 func cutPorts(text string) (target, ports string, found bool) {
 	i := strings.LastIndexByte(text, ':')
 	_, notAddress := netip.ParseAddr(text)
@@ -161,7 +164,7 @@ func errNoContainers() error {
 	return invalid("want labels or a service behind the network, with optional ports, as in network:backend,app=db:5432 or network:backend,service:db")
 }
 
-// checkQualifiers checks Lookup and Network.
+// checkQualifiers returns an error if Lookup or Network is set on a kind of destination that does not support it.
 func (d Destination) checkQualifiers() error {
 	switch {
 	case d.Network != "" && len(d.Labels) == 0 && d.Service == "":
@@ -223,7 +226,7 @@ func PlainDomain(name string) bool {
 	return len(name) <= longestDomain
 }
 
-// String returns what ParseDestination reads.
+// String formats the destination in the syntax of ParseDestination.
 func (d Destination) String() string {
 	switch {
 	case d.Lookup:
@@ -268,7 +271,7 @@ func (d *Destination) UnmarshalText(text []byte) (err error) {
 	return err
 }
 
-// Texts returns the destinations as they are typed; never nil.
+// Texts returns the allowed destinations in text form. The result is never nil.
 func (e *Egress) Texts() []string {
 	out := make([]string, len(e.Allow))
 	for i, d := range e.Allow {
@@ -277,7 +280,8 @@ func (e *Egress) Texts() []string {
 	return out
 }
 
-// checkEgress refuses a destination that would not read back as it is, since records store its text.
+// checkEgress validates an egress policy. Destinations are stored as text, so each must survive a round trip through
+// String and ParseDestination.
 func (p *Policy) checkEgress() error {
 	if len(p.From)+len(p.Ports) > 0 {
 		return invalid("an egress policy has no sources or ports of its own; write ports behind each destination, as in example.org:443")

@@ -16,7 +16,7 @@ type storedEgress struct {
 	KeepOpen     time.Duration `json:"keepOpen,omitempty"`
 }
 
-// isRecent reports whether the destination needs EgressOptionsFormat.
+// isRecent reports whether the destination uses an option that only hosts with EgressOptionsFormat or later understand.
 func (d Destination) isRecent() bool { return d.Lookup || d.Network != "" }
 
 // MarshalJSON implements json.Marshaler.

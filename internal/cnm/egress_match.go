@@ -17,7 +17,7 @@ func (n *Network) HasEgress() bool {
 	return n != nil && slices.ContainsFunc(n.Policies, func(p Policy) bool { return p.Egress != nil })
 }
 
-// StoredVersion returns the lowest version of local records that expresses the network.
+// StoredVersion returns the lowest schema version that can represent the network in the local store.
 func (n *Network) StoredVersion() int {
 	if n.HasEgress() {
 		return EgressSchemaVersion
@@ -31,21 +31,22 @@ type EgressPolicy struct {
 	Network *Network
 }
 
-// Title returns POLICY.NETWORK.
+// Title returns the policy's qualified name, POLICY.NETWORK.
 func (p EgressPolicy) Title() string { return p.Name + "." + p.Network.Name }
 
-// Confinement is what egress policies say about one container. The zero Confinement allows everything.
+// Confinement describes the egress policies that apply to one container. The zero value allows everything.
 type Confinement struct {
 	// Policies select the container, which may reach what any of them allows.
 	Policies []EgressPolicy
-	// Audit says that all of them only audit. Beside an enforced policy, those that audit are left out.
+	// Audit is true if all Policies are in audit mode. If any enforcing policy selects the container, audit policies
+	// are omitted.
 	Audit bool
 	// Pending says that a policy may turn out to select the container when its runtime reports its labels. Until then it
 	// reaches only what Policies allow.
 	Pending bool
 }
 
-// Selected reports whether the container's connections are judged.
+// Selected reports whether egress policies apply to the container, or may once its labels are known.
 func (c Confinement) Selected() bool { return c.Pending || len(c.Policies) > 0 }
 
 // EgressOf returns the egress policies of a container, from all its networks. Host access and WireGuard peers have none.
@@ -85,25 +86,27 @@ func EgressOf(v *View, sb *Sandbox) (out Confinement) {
 	return out
 }
 
-// EgressVerdict is what egress policies say about a new connection or a DNS query.
+// EgressVerdict is the result of evaluating egress policies for a new connection or a DNS query.
 type EgressVerdict struct {
 	Confinement
-	// Allowed is true for a container that no policy selects, too. With Audit, what is not allowed passes all the same.
+	// Allowed is true if a policy allows the traffic, or if no policy selects the container. In audit mode, traffic
+	// passes even if Allowed is false.
 	Allowed bool
-	// By is the title of the policy that allows it, and Name the DNS name by which it does, if any.
+	// By is the title of the policy that allows the traffic, and Name is the DNS name that matched, if any.
 	By, Name string
 }
 
 // Passes reports whether the packet is not dropped.
 func (v EgressVerdict) Passes() bool { return v.Allowed || v.Audit }
 
-// Cover reports whether the ports include one. The zero PolicyPorts covers everything, and the port of ICMP is zero.
+// Cover reports whether p includes the given protocol and port. The zero PolicyPorts covers everything. Use port zero
+// for ICMP.
 func (p PolicyPorts) Cover(protocol uint8, port uint16) bool {
 	return p.Protocol == 0 || p.Protocol == protocol && p.Port <= port && port <= p.PortEnd
 }
 
-// SelectsIn reports whether a destination of the policy selects among the containers of a network. A policy of a cluster network
-// selects in no local one, which differs from host to host.
+// SelectsIn reports whether destination d of the policy can match containers in network n. A cluster network's policy
+// never matches in a local network, because those differ from host to host.
 func (p EgressPolicy) SelectsIn(d *Destination, n *Network) bool {
 	if d.Network == "" {
 		return n.ID == p.Network.ID
@@ -111,8 +114,8 @@ func (p EgressPolicy) SelectsIn(d *Destination, n *Network) bool {
 	return d.Network == n.Name && (p.Network.Scope != Global || n.Scope == Global)
 }
 
-// EgressPoliciesInto returns the egress policies that may allow containers of a network: its own, and those of other networks that
-// name it.
+// EgressPoliciesInto returns the egress policies that may allow traffic to containers in n: the policies of n, and
+// those of other networks that name n in a destination.
 func (v *View) EgressPoliciesInto(n *Network) (out []EgressPolicy) {
 	all := make(map[string]*Network)
 	v.records.mu.RLock()
@@ -171,8 +174,8 @@ func (p *Policy) NamedNetworks() (names []string) {
 	return names
 }
 
-// Selects reports whether the destination matches a container, known by its labels and by the names that make it a backend. See
-// SelectsIn for the container's network.
+// Selects reports whether the destination matches a container with the given labels and service names. It does not
+// check the container's network; see SelectsIn.
 func (d *Destination) Selects(labels map[string]string, names []string) bool {
 	return len(d.Labels) > 0 && Selected(d.Labels, labels) || d.Service != "" && slices.Contains(names, d.Service)
 }
@@ -207,7 +210,8 @@ func (n *Network) egressWarnings(p *Policy, containers []map[string]string) (out
 	return out
 }
 
-// PublicAddress reports whether a DNS name can open an address: whether it is on the Internet. For NAT64 it returns the IPv4 address.
+// PublicAddress reports whether address is a public Internet address, the only kind that a DNS answer may open in the
+// firewall. It returns the address, or the embedded IPv4 address for NAT64.
 func PublicAddress(address netip.Addr) (netip.Addr, bool) {
 	bytes := address.AsSlice()
 	switch {

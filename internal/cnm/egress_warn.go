@@ -13,16 +13,16 @@ type Warning struct {
 	Text  string
 }
 
-// WarningCause tells warnings apart that need different advice.
+// WarningCause classifies warnings, so that callers can give matching advice.
 type WarningCause int
 
 // Causes of a Warning.
 const (
-	// Unmatched is a selector that matches no container.
+	// Unmatched means that a selector matches no container.
 	Unmatched WarningCause = iota
-	// InHostsFile is an allowed name that containers resolve without a DNS query.
+	// InHostsFile means that an allowed name is in the containers' hosts file, so no DNS query opens its address.
 	InHostsFile
-	// OldHosts is an option that some hosts of the cluster ignore.
+	// OldHosts means that the policy uses an option that hosts of an earlier release ignore.
 	OldHosts
 )
 
@@ -60,7 +60,7 @@ func (v *View) EgressWarnings(n *Network, p *Policy, containers func(networkID s
 	return out
 }
 
-// hostsEntries returns the addresses that names have in the hosts files of the containers that a policy selects on this host.
+// hostsEntries returns the name-to-address entries in the hosts files of the local containers that p selects.
 func (v *View) hostsEntries(n *Network, p *Policy) map[string]string {
 	out := map[string]string{"host.docker.internal": HostGateway, "host.containers.internal": HostGateway}
 	for _, ep := range v.EndpointsOf(n.ID) {
@@ -73,8 +73,8 @@ func (v *View) hostsEntries(n *Network, p *Policy) map[string]string {
 	return out
 }
 
-// hostsFileWarning says what to write for a name that containers resolve without a DNS query. It returns "" for other destinations,
-// and if the policy allows the address too.
+// hostsFileWarning returns a warning with advice if d names a hosts file entry, which containers resolve without a DNS
+// query. It returns "" for other destinations, and if the policy also allows the address.
 func (v *View) hostsFileWarning(n *Network, p *Policy, d Destination, entries map[string]string) string {
 	name := d.Name
 	if suffix, wildcard := strings.CutPrefix(d.Name, "*"); wildcard {

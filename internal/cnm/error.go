@@ -14,13 +14,13 @@ const (
 	Invalid     Kind = "invalid"        // the request is malformed: change it
 	NotFound    Kind = "not found"      // the thing named does not exist
 	Exists      Kind = "already exists" // the name, id or address is taken
-	Forbidden   Kind = "forbidden"      // the state of things does not allow it now
+	Forbidden   Kind = "forbidden"      // the current state does not allow it
 	Exhausted   Kind = "exhausted"      // a pool, port range or limit is used up
 	Unavailable Kind = "unavailable"    // a service we depend on does not answer
 	Timeout     Kind = "timeout"        // it took too long
-	Conflict    Kind = "conflict"       // another process changed it meanwhile: try again
+	Conflict    Kind = "conflict"       // another process changed it concurrently: retry
 	Unsupported Kind = "unsupported"    // this build or kernel cannot do it
-	Internal    Kind = "internal"       // a defect, or a failure of the machine
+	Internal    Kind = "internal"       // a bug, or a system failure
 )
 
 // Error implements error.
@@ -30,7 +30,7 @@ func (k Kind) Error() string { return string(k) }
 type Error struct {
 	// Op is the operation and its subject, as in `create network "web"`.
 	Op string
-	// Kind is never empty.
+	// Kind classifies the error. It is never empty.
 	Kind Kind
 	// Err is the cause; it is never nil.
 	Err error
@@ -73,7 +73,8 @@ func Wrap(op string, err error) error {
 	return &Error{Op: op, Kind: KindOf(err), Err: err}
 }
 
-// At gives an error its subject, and the place where a user has declared that, such as "shop.yaml:3"; it may be empty.
+// At prefixes err with its subject and, unless where is empty, with the position of its declaration, such as
+// "shop.yaml:3".
 func At(where, subject string, err error) error {
 	if err = Wrap(subject, err); where != "" {
 		err = Wrap(where, err)
@@ -86,8 +87,8 @@ func Kinds() []Kind {
 	return []Kind{Invalid, NotFound, Exists, Forbidden, Exhausted, Unavailable, Timeout, Conflict, Unsupported, Internal}
 }
 
-// KindOf returns the kind of the outermost error that has one, or else the first of Kinds
-// that the error says it is; Internal otherwise.
+// KindOf returns the kind of the outermost error in the chain that has one. Otherwise it returns the first of Kinds
+// that err matches with errors.Is, or Internal.
 func KindOf(err error) Kind {
 	var e *Error
 	if errors.As(err, &e) {

@@ -1,6 +1,6 @@
 package cnm
 
-// FlatNamespace is Sandbox.Namespace as the fields that the first release had. It is a read-only copy: only
+// FlatNamespace mirrors Sandbox.Namespace in the fields that the first release exposed. It is a read-only copy: only
 // libnetwork.Inspector.Records fills it in, and it is neither stored nor read.
 type FlatNamespace struct {
 	// Key and Identity are Namespace.Path and Namespace.Identity.
@@ -10,7 +10,7 @@ type FlatNamespace struct {
 	Host, Handover, Foreign, External, Ready bool
 }
 
-// Flatten returns the namespace in the form of the first release.
+// Flatten converts a Namespace to the fields that the first release exposed.
 func Flatten(n Namespace) FlatNamespace {
 	return FlatNamespace{
 		Key: n.Path, Identity: n.Identity, Host: n.Kind == HostNamespace, Handover: n.Kind == Handover, Foreign: n.Kind == Given,

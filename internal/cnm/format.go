@@ -8,16 +8,18 @@ import (
 
 // Each host of a cluster publishes its format: a number that grows with each release that adds options to shared records.
 
-// EgressOptionsFormat is the format that added Egress.KeepOpen, Destination.Lookup and Destination.Network.
+// EgressOptionsFormat is the record format version that added Egress.KeepOpen, Destination.Lookup and
+// Destination.Network.
 const EgressOptionsFormat = 5
 
 // ServiceRangesFormat is the format that added PortEnd to the published ports of services.
 const ServiceRangesFormat = 5
 
-// Requirement is an option that only hosts of some format implement. The zero Requirement is met by all hosts.
+// Requirement states the minimum record format version that every host must support before an option can be used. All
+// hosts meet the zero Requirement.
 type Requirement struct {
 	Format int
-	// Option names it in messages.
+	// Option is the option's name, for error messages.
 	Option string
 }
 
@@ -80,8 +82,8 @@ func (v *View) HostsBelow(format int) []string {
 	return slices.Compact(names)
 }
 
-// Require returns an Unsupported error that names the hosts which do not meet a requirement, if there are any. Requirements that
-// are among existing are skipped, so that a host that was rolled back blocks no other change.
+// Require returns an Unsupported error that names the hosts too old for any of the wanted requirements. It skips
+// requirements listed in existing, so that a downgraded host does not block unrelated changes.
 func (v *View) Require(wanted, existing []Requirement) error {
 	for _, r := range wanted {
 		if hosts := v.HostsBelow(r.Format); len(hosts) > 0 && !slices.Contains(existing, r) {

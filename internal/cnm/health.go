@@ -22,12 +22,13 @@ type (
 	healthKey struct{ endpointID, service string }
 )
 
-// remoteService is a service whose record another host keeps.
+// remoteService identifies a service owned by another host, with its health check.
 type remoteService struct{ id, check string }
 
 // serviceIndex is part of Records, and guarded by its lock.
 type serviceIndex struct {
-	// services and backends have this host's endpoints by ID. The backends are those with the name among MemberOf.
+	// services and backends index this host's endpoints by network and name, then by endpoint ID. A backend is listed
+	// under each name in its MemberOf.
 	services, backends map[nameKey]map[string]*Endpoint
 	// remote has the services of other hosts, by network ID and name.
 	remote map[string]map[string][]remoteService
@@ -43,29 +44,30 @@ func newServiceIndex() serviceIndex {
 	}
 }
 
-// ServiceCheck reports whether a network has a service with a name or alias on any host, and returns its health check. It ignores
-// the view's uncommitted changes.
+// ServiceCheck reports whether any host has a service with the given name or alias in the network, and returns its
+// health check. It ignores the view's uncommitted changes.
 func ServiceCheck(v *View, networkID, name string) (check string, exists bool) {
 	v.records.mu.RLock()
 	defer v.records.mu.RUnlock()
 	return v.records.serviceCheck(nameKey{networkID, name})
 }
 
-// serviceCheck returns the greatest check of the services with a name, so that an implied service that is named like another's alias
-// does not turn the check off.
+// serviceCheck returns the health check of the services with the given name. If there are several it takes the
+// lexically greatest, so that an implied service named like another service's alias does not disable the check.
 func (r *Records) serviceCheck(key nameKey) (check string, exists bool) {
 	for _, service := range r.services[key] {
 		check, exists = max(check, service.HealthCheck), true
 	}
 	for _, service := range r.remote[key.networkID][key.name] {
-		if r.endpoints[service.id] == nil { // or it is moving to this host
+		if r.endpoints[service.id] == nil { // skip a service that is moving to this host
 			check, exists = max(check, service.check), true
 		}
 	}
 	return check, exists
 }
 
-// HealthOf returns nil for a backend that passes the service's health check, and if there is no check.
+// HealthOf returns the failure record of a backend, or nil if it passes the service's health check or there is no
+// check.
 func HealthOf(v *View, endpointID, service string) *Health {
 	v.records.mu.RLock()
 	defer v.records.mu.RUnlock()
@@ -81,8 +83,9 @@ func (v *View) drainEnded(ep *Endpoint) bool {
 	return is && until.Equal(ep.DrainUntil)
 }
 
-// Backends returns this host's endpoints that may have become ready or unready by a committed change although their records
-// stay: by health, by their runtime's report, by the end of a drain, or because a service has come, gone or changed its check.
+// Backends returns the local endpoints whose readiness the committed change may have altered without changing their
+// records: through a health check, a runtime report, the end of a drain, or a service being created, deleted or given
+// another check.
 func (c *Change) Backends() []*Endpoint { return c.backends }
 
 // backendChanges collects the result of Change.Backends during Records.Put.
@@ -116,7 +119,7 @@ func (r *Records) indexEndpoint(was, is *Endpoint, changes backendChanges) {
 	}
 }
 
-// eachName calls do for each entry that an endpoint has in the index.
+// eachName calls do with the index and key of each entry that ep has in the service index.
 func (r *Records) eachName(ep *Endpoint, do func(map[nameKey]map[string]*Endpoint, nameKey)) {
 	switch {
 	case ep == nil:
@@ -131,7 +134,7 @@ func (r *Records) eachName(ep *Endpoint, do func(map[nameKey]map[string]*Endpoin
 	}
 }
 
-// indexRemote replaces the services that other hosts have in a network.
+// indexRemote updates the index of other hosts' services in one network.
 func (r *Records) indexRemote(p Pair[Elsewhere], changes backendChanges) {
 	networkID := p.one().NetworkID
 	was, is := r.remote[networkID], remoteServices(p.Is)
@@ -174,14 +177,14 @@ func (r *Records) putHealth(c *Change, changes backendChanges) {
 		h := p.one()
 		key, ep := healthKey{h.EndpointID, h.Service}, r.endpoints[h.EndpointID]
 		if ep == nil || r.backends[nameKey{ep.NetworkID, h.Service}][ep.ID] == nil {
-			continue // it has left since the check
+			continue // the backend was removed after the check ran
 		}
 		wasReady := r.health[key] == nil
 		r.health[key] = p.Is
 		if check, _ := r.serviceCheck(nameKey{ep.NetworkID, h.Service}); p.Is == nil || check == "" {
 			delete(r.health, key)
 		}
-		if wasReady != (r.health[key] == nil) { // a new reason alone is not worth telling other hosts
+		if wasReady != (r.health[key] == nil) { // only a change of readiness is published, not a new reason
 			changes.endpoints[ep.ID] = true
 		}
 	}

@@ -6,21 +6,22 @@ import (
 	"strings"
 )
 
-// ImageLabels says which of a container's labels come from its image. A runtime merges them, so a label that the operator has set to
-// the image's value counts as the image's.
+// ImageLabels records which of a container's labels come from its image. Runtimes merge image and container labels, so
+// a label that the operator set to the image's value counts as the image's.
 type ImageLabels struct {
-	// Known says that the image was read, and Keys has its labels. Otherwise any label may be the image's.
+	// Known is true if the image could be inspected; Keys then lists its label keys. Otherwise any label may come from
+	// the image.
 	Known bool     `json:"known,omitempty"`
 	Keys  []string `json:"keys,omitempty"`
-	// Distrusted says that the image's labels grant nothing.
+	// Distrusted is true if the image's labels must not grant access in policies.
 	Distrusted bool `json:"distrusted,omitempty"`
 }
 
-// distrustedPrefix is put before the keys of distrusted labels, so that no host takes them for a source or a destination. No runtime
-// can report a label with this prefix.
+// distrustedPrefix is prepended to the keys of distrusted labels, so that no host matches them as a policy's source or
+// destination. No runtime can report a label with this prefix.
 const distrustedPrefix = "dnet.image."
 
-// key returns the key by which policies know a label.
+// key returns the key under which policies see a label: with distrustedPrefix if the label is distrusted.
 func (i ImageLabels) key(label string) string {
 	if i.Distrusted && (!i.Known || slices.Contains(i.Keys, label)) {
 		return distrustedPrefix + label
@@ -28,7 +29,8 @@ func (i ImageLabels) key(label string) string {
 	return label
 }
 
-// withImageLabels returns the labels with the distrusted ones under their own keys.
+// withImageLabels returns labels with each distrusted label also present under its original key, unless that key is
+// already set.
 func withImageLabels(labels map[string]string) map[string]string {
 	var out map[string]string
 	for key, value := range labels {
@@ -47,8 +49,9 @@ func withImageLabels(labels map[string]string) map[string]string {
 	return out
 }
 
-// AppliesTo reports whether a policy of the network selects a container. A distrusted label counts only if no policy of the same
-// direction selects the container without it: then it closes the container, and otherwise it would open it further.
+// AppliesTo reports whether policy p of network n selects a container with these labels. A distrusted image label
+// counts only if no other policy of the same direction selects the container without it. That way it can restrict a
+// container, but never grant more access.
 func AppliesTo(n *Network, p *Policy, labels map[string]string) bool {
 	if Selected(p.To, labels) {
 		return true

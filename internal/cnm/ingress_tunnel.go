@@ -27,8 +27,8 @@ type IngressTunnel struct {
 type IngressPeer struct {
 	// ID is the host's engine ID.
 	ID string `json:"id"`
-	// Number identifies the host in connection marks, from 1 on. It must not change while connections are open. It is zero in an
-	// idle tunnel.
+	// Number identifies the host in connection marks, starting at 1. It must not change while connections are open. It
+	// is zero in an idle tunnel.
 	Number int `json:"number"`
 	// Address is the host's VTEP, and Sources are the addresses that it may send from.
 	Address netip.Addr   `json:"address"`

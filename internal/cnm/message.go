@@ -6,19 +6,19 @@ import (
 	"time"
 )
 
-// Message informs another process, sooner or later, that something which it made or allocated
-// for us has ended. It is recorded before the process may have made it, or with the change
-// that ends it, and deleted once it is delivered.
+// Message is an outbox entry that tells a plugin or the cluster store to release something it created or allocated for
+// this host. It is stored before the call that creates the resource, or with the change that deletes it, and is removed
+// once delivered.
 type Message struct {
 	Schema int `json:"schema"`
-	// Driver is the plugin that made Network, and Endpoint on it if that is not nil. It is
-	// empty in messages to address managers.
+	// Driver is the plugin that created Network and, if it is not nil, Endpoint. It is empty in messages to IPAM
+	// drivers.
 	Driver   string    `json:"driver,omitempty"`
 	Network  *Network  `json:"network,omitempty"`
 	Endpoint *Endpoint `json:"endpoint,omitempty"`
 	// Left says that the endpoint has left its sandbox.
 	Left bool `json:"left,omitempty"`
-	// Ended says that the endpoint, or the network if there is none, has ended.
+	// Ended is true if Endpoint was deleted or, if Endpoint is nil, Network was.
 	Ended bool `json:"ended,omitempty"`
 
 	// Claim, in a message to the cluster store, is the change of Network that may have reached only the store, or only this
@@ -27,28 +27,30 @@ type Message struct {
 	// NotBefore is the earliest time at which a ClaimMove is rolled back.
 	NotBefore time.Time `json:"notBefore,omitzero"`
 
-	// IPAM is the address manager that Address of Pool goes back to; an Address that is not
-	// valid stands for the pool.
+	// IPAM names the IPAM driver to which Address of Pool is released. If Address is invalid, the pool itself is
+	// released.
 	IPAM    string     `json:"ipam,omitempty"`
 	Pool    string     `json:"pool,omitempty"`
 	Address netip.Addr `json:"address,omitzero"`
 }
 
-// Claim is a change of a network in the cluster store.
+// Claim identifies the kind of a pending change to a network in the cluster store.
 type Claim string
 
-// The records of the host decide: a creation or deletion that they lack is rolled back, and policies that they have are published.
+// Kinds of Claim. This host's records decide the outcome: a creation or deletion that they do not show is rolled back
+// in the cluster store, and the policies that they hold are published.
 const (
 	ClaimCreate   Claim = "create"
 	ClaimDelete   Claim = "delete"
 	ClaimPolicies Claim = "policies"
 )
 
-// ClaimMove is for an Endpoint that this host has deleted for another host to create. It is created here again if no host has it.
+// ClaimMove marks an Endpoint that this host deleted so that another host could create it. If no host has it, it is
+// re-created here.
 const ClaimMove Claim = "move"
 
-// Key names the message among all: a newer one takes the place of an older one. Sorted by their keys,
-// messages about addresses come before those about their pools, and endpoints before networks.
+// Key returns the message's outbox key; a newer message replaces an older one with the same key. In key order,
+// addresses come before their pools, and endpoints before their networks.
 func (m *Message) Key() string {
 	switch {
 	case m.Claim == ClaimMove && m.Endpoint != nil:
@@ -65,7 +67,7 @@ func (m *Message) Key() string {
 	return "driver/" + m.Driver + "/network/" + m.Network.ID
 }
 
-// To names the process that gets the message.
+// To describes the message's recipient, for logs and errors.
 func (m *Message) To() string {
 	if m.Claim != "" {
 		return "the cluster store"

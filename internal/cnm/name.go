@@ -5,10 +5,10 @@ import (
 	"unicode"
 )
 
-// longestID is how long an id may be, in bytes: as the name of a file (NAME_MAX).
+// longestID is the maximum length of an ID in bytes. IDs are used as file names, so it equals NAME_MAX.
 const longestID = 255
 
-// CheckID accepts what is safe as a key in a store and in a file name.
+// CheckID returns an error unless id is safe to use as a store key and as a file name.
 func CheckID(id string) error {
 	if id == "" || len(id) > longestID || id == "." || id == ".." {
 		return ErrInvalidID(id)
@@ -21,7 +21,7 @@ func CheckID(id string) error {
 	return nil
 }
 
-// CheckPrintable accepts any text that is not blank and can be printed.
+// CheckPrintable returns an error if name is blank or contains control characters.
 func CheckPrintable(name string) error {
 	if strings.TrimSpace(name) == "" || strings.ContainsFunc(name, unicode.IsControl) {
 		return ErrInvalidName(name)

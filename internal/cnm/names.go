@@ -29,11 +29,13 @@ type Named struct {
 	Addresses []netip.Addr
 	Service   bool
 	ServiceOptions
-	// Withheld maps the services that send the endpoint no new connections to the reason. These names are not in Names.
+	// Withheld maps each service that currently sends the endpoint no new connections to the reason. These service
+	// names are omitted from Names.
 	Withheld map[string]string
 	// Ended is true once a drain is over, so clients must forget their connections to the endpoint.
 	Ended bool
-	// Down is true if the endpoint's host is unreachable, and Bypassed if names are withheld for that reason.
+	// Down is true if the endpoint's host is unreachable. Bypassed is true if the endpoint was removed from services
+	// for that reason.
 	Down, Bypassed bool
 	// Lost is true if its host is in Elsewhere.Lost.
 	Lost bool
@@ -68,8 +70,8 @@ type Backend struct {
 // Names lists the connected endpoints and the services of one network.
 type Names []Named
 
-// Service returns the service with a name or alias. If there is none, it returns a stand-in whose backends are the endpoints
-// with that name.
+// Service returns the service with the given name or alias. If there is none, it returns a placeholder whose backends
+// are the endpoints with that name.
 func (all Names) Service(name string) Named {
 	out := Named{Names: []string{name}}
 	for _, one := range all {
@@ -115,7 +117,7 @@ func (v *View) Names(networkID string) (out Names) {
 	}
 	for id, r := range remote.Endpoints {
 		if len(r.Names) == 0 || r.Service && v.Endpoint(id) != nil {
-			continue // it is not connected, or is a service that is moving to this host
+			continue // not connected, or a service that is moving to this host
 		}
 		out = append(out, Named{
 			ID: id, Host: r.Node, Names: r.Names, Addresses: r.Addresses, Service: r.Service, ServiceOptions: r.ServiceOptions, Withheld: r.Withheld, Ended: r.Ended,
@@ -126,8 +128,9 @@ func (v *View) Names(networkID string) (out Names) {
 	return out
 }
 
-// bypassDownHosts withholds the aliases and services of endpoints whose hosts are down. A name that no other endpoint has stays: if
-// probes would remove every backend, they are more likely wrong than right, and there is nothing to gain.
+// bypassDownHosts removes endpoints on unreachable hosts from their aliases and services. It keeps a name that no
+// reachable endpoint has: probes that would remove every backend are more likely wrong than right, and removing it
+// gains nothing.
 func (all Names) bypassDownHosts() {
 	if !slices.ContainsFunc(all, func(one Named) bool { return one.Down }) {
 		return
@@ -194,7 +197,8 @@ func serviceNames(service *Endpoint) []string {
 	return append([]string{service.Name}, service.MyAliases...)
 }
 
-// withheld returns why a backend gets no new connections of a service. An alias that names no service is never withheld.
+// withheld returns the reason why a service sends the backend no new connections, or "" if it is ready. An alias that
+// is not a service's name is never withheld.
 func withheld(v *View, ep *Endpoint, sb *Sandbox, service string) string {
 	if ep.Disabled || sb.Runtime.Health != "" {
 		_, exists := ServiceCheck(v, ep.NetworkID, service)

@@ -10,9 +10,9 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// This file makes drafts of options, addresses and subnets that come as text.
+// This file parses textual options, addresses and subnets into drafts.
 
-// Options that stand for a field of a record, whatever the driver.
+// Driver-independent option keys that map to a field of the record.
 const (
 	optEnableIPv4 = "com.docker.network.enable_ipv4"
 	optEnableIPv6 = "com.docker.network.enable_ipv6"
@@ -20,13 +20,14 @@ const (
 	optMAC        = "com.docker.network.endpoint.macaddress"
 )
 
-// SetOption gives a draft an option: one of the driver's, unless it stands for a field of the record.
+// SetOption sets an option on a network draft. Well-known keys set the matching field; all others are stored as driver
+// options.
 func (n *Network) SetOption(key, value string) error {
 	var flag *bool
 	switch key {
 	case optEnableIPv4:
 		flag = &n.EnableIPv4
-	case optEnableIPv6, "EnableIPv6": // 2017's drivers called it so
+	case optEnableIPv6, "EnableIPv6": // the name used by legacy drivers
 		flag = &n.EnableIPv6
 	case optInternal, "Internal":
 		flag = &n.Internal
@@ -61,7 +62,8 @@ func EncryptByDefault(draft *Network) {
 	}
 }
 
-// SetOption gives a draft an option: one of the driver's, or the MAC address.
+// SetOption sets an option on an endpoint draft. The MAC address option sets MAC; all others are stored as driver
+// options.
 func (e *Endpoint) SetOption(key, value string) error {
 	if key == optMAC {
 		return e.SetMAC(value)
@@ -70,7 +72,7 @@ func (e *Endpoint) SetOption(key, value string) error {
 	return nil
 }
 
-// SetMAC makes a draft ask for a MAC address; an empty one leaves the choice to the driver.
+// SetMAC parses text as the draft's requested MAC address. If it is empty, the driver chooses one.
 func (e *Endpoint) SetMAC(text string) (err error) {
 	if text == "" {
 		e.MAC = netstate.MAC{}
@@ -92,9 +94,9 @@ func set(options *map[string]string, key, value string) {
 	(*options)[key] = value
 }
 
-// AddNames adds further names, each once.
+// AddNames adds network-wide aliases to the endpoint, skipping empty and duplicate names.
 func (e *Endpoint) AddNames(names ...string) {
-	e.MyAliases = slices.Clone(e.MyAliases) // a published record may have the same
+	e.MyAliases = slices.Clone(e.MyAliases) // the slice may be shared with a published record
 	for _, name := range names {
 		if name != "" && !slices.Contains(e.MyAliases, name) {
 			e.MyAliases = append(e.MyAliases, name)
@@ -102,10 +104,10 @@ func (e *Endpoint) AddNames(names ...string) {
 	}
 }
 
-// SetAddresses makes a draft ask for addresses. The zero Addr leaves the choice to the address manager.
+// SetAddresses sets the draft's requested addresses. For a zero Addr, the IPAM driver chooses one.
 func (e *Endpoint) SetAddresses(ipv4, ipv6 netip.Addr, linkLocal []netip.Addr) {
 	ipv4, ipv6 = ipv4.Unmap(), ipv6.Unmap()
-	// The length is the subnet's in the end.
+	// Allocation later replaces these prefix lengths with the subnet's.
 	e.IPv4, e.IPv6, e.LinkLocal = netip.PrefixFrom(ipv4, ipv4.BitLen()), netip.PrefixFrom(ipv6, ipv6.BitLen()), nil
 	for _, address := range linkLocal {
 		bits := 64 // RFC 4291 section 2.5.6
@@ -116,7 +118,7 @@ func (e *Endpoint) SetAddresses(ipv4, ipv6 netip.Addr, linkLocal []netip.Addr) {
 	}
 }
 
-// SetNamespace says of a draft whose its namespace is to be, once.
+// SetNamespace sets the draft's network namespace. It returns an error if a different kind was already chosen.
 func (s *Sandbox) SetNamespace(n Namespace) error {
 	if had := s.Namespace.Kind; had != Own && had != n.Kind {
 		return invalid("namespace: kinds %q and %q conflict; omit one of the options", had, n.Kind)
@@ -163,7 +165,7 @@ func parsePrefix(what, text string) (netip.Prefix, error) {
 	return p, nil
 }
 
-// parseAddr takes 192.0.2.1 and, as callers of 2017 also write, 192.0.2.1/24.
+// parseAddr parses an IP address. It also accepts CIDR form, such as 192.0.2.1/24, which legacy callers use.
 func parseAddr(what, text string) (netip.Addr, error) {
 	if text == "" {
 		return netip.Addr{}, nil

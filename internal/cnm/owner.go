@@ -1,18 +1,17 @@
 package cnm
 
-// LabelOwner is the label of networks and endpoints that were declared together. Its value names the declaration, which
-// alone changes and deletes them.
+// LabelOwner is the label that marks networks and endpoints created by a declaration. Its value is the declaration's
+// name; only that declaration changes or deletes them.
 const LabelOwner = "dnet.owner"
 
-// Owner returns the owner of the network's parts.
+// Owner returns the owner name that marks the network's kernel state.
 func (n *Network) Owner() string { return "network/" + n.ID }
 
-// ParentOwner returns the owner of a link of the host that several networks use as
-// their parent.
+// ParentOwner returns the owner name that marks a host interface shared by several networks as their parent.
 func ParentOwner(link string) string { return "parent/" + link }
 
-// Owner returns the owner of the endpoint's parts.
+// Owner returns the owner name that marks the endpoint's kernel state.
 func (e *Endpoint) Owner() string { return "endpoint/" + e.ID }
 
-// Owner returns the owner of the sandbox's own parts.
+// Owner returns the owner name that marks the sandbox's own kernel state.
 func (s *Sandbox) Owner() string { return "sandbox/" + s.ID }

@@ -1,6 +1,6 @@
 package cnm
 
-// Peer is a node of a cluster that has a network.
+// Peer is a cluster node that participates in a network.
 type Peer struct {
 	// Name is the node's unique name.
 	Name string

@@ -14,22 +14,22 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Policy says who may reach containers of a network. Everybody reaches a container that no policy selects. One that is
-// selected is reached by those only whom one of its policies names, at the ports that this policy names, and by answers to
-// what it has sent. A policy with Egress says instead where the containers may connect to.
+// Policy restricts inbound traffic to containers of a network. A container that no policy selects accepts all traffic.
+// A selected container accepts only the sources and ports that one of its policies allows, and replies to its own
+// connections. If Egress is set, the policy restricts outbound traffic instead.
 type Policy struct {
 	// Name is unique in the network.
 	Name    string    `json:"name"`
 	Created time.Time `json:"created"`
 	// Labels belong to the user; nothing here interprets them.
 	Labels map[string]string `json:"labels,omitempty"`
-	// Number is by which the packet filter knows the policy; zero in drafts.
+	// Number identifies the policy in firewall rules. It is zero in drafts.
 	Number uint32 `json:"number"`
 	// To selects the containers with all of these labels; without any it selects the whole network.
 	To map[string]string `json:"to,omitempty"`
-	// From are those who may; none stands for nobody.
+	// From lists the allowed sources. An empty list allows none.
 	From []PolicyPeer `json:"from,omitempty"`
-	// Ports are those that may be reached; none stands for everything.
+	// Ports lists the allowed destination ports. An empty list allows all traffic.
 	Ports []PolicyPorts `json:"ports,omitempty"`
 	// Source is the absolute path of the file that declared the object, if there is one.
 	Source string `json:"source,omitempty"`
@@ -37,27 +37,27 @@ type Policy struct {
 	Egress *Egress `json:"egress,omitempty"`
 }
 
-// PolicyPeer names some who may reach a container. One of its fields is set.
+// PolicyPeer is a traffic source that a policy allows. Exactly one of its fields is set.
 type PolicyPeer struct {
-	// Everybody is whoever gets to the container otherwise.
+	// Everybody matches any source that could reach the container without policies.
 	Everybody bool `json:"everybody,omitempty"`
-	// Labels are all those that a container of the same network must have.
+	// Labels matches containers in the same network that have all of these labels.
 	Labels map[string]string `json:"labels,omitempty"`
-	// Network is the name of a network: containers that are there, too, and whoever comes with an address of its subnets. The
-	// policy's own network stands for all containers in it.
+	// Network matches containers that are also attached to the named network, and any source address in its subnets.
+	// The policy's own network matches just its containers.
 	Network string `json:"network,omitempty"`
-	// Prefix has the addresses of those who may, wherever they are.
+	// Prefix matches any source address in this prefix.
 	Prefix netip.Prefix `json:"prefix,omitzero"`
 }
 
-// PolicyPorts are ports of a protocol, from Port up to PortEnd; those of ICMP are zero.
+// PolicyPorts is an inclusive port range, Port to PortEnd, of one protocol. Both are zero for ICMP.
 type PolicyPorts struct {
-	Protocol uint8  `json:"protocol"` // IANA protocol number; that of ICMP stands for both versions
+	Protocol uint8  `json:"protocol"` // IANA protocol number; ICMP includes ICMPv6
 	Port     uint16 `json:"port,omitempty"`
 	PortEnd  uint16 `json:"portEnd,omitempty"`
 }
 
-// Words of policies that stand for no label, address or port.
+// Keywords in the text form of policies.
 const (
 	PolicyEverybody = "all"
 	PolicyNobody    = "none"
@@ -65,7 +65,7 @@ const (
 	policyPing      = "icmp"
 )
 
-// ErrNoPorts refuses an empty list of ports in a declaration: it reads as "no port" and would allow all.
+// ErrNoPorts is the error for an empty port list in a declaration, which looks like "no ports" but would allow all.
 var ErrNoPorts = invalid("the list of ports is empty; omit it to allow all ports, or write from: [none] to allow nothing")
 
 // ParsePolicy reads the sources and ports of a policy. Policy.Check validates the result.
@@ -120,7 +120,7 @@ func ParsePolicyPeer(text string) (PolicyPeer, error) {
 	return PolicyPeer{Prefix: prefix}, nil
 }
 
-// String returns what ParsePolicyPeer reads.
+// String formats the source in the syntax of ParsePolicyPeer.
 func (p PolicyPeer) String() string {
 	switch {
 	case p.Everybody:
@@ -156,7 +156,7 @@ func ParsePolicyPorts(text string) (PolicyPorts, error) {
 	return p, p.check()
 }
 
-// String returns what ParsePolicyPorts reads.
+// String formats the range in the syntax of ParsePolicyPorts.
 func (p PolicyPorts) String() string {
 	protocol := netstate.Protocol(p.Protocol)
 	switch {
@@ -182,7 +182,8 @@ func (p PolicyPorts) check() error {
 	return nil
 }
 
-// Check refuses a policy that cannot be carried out on any network. It is for input: stored policies load unchecked.
+// Check validates a policy independently of its network. It is meant for user input: stored policies are loaded
+// unchecked.
 func (p *Policy) Check() error {
 	if err := checkPolicyName(p.Name); err != nil {
 		return err
@@ -215,7 +216,8 @@ func (p *Policy) Check() error {
 	return nil
 }
 
-// longestPolicyName is that of a DNS label (RFC 1035 section 2.3.4): more is no name that people type.
+// longestPolicyName is the maximum length of a policy name, the same as for a DNS label (RFC 1035 section 2.3.4).
+// Nobody types a longer one.
 const longestPolicyName = 63
 
 func checkPolicyName(name string) error {
@@ -228,11 +230,11 @@ func checkPolicyName(name string) error {
 	return nil
 }
 
-// NumberPolicies gives a network's new policies numbers that no other policy has. Those of networks that all hosts have are from the
-// upper half: another host does not know which of the others are taken here.
+// NumberPolicies assigns an unused Number to each new policy of the network. Cluster networks use the upper half of the
+// range, because other hosts do not know which numbers this host's local networks use.
 func (n *Network) NumberPolicies(v *View) { n.NumberPoliciesAmong(PolicyNumbers(v)) }
 
-// PolicyNumbers returns the numbers that policies have.
+// PolicyNumbers returns the set of policy numbers in use in all networks.
 func PolicyNumbers(v *View) map[uint32]bool {
 	taken := make(map[uint32]bool)
 	for _, n := range v.Networks() {
@@ -243,7 +245,8 @@ func PolicyNumbers(v *View) map[uint32]bool {
 	return taken
 }
 
-// NumberPoliciesAmong is NumberPolicies for one of many networks. It adds the new numbers to taken.
+// NumberPoliciesAmong is like NumberPolicies, but takes the set of used numbers and adds the new ones to it, so that
+// callers can number many networks in a row.
 func (n *Network) NumberPoliciesAmong(taken map[uint32]bool) {
 	const upper = 1 << 31
 	for i := range n.Policies {
@@ -262,7 +265,7 @@ func (n *Network) NumberPoliciesAmong(taken map[uint32]bool) {
 	}
 }
 
-// String returns what the policy says, as it is typed.
+// String returns the policy's rule in command-line syntax.
 func (p *Policy) String() string {
 	if p.Egress != nil {
 		return p.egressString()
@@ -294,25 +297,26 @@ func (n *Network) Policy(name string) *Policy {
 	return nil
 }
 
-// LabelName is the label that each container has for policies, unless it was given another value: its names in the network, and those
-// of services that it is a member of, one a line. Containers that other engines have made may have no other one.
+// LabelName is the implicit label that lets policies select a container by name. Unless set explicitly, its value lists
+// the container's names in the network and the names of its services, one per line. It may be the only label of a
+// container created by another runtime.
 const LabelName = "name"
 
-// names returns what the endpoint is called, the name that people know first.
+// names returns the endpoint's name, aliases and service, one per line, as the value of LabelName.
 func (e *Endpoint) names() string {
 	names := []string{e.Name}
 	if e.Anonymous {
-		names = nil // it is made of ids
+		names = nil // the name is generated from IDs
 	}
 	return strings.Join(append(names, e.MemberOf()...), "\n")
 }
 
-// LabelsOf returns the labels by which policies know an endpoint: its own, those of its sandbox that are text, and those
-// that its runtime reports, in this order of precedence.
+// LabelsOf returns the labels that policies match an endpoint against. In order of precedence, these are its own
+// labels, its sandbox's string labels, and the labels that its runtime reports.
 func LabelsOf(ep *Endpoint, sb *Sandbox) map[string]string {
 	out := map[string]string{LabelName: ep.names()}
 	if ep.Labels[LabelCNIContainer] != "" && ep.Labels[LabelPodmanName] == "" {
-		out[LabelRuntimeLabels] = LabelsUnavailable // CNI passes none
+		out[LabelRuntimeLabels] = LabelsUnavailable // CNI does not pass container labels
 	}
 	if sb != nil {
 		if name := sb.Runtime.Name; name != "" && !slices.Contains(ep.MyAliases, name) {
@@ -331,8 +335,8 @@ func LabelsOf(ep *Endpoint, sb *Sandbox) map[string]string {
 	return out
 }
 
-// SharedNetworks returns the names of the networks that a container is in, as policies of one of them know them. For a network of
-// several hosts only such networks count, as others are not the same on all hosts.
+// SharedNetworks returns the names of a container's networks that policies of n can refer to. If n is a cluster
+// network, only cluster networks count, because local networks differ between hosts.
 func SharedNetworks(v *View, sandboxID string, n *Network) (names []string) {
 	for _, ep := range v.Members(sandboxID) {
 		if other := v.Network(ep.NetworkID); other != nil && (n.Scope != Global || other.Scope == Global) {
@@ -343,14 +347,15 @@ func SharedNetworks(v *View, sandboxID string, n *Network) (names []string) {
 	return slices.Compact(names)
 }
 
-// Names reports whether one of those who may is a container of the policy's network, known by its labels and its networks.
+// Names reports whether any source in p.From matches a container in the policy's network with the given labels and
+// networks.
 func (p *Policy) Names(labels map[string]string, networks []string) bool {
 	return slices.ContainsFunc(p.From, func(peer PolicyPeer) bool {
 		return len(peer.Labels) > 0 && Selected(peer.Labels, labels) || peer.Network != "" && slices.Contains(networks, peer.Network)
 	})
 }
 
-// Selected reports whether labels are among others: those that a policy asks for among those of a container.
+// Selected reports whether the labels in has match every label of the selector by.
 func Selected(by, has map[string]string) bool {
 	for key, value := range by {
 		there, is := has[key]

@@ -11,8 +11,8 @@ import (
 	"slices"
 )
 
-// Selecting returns the network's ingress policies that select a container with these labels. While the labels are pending,
-// any policy may turn out to select it. So if none does yet, it gets one with Number zero that allows nothing.
+// Selecting returns the network's ingress policies that select a container with these labels. While the labels are
+// pending, any policy might select the container, so if none does yet it returns a deny-all policy with Number zero.
 func Selecting(n *Network, labels map[string]string) (out []*Policy) {
 	ingress := false
 	for i := range n.Policies {
@@ -27,12 +27,13 @@ func Selecting(n *Network, labels map[string]string) (out []*Policy) {
 	return out
 }
 
-// Covers reports whether a policy's ports include one. The port of ICMP is zero.
+// Covers reports whether the policy's ports include the given protocol and port. Use port zero for ICMP.
 func Covers(p *Policy, protocol uint8, port uint16) bool {
 	return len(p.Ports) == 0 || slices.ContainsFunc(p.Ports, func(r PolicyPorts) bool { return r.Protocol == protocol && r.Port <= port && port <= r.PortEnd })
 }
 
-// MergePorts returns ports as ranges that have none in common. No ports stand for the zero PolicyPorts, which is everything.
+// MergePorts merges overlapping port ranges. For an empty list it returns the zero PolicyPorts, which matches
+// everything.
 func MergePorts(ports []PolicyPorts) (out []PolicyPorts) {
 	if len(ports) == 0 {
 		return []PolicyPorts{{}}
@@ -51,8 +52,9 @@ func MergePorts(ports []PolicyPorts) (out []PolicyPorts) {
 	return out
 }
 
-// InheritedFrom returns those of a container's endpoints whose policies also apply to the container's own published ports, when these
-// enter by another endpoint: its first one with external access, and those on overlay networks. So connecting a network opens no port.
+// InheritedFrom returns the endpoints among members whose policies also protect the container's published ports when
+// traffic arrives through entry: the first endpoint with external access, and those on overlay networks. This ensures
+// that connecting another network never opens a port.
 func InheritedFrom(members []*Endpoint, entry *Endpoint) (out []*Endpoint) {
 	first := true
 	for _, ep := range slices.SortedStableFunc(slices.Values(members), func(a, b *Endpoint) int { return cmp.Compare(a.Order, b.Order) }) {
@@ -67,8 +69,8 @@ func InheritedFrom(members []*Endpoint, entry *Endpoint) (out []*Endpoint) {
 	return out
 }
 
-// RightsOf returns a digest of all that policies and services know an endpoint by: its names and labels. Two endpoints with the
-// same digest may have the same address, one after the other. It is empty for an endpoint that is in no sandbox.
+// RightsOf returns a digest of the names and labels by which policies and services match an endpoint. An address can
+// safely be reused by an endpoint with the same digest. The result is empty if sb is nil.
 func RightsOf(ep *Endpoint, sb *Sandbox) string {
 	if sb == nil {
 		return ""
@@ -92,7 +94,7 @@ func RightsOf(ep *Endpoint, sb *Sandbox) string {
 func SamePolicies(a, b *Network) bool {
 	return a.PolicyRevision == b.PolicyRevision && a.Source == b.Source && a.HostAccess == b.HostAccess && slices.EqualFunc(a.Policies, b.Policies, func(p, q Policy) bool {
 		p.Number, q.Number = 0, 0
-		one, _ := json.Marshal(p) // records have a form in JSON, where empty and missing lists are equal
+		one, _ := json.Marshal(p) // records always marshal; JSON also makes nil and empty lists compare equal
 		other, _ := json.Marshal(q)
 		return bytes.Equal(one, other)
 	})

@@ -13,7 +13,8 @@ type Rule struct {
 	Network *Network
 }
 
-// Rules allow a packet if any of them does. An empty list allows every packet.
+// Rules is the list of ingress policies that select a container. A packet is allowed if any rule allows it, or if the
+// list is empty.
 type Rules []Rule
 
 // RulesFor returns the ingress policies of a network that select a container with these labels. The network may be nil.
@@ -27,7 +28,7 @@ func RulesFor(n *Network, labels map[string]string) (out Rules) {
 	return out
 }
 
-// RulesOf returns the ingress policies that select some of this host's endpoints, each in its own network.
+// RulesOf returns the ingress policies that select any of the given local endpoints, each evaluated in its own network.
 func RulesOf(v *View, endpoints ...*Endpoint) (out Rules) {
 	for _, ep := range endpoints {
 		if n := v.Network(ep.NetworkID); n != nil && len(n.Policies) > 0 {
@@ -37,7 +38,7 @@ func RulesOf(v *View, endpoints ...*Endpoint) (out Rules) {
 	return out
 }
 
-// Covering returns the rules whose ports include one port.
+// Covering returns the rules that cover the given protocol and port.
 func (r Rules) Covering(protocol uint8, port uint16) Rules {
 	return slices.DeleteFunc(slices.Clone(r), func(one Rule) bool { return !Covers(one.Policy, protocol, port) })
 }
@@ -75,11 +76,12 @@ type Packet struct {
 	Protocol uint8
 	Port     uint16
 	Source   netip.Addr
-	// Sender is nil unless a container sends the packet within a network. Only then do its labels count.
+	// Sender is the sending container, if the packet comes from one within a network; otherwise nil. Label selectors
+	// match only if it is set.
 	Sender *Sender
 }
 
-// Sender is a container as the policies of one network know it.
+// Sender describes a source container for policy evaluation in one network.
 type Sender struct {
 	NetworkID string
 	Labels    map[string]string

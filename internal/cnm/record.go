@@ -9,12 +9,12 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// SchemaVersion is the version of the JSON form of the records below. A reader
-// refuses a record whose version is higher than it knows.
+// SchemaVersion is the version of the records' JSON format. A reader rejects records with a higher version than it
+// knows.
 //
-//   - 1 kept what drivers of this program compute: Parts and Intents.
-//   - 2 kept requests and what was allocated for them, and the answers of plugins.
-//   - 3 says in one word what kind of namespace a sandbox has.
+//   - 1 also stored the Parts and Intents computed by built-in drivers.
+//   - 2 stores only requests, their allocations and plugins' replies.
+//   - 3 stores a sandbox's kind of namespace in a single field.
 const SchemaVersion = 3
 
 // Scope says whether a network is on one host or on several.
@@ -40,51 +40,51 @@ type Network struct {
 	Created time.Time `json:"created"`
 	// Labels belong to the user; nothing here interprets them.
 	Labels map[string]string `json:"labels,omitempty"`
-	// Options are the driver's, as text, checked by the driver.
+	// Options are driver-specific options, validated by the driver.
 	Options map[string]string `json:"options,omitempty"`
 
 	EnableIPv4 bool `json:"enableIPv4"`
 	EnableIPv6 bool `json:"enableIPv6,omitempty"`
 	// Internal networks have no connection to the outside.
 	Internal bool `json:"internal,omitempty"`
-	// DNS are the name servers that containers ask which were given none of their own.
+	// DNS lists the default upstream DNS servers for containers that specify none.
 	DNS        []string `json:"dns,omitempty"`
 	Attachable bool     `json:"attachable,omitempty"`
 	// HostAccess lets the processes of all hosts reach the containers and VIPs of an overlay network.
 	HostAccess bool `json:"hostAccess,omitempty"`
-	// Ingress says that the network carries connections to the published ports of a manager's cluster. BalancerIP is the
-	// address that the manager keeps for this host's load balancer; only an Ingress network uses it.
+	// Ingress marks a swarm's ingress network, which carries connections to published ports. BalancerIP is the address
+	// that the swarm manager reserved for this host's load balancer; only an ingress network uses it.
 	Ingress    bool       `json:"ingress,omitempty"`
 	BalancerIP netip.Addr `json:"balancerIP,omitzero"`
-	// Dynamic networks are those that the manager of a cluster has made. It also chooses the addresses there.
+	// Dynamic is true for a network created by a swarm manager, which also allocates its addresses.
 	Dynamic bool `json:"dynamic,omitempty"`
-	// Temporary networks are deleted when the next engine opens the records, unless containers are there.
+	// Temporary networks are deleted at the next engine start, unless containers are still attached.
 	Temporary bool `json:"temporary,omitempty"`
-	// ConfigOnly networks have settings that others take over, and nothing in the kernel. ConfigFrom is the name of the
-	// one that this network's settings are from; empty if they are its own.
+	// ConfigOnly marks a network that only holds settings for other networks and has no kernel state. ConfigFrom names
+	// the config-only network that this network's settings come from, if any.
 	ConfigOnly bool   `json:"configOnly,omitempty"`
 	ConfigFrom string `json:"configFrom,omitempty"`
-	// IPv6FromMAC puts the MAC address of an endpoint into the last 48 bits of its IPv6 address, unless that was chosen.
+	// IPv6FromMAC embeds an endpoint's MAC address in the last 48 bits of its IPv6 address, unless the user chose that
+	// address.
 	IPv6FromMAC bool `json:"ipv6FromMAC,omitempty"`
 
-	// TunnelID is the number by which the network's hosts tell its frames from others (the VXLAN network
-	// identifier of RFC 7348); zero for networks without a tunnel.
+	// TunnelID is the network's VXLAN network identifier (VNI, RFC 7348); zero for networks without a tunnel.
 	TunnelID int `json:"tunnelID,omitempty"`
 
-	// Policies say who may reach the network's containers, sorted by name.
+	// Policies are the network's ingress and egress policies, sorted by name.
 	Policies []Policy `json:"policies,omitempty"`
-	// PolicyRevision grows with each change of them, of Source or of HostAccess.
+	// PolicyRevision is incremented whenever Policies, Source or HostAccess changes.
 	PolicyRevision int `json:"policyRevision,omitempty"`
 	// Source is the absolute path of the file that declared the object, if there is one.
 	Source string `json:"source,omitempty"`
 
-	// IPAM is what was asked for; Subnets4 and Subnets6 are what was allocated.
+	// IPAM is the requested address configuration; Subnets4 and Subnets6 are the resulting allocations.
 	IPAM     IPAMConfig `json:"ipam"`
 	Subnets4 []Subnet   `json:"subnets4,omitempty"`
 	Subnets6 []Subnet   `json:"subnets6,omitempty"`
 }
 
-// IPAMConfig is what the creator of a network asked of address management.
+// IPAMConfig is the address configuration requested for a network.
 type IPAMConfig struct {
 	Driver       string            `json:"driver"`
 	AddressSpace string            `json:"addressSpace,omitempty"`
@@ -104,51 +104,49 @@ type PoolConfig struct {
 // Subnet is a pool allocated to a network.
 type Subnet struct {
 	Pool Pool `json:"pool"`
-	// Gateway is the gateway's address with the subnet's length; zero if none.
+	// Gateway is the gateway's address with the subnet's prefix length; zero if none.
 	Gateway netip.Prefix `json:"gateway,omitzero"`
-	// Host is the host's own address in the subnet, with its length; zero if it has none,
-	// or only that of the gateway.
+	// Host is the host's own address in the subnet, with the prefix length. It is zero if the host has no address there
+	// other than Gateway.
 	Host netip.Prefix `json:"host,omitzero"`
-	// Aux are addresses kept away from endpoints, by the name the user gave.
+	// Aux holds the auxiliary addresses, which are never assigned to endpoints, by user-given name.
 	Aux map[string]netip.Addr `json:"aux,omitempty"`
 }
 
-// Plan is what a driver requires for a network before it has addresses. The zero Plan is a
-// network of this host that has subnets, each with a gateway, which the address manager
-// chooses unless the user did.
+// Plan describes what a driver requires for a network before addresses are allocated. The zero value is a local network
+// whose subnets each have a gateway, chosen by the IPAM driver unless the user specified one.
 type Plan struct {
 	// NoAddresses says that networks of the driver have no subnets.
 	NoAddresses bool
-	// NoGateway4 and NoGateway6 take one of the family only if the user names it.
+	// NoGateway4 and NoGateway6 allocate a gateway for that address family only if the user specifies one.
 	NoGateway4, NoGateway6 bool
-	// Host takes an address for the host, Subnet.Host.
+	// Host requests an address for the host itself, stored in Subnet.Host.
 	Host bool
-	// Internal says that the network is internal, whatever the user said.
+	// Internal forces the network to be internal, regardless of the user's setting.
 	Internal bool
 	// Single says that the driver has one network at most, which cannot be deleted.
 	Single bool
-	// Spans says that the network can be on several hosts, whose parent links are on one
-	// segment.
+	// Spans is true if the network can span several hosts whose parent interfaces share a LAN segment.
 	Spans bool
-	// Tunnel says that the network is always on several hosts, which reach each other by a tunnel. TunnelID is
-	// its number if the user has chosen one.
+	// Tunnel is true for an overlay network, which always spans hosts through a VXLAN tunnel. TunnelID is the VNI if
+	// the user chose one.
 	Tunnel   bool
 	TunnelID int
-	// Encrypted says that nobody on the way can read what the hosts send each other, or send in their name.
+	// Encrypted is true if traffic between hosts is encrypted and authenticated with WireGuard.
 	Encrypted bool
-	// Channeled says the same of a network of a cluster's manager, whose hosts use IPsec with the manager's keys.
+	// Channeled is true for an encrypted swarm network, whose hosts use IPsec with keys from the swarm manager.
 	Channeled bool
-	// Segment is where the endpoints are with machines outside of the host, whose DHCP server may have addresses for
-	// them; zero if there is none.
+	// Segment is the LAN segment that the endpoints share with external machines, where a DHCP server may lease them
+	// addresses; zero if there is none.
 	Segment Segment
-	// Multicast sends what is for all containers, or for a group of them, to each host of the network.
+	// Multicast replicates broadcast and multicast frames to every host of the network.
 	Multicast bool
-	// DirectReturn says that load balancers of other hosts send packets to tasks with the service's address as it is.
+	// DirectReturn enables direct server return (DSR): other hosts' load balancers forward packets to tasks with the
+	// VIP still as the destination.
 	DirectReturn bool
 }
 
-// Endpoint is the record of an endpoint: a place in a network that one sandbox at
-// a time can take.
+// Endpoint is the record of an endpoint: a name and addresses on a network, used by at most one sandbox at a time.
 type Endpoint struct {
 	Schema    int       `json:"schema"`
 	ID        string    `json:"id"`
@@ -162,49 +160,49 @@ type Endpoint struct {
 	// SandboxID is empty while the endpoint is in no sandbox.
 	SandboxID string `json:"sandboxID,omitempty"`
 
-	// MAC is zero when the driver's links have none of their own.
+	// MAC is the interface's MAC address; zero if the driver's interfaces have no address of their own.
 	MAC netstate.MAC `json:"mac,omitzero"`
-	// MACFromIP derives the MAC address from the IP address if none was chosen: the next
-	// endpoint with the same IP address has the same MAC address, and neighbours need no
-	// announcement.
+	// MACFromIP derives the MAC address from the IP address unless one was requested. An endpoint that reuses the IP
+	// address then has the same MAC address, so neighbours need no gratuitous ARP.
 	MACFromIP bool `json:"macFromIP,omitempty"`
-	// IPv4 and IPv6 hold the address with the subnet's length; zero if none. Pool4
-	// and Pool6 are the ids of the pools they came from.
+	// IPv4 and IPv6 hold the addresses with their subnet's prefix length; zero if none. Pool4 and Pool6 are the IDs of
+	// the pools they came from.
 	IPv4  netip.Prefix `json:"ipv4,omitzero"`
 	IPv6  netip.Prefix `json:"ipv6,omitzero"`
 	Pool4 string       `json:"pool4,omitempty"`
 	Pool6 string       `json:"pool6,omitempty"`
-	// Lease is what IPv4 is lent by; nil if it belongs to the host.
+	// Lease is the DHCP lease of the IPv4 address; nil if the address does not come from DHCP.
 	Lease *Lease `json:"lease,omitempty"`
 	// LinkLocal are further addresses, from 169.254.0.0/16 or fe80::/10.
 	LinkLocal []netip.Prefix `json:"linkLocal,omitempty"`
-	// Options are the driver's, as text, checked by the driver.
+	// Options are driver-specific options, validated by the driver.
 	Options map[string]string `json:"options,omitempty"`
-	// IPAMOptions went to the IPAM with the request for the addresses.
+	// IPAMOptions are the options that were passed to the IPAM driver with the address request.
 	IPAMOptions map[string]string `json:"ipamOptions,omitempty"`
 
-	// Anonymous endpoints have no name in name resolution.
+	// Anonymous omits the endpoint's Name from DNS.
 	Anonymous bool `json:"anonymous,omitempty"`
-	// Yielded says that an endpoint on another host has taken the name, which this one no longer answers to.
+	// Yielded is true if an endpoint on another host has taken over Name, which then no longer resolves to this
+	// endpoint.
 	Yielded bool `json:"yielded,omitempty"`
-	// DisableResolution keeps the sandbox without the embedded resolver.
+	// DisableResolution disables the embedded DNS server for the sandbox.
 	DisableResolution bool `json:"disableResolution,omitempty"`
-	// Aliases map what this sandbox calls another endpoint to that one's name.
+	// Aliases maps link aliases, visible only in this endpoint's sandbox, to the names of other endpoints.
 	Aliases map[string]string `json:"aliases,omitempty"`
-	// MyAliases are further names of this endpoint, for the whole network.
+	// MyAliases are additional DNS names of this endpoint, visible in the whole network.
 	MyAliases []string `json:"myAliases,omitempty"`
-	// Service is the name of the service in the network that the endpoint is a member of; empty if none.
+	// Service names the service in the network that this endpoint is a backend of; empty if none.
 	Service string `json:"service,omitempty"`
-	// Task is for endpoints in Dynamic networks; nil if the endpoint is no task of a service.
+	// Task identifies the swarm service of an endpoint in a Dynamic network; nil if the endpoint is not a task.
 	Task *Task `json:"task,omitempty"`
-	// Balanced says that the endpoint is a service: it is never in a sandbox, and what containers send to its addresses
-	// goes to its members, which are those that have its name as Service or among MyAliases. One that is Implied came with its
-	// first member, and goes with its last.
+	// Balanced marks the endpoint as a service. It is never in a sandbox, and its addresses are VIPs that balance over
+	// its backends: the endpoints that have its name as Service or in MyAliases. An Implied service is created with its
+	// first backend and deleted with its last.
 	Balanced bool `json:"balanced,omitempty"`
 	Implied  bool `json:"implied,omitempty"`
-	// IngressPorts are published on all hosts, for the service that the endpoint is, or that it is a member of.
+	// IngressPorts are the ports published on all hosts for this service or, on a backend, for its service.
 	IngressPorts []PortBinding `json:"ingressPorts,omitempty"`
-	// ServiceOptions are those of a service, and Membership is of the members.
+	// ServiceOptions applies to services, and Membership to their backends.
 	ServiceOptions
 	Membership
 	DNS          []string      `json:"dns,omitempty"`
@@ -216,29 +214,28 @@ type Endpoint struct {
 	// Interface is the interface's name in the sandbox; empty if there is none. The
 	// core proposes one before the driver's Attach, which may change it.
 	Interface string `json:"interface,omitempty"`
-	// Gateway4 and Gateway6 are set by the driver's Attach: next hops that this
-	// endpoint offers for the sandbox's default routes. The unspecified address means
-	// that everything is on the link.
+	// Gateway4 and Gateway6 are the next hops that this endpoint offers for the sandbox's default routes. The driver's
+	// Attach sets them. The unspecified address means an on-link default route.
 	Gateway4 netip.Addr `json:"gateway4,omitzero"`
 	Gateway6 netip.Addr `json:"gateway6,omitzero"`
-	// SeeksGateway says that the network has no way out of its own: a sandbox that has no
-	// gateway then gets one through the default gateway network.
+	// SeeksGateway is true if the network provides no external connectivity itself. A sandbox without another gateway
+	// is then also connected to the default gateway network.
 	SeeksGateway bool `json:"seeksGateway,omitempty"`
-	// Routes are further routes of the endpoint, which a plugin named.
+	// Routes are additional static routes requested by a plugin.
 	Routes []StaticRoute `json:"routes,omitempty"`
 	// Priority decides which endpoint gives the default route: the highest wins.
 	Priority int `json:"priority,omitempty"`
-	// Order numbers the joins of a sandbox, first is 1.
+	// Order is the position of this endpoint among its sandbox's joins, starting at 1.
 	Order int `json:"order,omitempty"`
-	// Published are the ports that are published through this endpoint, with the host's
-	// ports as they were reserved.
+	// Published lists the ports published through this endpoint, with the host ports actually reserved.
 	Published []PortBinding `json:"published,omitempty"`
-	// Answer are the parts that follow from a plugin's answer, which cannot be requested
+	// Answer is the kernel state derived from a plugin's reply. It is stored because the reply cannot be requested
 	// again.
 	Answer []netstate.Part `json:"parts,omitempty"`
 }
 
-// MemberOf returns the names of the services that the endpoint is a member of, as far as the network has them.
+// MemberOf returns the endpoint's aliases and its Service. The endpoint is a backend of every service in the network
+// that has one of these names.
 func (e *Endpoint) MemberOf() []string {
 	if e.Service == "" {
 		return e.MyAliases
@@ -249,7 +246,7 @@ func (e *Endpoint) MemberOf() []string {
 // StaticRoute is a route in the sandbox through an endpoint's interface.
 type StaticRoute struct {
 	Destination netip.Prefix `json:"destination"`
-	// NextHop zero means that the destination is on the link.
+	// NextHop is the route's gateway; zero for an on-link route.
 	NextHop netip.Addr `json:"nextHop,omitzero"`
 }
 
@@ -259,35 +256,32 @@ type Port struct {
 	Port     uint16 `json:"port"`
 }
 
-// PortBinding publishes a container's port on the host, or several ports in a row.
+// PortBinding publishes a container port, or a range of ports, on the host.
 type PortBinding struct {
 	Protocol uint8  `json:"protocol"` // IANA protocol number
 	Port     uint16 `json:"port"`
-	// PortEnd, if it is not zero, ends a range of the container's ports, which are
-	// published at as many ports of the host in a row, from HostPort on.
+	// PortEnd, if not zero, is the last port of a container port range. The range maps to an equally long range of host
+	// ports starting at HostPort.
 	PortEnd uint16 `json:"portEnd,omitempty"`
-	// IP zero means the endpoint's own address.
+	// IP is the container address to forward to. Zero means the endpoint's own address.
 	IP netip.Addr `json:"ip,omitzero"`
-	// HostIP zero means the default binding address.
+	// HostIP is the host address to bind. Zero means the default binding address.
 	HostIP netip.Addr `json:"hostIP,omitzero"`
-	// HostPort zero means any free port. HostPortEnd, if it is not zero, ends a range of
-	// which one free port is taken, for a single port of the container.
+	// HostPort is the port on the host; zero means any free port. If HostPortEnd is not zero, one free port between the
+	// two is chosen for a single container port.
 	HostPort    uint16 `json:"hostPort,omitempty"`
 	HostPortEnd uint16 `json:"hostPortEnd,omitempty"`
-	// Sandbox says, in published bindings, that the sandbox requested the port, and not the
-	// endpoint.
+	// Sandbox is true, in Endpoint.Published, if the sandbox requested the port instead of the endpoint.
 	Sandbox bool `json:"sandbox,omitempty"`
-	// Proxy says, in published bindings, that a userland proxy serves the port where the
-	// kernel does not.
+	// Proxy is true, in Endpoint.Published, if a userland proxy relays the traffic that DNAT cannot.
 	Proxy bool `json:"proxy,omitempty"`
-	// Held says that the program which asks binds the host's port itself, so that no socket of
-	// ours may hold it.
+	// Held is true if the caller binds the host port itself, so the engine must not reserve it with a socket.
 	Held bool `json:"held,omitempty"`
 	// Floating makes HostIP of a service's port a floating address, which one live host on its segment holds.
 	Floating bool `json:"floating,omitempty"`
 }
 
-// Count is how many ports of the container the binding is for.
+// Count returns the number of container ports in the binding.
 func (b PortBinding) Count() int {
 	if b.PortEnd < b.Port {
 		return 1
@@ -316,16 +310,17 @@ type Sandbox struct {
 	ContainerID string    `json:"containerID"`
 	Created     time.Time `json:"created"`
 	Namespace   Namespace `json:"namespace,omitzero"`
-	// FlatNamespace is for programs of the first release. Use Namespace.
+	// FlatNamespace exists for compatibility with the first release. Use Namespace instead.
 	FlatNamespace `json:"-"`
-	// Ingress says that the sandbox is the host's load balancer in an Ingress network.
+	// Ingress is true if the sandbox is this host's load balancer in a swarm's ingress network.
 	Ingress bool `json:"ingress,omitempty"`
-	// Access is set by the engine, for host access and WireGuard peers.
+	// Access is set by the engine on the sandboxes that implement host access and WireGuard peers.
 	Access Access `json:"access,omitzero"`
 
 	Hostname   string `json:"hostname,omitempty"`
 	Domainname string `json:"domainname,omitempty"`
-	// The paths of the two files, and of what they start from (empty: the host's).
+	// HostsPath and ResolvConfPath locate the container's hosts and resolv.conf files. The Origin paths are the files
+	// they are generated from; empty means the host's.
 	HostsPath            string         `json:"hostsPath,omitempty"`
 	OriginHostsPath      string         `json:"originHostsPath,omitempty"`
 	ResolvConfPath       string         `json:"resolvConfPath,omitempty"`
@@ -337,53 +332,50 @@ type Sandbox struct {
 	DNSOptions           []string       `json:"dnsOptions,omitempty"`
 	ExposedPorts         []Port         `json:"exposedPorts,omitempty"`
 	PortBindings         []PortBinding  `json:"portBindings,omitempty"`
-	// Labels are the caller's own, in JSON types.
+	// Labels are arbitrary caller data. Values must be JSON types.
 	Labels map[string]any `json:"labels,omitempty"`
-	// Additions say which of Labels and PortBindings come from declarations.
+	// Additions records which Labels and PortBindings were added by declarations.
 	Additions []Addition `json:"additions,omitempty"`
 	// Runtime is what Docker or podman reports about the container.
 	Runtime Runtime `json:"runtime,omitzero"`
 }
 
-// Namespace is the network namespace of a sandbox. The zero Namespace is one that is to be made.
+// Namespace describes the network namespace of a sandbox. The zero value asks the engine to create one.
 type Namespace struct {
 	Kind NamespaceKind `json:"kind,omitempty"`
-	// Path is where its file is; empty for the host's. For a Handover it is no more than a
-	// name.
+	// Path is the namespace file; empty for the host's namespace. For a Handover it is only a name.
 	Path string `json:"path,omitempty"`
-	// Identity distinguishes a Given namespace from another that is at its path later, after a
-	// boot or where the path names a process; empty if that is not known.
+	// Identity distinguishes a Given namespace from a later one at the same path, as after a reboot or PID reuse. It is
+	// empty if unknown.
 	Identity string `json:"identity,omitempty"`
 }
 
-// NamespaceKind says how a namespace was made and which program removes it.
+// NamespaceKind says who creates a sandbox's network namespace and who removes it.
 type NamespaceKind string
 
 // Kinds of namespace.
 const (
-	// Own namespaces are made, pinned and removed with their sandbox.
+	// Own is a namespace that the engine creates, bind-mounts and removes with its sandbox.
 	Own NamespaceKind = ""
-	// Awaited ones are made by a runtime, which names them later; nothing is done until then.
+	// Awaited is a namespace that a runtime will create and report later. Nothing is configured until then.
 	Awaited NamespaceKind = "awaited"
-	// Bound ones were awaited, and are pinned at a path of ours, which is removed with the
-	// sandbox.
+	// Bound is a formerly Awaited namespace, bind-mounted at a path that the engine removes with the sandbox.
 	Bound NamespaceKind = "bound"
-	// Given ones stay at the path that their creator chose. The creator also removes them, and
-	// the files of the container.
+	// Given is an existing namespace at a path chosen by its creator, who also removes it and the container's files.
 	Given NamespaceKind = "given"
-	// HostNamespace is the host's own.
+	// HostNamespace is the host's own network namespace.
 	HostNamespace NamespaceKind = "host"
-	// Handover is for interfaces that another engine takes from the host to where they belong,
-	// and gives their addresses.
+	// Handover means that interfaces are created on the host, and another engine such as Docker moves them into the
+	// container and configures their addresses.
 	Handover NamespaceKind = "handover"
 	// NoNamespace is for systems other than Linux, where a sandbox is only a record. Path is the container's ID.
 	NoNamespace NamespaceKind = "none"
 )
 
-// Entered reports whether work is done inside the namespace now.
+// Entered reports whether the engine currently enters the namespace to configure it.
 func (n Namespace) Entered() bool { return n.Kind == Own || n.Kind == Bound || n.Kind == Given }
 
-// Pinned reports whether the namespace's path is ours to remove.
+// Pinned reports whether the engine bind-mounted the namespace, and so must remove its path.
 func (n Namespace) Pinned() bool { return n.Kind == Own || n.Kind == Bound }
 
 // HostEntry is a line of a hosts file.
@@ -392,17 +384,17 @@ type HostEntry struct {
 	IP   string `json:"ip"`
 }
 
-// ParentUpdate asks that another container's hosts file name this one.
+// ParentUpdate requests an entry for this container in another container's hosts file.
 type ParentUpdate struct {
 	ContainerID string `json:"containerID"`
 	Name        string `json:"name"`
 	IP          string `json:"ip"`
 }
 
-// NameOfContainer is what a container is called by its id: a long hexadecimal number by its first 12 digits, any other
-// id as it is.
+// NameOfContainer returns the DNS name for a container ID: the first 12 characters of a hexadecimal or overlong ID, and
+// any other ID unchanged.
 func NameOfContainer(id string) string {
-	const short, longestLabel = 12, 63 // of a name in DNS: RFC 1035 section 2.3.4
+	const short, longestLabel = 12, 63 // maximum length of a DNS label: RFC 1035 section 2.3.4
 	if len(id) > longestLabel || strings.Trim(id, "0123456789abcdef") == "" {
 		return id[:min(short, len(id))]
 	}

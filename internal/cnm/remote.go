@@ -9,68 +9,70 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Remote is the record of an endpoint or a service as other hosts know it.
+// Remote is the record of an endpoint or service as it is published to other hosts.
 type Remote struct {
 	Schema    int    `json:"schema"`
 	Node      string `json:"node"`
 	NetworkID string `json:"networkID"`
 	Name      string `json:"name"`
-	// Container is the id of the container that the endpoint is in. Gossip does not tell it.
+	// Container is the ID of the endpoint's container. Gossip does not carry it.
 	Container string `json:"container,omitempty"`
-	// The fields below are empty while the endpoint is in no sandbox. Names are what its
-	// addresses are called, the first one in reverse too.
+	// Names are the DNS names of Addresses; reverse lookups return the first. This and the following fields are empty
+	// while the endpoint is in no sandbox.
 	Names     []string     `json:"names,omitempty"`
 	Addresses []netip.Addr `json:"addresses,omitempty"`
-	// MAC and Host lead frames to the endpoint: Host is the address at which its host takes those of tunnels.
+	// MAC is the endpoint's MAC address. Its frames are tunnelled to Host, the VTEP address of its host.
 	MAC netstate.MAC `json:"mac,omitzero"`
-	// Bits is the length of the subnet that the first address is in, and Task says which service of a cluster's manager the
-	// endpoint is a task of. Only gossip tells them.
+	// Bits is the prefix length of the first address, and Task identifies the endpoint's swarm service. Only gossip
+	// carries them.
 	Bits int        `json:"-"`
 	Task *Task      `json:"-"`
 	Host netip.Addr `json:"host,omitzero"`
-	// Labels are those by which policies know the container. Gossip does not tell them.
+	// Labels are the container's labels for policy matching. Gossip does not carry them.
 	Labels map[string]string `json:"labels,omitempty"`
-	// Networks are the names of the networks of several hosts that the container is in. Gossip does not tell them.
+	// Networks lists the names of the cluster networks that the container is attached to. Gossip does not carry them.
 	Networks []string `json:"networks,omitempty"`
-	// Published grows with each endpoint that the host publishes, so that others can say which ones they know.
-	// Gossip leaves it at zero.
+	// Published is a per-host sequence number, so that other hosts can acknowledge which endpoints they have seen. It
+	// is zero with gossip.
 	Published int64 `json:"published,omitzero"`
-	// Service says that the endpoint is a service, whose members are the endpoints that have its name among Names.
+	// Service is true if the endpoint is a service. Its backends are the endpoints that have its name in Names.
 	Service bool `json:"service,omitempty"`
-	// IngressPorts are published on all hosts, for the service that the endpoint is, or for its service MemberOf.
+	// IngressPorts are the ports published on all hosts for this service or, on a backend, for the service named by
+	// MemberOf.
 	IngressPorts []PortBinding `json:"ingressPorts,omitempty"`
 	MemberOf     string        `json:"memberOf,omitempty"`
-	// Reached4 and Reached6 say that its host can lead packets from outside to it.
+	// Reached4 and Reached6 are true if the endpoint's host can forward external IPv4 or IPv6 traffic to it.
 	Reached4 bool `json:"reached4,omitempty"`
 	Reached6 bool `json:"reached6,omitempty"`
-	// Implied says that the service came with its first member, and goes with its last.
+	// Implied is true for a service that was created with its first backend and is deleted with its last.
 	Implied bool `json:"implied,omitempty"`
-	// ServiceOptions are those of the service.
+	// ServiceOptions is set if the endpoint is a service.
 	ServiceOptions
-	// Withheld has the names that the endpoint would have as a member of services, but gets no new connections by, with the reasons.
+	// Withheld maps each service that currently sends this backend no new connections to the reason.
 	Withheld map[string]string `json:"withheld,omitempty"`
-	// Ended says that open connections to the endpoint by services are to end.
+	// Ended is true once a drain is over and the backend's open service connections must be closed.
 	Ended bool `json:"ended,omitempty"`
-	// Backend says that it has aliases or a service, so that others need to know quickly when its host is down.
+	// Backend is true if the endpoint has aliases or a service, so other hosts must detect a failure of its host
+	// quickly.
 	Backend bool `json:"backend,omitempty"`
-	// Rights is its RightsOf.
+	// Rights is the digest of the endpoint's names and labels; see RightsOf.
 	Rights string `json:"rights,omitempty"`
-	// Declared has what else a host needs to take a service over.
+	// Declared holds the remaining data that another host needs to take over a service.
 	Declared Declaration `json:"declared,omitzero"`
-	// HostAccess says that it is its host's own, and is deleted with the network.
+	// HostAccess is true for a host's own endpoint in the network, which is deleted with the network.
 	HostAccess bool `json:"hostAccess,omitempty"`
-	// HandedOver says that Node has been given the service, and may have no record of it yet.
+	// HandedOver is true if the service was transferred to Node, which may not have a local record of it yet.
 	HandedOver bool `json:"handedOver,omitempty"`
 }
 
-// Declaration is what the user gave a service, beside its options.
+// Declaration holds a service's metadata: its creation time, labels and source file.
 type Declaration struct {
 	Created time.Time         `json:"created,omitzero"`
 	Labels  map[string]string `json:"labels,omitempty"`
 	Source  string            `json:"source,omitempty"`
 }
 
-// ServiceRecord returns the endpoint of a service, as the host that it is on has it.
+// ServiceRecord reconstructs the Endpoint record that the owning host keeps for this service.
 func (p *Remote) ServiceRecord(n *Network, id string) *Endpoint {
 	ep := &Endpoint{
 		Schema: SchemaVersion, ID: id, Name: p.Name, NetworkID: n.ID, Created: p.Declared.Created, Labels: p.Declared.Labels, Source: p.Declared.Source,
@@ -88,7 +90,7 @@ func (p *Remote) ServiceRecord(n *Network, id string) *Endpoint {
 	return ep
 }
 
-// PoolOf returns the network's pool that has an address; the zero Pool if none does.
+// PoolOf returns the network's pool that contains address, or the zero Pool if none does.
 func PoolOf(n *Network, address netip.Addr) Pool {
 	for _, subnet := range slices.Concat(n.Subnets4, n.Subnets6) {
 		if subnet.Pool.Prefix.Contains(address) {

@@ -5,11 +5,12 @@ type RoutingMesh struct {
 	NetworkID string
 	// SandboxID identifies this host's load balancer. It is empty until the swarm publishes its first port.
 	SandboxID string
-	// Ports are by service name.
+	// Ports holds the published ports, by service name.
 	Ports map[string][]TaskPort
 }
 
-// RoutingMeshOf returns nil until this process has configured the load balancer of the ingress network.
+// RoutingMeshOf returns the routing mesh of an ingress network, or nil until this process has configured its load
+// balancer.
 func RoutingMeshOf(v *View, networkID string) *RoutingMesh {
 	v.records.mu.RLock()
 	defer v.records.mu.RUnlock()

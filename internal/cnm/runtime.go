@@ -13,10 +13,10 @@ import (
 // Runtime is what Docker or podman reports about a container after it has joined a network. The zero Runtime is a container
 // of which nothing was reported.
 type Runtime struct {
-	// ID and Name are the runtime's own.
+	// ID and Name are the container's ID and name in the runtime.
 	ID   string `json:"id,omitempty"`
 	Name string `json:"name,omitempty"`
-	// Labels are those of the container that a selector can match.
+	// Labels are the container's labels that a selector can match.
 	Labels map[string]string `json:"labels,omitempty"`
 	// Image says which of the labels the container has from its image.
 	Image ImageLabels `json:"image,omitzero"`
@@ -28,7 +28,7 @@ type Runtime struct {
 	Uplink Uplink `json:"uplink,omitzero"`
 	// Published are the ports that Docker publishes on its own bridges.
 	Published []PortBinding `json:"published,omitempty"`
-	// Problem says what could not be learned or applied, and what to do about it.
+	// Problem describes any failure to read or apply the runtime's data, with advice for the operator.
 	Problem string `json:"problem,omitempty"`
 }
 
@@ -36,16 +36,16 @@ type Runtime struct {
 type Uplink struct {
 	// Gateway is the host's end of the veth pair, if the bridge only provides external access. Policies are enforced there.
 	Gateway string `json:"gateway,omitempty"`
-	// MAC is that of the container's end, if there is a Gateway.
+	// MAC is the address of the container's end of the veth pair, if Gateway is set.
 	MAC netstate.MAC `json:"mac,omitzero"`
 	// IPv4 and IPv6 are the container's addresses on the bridge; zero for a family without one.
 	IPv4 netip.Addr `json:"ipv4,omitzero"`
 	IPv6 netip.Addr `json:"ipv6,omitzero"`
-	// Ports are those that the runtime publishes.
+	// Ports lists the ports that the runtime publishes on this interface.
 	Ports []PortBinding `json:"ports,omitempty"`
 }
 
-// Addresses returns the valid ones, IPv4 first.
+// Addresses returns the uplink's valid IP addresses, IPv4 first.
 func (u Uplink) Addresses() []netip.Addr {
 	return slices.DeleteFunc([]netip.Addr{u.IPv4, u.IPv6}, func(a netip.Addr) bool { return !a.IsValid() })
 }
@@ -55,14 +55,14 @@ const LabelRuntimeLabels = "dnet.labels"
 
 // Values of LabelRuntimeLabels.
 const (
-	// LabelsPending says that the runtime is being asked. See Selecting.
+	// LabelsPending means that the labels are still being fetched from the runtime. See Selecting.
 	LabelsPending = "pending"
 	// LabelsUnavailable says that the runtime has no API socket to ask.
 	LabelsUnavailable = "unavailable"
 )
 
-// LabelFullPath keeps an endpoint or a container off the fast path, and so its ports free of our qdisc, unless its value is empty
-// or "false". Users may set it, although it has the daemon's prefix.
+// LabelFullPath excludes an endpoint or container from the fast path, so that no qdisc is added to its bridge ports. An
+// empty value or "false" has no effect. Users may set it although it has the daemon's prefix.
 const LabelFullPath = "dnet.fullpath"
 
 // WantsFullPath reports whether an endpoint or its sandbox, which may be nil, has LabelFullPath. The endpoint's value comes first.
@@ -84,7 +84,7 @@ const (
 	LabelPodmanName = "podman.name"
 )
 
-// LabelEngineNamespace has, for a Handover sandbox, the path of the namespace in which the engine puts its interfaces.
+// LabelEngineNamespace holds, for a Handover sandbox, the path of the namespace into which Docker moves the interfaces.
 const LabelEngineNamespace = "dnet.plugin.key"
 
 // LabelLocalNames lists, separated by spaces, the names that Docker's DNS server has for an endpoint on a local network. They are
@@ -97,8 +97,8 @@ const LabelIgnored = "dnet.plugin.ignored"
 // PodmanSocket is where podman.socket listens.
 const PodmanSocket = "/run/podman/podman.sock"
 
-// NamespacePath returns the path of the container's network namespace; empty if it has none that can be entered. For a Handover
-// sandbox it is the runtime's, in which links and routes are not ours.
+// NamespacePath returns the path of the container's network namespace, or "" if it has none that can be entered. For a
+// Handover sandbox it is the runtime's namespace, whose links and routes the engine does not manage.
 func (s *Sandbox) NamespacePath() string {
 	if s.Namespace.Entered() {
 		return s.Namespace.Path
@@ -115,8 +115,8 @@ func RuntimeName(sb *Sandbox, members []*Endpoint) string {
 	return name
 }
 
-// RemoteName returns the name that another host's container has in its runtime; empty if none is known. Hosts publish it among the
-// names of the label LabelName: Docker's and podman's come before the aliases, and containerd's after them.
+// RemoteName returns the runtime's name for a container on another host, or "" if it is unknown. The name is one of the
+// lines of the LabelName label: Docker and podman names come before the aliases, and containerd names after them.
 func RemoteName(p *Remote) string {
 	names := slices.DeleteFunc(strings.Split(p.Labels[LabelName], "\n"), func(name string) bool { return name == "" || name == p.Container || name == p.Name })
 	if last := len(names) - 1; last >= 0 && names[last] == p.MemberOf {
@@ -145,5 +145,5 @@ func ShortenID(name string) string {
 	return name[:start+short]
 }
 
-// Called returns what messages call the container.
+// Called returns the container's name for messages: its runtime name if known, otherwise its ID.
 func (s *Sandbox) Called() string { return cmp.Or(s.Runtime.Name, s.ContainerID) }

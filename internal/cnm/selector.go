@@ -24,7 +24,7 @@ func ParseSelector(text string) (map[string]string, error) {
 	return out, nil
 }
 
-// FormatSelector returns what ParseSelector reads.
+// FormatSelector formats labels in the syntax of ParseSelector.
 func FormatSelector(labels map[string]string) string {
 	var out []string
 	for _, key := range slices.Sorted(maps.Keys(labels)) {
@@ -63,7 +63,8 @@ func (p *Policy) SameSelectors(o *Policy) bool {
 	return maps.Equal(p.To, o.To) && slices.EqualFunc(p.From, o.From, func(a, b PolicyPeer) bool { return a.String() == b.String() })
 }
 
-// PolicyWarnings returns the selectors of a policy that match none of the given label sets, one for each container of the network.
+// PolicyWarnings returns a warning for each selector of p that matches no container. containers holds the labels of
+// each container in the network.
 func (n *Network) PolicyWarnings(p *Policy, containers []map[string]string) (out []string) {
 	if p.Egress != nil {
 		return n.egressWarnings(p, containers)
@@ -99,7 +100,7 @@ func (n *Network) PolicyWarnings(p *Policy, containers []map[string]string) (out
 	return out
 }
 
-// unlabelled counts the containers that a selector misses, perhaps only because their labels are unavailable.
+// unlabelled counts the containers that the selector does not match, but might if their labels were available.
 func unlabelled(selector map[string]string, containers []map[string]string) (count int) {
 	for _, has := range containers {
 		if has[LabelRuntimeLabels] != LabelsUnavailable || Selected(selector, has) {

@@ -21,9 +21,10 @@ type Self struct {
 
 	// WireGuard has one link for each of the host's keys, the sending one first. There are two during a key rotation.
 	WireGuard []WireGuardLink
-	// NoWireGuard is the reason why the host cannot have encrypted networks; nil if it can.
+	// NoWireGuard is the reason why the host cannot use encrypted networks; nil if it can.
 	NoWireGuard error
-	// Rotation is the number of the last key rotation that the host has started. RotationWaits says why it cannot go on.
+	// Rotation is the number of the last key rotation that the host started. RotationWaits says why that rotation is
+	// blocked, if it is.
 	Rotation      int
 	RotationWaits string
 
@@ -37,11 +38,11 @@ type Self struct {
 
 // Underlay describes the path from this host to the others that share its store. MTUs are in bytes.
 type Underlay struct {
-	// Address is zero on a host without a route to the others.
+	// Address is this host's underlay address; zero if it has no route to the other hosts.
 	Address netip.Addr
 	// LinkMTU is the MTU of the link with Address. PathMTU is the lowest path MTU to another host; zero unless it is below LinkMTU.
 	LinkMTU, PathMTU int
-	// MTU is the lowest of all hosts. Zero means netstate.DefaultMTU.
+	// MTU is the lowest underlay MTU among all hosts. Zero means netstate.DefaultMTU.
 	MTU int
 	// AlignedMTU rounds the MTU of encrypted networks down to WireGuard's padding. All hosts must agree on it, and earlier releases
 	// do not round.
@@ -59,7 +60,7 @@ type WireGuardLink struct {
 	Port uint16
 }
 
-// SelfOwner is among the owners of every change of Self. No part has it.
+// SelfOwner is the owner name that Change.Owners reports when Self changes. No kernel state is marked with it.
 const SelfOwner = "host"
 
 // VTEP returns the address at which this host receives a network's VXLAN frames; the zero Addr if it receives none.
@@ -75,7 +76,8 @@ func (s *Self) VTEP(n *Network, encrypted bool) netip.Addr {
 	return netip.Addr{}
 }
 
-// SameLinks reports whether networks and containers have the same addresses and MTUs under both records.
+// SameLinks reports whether s and o have the same tunnel addresses and MTU settings, so that networks and containers
+// need no update.
 func (s *Self) SameLinks(o *Self) bool {
 	return s.Address == o.Address && s.MTU == o.MTU && s.AlignedMTU == o.AlignedMTU && s.SwarmAddress == o.SwarmAddress
 }
@@ -95,7 +97,7 @@ func (v *View) Self() *Self {
 	return v.records.self
 }
 
-// PinSelf returns a view whose Self stays as it is now, whatever is committed meanwhile.
+// PinSelf returns a view that keeps returning the current Self record, even if a later commit replaces it.
 func (v *View) PinSelf() *View { return &View{v.records, v.changes, v.Self()} }
 
 // Tunneled returns the overlay networks, sorted by name.

@@ -12,17 +12,18 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// ServiceOptions are what a service was made with, beside its names and addresses.
+// ServiceOptions holds the settings of a service other than its names and addresses.
 type ServiceOptions struct {
-	// HealthCheck is what its members must pass: see ParseHealthCheck. Empty is nothing.
+	// HealthCheck is the check that backends must pass, in the syntax of ParseHealthCheck. Empty means no check.
 	HealthCheck string `json:"healthCheck,omitempty"`
-	// Affinity says that all connections of a client go to the same member, as long as that is there.
+	// Affinity sends all connections from one client to the same backend, as long as that backend exists.
 	Affinity bool `json:"affinity,omitempty"`
-	// RoundRobin says that the service has no address: its name answers with the addresses of its members, in turns.
+	// RoundRobin selects DNS round robin: the service has no VIP, and its name resolves to the backends' addresses in
+	// rotating order.
 	RoundRobin bool `json:"roundRobin,omitempty"`
-	// ServicePorts have names, by which clients find their numbers (RFC 2782).
+	// ServicePorts are named ports, which clients can look up as SRV records (RFC 2782).
 	ServicePorts []ServicePort `json:"servicePorts,omitempty"`
-	// IngressHosts are the names of the hosts that publish the service's ports; none stands for all.
+	// IngressHosts names the hosts that publish the service's ports. Empty means all hosts.
 	IngressHosts []string `json:"ingressHosts,omitempty"`
 }
 
@@ -32,48 +33,49 @@ type ServicePort struct {
 	Port
 }
 
-// Equal reports whether two services were made with the same.
+// Equal reports whether o and p hold the same settings.
 func (o ServiceOptions) Equal(p ServiceOptions) bool {
 	return o.HealthCheck == p.HealthCheck && o.Affinity == p.Affinity && o.RoundRobin == p.RoundRobin && slices.Equal(o.ServicePorts, p.ServicePorts) &&
 		slices.Equal(o.IngressHosts, p.IngressHosts)
 }
 
-// Membership says whether an endpoint gets connections as a member of services.
+// Membership controls whether a backend receives connections from its services.
 type Membership struct {
-	// Disabled says that it gets no new ones. Open ones stay.
+	// Disabled stops new connections to the backend. Open connections are kept.
 	Disabled bool `json:"disabled,omitempty"`
-	// DrainUntil is when its open ones are ended; zero for never. It is set only if Disabled is true.
+	// DrainUntil is when the backend's open connections are reset; zero means never. It is set only if Disabled is
+	// true.
 	DrainUntil time.Time `json:"drainUntil,omitzero"`
 }
 
-// Task says which service of a cluster's manager an endpoint is a task of.
+// Task describes the swarm service that an endpoint is a task of.
 type Task struct {
 	Service   string `json:"service"`
 	ServiceID string `json:"serviceID"`
-	// VirtualIP is the service's address in the network; the zero Addr if its name answers with the addresses of its tasks.
+	// VirtualIP is the service's VIP in the network; zero if the service uses DNS round robin.
 	VirtualIP netip.Addr `json:"virtualIP,omitzero"`
 	// Aliases are further names of the service in the network.
 	Aliases []string `json:"aliases,omitempty"`
-	// Ports are those that all hosts publish for the service, in the ingress network only. Docker Engines take the same ports
-	// in another order for another service.
+	// Ports are the ports that all hosts publish for the service; set only in the ingress network. Their order matters:
+	// Docker treats the same ports in a different order as a different service.
 	Ports []TaskPort `json:"ports,omitempty"`
 }
 
-// Serves reports whether a name is one of the task's service. The task may be nil.
+// Serves reports whether name is the name or an alias of the task's service. The task may be nil.
 func (t *Task) Serves(name string) bool {
 	return t != nil && (name == t.Service || slices.Contains(t.Aliases, name))
 }
 
-// TaskPort is a port that all hosts of a manager's cluster publish.
+// TaskPort is a port that a swarm publishes on all hosts.
 type TaskPort struct {
 	Name     string `json:"name,omitempty"`
 	Protocol uint8  `json:"protocol"` // IANA protocol number
-	// Target is the port of the task, and Published that of the hosts.
+	// Target is the port in the task, and Published is the port on the hosts.
 	Target    uint16 `json:"target"`
 	Published uint16 `json:"published"`
 }
 
-// checkService refuses what an endpoint cannot have of a service, or as one.
+// checkService validates an endpoint's service name and service options.
 func (e *Endpoint) checkService() error {
 	if e.Service != "" {
 		if err := CheckHostName(e.Service); err != nil {
@@ -109,7 +111,7 @@ func (e *Endpoint) checkService() error {
 }
 
 func (p ServicePort) check() error {
-	const longest = 15 // of the name of a port: RFC 6335 section 5.1
+	const longest = 15 // maximum length of a port name: RFC 6335 section 5.1
 	letter := func(r rune) bool {
 		return r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '-'
 	}
@@ -119,21 +121,22 @@ func (p ServicePort) check() error {
 	return PortBinding{Protocol: p.Protocol, Port: p.Port.Port}.check()
 }
 
-// CheckByProgram starts health checks that run a program.
+// CheckByProgram is the prefix of health checks that run a command.
 const CheckByProgram = "exec:"
 
-// HealthCheck is a check of a service's members.
+// HealthCheck is a parsed health check for a service's backends.
 type HealthCheck struct {
-	// Protocol is "tcp" for members that take connections at the port, "http" for those that answer there without an error,
-	// and "exec" for those for which a command succeeds.
+	// Protocol is "tcp" (Port must accept a connection), "http" (a request to Port must not return an error) or "exec"
+	// (Command must succeed).
 	Protocol string
 	Port     uint16
 	Path     string // begins with a slash
-	// Command is a program of the host with its arguments. It runs in the network namespace of the member.
+	// Command is a host executable and its arguments. It runs in the backend's network namespace.
 	Command []string
 }
 
-// ParseHealthCheck reads "tcp:PORT", "http:PORT/PATH" or "exec:PROGRAM ARGUMENT...". Blanks part the arguments; nothing quotes them.
+// ParseHealthCheck parses "tcp:PORT", "http:PORT/PATH" or "exec:PROGRAM ARGUMENT...". Arguments are separated by spaces
+// and cannot be quoted.
 func ParseHealthCheck(text string) (HealthCheck, error) {
 	protocol, rest, _ := strings.Cut(text, ":")
 	if strings.HasPrefix(text, CheckByProgram) {
@@ -152,7 +155,7 @@ func ParseHealthCheck(text string) (HealthCheck, error) {
 	return HealthCheck{Protocol: protocol, Port: uint16(parsed), Path: "/" + path}, nil
 }
 
-// String returns the port as people write it: "http=80/tcp".
+// String formats the port as in "http=80/tcp".
 func (p ServicePort) String() string {
 	return fmt.Sprintf("%s=%d/%s", p.Name, p.Port.Port, netstate.Protocol(p.Protocol))
 }

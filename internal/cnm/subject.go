@@ -2,8 +2,8 @@ package cnm
 
 import "fmt"
 
-// The errors of this file say which network, endpoint or container is meant. Callers of the
-// 2017 API look for them by their types, and for the marker methods of package types.
+// The error types in this file identify the network, endpoint or container concerned. Callers of the legacy API match
+// them by type, and by the marker methods of package types.
 
 // isKind implements the Is method of the error types below.
 func isKind(target error, kind Kind) bool {
@@ -11,8 +11,7 @@ func isKind(target error, kind Kind) bool {
 	return ok && wanted == kind
 }
 
-// ErrNoSuchNetwork is the error for a network that is not there; its value is the
-// name or id that was asked for.
+// ErrNoSuchNetwork is returned when a network does not exist. Its value is the requested name or ID.
 type ErrNoSuchNetwork string
 
 // Error implements error.
@@ -24,8 +23,8 @@ func (nsn ErrNoSuchNetwork) NotFound() {}
 // Is makes errors.Is(err, NotFound) true.
 func (nsn ErrNoSuchNetwork) Is(target error) bool { return isKind(target, NotFound) }
 
-// ErrDataStoreNotInitialized is the error for a network of several hosts, where this one has no store in common with others,
-// and no cluster. Its value is the network's scope.
+// ErrDataStoreNotInitialized is returned for a multi-host network when this host has neither a shared store nor a
+// cluster. Its value is the network's scope.
 type ErrDataStoreNotInitialized string
 
 // Error implements error.
@@ -39,8 +38,8 @@ func (dsni ErrDataStoreNotInitialized) NotImplemented() {}
 // Is makes errors.Is(err, Unsupported) true.
 func (dsni ErrDataStoreNotInitialized) Is(target error) bool { return isKind(target, Unsupported) }
 
-// ManagerRedirectError is the error for a network that only the managers of a cluster can make, at one of them. Its value is the
-// network's name.
+// ManagerRedirectError is returned for a network that must be created on a swarm manager. Its value is the network's
+// name.
 type ManagerRedirectError string
 
 // Error implements error.
@@ -54,8 +53,7 @@ func (mr ManagerRedirectError) Maskable() {}
 // Is makes errors.Is(err, Forbidden) true.
 func (mr ManagerRedirectError) Is(target error) bool { return isKind(target, Forbidden) }
 
-// ErrNoSuchEndpoint is the error for an endpoint that is not there; its value is
-// the name or id that was asked for.
+// ErrNoSuchEndpoint is returned when an endpoint does not exist. Its value is the requested name or ID.
 type ErrNoSuchEndpoint string
 
 // Error implements error.
@@ -69,7 +67,7 @@ func (nse ErrNoSuchEndpoint) NotFound() {}
 // Is makes errors.Is(err, NotFound) true.
 func (nse ErrNoSuchEndpoint) Is(target error) bool { return isKind(target, NotFound) }
 
-// ErrInvalidNetworkDriver is the error for a network type that is no name.
+// ErrInvalidNetworkDriver is returned when a network type is not a valid driver name.
 type ErrInvalidNetworkDriver string
 
 // Error implements error.
@@ -95,7 +93,7 @@ func (nc ErrNoContainer) Maskable() {}
 // Is makes errors.Is(err, NotFound) true.
 func (nc ErrNoContainer) Is(target error) bool { return isKind(target, NotFound) }
 
-// ErrInvalidID is the error for an id that cannot be one.
+// ErrInvalidID is returned for a malformed ID.
 type ErrInvalidID string
 
 // Error implements error.
@@ -109,7 +107,7 @@ func (ii ErrInvalidID) BadRequest() {}
 // Is makes errors.Is(err, Invalid) true.
 func (ii ErrInvalidID) Is(target error) bool { return isKind(target, Invalid) }
 
-// ErrInvalidName is the error for a name that cannot be one.
+// ErrInvalidName is returned for a name that is blank or contains control characters.
 type ErrInvalidName string
 
 // Error implements error.
@@ -123,7 +121,7 @@ func (in ErrInvalidName) BadRequest() {}
 // Is makes errors.Is(err, Invalid) true.
 func (in ErrInvalidName) Is(target error) bool { return isKind(target, Invalid) }
 
-// InvalidContainerIDError is the error for a container id that cannot be one.
+// InvalidContainerIDError is returned for an empty or blank container ID.
 type InvalidContainerIDError string
 
 // Error implements error.
@@ -227,7 +225,8 @@ func (ace *ActiveContainerError) Forbidden() {}
 // Is makes errors.Is(err, Forbidden) true.
 func (ace *ActiveContainerError) Is(target error) bool { return isKind(target, Forbidden) }
 
-// IsSubject reports whether err itself, not a cause, is one of the types above.
+// IsSubject reports whether err itself, without unwrapping, is one of the legacy API's error types defined in this
+// file.
 func IsSubject(err error) bool {
 	switch err.(type) { //nolint:errorlint // the type must be that of the outermost error
 	case ErrNoSuchNetwork, ErrDataStoreNotInitialized, ManagerRedirectError, ErrNoSuchEndpoint, ErrInvalidNetworkDriver, ErrNoContainer, ErrInvalidID, ErrInvalidName,

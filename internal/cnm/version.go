@@ -5,7 +5,8 @@ import (
 	"fmt"
 )
 
-// CheckVersion refuses stored data that a later release wrote in a format above the highest known.
+// CheckVersion returns Unsupported if stored data has a format version above highest, meaning that a later release
+// wrote it.
 func CheckVersion(stored, highest int) error {
 	if stored > highest {
 		return E("", Unsupported, fmt.Errorf("has format version %d, but this release reads up to %d; use a newer release", stored, highest))
@@ -30,8 +31,8 @@ func MarshalList[T any](list []T, version int) ([]byte, error) {
 	return json.Marshal(objects)
 }
 
-// UnmarshalList decodes what MarshalList wrote, or an array without versions. It returns nothing
-// of a list that is damaged or too new.
+// UnmarshalList decodes the output of MarshalList, or an array without versions. If the list is damaged or too new it
+// returns an error and no elements.
 func UnmarshalList[T any](text []byte, highest int) ([]T, error) {
 	var heads []struct{ Version int }
 	if err := json.Unmarshal(text, &heads); err != nil {

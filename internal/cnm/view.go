@@ -7,15 +7,14 @@ import (
 	"sync"
 )
 
-// Records holds all records of a host in memory. A record in it never changes: another one
-// takes its place.
+// Records holds all of a host's records in memory. Records are immutable: a change replaces them.
 type Records struct {
 	mu        sync.RWMutex // guards the maps; never held across I/O
 	networks  map[string]*Network
 	endpoints map[string]*Endpoint
 	sandboxes map[string]*Sandbox
-	// of and in index the endpoints, by the ids of their networks and of their sandboxes. The lists of of are sorted by name, and
-	// byContainer has the sandboxes sorted: most operations read them, and change one entry.
+	// of indexes endpoints by network ID, and in by sandbox ID. The lists in of are kept sorted by name, and
+	// byContainer by container, because most operations read them and change only one entry.
 	of          map[string][]*Endpoint
 	in          map[string]map[string]*Endpoint
 	byContainer []*Sandbox
@@ -84,7 +83,7 @@ func put[R any](into map[string]*R, p Pair[R], id func(*R) string) {
 	into[id(p.Is)] = p.Is
 }
 
-// replace takes one record out of a sorted list and puts another in. Either may be nil.
+// replace removes was from a sorted list and inserts is. Either may be nil.
 func replace[R any](sorted []*R, was, is *R, compare func(a, b *R) int) []*R {
 	if was != nil {
 		if i := slices.Index(sorted, was); i >= 0 {
@@ -123,19 +122,20 @@ func remember[K comparable](index map[K]map[string]*Endpoint, key K, ep *Endpoin
 // View returns a view that always shows the current records.
 func (r *Records) View() *View { return &View{records: r} }
 
-// View shows records, with uncommitted changes applied.
+// View is a read-only view of the records, optionally with uncommitted changes applied on top.
 type View struct {
 	records *Records
-	changes []*Change // a later one hides an earlier one
-	self    *Self     // nil unless it is pinned
+	changes []*Change // later changes override earlier ones
+	self    *Self     // set by PinSelf, otherwise nil
 }
 
-// With returns the view as the change will make it.
+// With returns a view with the uncommitted change c applied on top.
 func (v *View) With(c *Change) *View {
 	return &View{v.records, append(slices.Clone(v.changes), c), v.self}
 }
 
-// laidOver returns a record as the changes leave it; the last change counts.
+// laidOver returns the latest version of a record in the uncommitted changes, and whether any of them touches it. A
+// deleted record is nil.
 func laidOver[R any](changes []*Change, pairs func(*Change) []Pair[R], is func(*R) bool) (*R, bool) {
 	for _, c := range slices.Backward(changes) {
 		for _, p := range slices.Backward(pairs(c)) {
@@ -245,7 +245,8 @@ func (v *View) Endpoints() []*Endpoint {
 	return v.endpoints(func(r *Records) []*Endpoint { return slices.Collect(maps.Values(r.endpoints)) }, func(*Endpoint) bool { return true })
 }
 
-// endpoints returns the copy that index makes of some endpoints, with the changes applied.
+// endpoints calls index under the read lock to copy a list of endpoints, then applies the uncommitted changes, keeping
+// the endpoints for which belongs is true.
 func (v *View) endpoints(index func(*Records) []*Endpoint, belongs func(*Endpoint) bool) []*Endpoint {
 	v.records.mu.RLock()
 	out := index(v.records)
