@@ -1,9 +1,8 @@
-// Package core leads from records to records. An operation says which records change; Commit
-// reserves what the new ones need, records them, makes the machine hold what they describe,
-// and makes them known. A step that fails takes back all before it. Restart and repair are
-// the same, with what the machine was found to hold in place of the records before.
+// Package core commits changes to a host's records. An operation says which records change; Commit reserves resources
+// for the new ones, stores them, applies them to the kernel and publishes them. If a step fails, the earlier steps are
+// rolled back. Restart and repair use the same path, with the observed kernel state in place of the old records.
 //
-// What containers get is the business of features, which Commit asks one after the other.
+// The networking itself is implemented by features, which Commit calls in order.
 package core
 
 import (
@@ -32,18 +31,18 @@ type Core struct {
 	features []cnm.Feature
 	records  *cnm.Records
 	locks    *locks
-	// underWay has what operations are making, which has no record in memory yet.
+	// underWay tracks the owners that running commits are changing, whose records may not be published yet.
 	underWay owners
 	kept     holdings
 	stopped  atomic.Bool
 	// Repaired is called with each repair that the watcher makes.
 	Repaired func(details ...string)
-	// RecordFirst has the kernel's work wait for every commit. It is for processes that end with one
-	// operation: when one is killed, no restart follows that would find what has no record.
+	// RecordFirst makes every commit write the store before it changes the kernel. It is for processes that exit after
+	// one operation: if one is killed, no restart follows to clean up objects without a record.
 	RecordFirst bool
-	// NoFastPath sends all frames by the full path.
+	// NoFastPath disables the fast path.
 	NoFastPath bool
-	// Queue applies what follows from facts that no operation of this host has caused.
+	// Queue runs the background work caused by events other than this host's operations, such as other hosts' changes.
 	Queue *Queue
 }
 
@@ -61,13 +60,13 @@ func New(host kernel.Host, store cnm.Store, log *slog.Logger) *Core {
 // Use sets the features, in the order in which they see changes.
 func (c *Core) Use(features ...cnm.Feature) { c.features = features }
 
-// View returns the records as they are.
+// View returns a live view of the current records.
 func (c *Core) View() *cnm.View { return c.records.View() }
 
 // Stop refuses all further changes.
 func (c *Core) Stop() { c.stopped.Store(true) }
 
-// Running is an error once the core is stopped.
+// Running returns an Unavailable error once the core is stopped, and nil before.
 func (c *Core) Running() error {
 	if c.stopped.Load() {
 		return cnm.E("", cnm.Unavailable, errStopped)
@@ -77,16 +76,16 @@ func (c *Core) Running() error {
 
 // Operation is one change, with the locks that it needs.
 type Operation struct {
-	// Locks returns the locks that Edit relies on. It is asked again when they are held, and
-	// if they are others then, these are taken.
+	// Locks returns the locks that Edit needs. It is called again once they are held; if the result differs, they are
+	// released and the new ones are taken.
 	Locks func(*cnm.View) []Lock
-	// Edit says what becomes of the records. Nil changes nothing.
+	// Edit returns the change to commit. A nil change commits nothing.
 	Edit func(*cnm.View) (*cnm.Change, error)
-	// Try gives up, with Conflict, if a lock is held by another operation.
+	// Try fails with Conflict instead of waiting if another operation holds a lock.
 	Try bool
 }
 
-// Do carries an operation out.
+// Do takes the operation's locks, commits the change that its Edit returns, and then runs the change's Later callbacks.
 func (c *Core) Do(ctx context.Context, op Operation) (*cnm.Change, error) {
 	for {
 		if err := c.Running(); err != nil {
@@ -121,11 +120,11 @@ func same(a, b []Lock) bool {
 	return slices.EqualFunc(a, b, func(a, b Lock) bool { return a.compare(b) == 0 })
 }
 
-// Commit is the only way from records to records. The caller holds the locks of those that
-// there are.
+// Commit reserves, stores, applies and publishes a change, and rolls everything back on failure. It is the only way to
+// change the stored records. The caller holds the locks of the existing records in the change.
 func (c *Core) Commit(ctx context.Context, change *cnm.Change) (err error) {
 	done := func() {}
-	defer func() { done() }() // when all is taken back
+	defer func() { done() }() // runs after any rollback
 	var u undo.Stack
 	defer u.OnError(ctx, &err)
 	before := c.View()
@@ -133,7 +132,7 @@ func (c *Core) Commit(ctx context.Context, change *cnm.Change) (err error) {
 		return err
 	}
 	change.DropUnchanged()
-	before = before.PinSelf() // both sides of the difference must see the same one
+	before = before.PinSelf() // both sides of the diff must see the same Self
 	after := before.With(change)
 	wanted, err := c.featureParts(after, change)
 	if err != nil {
@@ -168,15 +167,15 @@ func (c *Core) Commit(ctx context.Context, change *cnm.Change) (err error) {
 	return nil
 }
 
-// Learn publishes facts about other hosts or health, which are never rolled back, and has the features queue what follows from them.
-// It does not wait for the kernel.
+// Learn publishes observed state, such as other hosts' records or health, which is never rolled back. The features then
+// queue the resulting work; Learn does not wait for the kernel.
 func (c *Core) Learn(change *cnm.Change) {
 	c.records.Put(change)
 	c.follow(context.Background(), change)
 }
 
 func (c *Core) follow(ctx context.Context, change *cnm.Change) {
-	// What was taken last is let go first.
+	// Release resources in the reverse order of their reservation.
 	for _, f := range slices.Backward(c.features) {
 		f.Follow(ctx, c.View(), change)
 	}
@@ -187,7 +186,8 @@ func (c *Core) follow(ctx context.Context, change *cnm.Change) {
 	}
 }
 
-// reserve asks all features. What one adds to the change goes through those before it, too.
+// reserve calls Reserve on each feature in order. Records that one feature adds to the change are also passed to the
+// features before it.
 func (c *Core) reserve(ctx context.Context, u *undo.Stack, before *cnm.View, change *cnm.Change) error {
 	for i, f := range c.features {
 		networks, endpoints := len(change.Networks), len(change.Endpoints)
@@ -208,7 +208,7 @@ func (c *Core) reserve(ctx context.Context, u *undo.Stack, before *cnm.View, cha
 	return nil
 }
 
-// Parts returns what the machine must hold for all that the change concerns, by the records of the view.
+// Parts returns the desired kernel state of everything that the change affects, according to the records in v.
 func (c *Core) Parts(v *cnm.View, change *cnm.Change) ([]netstate.Part, error) {
 	parts, err := c.featureParts(v, change)
 	return append(parts, c.fastPaths(v, parts)...), err
@@ -227,10 +227,9 @@ func (c *Core) featureParts(v *cnm.View, change *cnm.Change) ([]netstate.Part, e
 	return out, nil
 }
 
-// carryOut records a change and leads the machine from some parts to others. Where nothing is taken away, that
-// is done side by side: the disk and the kernel need not wait for each other. A process that is killed
-// meanwhile leaves a record that a restart completes, or what a restart finds by its mark and removes. Both
-// are taken back if this or a later step fails.
+// carryOut stores a change and applies the kernel changes that lead from from to to. If nothing is removed, both run
+// concurrently. A process killed meanwhile leaves either a record that a restart completes, or marked objects that a
+// restart removes. Both are rolled back if this or a later step fails.
 func (c *Core) carryOut(ctx context.Context, u *undo.Stack, change *cnm.Change, from, to []netstate.Part) error {
 	gone := func(p netstate.Part) bool { return slices.Contains(change.Gone, p.Namespace) }
 	from, to = slices.DeleteFunc(from, gone), slices.DeleteFunc(to, gone)
@@ -254,7 +253,8 @@ func (c *Core) carryOut(ctx context.Context, u *undo.Stack, change *cnm.Change, 
 	return err
 }
 
-// dropPairs has no caller wait until the pairs that lead to a namespace have gone which goes itself.
+// dropPairs sets NoWait on the deletion of veth pairs whose peer namespace is being removed too, so that the caller
+// does not wait for them.
 func dropPairs(change *cnm.Change) {
 	leaves := make(map[string]bool)
 	for _, p := range change.Sandboxes {
@@ -264,17 +264,17 @@ func dropPairs(change *cnm.Change) {
 	}
 	for i, c := range slices.Backward(change.Applied) {
 		if _, filters := c.Object.(netstate.Intent); filters {
-			return // what is deleted before the firewall changes must be gone by then
+			return // links deleted before a firewall change must be gone by then
 		}
 		link, is := c.Object.(netstate.Link)
 		change.Applied[i].NoWait = is && c.Verb == netstate.Delete && leaves[link.Peer.Namespace]
 	}
 }
 
-// recordFirst reports whether the kernel's work waits for the commit: if the change takes something from a
-// container, which must not feel that the disk is full, or if it makes something that no restart would find
-// without its record. Marks are on the host's links only: what is in a container's namespace is found by the
-// pair that leads there.
+// recordFirst reports whether the store must be written before the kernel is changed. That is so if the change removes
+// something, because a full disk must not disrupt a container, or if it creates something that a restart could not find
+// without its record. Only host links are marked; objects in a container are found through the veth pair that leads
+// there.
 func recordFirst(change *cnm.Change) bool {
 	pairs := make(map[netstate.Peer]bool)
 	for _, c := range change.Applied {
@@ -291,7 +291,7 @@ func recordFirst(change *cnm.Change) bool {
 	})
 }
 
-// loopback is in each namespace that a controller makes, and goes with it.
+// loopback is the name of the loopback interface, which is created and deleted with its namespace.
 const loopback = "lo"
 
 func (c *Core) apply(ctx context.Context, u *undo.Stack, change *cnm.Change, from, to []netstate.Part) error {

@@ -10,11 +10,13 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Declared is all that an owner wants to be there. What it wants is compared with the records, and the difference is one change.
+// Declared is the complete desired state of one owner. It is compared with the records, and the difference is committed
+// as one change.
 type Declared struct {
-	// Owner is the value of the label cnm.LabelOwner of what is made. Only what bears it is changed or deleted.
+	// Owner is the value of the label cnm.LabelOwner on the declared objects. Only objects with this label are changed
+	// or deleted.
 	Owner string
-	// Add keeps what the owner has and does not declare any more.
+	// Add keeps the owner's objects that are no longer declared, instead of deleting them.
 	Add       bool
 	Networks  []DeclaredNetwork
 	Endpoints []DeclaredEndpoint
@@ -32,10 +34,10 @@ type Declared struct {
 	Warn func(text string)
 }
 
-// DeclaredNetwork is a network that is to be there.
+// DeclaredNetwork is a network in a declaration.
 type DeclaredNetwork struct {
-	cnm.Network // a draft, which has an id for the case that there is none
-	// Where names the place of the declaration in errors, as "shop.yaml:3"; it may be empty.
+	cnm.Network // a draft, with the ID to use if the network must be created
+	// Where is the declaration's source position for errors, such as "shop.yaml:3". It may be empty.
 	Where string
 	// External declares only the policies of a network that already exists.
 	External bool
@@ -43,9 +45,9 @@ type DeclaredNetwork struct {
 	Shared bool
 }
 
-// DeclaredEndpoint is a service that is to be there, or a container that is to be in a network.
+// DeclaredEndpoint is a service, or a container's attachment to a network, in a declaration.
 type DeclaredEndpoint struct {
-	cnm.Endpoint // a draft with an id, and without a NetworkID; the Name of one for a container may be empty
+	cnm.Endpoint // a draft with an ID but no NetworkID; for a container, Name may be empty
 	Where        string
 	// Network is the name of the network.
 	Network string
@@ -65,10 +67,10 @@ const (
 	Delete Verb = "delete"
 )
 
-// Step is what becomes of one object.
+// Step is the action that a declaration takes on one object.
 type Step struct {
 	Verb Verb
-	// Kind is "network", "service" or "container", and Network the name of the network that the service or container is in.
+	// Kind is "network", "service" or "container". For a service or container, Network names its network.
 	Kind, Name, Network string
 	// Details say what is changed, as "publish: 8080:80/tcp, now 8081:80/tcp".
 	Details []string
@@ -76,7 +78,7 @@ type Step struct {
 	Disruptive bool
 }
 
-// String returns the step as errors name it.
+// String describes the step's object, for error messages.
 func (s Step) String() string {
 	switch s.Kind {
 	case kindNetwork:
@@ -96,14 +98,14 @@ const (
 	kindContainer = "container"
 )
 
-// Declare makes true what an owner declares, in one change: all of it or nothing. It returns the steps.
+// Declare applies an owner's desired state as one atomic change, and returns the steps taken.
 func (c *Core) Declare(ctx context.Context, d *Declared) ([]Step, error) {
 	var steps []Step
 	_, err := c.Do(ctx, Operation{
 		Locks: func(v *cnm.View) []Lock {
 			_, change, err := d.Plan(v)
 			if err != nil {
-				return nil // Edit returns it
+				return nil // Edit will return the error
 			}
 			return locksOf(v, change)
 		},
@@ -121,8 +123,8 @@ func (c *Core) Declare(ctx context.Context, d *Declared) ([]Step, error) {
 // Unchanged reports whether a plan changes no record. One without steps may still record a source.
 func Unchanged(c *cnm.Change) bool { return len(c.Networks)+len(c.Endpoints)+len(c.Sandboxes) == 0 }
 
-// locksOf returns the locks of all records that a change concerns. Those of new ones keep others away that learn of them before they are
-// there, such as by a store of several hosts.
+// locksOf returns the locks of all records in a change. New records are locked too, because other operations can learn
+// of them early, for example through the cluster store.
 func locksOf(v *cnm.View, change *cnm.Change) (out []Lock) {
 	for _, p := range change.Networks {
 		out = append(out, OfNetwork(cmp.Or(p.Is, p.Was)))
@@ -138,14 +140,14 @@ func locksOf(v *cnm.View, change *cnm.Change) (out []Lock) {
 	return out
 }
 
-// inNetwork is a key for endpoints: the id of a network, with that of a sandbox or with a name.
+// inNetwork is a map key for endpoints: a network ID, plus a sandbox ID or an endpoint name.
 type inNetwork struct{ network, other string }
 
 // planner compares a declaration with the records.
 type planner struct {
 	*Declared
 	before    *cnm.View
-	after     *cnm.View // as the change so far leaves the records
+	after     *cnm.View // the records with the change planned so far
 	change    *cnm.Change
 	steps     []Step
 	problems  []error
@@ -154,14 +156,14 @@ type planner struct {
 	attached  map[inNetwork]*cnm.Endpoint
 	named     map[inNetwork]*cnm.Endpoint
 	all       []*cnm.Endpoint
-	// stays has the ids of records that the declaration names.
+	// stays holds the IDs of the existing records that the declaration names.
 	stays   map[string]bool
 	keep    map[string]bool // Declared.Keep
-	numbers map[uint32]bool // of policies
+	numbers map[uint32]bool // policy numbers in use
 }
 
-// Plan returns what a declaration changes, for people and as a change. It is a function of the records. All that cannot be done is in
-// the error.
+// Plan computes what a declaration would change, as human-readable steps and as a Change. It has no side effects. The
+// error lists every problem found.
 func (d *Declared) Plan(v *cnm.View) ([]Step, *cnm.Change, error) {
 	p := &planner{
 		Declared: d, change: &cnm.Change{Subjects: make(map[string]string)}, networks: make(map[string]*cnm.Network), sandboxes: make(map[string]*cnm.Sandbox),
@@ -209,7 +211,7 @@ func (p *planner) note(verb Verb, step Step, details ...string) {
 	p.steps = append(p.steps, step)
 }
 
-// subject says how errors about a record begin.
+// subject sets the prefix of error messages about the record id.
 func (p *planner) subject(id, where, subject string) {
 	if where != "" {
 		subject = where + ": " + subject
@@ -225,7 +227,7 @@ func (p *planner) refuse(where string, kind cnm.Kind, subject Step, format strin
 	p.problems = append(p.problems, err)
 }
 
-// network plans what becomes of a network that the declaration names.
+// network plans the creation or update of a declared network.
 func (p *planner) network(d *DeclaredNetwork) {
 	step, was := Step{Kind: kindNetwork, Name: d.Name}, p.networks[d.Name]
 	if was == nil && d.External {
@@ -280,7 +282,8 @@ func (p *planner) editNetwork(d *DeclaredNetwork, was *cnm.Network) {
 	}
 }
 
-// refuseOthers refuses to change what the owner has not made. What is as declared may be used.
+// refuseOthers reports a problem if the declaration would change an object that it does not own. Such an object may be
+// used if it already matches.
 func (p *planner) refuseOthers(where string, step Step, labels map[string]string, differences []difference) {
 	if len(differences) == 0 {
 		return
@@ -292,7 +295,7 @@ func (p *planner) refuseOthers(where string, step Step, labels map[string]string
 	p.refuse(where, cnm.Exists, step, "%s and is different, so it stays as it is (%s); declare it as it is, or choose another name", whose, list(differences))
 }
 
-// looked is a declared endpoint with what the records have of it.
+// looked is a declared endpoint together with its existing records.
 type looked struct {
 	*DeclaredEndpoint
 	step    Step
@@ -320,7 +323,7 @@ func (p *planner) find() []looked {
 			p.refuse(f.Where, cnm.NotFound, f.step, "no such container; start it first, or omit it")
 			continue
 		} else if f.was = p.attached[inNetwork{f.network.ID, f.sandbox.ID}]; f.was == nil {
-			// It may have left its container meanwhile.
+			// The endpoint may have been detached from its container meanwhile.
 			if ep := p.named[inNetwork{f.network.ID, f.endpointName()}]; ep != nil && ep.SandboxID == "" && !ep.Balanced && p.owns(ep.Labels) {
 				f.was = ep
 			}
@@ -340,7 +343,7 @@ func (f *looked) endpointName() string {
 	return f.sandbox.ContainerID
 }
 
-// prune deletes what the owner has and the declaration lacks.
+// prune plans the deletion of the owner's objects that are no longer declared.
 func (p *planner) prune(networks []*cnm.Network) {
 	gone := make(map[string]*cnm.Network)
 	for _, n := range networks {
@@ -367,7 +370,7 @@ func (p *planner) prune(networks []*cnm.Network) {
 			others[ep.NetworkID] = append(others[ep.NetworkID], ep.Name)
 		}
 	}
-	// The view that endpoints were read from has no order.
+	// The view returns endpoints in no particular order.
 	slices.SortFunc(p.change.Endpoints, func(a, b cnm.Pair[cnm.Endpoint]) int { return compareIDs(a.Was, b.Was) })
 	slices.SortFunc(p.steps, Step.compare)
 	for _, n := range networks {
@@ -399,9 +402,9 @@ func (p *planner) stepOf(ep *cnm.Endpoint) Step {
 	return step
 }
 
-// endpoint plans what becomes of a service, or of a container's place in a network.
+// endpoint plans the creation or update of a service, or of a container's attachment to a network.
 func (p *planner) endpoint(f looked) {
-	if f.sandbox != nil { // whose ports are published together
+	if f.sandbox != nil { // a container's ports are published together, so errors can name its sandbox
 		p.subject(f.sandbox.ID, f.Where, fmt.Sprintf("container %q", f.Container))
 	}
 	p.subject(cmp.Or(f.was, &f.Endpoint).ID, f.Where, f.step.String())

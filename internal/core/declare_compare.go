@@ -12,10 +12,10 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// This file says in what a record differs from a declaration. What a declaration leaves to the engine, such as an address, differs from
-// nothing.
+// This file compares records with a declaration. A value that the declaration leaves to the engine, such as an address,
+// never counts as a difference.
 
-// difference is a property that a record has otherwise than declared.
+// difference is a property whose recorded value (was) differs from the declared one (is).
 type difference struct{ what, was, is string }
 
 func (d difference) String() string {
@@ -29,7 +29,7 @@ func texts(all []difference) (out []string) {
 	return out
 }
 
-// list names differences in an error.
+// list formats differences for an error message.
 func list(all []difference) string {
 	var out []string
 	for _, d := range all {
@@ -63,7 +63,7 @@ func pairs(of map[string]string) string {
 	return strings.Join(out, " ")
 }
 
-// labels compares those of users: who the owner is does not matter.
+// labels compares user labels, ignoring the owner label.
 func (d *differences) labels(was, is map[string]string) {
 	without := func(all map[string]string) map[string]string {
 		all = maps.Clone(all)
@@ -75,7 +75,8 @@ func (d *differences) labels(was, is map[string]string) {
 	}
 }
 
-// compareNetworks returns what stays as long as the network is there, and what can be changed.
+// compareNetworks returns the differences between two networks, split into immutable (fixed) and changeable (free)
+// properties.
 func compareNetworks(was, is *cnm.Network) (fixed, free differences) {
 	fixed.add("driver", was.Driver, is.Driver)
 	fixed.add("scope", was.Scope, is.Scope)
@@ -103,8 +104,8 @@ func compareNetworks(was, is *cnm.Network) (fixed, free differences) {
 	return fixed, free
 }
 
-// policies returns those that a network is to have: the declared ones in place of those that the owner has made before, and what
-// others have made. That is not changed.
+// policies returns the policies that a network should have, and how they differ from its current ones. The declared
+// policies replace the owner's earlier ones; other owners' policies are kept unchanged.
 func (p *planner) policies(d *DeclaredNetwork, step *Step, was *cnm.Network) (all []cnm.Policy, changed differences) {
 	is := &d.Network
 	for _, before := range was.Policies {
@@ -139,7 +140,7 @@ func (p *planner) policies(d *DeclaredNetwork, step *Step, was *cnm.Network) (al
 	return all, changed
 }
 
-// subnets compares what was allocated, for what was asked for then, with what is asked for now.
+// subnets compares the allocated subnets (has) and their original requests (asked) with the newly declared ones (now).
 func (d *differences) subnets(has []cnm.Subnet, asked, now []cnm.PoolConfig) {
 	if len(now) > 0 && len(now) != len(has) {
 		var was, is []string
@@ -172,7 +173,7 @@ func (d *differences) subnets(has []cnm.Subnet, asked, now []cnm.PoolConfig) {
 	}
 }
 
-// text returns an address or a subnet, or nothing for none.
+// text formats an address or subnet, or returns "" for the zero value.
 func text[T interface {
 	comparable
 	fmt.Stringer
@@ -184,7 +185,8 @@ func text[T interface {
 	return value.String()
 }
 
-// compareEndpoints returns what stays as long as the endpoint is there, and what can be changed.
+// compareEndpoints returns the differences between two endpoints, split into immutable (fixed) and changeable (free)
+// properties.
 func compareEndpoints(was, is *cnm.Endpoint, priority int) (fixed, free differences) {
 	fixed.add("service", was.Balanced, is.Balanced)
 	if is.Name != "" {
@@ -242,7 +244,7 @@ func joined[T fmt.Stringer](all []T) string {
 	return strings.Join(out, " ")
 }
 
-// published returns ports as people ask for them: 8080:80/tcp.
+// published formats port bindings in command-line syntax, such as 8080:80/tcp.
 func published(all []cnm.PortBinding) string {
 	var out []string
 	for _, b := range all {
@@ -275,7 +277,7 @@ func portRange(first, end uint16) string {
 
 func compareIDs(a, b *cnm.Endpoint) int { return cmp.Compare(a.ID, b.ID) }
 
-// compare orders steps of one verb.
+// compare orders steps by verb, kind, network and name.
 func (s Step) compare(o Step) int {
 	return cmp.Or(cmp.Compare(s.Verb, o.Verb), cmp.Compare(s.Kind, o.Kind), cmp.Compare(s.Network, o.Network), cmp.Compare(s.Name, o.Name))
 }

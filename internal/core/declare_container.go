@@ -8,11 +8,12 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// DeclaredContainer has the labels and published ports of a container as a whole. Those that it was started with stay.
+// DeclaredContainer holds container-wide labels and published ports. They are added to those that the container was
+// started with.
 type DeclaredContainer struct {
 	Labels map[string]string
 	Ports  []cnm.PortBinding
-	// Where is as in DeclaredNetwork.
+	// Where is the declaration's source position for errors. It may be empty.
 	Where string
 }
 
@@ -55,7 +56,7 @@ func (p *planner) containers(attachments []looked) {
 
 func (p *planner) added(a cnm.Addition) bool { return a.Owner == p.Owner }
 
-// container replaces what the owner has added to a sandbox.
+// container plans the replacement of the labels and ports that the owner added to a sandbox.
 func (p *planner) container(step Step, sb *cnm.Sandbox, was cnm.Addition, c DeclaredContainer) {
 	is := cnm.Addition{Owner: p.Owner, Source: p.sourceAfter(was.Source), Labels: make(map[string]string)}
 	if p.Add || !p.controls(is.Source) {
@@ -105,7 +106,8 @@ func (p *planner) container(step Step, sb *cnm.Sandbox, was cnm.Addition, c Decl
 	}
 }
 
-// missingPorts returns the wanted bindings that publish a port which neither has nor an earlier wanted binding publishes.
+// missingPorts returns the wanted bindings that publish at least one port not already covered by has or by an earlier
+// wanted binding.
 func missingPorts(has, wanted []cnm.PortBinding) (out []cnm.PortBinding) {
 	seen := make(map[cnm.PortBinding]bool)
 	for i, b := range slices.Concat(has, wanted) {

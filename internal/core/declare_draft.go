@@ -10,8 +10,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/spelling"
 )
 
-// Draft checks what is declared, and gives each record an ID, its time of creation and its owner. Complete adds to a valid network
-// what depends on its driver.
+// Draft validates the declaration, and gives each record an ID, a creation time and its owner label. It calls complete
+// on each valid network to fill in driver-dependent fields.
 func (d *Declared) Draft(v *cnm.View, newID func() string, now time.Time, complete func(*DeclaredNetwork) error) error {
 	if err := cnm.CheckPrintable(d.Owner); err != nil {
 		return cnm.Wrap("owner", err)
@@ -93,7 +93,8 @@ func (d *Declared) checkPeers(v *cnm.View) error {
 	return nil
 }
 
-// CheckPeers refuses networks that are not among all: a name that was mistyped would allow no traffic.
+// CheckPeers returns an error if policy p names a network that is not in all, because a mistyped name would silently
+// allow no traffic. A cluster network's policy may name only cluster networks.
 func CheckPeers(of *cnm.Network, p *cnm.Policy, all []*cnm.Network) error {
 	named := p.NamedNetworks()
 	for _, peer := range p.From {

@@ -16,11 +16,10 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// This file says what operations make of records. What the new records need is the business
-// of the features.
+// This file defines the basic operations on records. The features allocate whatever the new records need.
 
-// CreateNetwork makes a network of a draft: one of global scope on all hosts, unless here says that
-// another host has made it, and this one is to have a copy.
+// CreateNetwork creates a network from a draft; a global-scope network is created on all hosts. If here is true,
+// another host created it, and only this host's copy is added.
 func (c *Core) CreateNetwork(ctx context.Context, draft *cnm.Network, here bool) error {
 	_, err := c.Do(ctx, Operation{Locks: lock(OfNetwork(draft)), Try: here, Edit: func(v *cnm.View) (*cnm.Change, error) {
 		if here && v.Network(draft.ID) != nil {
@@ -31,8 +30,8 @@ func (c *Core) CreateNetwork(ctx context.Context, draft *cnm.Network, here bool)
 	return err
 }
 
-// DeleteNetwork deletes a network without endpoints, but for those of host access. One of global scope goes from all hosts,
-// unless here says that only this host's copy does.
+// DeleteNetwork deletes a network that has no endpoints other than for host access. A global-scope network is deleted
+// from all hosts, unless here limits that to this host's copy.
 func (c *Core) DeleteNetwork(ctx context.Context, id string, here bool) error {
 	deletion := func(v *cnm.View) (*cnm.Change, error) {
 		change, n := &cnm.Change{Here: here}, v.Network(id)
@@ -40,7 +39,7 @@ func (c *Core) DeleteNetwork(ctx context.Context, id string, here bool) error {
 			return change, cnm.ErrNoSuchNetwork(id)
 		}
 		change.Networks = []cnm.Pair[cnm.Network]{{Was: n}}
-		if n.TunnelID != 0 && v.Forwarding(id) == nil { // an earlier process has left rules for other hosts, which no record describes
+		if n.TunnelID != 0 && v.Forwarding(id) == nil { // delete rules for remote hosts that a previous process left and no record describes
 			change.Then(func(ctx context.Context) error { return c.sweepOwner(ctx, n.Owner()) })
 		}
 		for _, ep := range v.EndpointsOf(id) {
@@ -67,7 +66,7 @@ func (c *Core) SetHostAccess(ctx context.Context, id string, on bool) error {
 	})
 }
 
-// EditPolicies replaces a network's policies, on all hosts that have it, by what edit makes of a copy of them.
+// EditPolicies passes a copy of a network's policies to edit, and replaces them with the result on all hosts.
 func (c *Core) EditPolicies(ctx context.Context, id string, edit func([]cnm.Policy) ([]cnm.Policy, error)) error {
 	return c.setPolicies(ctx, id, false, func(draft *cnm.Network) (err error) {
 		draft.PolicyRevision++
@@ -120,7 +119,7 @@ func lockNetwork(id string) func(*cnm.View) []Lock {
 	}
 }
 
-// CreateSandbox makes a sandbox of a draft.
+// CreateSandbox creates a sandbox from a draft.
 func (c *Core) CreateSandbox(ctx context.Context, draft *cnm.Sandbox) error {
 	_, err := c.Do(ctx, Operation{Locks: lock(OfSandbox(draft)), Edit: func(*cnm.View) (*cnm.Change, error) {
 		return &cnm.Change{Sandboxes: []cnm.Pair[cnm.Sandbox]{{Is: draft}}}, nil
@@ -128,7 +127,7 @@ func (c *Core) CreateSandbox(ctx context.Context, draft *cnm.Sandbox) error {
 	return err
 }
 
-// CreateEndpoint makes an endpoint of a draft, in no sandbox.
+// CreateEndpoint creates an unattached endpoint from a draft.
 func (c *Core) CreateEndpoint(ctx context.Context, draft *cnm.Endpoint) error {
 	_, err := c.Do(ctx, Operation{Locks: lock(OfEndpoint(draft)), Edit: func(*cnm.View) (*cnm.Change, error) {
 		return &cnm.Change{Endpoints: []cnm.Pair[cnm.Endpoint]{{Is: draft}}}, nil
@@ -140,12 +139,11 @@ func (c *Core) CreateEndpoint(ctx context.Context, draft *cnm.Endpoint) error {
 type Attachment struct {
 	Endpoint *cnm.Endpoint
 	Sandbox  *cnm.Sandbox
-	// NewEndpoint and NewSandbox say that they are drafts, which are made in the same commit.
+	// NewEndpoint and NewSandbox are true if Endpoint or Sandbox is a draft, to be created in the same commit.
 	NewEndpoint, NewSandbox bool
-	// Edit changes the endpoint's record as the caller of the join wants it; nil does not.
+	// Edit, if not nil, modifies the endpoint's record as part of the join.
 	Edit func(*cnm.Endpoint)
-	// Priorities are those of endpoints in the sandbox, by id: the highest gives the default
-	// route.
+	// Priorities sets the priorities of the sandbox's endpoints, by ID. The highest provides the default route.
 	Priorities map[string]int
 }
 
@@ -179,7 +177,7 @@ func (a *Attachment) change(v *cnm.View) (*cnm.Change, error) {
 	}
 	draft := *cmp.Or(current, a.Endpoint)
 	if a.Edit != nil {
-		// The published record has the same maps.
+		// Clone the maps, which are shared with the published record.
 		draft.Options, draft.Aliases = maps.Clone(draft.Options), maps.Clone(draft.Aliases)
 		a.Edit(&draft)
 		if err := draft.Check(); err != nil {
@@ -202,8 +200,8 @@ func containerOf(v *cnm.View, ep *cnm.Endpoint) string {
 	return ep.SandboxID
 }
 
-// join fills in what an endpoint has because it is in a sandbox, and changes the priorities of
-// others in it.
+// join sets the fields of draft that attach it to sb, and adds priority updates for the sandbox's other endpoints to
+// the change.
 func join(v *cnm.View, draft *cnm.Endpoint, sb *cnm.Sandbox, priorities map[string]int, change *cnm.Change) {
 	members := v.Members(sb.ID)
 	draft.SandboxID, draft.Order, draft.Priority = sb.ID, 1, priorities[draft.ID]
@@ -216,8 +214,8 @@ func join(v *cnm.View, draft *cnm.Endpoint, sb *cnm.Sandbox, priorities map[stri
 	}
 }
 
-// FreeInterface proposes a name for an endpoint's interface: the network's beginning of names,
-// with the lowest number that no member has. One that is handed over has a name on the host.
+// FreeInterface proposes a name for an endpoint's interface: the network's interface prefix plus the lowest number
+// unused in the sandbox. In a Handover sandbox it returns the interface's temporary name on the host.
 func FreeInterface(v *cnm.View, ep *cnm.Endpoint, sb *cnm.Sandbox, members []*cnm.Endpoint) string {
 	if sb.Namespace.Kind == cnm.Handover {
 		return WaitingInterface(ep)
@@ -237,7 +235,7 @@ func FreeInterface(v *cnm.View, ep *cnm.Endpoint, sb *cnm.Sandbox, members []*cn
 	}
 }
 
-// interfacePrefix reads the option that all drivers have, by both of its names.
+// interfacePrefix returns the container interface prefix option, under either of its two names.
 func interfacePrefix(options map[string]string) string {
 	for key, value := range options {
 		if key == "com.docker.network.container_iface_prefix" || strings.EqualFold(key, "ContainerIfacePrefix") {
@@ -247,17 +245,17 @@ func interfacePrefix(options map[string]string) string {
 	return ""
 }
 
-// handoverDigits of an endpoint's id name its interface while it waits on the host, behind
-// "dnet": names of links have 15 bytes at most.
+// handoverDigits is how many characters of an endpoint's ID follow "dnet" in its temporary interface name. Link names
+// have at most 15 bytes.
 const handoverDigits = 11
 
-// WaitingInterface is what an interface is called while it waits on the host to be taken by
-// another engine.
+// WaitingInterface returns the temporary name of an endpoint's interface on the host, until another engine moves it
+// into the container.
 func WaitingInterface(ep *cnm.Endpoint) string {
 	return "dnet" + ep.ID[:min(handoverDigits, len(ep.ID))]
 }
 
-// Detached returns the record as it is in no sandbox.
+// Detached returns a copy of ep with all fields cleared that are set by a join.
 func Detached(ep *cnm.Endpoint) *cnm.Endpoint {
 	out := *ep
 	out.SandboxID, out.Interface, out.Order, out.Priority = "", "", 0, 0
@@ -314,7 +312,7 @@ func (c *Core) Leave(ctx context.Context, ep *cnm.Endpoint, sandboxID string) er
 	return err
 }
 
-// DeleteEndpoint deletes an endpoint, with force also one that is in a sandbox.
+// DeleteEndpoint deletes an endpoint. If it is in a sandbox, force must be true.
 func (c *Core) DeleteEndpoint(ctx context.Context, ep *cnm.Endpoint, force bool) error {
 	_, err := c.Do(ctx, Operation{Locks: lockMember(ep.ID), Edit: func(v *cnm.View) (*cnm.Change, error) {
 		current := v.Endpoint(ep.ID)
@@ -329,7 +327,7 @@ func (c *Core) DeleteEndpoint(ctx context.Context, ep *cnm.Endpoint, force bool)
 	return err
 }
 
-// EditEndpoint has edit change the record of an endpoint, also of one in a sandbox.
+// EditEndpoint calls edit on a draft of an endpoint's record and commits the result. The endpoint may be in a sandbox.
 func (c *Core) EditEndpoint(ctx context.Context, id string, edit func(*cnm.Endpoint) error) error {
 	_, err := c.Do(ctx, Operation{Locks: lockMember(id), Edit: func(v *cnm.View) (*cnm.Change, error) {
 		current := v.Endpoint(id)
@@ -342,7 +340,7 @@ func (c *Core) EditEndpoint(ctx context.Context, id string, edit func(*cnm.Endpo
 	return err
 }
 
-// CopyService records a service that the cluster store already has as this host's.
+// CopyService creates the local record of a service that the cluster store already assigns to this host.
 func (c *Core) CopyService(ctx context.Context, draft *cnm.Endpoint) error {
 	_, err := c.Do(ctx, Operation{Locks: lock(OfEndpoint(draft)), Edit: func(v *cnm.View) (*cnm.Change, error) {
 		if v.Endpoint(draft.ID) != nil {
@@ -364,8 +362,8 @@ func (c *Core) ForgetService(ctx context.Context, id string) error {
 	return err
 }
 
-// WithNetwork runs do while the network stays as it is, unless it has no record. If an operation is under way for it, that is a
-// Conflict.
+// WithNetwork calls do with the network locked, unless the network does not exist. It returns Conflict if another
+// operation holds the lock.
 func (c *Core) WithNetwork(ctx context.Context, id string, do func(*cnm.Network) error) error {
 	_, err := c.Do(ctx, Operation{Locks: lockNetwork(id), Try: true, Edit: func(v *cnm.View) (*cnm.Change, error) {
 		if n := v.Network(id); n != nil {
@@ -376,8 +374,7 @@ func (c *Core) WithNetwork(ctx context.Context, id string, do func(*cnm.Network)
 	return err
 }
 
-// WithEndpoint runs do while the endpoint stays as it is. If an operation is under way for it, that is
-// a Conflict.
+// WithEndpoint calls do with the endpoint locked. It returns Conflict if another operation holds the lock.
 func (c *Core) WithEndpoint(ctx context.Context, ep *cnm.Endpoint, do func() error) error {
 	release, err := c.locks.acquire(ctx, false, []Lock{OfEndpoint(ep)})
 	if err != nil {
@@ -387,12 +384,12 @@ func (c *Core) WithEndpoint(ctx context.Context, ep *cnm.Endpoint, do func() err
 	return do()
 }
 
-// deletionTime is how long a reader that misses a namespace waits for a deletion that is under way: longer
-// than any takes on a machine that is well.
+// deletionTime is how long AfterDeletion waits for a sandbox's deletion to finish. It is longer than any deletion takes
+// on a healthy machine.
 const deletionTime = 5 * time.Second
 
-// AfterDeletion returns NotFound in place of an error that was met because the sandbox is being deleted: its
-// namespace goes first.
+// AfterDeletion waits for any running deletion of sb, and returns NotFound instead of err if the sandbox is then gone.
+// A deletion removes the namespace first, which makes concurrent readers fail.
 func (c *Core) AfterDeletion(ctx context.Context, sb *cnm.Sandbox, err error) error {
 	ctx, cancel := context.WithTimeout(ctx, deletionTime)
 	defer cancel()
@@ -418,7 +415,7 @@ func (c *Core) DeleteSandbox(ctx context.Context, id string) error {
 	})
 }
 
-// EditSandbox has edit say what becomes of a sandbox and the endpoints in it.
+// EditSandbox locks a sandbox and its endpoints, and commits the change that edit returns.
 func (c *Core) EditSandbox(ctx context.Context, id string, edit func(*cnm.View, *cnm.Sandbox) (*cnm.Change, error)) error {
 	_, err := c.Do(ctx, Operation{Locks: lockSandbox(id), Edit: func(v *cnm.View) (*cnm.Change, error) {
 		sb := v.Sandbox(id)
@@ -430,7 +427,7 @@ func (c *Core) EditSandbox(ctx context.Context, id string, edit func(*cnm.View, 
 	return err
 }
 
-// Rename gives all endpoints of a sandbox that have a name another one.
+// Rename renames all endpoints of a sandbox, except anonymous ones.
 func (c *Core) Rename(ctx context.Context, sandboxID, name string) error {
 	return c.EditSandbox(ctx, sandboxID, func(v *cnm.View, _ *cnm.Sandbox) (*cnm.Change, error) {
 		change := &cnm.Change{}
@@ -444,8 +441,8 @@ func (c *Core) Rename(ctx context.Context, sandboxID, name string) error {
 	})
 }
 
-// SetNamespace gives a sandbox that awaits its namespace the one at a path, which is pinned at
-// the sandbox's own.
+// SetNamespace binds a sandbox that awaits its namespace to the one at source, which is bind-mounted at the sandbox's
+// own path.
 func (c *Core) SetNamespace(ctx context.Context, sandboxID, source string) error {
 	return c.EditSandbox(ctx, sandboxID, func(_ *cnm.View, sb *cnm.Sandbox) (*cnm.Change, error) {
 		switch sb.Namespace.Kind {
@@ -461,7 +458,7 @@ func (c *Core) SetNamespace(ctx context.Context, sandboxID, source string) error
 	})
 }
 
-// sweepOwner deletes all that an owner has in the host's namespace.
+// sweepOwner deletes all of an owner's kernel objects in the host's namespace.
 func (c *Core) sweepOwner(ctx context.Context, owner string) error {
 	observed, err := c.host.Observe(ctx, "")
 	changes := netstate.Diff(slices.DeleteFunc(observed, func(p netstate.Part) bool { return p.Owner != owner }), nil)

@@ -30,10 +30,10 @@ func (c *Core) fastPaths(v *cnm.View, parts []netstate.Part) []netstate.Part {
 	return out
 }
 
-// withFastPaths completes both sides of a change. A change can reach owners whose links it does not describe, as a new policy
-// does. If that alters their clearance, the rest of their parts is fetched.
+// withFastPaths adds the fast path parts to both sides of a change. A change such as a new policy can affect owners
+// whose links it does not describe; if their clearance changes, their other parts are computed too.
 func (c *Core) withFastPaths(before, after *cnm.View, change *cnm.Change, there, wanted []netstate.Part) (from, to []netstate.Part, err error) {
-	if change.Repair { // what is there was observed
+	if change.Repair { // the observed state already includes fast paths
 		return there, append(wanted, c.fastPaths(after, wanted)...), nil
 	}
 	others := cleared(after, change, there, wanted)
@@ -57,7 +57,7 @@ func (c *Core) withFastPaths(before, after *cnm.View, change *cnm.Change, there,
 	return from, to, err
 }
 
-// cleared returns the networks and sandboxes outside a change whose clearance it alters.
+// cleared returns the networks and sandboxes outside a change whose fast path clearance it alters.
 func cleared(v *cnm.View, change *cnm.Change, there, wanted []netstate.Part) *cnm.Change {
 	was, is := netstate.Clearances(there), netstate.Clearances(wanted)
 	out := &cnm.Change{}

@@ -6,13 +6,13 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// found finds, among all that was observed of a machine, what matters for one object.
+// found indexes the observed kernel state, so that the parts relevant to one record can be looked up.
 type found struct {
 	byOwner     map[string][]netstate.Part
 	byNamespace map[string][]netstate.Part // in container namespaces, without an owner
 	hostLinks   map[string]netstate.Link   // the host's links without an owner
-	host        netstate.Part              // all on the host without an owner
-	forwarding  []netstate.Sysctl          // of the host
+	host        netstate.Part              // everything on the host without an owner
+	forwarding  []netstate.Sysctl          // the host's forwarding sysctls
 }
 
 func newFound(observed []netstate.Part) *found {
@@ -41,8 +41,8 @@ func newFound(observed []netstate.Part) *found {
 	return f
 }
 
-// of returns what is there of the wanted parts, and of these owners: one that needs nothing may have something,
-// as a sandbox whose namespace was set by a process that was killed before it had recorded that.
+// of returns the observed state that corresponds to the wanted parts and to owners. An owner that wants nothing may
+// still have leftovers, such as a sandbox whose namespace was set by a process killed before recording that.
 func (f *found) of(owners []string, wanted []netstate.Part) []netstate.Part {
 	var out []netstate.Part
 	seen, namespaces := make(map[string]bool), make(map[string]bool)
@@ -65,15 +65,15 @@ func (f *found) of(owners []string, wanted []netstate.Part) []netstate.Part {
 		if p.Namespace == "" {
 			f.addForeign(&foreign, p)
 			for _, l := range p.Links {
-				add(netstate.Unmarked + l.Name) // it has lost its alias
+				add(netstate.Unmarked + l.Name) // the link may have lost its alias, which holds the mark
 			}
 		}
 	}
 	return handedOver(append(out, foreign), wanted)
 }
 
-// addForeign adds what has no owner on a link that the part names: an adopted bridge with its
-// addresses.
+// addForeign adds to foreign the unowned host links that p names, such as an adopted bridge, with their addresses and
+// fast paths.
 func (f *found) addForeign(foreign *netstate.Part, p netstate.Part) {
 	for _, wanted := range p.Links {
 		link, ok := f.hostLinks[wanted.Name]
@@ -94,9 +94,8 @@ func (f *found) addForeign(foreign *netstate.Part, p netstate.Part) {
 	}
 }
 
-// handedOver adds links that another engine took from the host to where they belong: they are
-// that engine's now, whatever has become of them. Of a pair, one end is then gone from the host, and
-// the other counts as whole.
+// handedOver adds to the observed state the links that another engine has moved off the host, so that a repair leaves
+// them to that engine. A veth pair whose peer was moved then counts as intact.
 func handedOver(observed, wanted []netstate.Part) []netstate.Part {
 	taken := make(map[netstate.Peer]bool)
 	for _, p := range wanted {

@@ -13,32 +13,32 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// This file has the parts that no commit applies: those that follow from other hosts and from health, and those in which a container
-// can stall its own nftables. Their scopes are of a sandbox, by its ID, or of the host.
+// This file manages the tables that no commit applies: those derived from other hosts and from health, and those in
+// containers, which can stall their own nftables. Each scope belongs to a sandbox, by ID, or to the host.
 
-// Kept is what the kernel is to hold for a scope.
+// Kept is the desired kernel state of one scope, as maintained by Keep.
 type Kept struct {
-	// Parts have tables only.
+	// Parts holds the desired state. The parts contain only tables.
 	Parts []netstate.Part
 	// Restore, if it is not nil, is called instead of writing the tables again.
 	Restore func(context.Context) error
 }
 
-// InSandbox returns tables in a sandbox's namespace.
+// InSandbox returns a Kept for tables in a sandbox's namespace.
 func InSandbox(sb *cnm.Sandbox, tables ...netstate.Table) Kept {
 	return Kept{Parts: []netstate.Part{{Owner: sb.Owner(), Namespace: sb.NamespacePath(), Tables: tables}}}
 }
 
-// OnHost returns tables in the host's namespace.
+// OnHost returns a Kept for tables in the host's namespace.
 func OnHost(tables ...netstate.Table) Kept { return Kept{Parts: []netstate.Part{{Tables: tables}}} }
 
 type holding struct {
 	Kept
-	// written is false while it is not known what the kernel has instead.
+	// written is true if the kernel is known to hold Kept, and false if its state is unknown.
 	written bool
 }
 
-// holdings are by the IDs of scopes, and by their kinds.
+// holdings stores the state applied by Keep, by scope ID and then by scope kind.
 type holdings struct {
 	mu sync.Mutex
 	of map[string]map[string]holding
@@ -84,8 +84,9 @@ func (h *holdings) kinds(id string) []string {
 
 func ofScope(s Scope) Lock { return Lock{scopeLock, s.Kind + "/" + s.ID, s.Kind} }
 
-// Keep makes the kernel hold what describe returns, and from then on compares and repairs that. Only the difference from the last call
-// is written. Calls for one scope take turns, so the newest description is applied last; describe must start no operation.
+// Keep applies the state that describe returns, and from then on monitors and repairs it. Only the difference from the
+// previous call is written. Calls for one scope are serialized, so the newest state is applied last. describe must not
+// start an operation.
 func (c *Core) Keep(ctx context.Context, s Scope, describe func(*cnm.View) (Kept, error)) error {
 	release, err := c.locks.acquire(ctx, true, []Lock{ofScope(s)})
 	if err != nil {
@@ -107,21 +108,23 @@ func (c *Core) Keep(ctx context.Context, s Scope, describe func(*cnm.View) (Kept
 	return err
 }
 
-// Hold is Keep for what the kernel has already. The zero Kept ends that, and changes nothing in the kernel.
+// Hold is like Keep for state that the kernel already has. The zero Kept stops the monitoring, without changing the
+// kernel.
 func (c *Core) Hold(s Scope, k Kept) { c.kept.set(s, holding{k, true}) }
 
 const (
 	kindRestore = "deleted rules and peers"
-	// comparePause is the least time between two comparisons of all that is kept, which take at most 1/compareShare of the time. It is
-	// also how long a repair waits for one container.
+	// comparePause is the minimum time between two checks of all kept state, which use at most 1/compareShare of the
+	// time. It is also how long a repair waits for one container.
 	comparePause = 5 * time.Second
 	compareShare = 200
-	// compareCost is the most time that comparing one namespace counts for.
+	// compareCost caps the time that checking one namespace counts for when the next pause is computed.
 	compareCost = 2 * time.Millisecond
 )
 
-// compare returns what the kernel lacks of the scopes with an ID. Those that differ are passed to found, if it is not nil, under their
-// locks. Unless it is deep, it leaves out those that are being written.
+// compare returns the changes that the kernel needs for the kept scopes with the given ID. If found is not nil, it is
+// called for each scope that differs, under that scope's lock. Unless deep is true, scopes that are being written are
+// skipped.
 func (c *Core) compare(ctx context.Context, id string, deep bool, found func(Scope, holding, netstate.Changes) error) (all netstate.Changes, err error) {
 	if id != "" && c.View().Sandbox(id) == nil {
 		if !c.UnderWay(id) && c.View().Sandbox(id) == nil { // a Keep has outlasted its sandbox
@@ -150,7 +153,7 @@ func (c *Core) compare(ctx context.Context, id string, deep bool, found func(Sco
 	return all, err
 }
 
-// subject names the scopes with an ID.
+// subject describes the sandbox with the given scope ID, or the cluster, for messages.
 func (c *Core) subject(id string) string {
 	if sb := c.View().Sandbox(id); sb != nil {
 		return OfSandbox(sb).Subject
@@ -158,7 +161,7 @@ func (c *Core) subject(id string) string {
 	return "cluster"
 }
 
-// restore writes again what the kernel lacks of the scopes with an ID.
+// restore rewrites the kept tables with the given scope ID that differ in the kernel.
 func (c *Core) restore(ctx context.Context, id string) error {
 	var later []func(context.Context) error
 	_, err := c.compare(ctx, id, true, func(s Scope, held holding, changes netstate.Changes) error {
@@ -191,7 +194,7 @@ func (c *Core) Ended(ctx context.Context, sandboxID string) bool {
 	return !alive && err == nil
 }
 
-// RepairKept is Repair for what Keep has applied.
+// RepairKept is Repair for the kernel state applied by Keep.
 func (c *Core) RepairKept(ctx context.Context, r *Repair) (err error) {
 	for _, id := range slices.Sorted(slices.Values(c.kept.ids())) {
 		if r.Sandbox != "" && r.Sandbox != id || ctx.Err() != nil {
@@ -211,7 +214,8 @@ func (c *Core) RepairKept(ctx context.Context, r *Repair) (err error) {
 	return err
 }
 
-// pollKept has deleted tables restored until ctx is done. Notifications would take a socket in each namespace.
+// pollKept periodically checks the kept tables and queues the restoration of deleted ones, until ctx is done. It polls
+// because notifications would need a socket in each namespace.
 func (c *Core) pollKept(ctx context.Context) {
 	for pause := comparePause; ; {
 		select {
@@ -221,7 +225,7 @@ func (c *Core) pollKept(ctx context.Context) {
 		}
 		start, ids := time.Now(), c.kept.ids()
 		for _, id := range ids {
-			if changes, _ := c.compare(ctx, id, false, nil); len(changes) > 0 { // a repair reports what cannot be read
+			if changes, _ := c.compare(ctx, id, false, nil); len(changes) > 0 { // a repair reports read errors
 				c.Queue.Add(kindRestore, id)
 			}
 		}
@@ -229,8 +233,8 @@ func (c *Core) pollKept(ctx context.Context) {
 	}
 }
 
-// pollPause returns the pause after a comparison of so many namespaces. On a busy host most of the elapsed time is spent waiting for
-// the CPU, which is no reason to repair later.
+// pollPause returns the pause after checking the given number of namespaces. The cost is capped, because on a busy host
+// most of the elapsed time is spent waiting for the CPU, which is no reason to delay repairs.
 func pollPause(namespaces int, elapsed time.Duration) time.Duration {
 	return min(max(comparePause, compareShare*min(elapsed, time.Duration(namespaces)*compareCost)), lastPause)
 }

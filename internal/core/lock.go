@@ -11,7 +11,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Lock is an object that one operation at a time changes.
+// Lock identifies an object that only one operation at a time may change.
 type Lock struct {
 	kind kind
 	id   string
@@ -35,7 +35,7 @@ func OfNetwork(n *cnm.Network) Lock {
 	return Lock{networkLock, n.ID, fmt.Sprintf("network %q", n.Name)}
 }
 
-// OfSandbox returns the lock of a sandbox, which is also that of the endpoints in it.
+// OfSandbox returns the lock of a sandbox, which also protects the endpoints in it.
 func OfSandbox(s *cnm.Sandbox) Lock {
 	return Lock{sandboxLock, s.ID, fmt.Sprintf("sandbox of container %q", s.ContainerID)}
 }
@@ -49,15 +49,15 @@ func (l Lock) compare(o Lock) int {
 	return cmp.Or(cmp.Compare(l.kind, o.kind), cmp.Compare(l.id, o.id))
 }
 
-// locks has one lock for each object that an operation is under way for, or waited for.
+// locks holds one mutex for each object that an operation holds or waits for.
 type locks struct {
 	mu   sync.Mutex
 	held map[Lock]*held
 }
 
-// held is a lock that can be given up waiting for.
+// held is a mutex whose acquisition can be cancelled.
 type held struct {
-	free chan struct{} // has room for one: who puts it there has the lock
+	free chan struct{} // capacity 1; sending acquires the lock
 	uses int           // guarded by locks.mu
 }
 
@@ -66,7 +66,7 @@ func newLocks() *locks { return &locks{held: make(map[Lock]*held)} }
 func (l *locks) get(one Lock) *held {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	one.Subject = "" // the same object, whatever it is called
+	one.Subject = "" // the display name is not part of the key
 	h := l.held[one]
 	if h == nil {
 		h = &held{free: make(chan struct{}, 1)}
@@ -85,8 +85,8 @@ func (l *locks) put(one Lock, h *held) {
 	}
 }
 
-// acquire takes the locks in their order, or none: then the error is a Timeout. Without wait, a
-// lock that is held is a Conflict.
+// acquire takes all wanted locks in the global order, or none. If ctx ends first, the error is Timeout. If wait is
+// false and a lock is held, it is Conflict.
 func (l *locks) acquire(ctx context.Context, wait bool, wanted []Lock) (release func(), err error) {
 	slices.SortFunc(wanted, Lock.compare)
 	wanted = slices.CompactFunc(wanted, func(a, b Lock) bool { return a.compare(b) == 0 })
@@ -129,7 +129,7 @@ func (h *held) take(ctx context.Context, wait bool) error {
 	}
 }
 
-// UnderWay reports whether an operation holds, or waits for, the lock of a sandbox whose id starts so.
+// UnderWay reports whether an operation holds or waits for the lock of a sandbox whose ID starts with sandboxID.
 func (c *Core) UnderWay(sandboxID string) bool {
 	c.locks.mu.Lock()
 	defer c.locks.mu.Unlock()

@@ -9,7 +9,7 @@ import (
 	"github.com/docker/libnetwork/internal/kernel"
 )
 
-// Alive reports whether a sandbox's namespace is there, and not another's at its path.
+// Alive reports whether a sandbox's namespace still exists, and has not been replaced by another at the same path.
 func Alive(ctx context.Context, namespaces kernel.Namespaces, n cnm.Namespace) (bool, error) {
 	if n.Identity == "" {
 		return namespaces.Alive(ctx, n.Path)
@@ -21,7 +21,7 @@ func Alive(ctx context.Context, namespaces kernel.Namespaces, n cnm.Namespace) (
 	return is == n.Identity, err
 }
 
-// CheckNamespace refuses to work in a given namespace that has gone, or become another's.
+// CheckNamespace returns NotFound if a sandbox's Given namespace is gone or now belongs to another container.
 func CheckNamespace(ctx context.Context, namespaces kernel.Namespaces, sb *cnm.Sandbox) error {
 	if sb.Namespace.Kind != cnm.Given {
 		return nil
@@ -33,7 +33,7 @@ func CheckNamespace(ctx context.Context, namespaces kernel.Namespaces, sb *cnm.S
 	return err
 }
 
-// IsNoNamespace reports whether an error says that a path is none of a network namespace.
+// IsNoNamespace reports whether err means that a path is missing or is not a network namespace.
 func IsNoNamespace(err error) bool {
 	return errors.Is(err, cnm.NotFound) || errors.Is(err, cnm.Invalid)
 }

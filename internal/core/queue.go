@@ -14,9 +14,9 @@ import (
 	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
-// Scope names work that follows from what the host has learned, such as the forwarding entries of one network.
+// Scope identifies a unit of background work, such as updating the forwarding entries of one network.
 type Scope struct {
-	// Kind selects the handler. ID is that of a network or sandbox, or empty for the whole host.
+	// Kind selects the handler. ID is a network or sandbox ID, or empty for the whole host.
 	Kind, ID string
 }
 
@@ -36,8 +36,9 @@ const (
 	lastRetry  = 5 * time.Second
 )
 
-// Queue applies what no caller waits for: other hosts' changes, health and drift. Scopes that are added while they are
-// being applied run again, and failed ones are retried with a backoff. It is safe for concurrent use.
+// Queue runs background work that no caller waits for, caused by other hosts' changes, health and drift. A scope that
+// is added while it is being applied runs again, and a failed one is retried with backoff. It is safe for concurrent
+// use.
 type Queue struct {
 	log   *slog.Logger
 	group sync.WaitGroup
@@ -58,7 +59,7 @@ type handler struct {
 	apart bool
 }
 
-// lane is the work of one goroutine.
+// lane holds the pending work of one worker goroutine.
 type lane struct {
 	// due maps IDs to a channel that is closed when they have been applied.
 	due  map[string]chan struct{}
@@ -77,12 +78,13 @@ func NewQueue(log *slog.Logger) *Queue {
 	return &Queue{log: log, handlers: make(map[string]handler), lanes: make(map[Scope]*lane), retries: make(map[Scope]*retry)}
 }
 
-// HandleTogether applies all due scopes of a kind in one call, which returns the errors by ID.
+// HandleTogether registers a handler that applies all due scopes of a kind in one call, and returns the errors by ID.
 func (q *Queue) HandleTogether(kind string, apply func(ctx context.Context, ids []string) map[string]error) {
 	q.handle(kind, handler{apply: apply})
 }
 
-// Handle applies the scopes of a kind concurrently, so that one that stalls delays no other.
+// Handle registers a handler that applies each scope of a kind in its own goroutine, so that one stalled scope delays
+// no other.
 func (q *Queue) Handle(kind string, apply func(ctx context.Context, id string) error) {
 	q.handle(kind, handler{apart: true, apply: func(ctx context.Context, ids []string) map[string]error {
 		return map[string]error{ids[0]: apply(ctx, ids[0])}

@@ -8,9 +8,9 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Ranked orders the endpoints of a sandbox by which is to give the default route: the highest
-// priority, then the name of the network, then the first that joined. For each address family
-// the first that has a gateway does. Use Listed for anything but routes.
+// Ranked sorts a sandbox's endpoints by preference for the default route: highest priority, then network name, then
+// join order. For each address family, the first endpoint with a gateway provides the route. Use Listed for anything
+// other than routes.
 func Ranked(v *cnm.View, members []*cnm.Endpoint) []*cnm.Endpoint {
 	name := func(ep *cnm.Endpoint) string {
 		if n := v.Network(ep.NetworkID); n != nil {
@@ -37,8 +37,8 @@ func Listed(v *cnm.View, sandboxID string) []*cnm.Endpoint {
 	return append(own, gateways...)
 }
 
-// OwnAddresses returns the addresses that a sandbox's name stands for, in the order of Listed. Its neighbours cannot reach it on
-// the gateway network, so those addresses are left out unless it has no other in either family.
+// OwnAddresses returns the addresses that a sandbox's name resolves to, in the order of Listed. Addresses on the
+// gateway network are unreachable for its neighbours, so they are included only if it has no other address.
 func OwnAddresses(v *cnm.View, sandboxID string) (out []netip.Addr) {
 	for _, ep := range Listed(v, sandboxID) {
 		if len(out) == 0 || !onGatewayNetwork(v, ep) {
@@ -53,7 +53,7 @@ func onGatewayNetwork(v *cnm.View, ep *cnm.Endpoint) bool {
 	return n != nil && n.IsGateway()
 }
 
-// Gateway4 and Gateway6 return an endpoint's gateway of a family.
+// Gateway4 returns an endpoint's IPv4 gateway, for use with FirstWith.
 func Gateway4(ep *cnm.Endpoint) netip.Addr { return ep.Gateway4 }
 
 // Gateway6 is Gateway4 for IPv6.
@@ -69,8 +69,8 @@ func FirstWith(ranked []*cnm.Endpoint, gateway func(*cnm.Endpoint) netip.Addr) *
 	return nil
 }
 
-// Publishing returns the endpoint that publishes what its sandbox asks for: the one with the
-// default route for IPv4, or if there is none, for IPv6. It may be nil.
+// Publishing returns the endpoint through which a sandbox's own ports are published: the one with the IPv4 default
+// route, or else the IPv6 one. It may be nil.
 func Publishing(v *cnm.View, members []*cnm.Endpoint) *cnm.Endpoint {
 	ranked := Ranked(v, members)
 	if ep := FirstWith(ranked, Gateway4); ep != nil {
@@ -79,14 +79,14 @@ func Publishing(v *cnm.View, members []*cnm.Endpoint) *cnm.Endpoint {
 	return FirstWith(ranked, Gateway6)
 }
 
-// Reached returns the endpoints by which the outside reaches a sandbox: those with the default routes. Either may be nil.
+// Reached returns the endpoints through which external traffic reaches a sandbox: those with the IPv4 and IPv6 default
+// routes. Either may be nil.
 func Reached(v *cnm.View, sandboxID string) (four, six *cnm.Endpoint) {
 	ranked := Ranked(v, v.Members(sandboxID))
 	return FirstWith(ranked, Gateway4), FirstWith(ranked, Gateway6)
 }
 
-// NextHop returns the address that packets are sent to; the zero Addr where everything is on the
-// link.
+// NextHop returns the next hop for a gateway address, or the zero Addr if it is unspecified, meaning an on-link route.
 func NextHop(gateway netip.Addr) netip.Addr {
 	if gateway.IsUnspecified() {
 		return netip.Addr{}

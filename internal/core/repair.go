@@ -15,41 +15,41 @@ import (
 	"github.com/docker/libnetwork/internal/util/undo"
 )
 
-// Repair is one comparison of the machine with the records. Each network and each sandbox is a
-// change of its own, so that none stops another, and operations on others wait for none.
+// Repair holds the options and results of one reconciliation of the kernel with the records. Each network and sandbox is a
+// separate change, so that one failure stops no other, and unrelated operations do not wait.
 type Repair struct {
-	// DryRun changes nothing.
+	// DryRun reports the differences without changing anything.
 	DryRun bool
-	// Sandbox, if it is not empty, is the id of the one sandbox to compare, with its networks.
-	// What has no record is then left alone.
+	// Sandbox, if set, limits the repair to the sandbox with this ID and its networks. Objects without a record are then
+	// left alone.
 	Sandbox string
-	// Progress, if it is not nil, is called after each network and sandbox, once at a time.
+	// Progress, if not nil, is called after each network and sandbox. Calls are never concurrent.
 	Progress func(done, total int, subject string)
-	// Try leaves out what an operation is under way for, with an error of kind Conflict.
+	// Try skips objects that another operation has locked, and reports Conflict for them.
 	Try bool
-	// Keep says which sandboxes are still wanted; nil keeps all whose namespace is there.
+	// Keep reports whether a sandbox is still wanted. Nil keeps every sandbox whose namespace exists.
 	Keep func(*cnm.Sandbox) bool
 
-	// Differences is what was found.
+	// Differences collects the mismatches that the repair finds.
 	Differences []Difference
 }
 
-// Difference is what the machine held otherwise than the records say.
+// Difference is a mismatch between the kernel state and the records.
 type Difference struct {
-	// Subject is such as `network "web"`, or what it is that has no record.
+	// Subject names the affected object, such as `network "web"`, or describes objects without a record.
 	Subject string
-	// Changes are in the order in which they are to be made.
+	// Changes describes the kernel changes that fix the mismatch, in order.
 	Changes []string
 }
 
-// Note adds a difference, and reports whether to do something about it.
+// Note records a difference, and reports whether the caller should fix it, which is false in a dry run.
 func (r *Repair) Note(subject string, changes ...string) bool {
 	r.Differences = append(r.Differences, Difference{Subject: subject, Changes: changes})
 	return !r.DryRun
 }
 
-// note adds changes of the machine. Sysctls that are not observed are written each time,
-// which is no difference.
+// note records kernel changes as a difference. Sysctl writes without a Cause are left out, because unobserved sysctls are
+// always rewritten.
 func (r *Repair) note(subject string, changes netstate.Changes) {
 	var lines []string
 	for _, change := range changes {
@@ -64,14 +64,14 @@ func (r *Repair) note(subject string, changes netstate.Changes) {
 	}
 }
 
-// observation is what was observed, with the records as they were before that.
+// observation is a snapshot of the kernel state, with the records as they were just before it was taken.
 type observation struct {
 	found *found
 	known map[string]any // records by their owners
 }
 
-// Repair leads the machine to what the records say. One trouble does not stop the rest: all
-// errors are returned together.
+// Repair reconciles the kernel with the records. A failure does not stop the remaining work; all errors are returned
+// together.
 func (c *Core) Repair(ctx context.Context, r *Repair) error {
 	if err := c.Running(); err != nil {
 		return err
@@ -105,7 +105,7 @@ func (c *Core) Repair(ctx context.Context, r *Repair) error {
 	if err != nil {
 		return joinKinds(append(errs, err))
 	}
-	// First what has no record: it may hold a port, or a name, that a record gives another.
+	// Remove objects without a record first: they may hold a port or name that a record needs.
 	errs = append(errs, c.sweep(ctx, observed, changed, r))
 	return joinKinds(append(errs, c.repairAll(ctx, r, s, networks, sandboxes)))
 }
@@ -113,8 +113,8 @@ func (c *Core) Repair(ctx context.Context, r *Repair) error {
 // RepairSome is Repair for some networks and sandboxes.
 func (c *Core) RepairSome(ctx context.Context, r *Repair, networks []*cnm.Network, sandboxes []*cnm.Sandbox) error {
 	defer c.underWay.follow()()
-	// Without an observation, each is observed with its lock held. A single one is often locked by an operation that deletes it,
-	// and needs none then.
+	// With an empty observation, each object is observed under its own lock. That is best for a single object, which is
+	// often locked by an operation that deletes it and then needs no observation.
 	s := &observation{}
 	if len(networks)+len(sandboxes) > 1 {
 		if all, _, err := c.look(ctx, sandboxes); err == nil { // one of them may be terminating
@@ -124,7 +124,8 @@ func (c *Core) RepairSome(ctx context.Context, r *Repair, networks []*cnm.Networ
 	return c.repairAll(ctx, r, s, networks, sandboxes)
 }
 
-// RepairWith repairs a network, and commits with that what edit adds to the change. If edit returns false, nothing is done.
+// RepairWith repairs a network, and commits in the same change whatever edit adds to it. If edit returns false, nothing is
+// done.
 func (c *Core) RepairWith(ctx context.Context, networkID string, edit func(*cnm.View, *cnm.Change) bool) error {
 	defer c.underWay.follow()()
 	return c.repairOne(ctx, &Repair{}, &observation{}, lockForRepair(networkID), func(v *cnm.View) *cnm.Change {
@@ -137,7 +138,7 @@ func (c *Core) RepairWith(ctx context.Context, networkID string, edit func(*cnm.
 	})
 }
 
-// repairAll repairs the networks one after the other, and then the sandboxes on all processors.
+// repairAll repairs the networks one at a time, and then the sandboxes in parallel on all CPUs.
 func (c *Core) repairAll(ctx context.Context, r *Repair, s *observation, networks []*cnm.Network, sandboxes []*cnm.Sandbox) error {
 	total := len(networks) + len(sandboxes)
 	differences, errs := make([][]Difference, total), make([]error, total)
@@ -165,7 +166,7 @@ func (c *Core) repairAll(ctx context.Context, r *Repair, s *observation, network
 		sb := sandboxes[i]
 		one(len(networks)+i, OfSandbox(sb).Subject, lockSandbox(sb.ID), func(v *cnm.View) *cnm.Change {
 			if alive, err := Alive(ctx, c.host.Namespaces(), sb.Namespace); sb.Namespace.Entered() && (err != nil || !alive) {
-				return nil // there is nothing to work in
+				return nil // its namespace is gone
 			}
 			return Whole(v, sb.ID)
 		})
@@ -175,9 +176,9 @@ func (c *Core) repairAll(ctx context.Context, r *Repair, s *observation, network
 	return joinKinds(errs)
 }
 
-// repairBlocked repairs again the sandboxes that found something of theirs taken, and clears their errors. A process that is
-// killed while a published port moves between containers leaves it with the old one. They are first repaired in one
-// change, since two of them may have exchanged ports.
+// repairBlocked retries the sandboxes whose repair failed because a resource was taken, and clears their errors on success.
+// That happens if a process was killed while a published port was moving between containers. It first tries them all in one
+// change, because two of them may have swapped ports.
 func (c *Core) repairBlocked(ctx context.Context, r *Repair, sandboxes []*cnm.Sandbox, errs []error) {
 	var blocked []int
 	for i, err := range errs {
@@ -219,8 +220,8 @@ func (c *Core) repairBlocked(ctx context.Context, r *Repair, sandboxes []*cnm.Sa
 	}
 }
 
-// Whole returns the change that leaves a sandbox and the endpoints in it as they are; nil if it
-// is gone.
+// Whole returns a no-op change that covers a sandbox and its endpoints, as a repair needs. It returns nil if the sandbox
+// does not exist.
 func Whole(v *cnm.View, sandboxID string) *cnm.Change {
 	sb := v.Sandbox(sandboxID)
 	if sb == nil {
@@ -233,7 +234,7 @@ func Whole(v *cnm.View, sandboxID string) *cnm.Change {
 	return change
 }
 
-// All returns the change that leaves all networks and sandboxes as they are.
+// All returns a no-op change that covers all networks and sandboxes.
 func All(v *cnm.View) *cnm.Change {
 	change := &cnm.Change{}
 	for _, n := range v.Networks() {
@@ -245,7 +246,7 @@ func All(v *cnm.View) *cnm.Change {
 	return change
 }
 
-// look observes the machine.
+// look observes the kernel state of the host and of the given sandboxes.
 func (c *Core) look(ctx context.Context, sandboxes []*cnm.Sandbox) (*observation, []netstate.Part, error) {
 	s := &observation{known: c.owners()}
 	namespaces := []string{""}
@@ -262,7 +263,7 @@ func (c *Core) look(ctx context.Context, sandboxes []*cnm.Sandbox) (*observation
 	return s, observed, nil
 }
 
-// owners returns all records by their owners.
+// owners returns all records, keyed by their owner names.
 func (c *Core) owners() map[string]any {
 	v, out := c.View(), make(map[string]any)
 	for _, n := range v.Networks() {
@@ -277,9 +278,9 @@ func (c *Core) owners() map[string]any {
 	return out
 }
 
-// repairOne compares what one change concerns. If its records are others than when the machine
-// was observed, or an operation for them was under way then, it is observed again: one that fails leaves
-// the records as they were, and may have been seen half done.
+// repairOne repairs the objects in one change. It observes the kernel again if their records changed since s was taken, or
+// if an operation on them was running then: a failed operation leaves the records unchanged, but may have been observed half
+// done.
 func (c *Core) repairOne(ctx context.Context, r *Repair, s *observation, locks func(*cnm.View) []Lock, edit func(*cnm.View) *cnm.Change) error {
 	change, err := c.Do(ctx, Operation{Locks: locks, Try: r.Try, Edit: func(v *cnm.View) (*cnm.Change, error) {
 		change := edit(v)
@@ -331,7 +332,7 @@ func subjectOf(change *cnm.Change) string {
 	return ""
 }
 
-// shows reports whether the records were the same when the machine was observed.
+// shows reports whether the observation is valid for the change: its records were the same when the kernel was observed.
 func (s *observation) shows(change *cnm.Change) bool {
 	if s.found == nil {
 		return false
@@ -380,8 +381,8 @@ func (c *Core) deleteDead(ctx context.Context, r *Repair) error {
 	return joinKinds(errs)
 }
 
-// sweep deletes what bears our mark without a record, unless operations have changed it while it was
-// observed, or are under way for it.
+// sweep deletes marked kernel objects that have no record. It skips owners that an operation changed during the observation
+// or is changing now.
 func (c *Core) sweep(ctx context.Context, observed []netstate.Part, since func() map[string]bool, r *Repair) error {
 	known, whole := c.wantedOwners()
 	changed := since()
@@ -393,7 +394,7 @@ func (c *Core) sweep(ctx context.Context, observed []netstate.Part, since func()
 	var garbage []netstate.Part
 	for _, p := range observed {
 		shared := !whole && OwnerID("parent", p.Owner) != ""
-		// A link without a mark is garbage if no operation can be making it.
+		// An unmarked link is garbage only if no running operation could be creating it.
 		made := len(changed) > 0 && strings.HasPrefix(p.Owner, netstate.Unmarked)
 		if p.Owner != "" && !known[p.Owner] && !shared && !made {
 			garbage = append(garbage, p)
@@ -411,7 +412,8 @@ func (c *Core) sweep(ctx context.Context, observed []netstate.Part, since func()
 	return c.host.Apply(ctx, changes)
 }
 
-// claimUnmarked adds the owners that wanted host links are observed with if they have lost their alias.
+// claimUnmarked adds to known the Unmarked owner name of each wanted host link, so that a link that lost its alias is not
+// swept.
 func (c *Core) claimUnmarked(known map[string]bool) {
 	v := c.View()
 	parts, _ := c.Parts(v, All(v)) // without them the links are deleted and created again
@@ -424,8 +426,8 @@ func (c *Core) claimUnmarked(known map[string]bool) {
 	}
 }
 
-// wantedOwners returns the owners of all that the machine must hold, and of what operations
-// under way are making. It is not whole if a network cannot say what it shares with others.
+// wantedOwners returns the owners of all desired kernel state, including that of running operations. whole is false if some
+// network's parts could not be computed, so that shared owners may be missing.
 func (c *Core) wantedOwners() (known map[string]bool, whole bool) {
 	known, whole = c.underWay.owners(), true
 	v := c.View()
@@ -446,7 +448,7 @@ func (c *Core) wantedOwners() (known map[string]bool, whole bool) {
 	return known, whole
 }
 
-// joinKinds joins what is not nil and keeps the kind of the first.
+// joinKinds joins the non-nil errors, and keeps the kind of the first.
 func joinKinds(errs []error) error {
 	errs = slices.DeleteFunc(errs, func(err error) bool { return err == nil })
 	switch len(errs) {
@@ -458,7 +460,7 @@ func joinKinds(errs []error) error {
 	return cnm.E("", cnm.KindOf(errs[0]), errors.Join(errs...))
 }
 
-// OwnerID returns the id in an owner of a kind, such as "sandbox"; empty if it is of another.
+// OwnerID returns the ID from an owner name of the given kind, such as "sandbox/ID", or "" if the owner is of another kind.
 func OwnerID(kind, owner string) string {
 	id, _ := strings.CutPrefix(owner, kind+"/")
 	if id == owner {
@@ -467,8 +469,8 @@ func OwnerID(kind, owner string) string {
 	return id
 }
 
-// Take has the features take what records that were loaded have: addresses, ports, names. The machine
-// is not looked at.
+// Take has the features reserve the addresses, ports and names of the records that Load read. It does not inspect the
+// kernel.
 func (c *Core) Take(ctx context.Context) error {
 	v := c.View()
 	var changes []*cnm.Change
@@ -484,7 +486,7 @@ func (c *Core) Take(ctx context.Context) error {
 		}
 	}
 	for _, change := range changes {
-		var u undo.Stack // what is taken stays
+		var u undo.Stack // never unwound: the reservations stay
 		change.Repair = true
 		if err := c.reserve(ctx, &u, v, change); err != nil {
 			return err

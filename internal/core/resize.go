@@ -9,15 +9,16 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Kinds of scope for what follows a new address or MTU of this host. The first has owners as IDs, the second sandbox IDs.
+// Queue kinds for the work after this host's address or MTU changes. kindUnderlay's IDs are owner names, and
+// kindResize's are sandbox IDs.
 const (
 	kindUnderlay = "this host's address and MTU"
 	kindResize   = "the MTU of a container's interface"
 )
 
-// queueStale queues repairs after a commit that started from the record was, if this host's address or MTU differs by now. If the
-// commit changed them itself, that concerns the overlay networks outside it and all their containers. Otherwise it ran beside such
-// a change, and only its own containers may have been missed.
+// queueStale queues repairs if this host's address or MTU differs from was, the Self record that a commit started from.
+// If the commit made that change itself, all other overlay networks and all their containers need a repair. Otherwise
+// it raced with such a change, and only its own containers may have been missed.
 func (c *Core) queueStale(change *cnm.Change, was *cnm.Self) {
 	v := c.View()
 	if v.Self().SameLinks(was) {
@@ -102,8 +103,8 @@ func (c *Core) resizeAll(ctx context.Context, ids []string) map[string]error {
 	return errs
 }
 
-// resize sets the MTU of the overlay interfaces that Docker has moved into a container. No repair looks at those, and the bridge
-// drops longer frames without an ICMP error.
+// resize sets the MTU of the overlay interfaces that Docker has moved into a container. Repairs do not cover those
+// interfaces, and the bridge drops oversized frames without an ICMP error.
 func (c *Core) resize(ctx context.Context, sb *cnm.Sandbox) error {
 	v, namespace := c.View(), sb.NamespacePath()
 	whole := Whole(v, sb.ID)

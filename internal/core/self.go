@@ -42,8 +42,8 @@ func selfChange(v *cnm.View, edit func(*cnm.Self)) *cnm.Change {
 // LoadSelf sets fields of Self while the engine opens. It changes neither the store nor the kernel.
 func (c *Core) LoadSelf(edit func(*cnm.Self)) { c.records.Put(selfChange(c.View(), edit)) }
 
-// SetSelf commits a change of this host's keys, ingress tunnels or SAs, and writes the entries to the store with it. Edit must
-// only assign fields of its copy. If the commit fails, Self stays as it was.
+// SetSelf commits a change to this host's keys, ingress tunnels or SAs, and writes entries to the store in the same
+// transaction. edit gets a shallow copy, so it must only assign fields. If the commit fails, Self is unchanged.
 func (c *Core) SetSelf(ctx context.Context, edit func(*cnm.Self), entries ...cnm.KeyValue) error {
 	_, err := c.Do(ctx, Operation{Locks: lock(ofSelf()), Edit: func(v *cnm.View) (_ *cnm.Change, err error) {
 		change := selfChange(v, edit)
@@ -55,7 +55,8 @@ func (c *Core) SetSelf(ctx context.Context, edit func(*cnm.Self), entries ...cnm
 	return err
 }
 
-// RepairWithSelf is SetSelf from the observed state of the kernel. The commit also repairs every overlay network.
+// RepairWithSelf is like SetSelf, but diffs against the observed kernel state, and repairs every overlay network in the
+// same commit.
 func (c *Core) RepairWithSelf(ctx context.Context, edit func(*cnm.Self), entries ...cnm.KeyValue) error {
 	defer c.underWay.follow()()
 	var readErr error
@@ -72,14 +73,15 @@ func (c *Core) RepairWithSelf(ctx context.Context, edit func(*cnm.Self), entries
 	return errors.Join(readErr, err)
 }
 
-// SetUnderlay commits a new address or MTU of this host. That is a fact, so Self changes even if the commit fails: the queue then
-// repairs each network separately, and the error only means that the entries may not be stored. Containers follow by the queue.
+// SetUnderlay commits a new address or MTU of this host. The change has already happened, so Self is updated even if
+// the commit fails: the queue then repairs each network separately, and the error only means that entries may not be
+// stored. Containers are updated through the queue.
 func (c *Core) SetUnderlay(ctx context.Context, edit func(*cnm.Self), entries ...cnm.KeyValue) error {
 	commit := c.RepairWithSelf
 	if pair := selfChange(c.View(), edit).Self; pair.Is.SameLinks(pair.Was) {
 		commit = c.SetSelf
 	}
-	// A daemon that stopped halfway would leave two MTUs in one network.
+	// Ignore cancellation: stopping halfway would leave two MTUs in one network.
 	err := commit(context.WithoutCancel(ctx), edit, entries...)
 	if err == nil {
 		return nil
@@ -93,8 +95,8 @@ func (c *Core) SetUnderlay(ctx context.Context, edit func(*cnm.Self), entries ..
 	return errors.Join(err, learnErr)
 }
 
-// KeepWithSelf is Keep for tables on the links of Self, which no commit of Self can replace meanwhile. Such a commit calls Keep
-// instead.
+// KeepWithSelf is like Keep for tables on the links of Self, and holds Self's lock so that no commit replaces those
+// links meanwhile. A commit of Self already holds that lock, and calls Keep instead.
 func (c *Core) KeepWithSelf(ctx context.Context, s Scope, describe func(*cnm.View) (Kept, error)) error {
 	release, err := c.locks.acquire(ctx, true, []Lock{ofSelf()})
 	if err != nil {

@@ -10,15 +10,15 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Keys of the store. An id holds no slash, so no key is the prefix of another kind.
+// Key prefixes in the store. IDs contain no slash, so keys of different kinds never collide.
 const (
 	keyNetwork  = "network/"
 	keyEndpoint = "endpoint/"
 	keySandbox  = "sandbox/"
 	keyMessage  = "outbox/"
-	// keyDamaged starts the keys of what could not be read, as it was found.
+	// keyDamaged is the prefix under which unreadable records are kept, unchanged.
 	keyDamaged = "damaged/"
-	// keyTold starts the keys of what schemas 1 and 2 had in place of messages.
+	// keyTold is the prefix of the notes on plugin calls that schemas 1 and 2 used instead of outbox messages.
 	keyTold = "told/"
 )
 
@@ -38,8 +38,8 @@ func (b *batch) put(key string, record any) {
 	b.puts = append(b.puts, cnm.KeyValue{Key: key, Value: value})
 }
 
-// write adds what becomes of records, or with back what they were. What is written has
-// today's form, whatever form it was read in.
+// write adds the new records of pairs to the batch or, if back is true, the old ones. Records are always written in the
+// current schema, whichever they were read in.
 func write[R any](b *batch, pairs []cnm.Pair[R], back bool, key func(*R) string, today func(R) *R) {
 	for _, p := range pairs {
 		if back {
@@ -72,7 +72,7 @@ func (b *batch) change(c *cnm.Change, back bool) {
 	write(b, c.Messages, back, func(m *cnm.Message) string { return keyMessage + m.Key() }, func(m cnm.Message) *cnm.Message { m.Schema = cnm.SchemaVersion; return &m })
 }
 
-// record commits the records of a change, or with back those before it.
+// record writes a change's new records to the store or, if back is true, restores the old ones.
 func (c *Core) record(ctx context.Context, change *cnm.Change, back bool) error {
 	var b batch
 	b.change(change, back)
@@ -82,7 +82,7 @@ func (c *Core) record(ctx context.Context, change *cnm.Change, back bool) error 
 	return c.update(ctx, &b)
 }
 
-// update writes a batch at once.
+// update writes a batch in one transaction.
 func (c *Core) update(ctx context.Context, b *batch) error {
 	if b.err != nil {
 		return cnm.E("", cnm.Internal, b.err)
@@ -109,9 +109,8 @@ func (c *Core) WriteMessages(ctx context.Context, pairs ...cnm.Pair[cnm.Message]
 	return c.update(ctx, &b)
 }
 
-// Load reads the records, whether or not what they describe is there, and returns the messages
-// that earlier processes left. A record that cannot be read is set aside and logged: the rest
-// works, and what was its is swept like anything without a record.
+// Load reads the records without checking the kernel, and returns the outbox messages that earlier processes left. An
+// unreadable record is logged and moved aside; its kernel objects are later swept like any others without a record.
 func (c *Core) Load(ctx context.Context) ([]*cnm.Message, error) {
 	var l loaded
 	err := c.store.View(ctx, func(tx cnm.Tx) error { l = loaded{}; return l.read(tx) })
@@ -145,7 +144,7 @@ func (c *Core) dropExecChecks(l *loaded) {
 	}
 }
 
-// setAside keeps what could not be read below keys that nothing reads.
+// setAside moves unreadable records under keyDamaged, and writes back the entries that loading converted or edited.
 func (c *Core) setAside(ctx context.Context, l *loaded) error {
 	var b batch
 	for key, damage := range l.damaged {
@@ -165,12 +164,12 @@ func (c *Core) setAside(ctx context.Context, l *loaded) error {
 	return c.update(ctx, &b)
 }
 
-// loaded is what the store held.
+// loaded collects what Load reads from the store.
 type loaded struct {
 	cnm.Change
 	messages []*cnm.Message
 	damaged  map[string]damage
-	// fresh are messages that take the place of the entries replaced.
+	// fresh holds the messages converted from older entries, and replaced the keys of those entries.
 	fresh    []*cnm.Message
 	replaced []string
 	// edited are the endpoints that were changed while loading, and are written back.
@@ -207,8 +206,8 @@ func (l *loaded) read(tx cnm.Tx) error {
 	return l.readTold(tx)
 }
 
-// readAll reads all records below a prefix. One that is newer than this version ends it: to go
-// on without it would be to undo what it says.
+// readAll reads all records under a prefix. It fails on a record with a newer schema, because continuing without that
+// record would undo it in the kernel.
 func readAll[R any](tx cnm.Tx, l *loaded, prefix string, check func(r *R, key string) (schema int, fits bool)) ([]cnm.Pair[R], error) {
 	entries, err := tx.List(prefix)
 	if err != nil {
@@ -244,8 +243,7 @@ func tooNew(key string, schema int) error {
 	return cnm.E("", cnm.Unsupported, fmt.Errorf("record %q: has schema version %d, this version knows up to %d; use a newer version", key, schema, cnm.SchemaVersion))
 }
 
-// connect takes out endpoints without a network, and those that are in a sandbox without a
-// record out of it.
+// connect marks endpoints without a network as damaged, and detaches endpoints whose sandbox has no record.
 func (l *loaded) connect() {
 	networks, sandboxes := make(map[string]bool), make(map[string]bool)
 	for _, p := range l.Networks {
@@ -269,7 +267,7 @@ func (l *loaded) connect() {
 	l.Endpoints = kept
 }
 
-// upgradeSandbox reads what schemas 1 and 2 said of a sandbox's namespace.
+// upgradeSandbox converts the namespace fields of a sandbox stored with schema 1 or 2.
 func upgradeSandbox(s *cnm.Sandbox, value []byte) error {
 	var old struct {
 		Key, Identity                            string
@@ -294,8 +292,8 @@ func upgradeSandbox(s *cnm.Sandbox, value []byte) error {
 	return nil
 }
 
-// readTold makes messages of what schemas 1 and 2 noted of calls to plugins. They kept a note
-// as long as the plugin knew of something; a message is only of what has ended.
+// readTold converts the notes on plugin calls from schemas 1 and 2 into outbox messages. A note existed for as long as
+// the plugin knew an object, so only notes about deleted objects become messages.
 func (l *loaded) readTold(tx cnm.Tx) error {
 	entries, err := tx.List(keyTold)
 	if err != nil {
@@ -337,11 +335,10 @@ func (l *loaded) readTold(tx cnm.Tx) error {
 	return nil
 }
 
-// keyController is where an engine keeps what it is.
+// keyController is the store key of the controller's ID.
 const keyController = "controller"
 
-// Identity returns the identity that belongs to the records of a store, made and committed if it is
-// the first time.
+// Identity returns the controller ID kept in store. On first use it creates one with newID and stores it.
 func Identity(ctx context.Context, store cnm.Store, newID func() string) (string, error) {
 	var record struct {
 		Schema int    `json:"schema"`
@@ -371,5 +368,5 @@ func Identity(ctx context.Context, store cnm.Store, newID func() string) (string
 	return record.ID, store.Update(ctx, func(tx cnm.Tx) error { return tx.Put(keyController, value) })
 }
 
-// shortestID is how many digits an identity has at least: its first 12 name links and sockets.
+// shortestID is the minimum length of a controller ID. Its first 12 characters appear in link and socket names.
 const shortestID = 12

@@ -9,18 +9,18 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// owners counts the operations under way for each owner of parts.
+// owners counts the running commits for each owner of kernel state.
 type owners struct {
 	mu    sync.Mutex
 	count map[string]int
-	// followers counts the calls of follow that have not ended, and ended has the owners whose operations
-	// have ended since the first of them, each with the value that endings had then.
+	// followers counts the active calls of follow. While there are any, ended maps each owner whose commit has finished
+	// to the value of the counter endings at that time.
 	followers int
 	ended     map[string]int
 	endings   int
 }
 
-// follow keeps the owners of operations that end from now on, until the returned function is called.
+// follow starts recording which owners' commits finish, until the returned function is called.
 func (o *owners) follow() (end func()) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -34,8 +34,8 @@ func (o *owners) follow() (end func()) {
 	}
 }
 
-// mark returns a function that returns the owners for which there were operations since the call, or are now. It needs a call
-// of follow, and ignores what ended earlier, which another follower may have kept.
+// mark returns a function that returns the owners with a commit that ran since mark was called, or is still running. It
+// requires an active follow, and ignores earlier commits that another follower recorded.
 func (o *owners) mark() (since func() map[string]bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -60,7 +60,7 @@ func (o *owners) touched(names []string) bool {
 	return slices.ContainsFunc(names, func(name string) bool { return o.ended[name] > 0 || o.count[name] > 0 })
 }
 
-// add counts an operation until the returned function is called.
+// add registers a running commit for the owners in change and wanted, until the returned function is called.
 func (o *owners) add(change *cnm.Change, wanted []netstate.Part) (done func()) {
 	names := make(map[string]bool)
 	for _, p := range wanted {

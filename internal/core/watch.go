@@ -10,29 +10,30 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Kinds of scope for what other programs change: the host's firewall, and its links by their owners.
+// Queue kinds for repairing other programs' changes: to the host's firewall, and to its links, by owner.
 const (
 	KindFirewall = "the firewall"
 	kindLinks    = "links that another program changed"
 )
 
 const (
-	// lossSettle is how long a loss waits: the operation that takes a link away itself is done by then.
+	// lossSettle is the delay before reacting to a lost link, so that an operation that deleted the link itself has
+	// finished.
 	lossSettle = 10 * time.Millisecond
-	// firstPause and lastPause are how long something is left as it is that was lost again right after
-	// it was restored: longer each time, since a container can take its own link down for ever.
+	// firstPause and lastPause bound the backoff for an object that is lost again right after being restored. The
+	// backoff is needed because a container can keep taking its own link down.
 	firstPause = time.Second
 	lastPause  = time.Minute
 )
 
-// Watch has the queue restore what other programs change, until ctx is done. It returns when it is watching, and has run start its
-// goroutine.
+// Watch watches for other programs' changes to the kernel and queues their repair, until ctx is done. It returns once
+// it is watching, and starts its goroutine with run.
 func (c *Core) Watch(ctx context.Context, run func(func(context.Context))) {
 	run(c.pollKept)
 	c.Queue.Handle(KindFirewall, c.restoreFirewall)
 	switch err := c.host.Firewall().Watch(ctx, func() { c.Queue.Add(KindFirewall, "") }); {
 	case err == nil:
-		c.Queue.Add(KindFirewall, "") // for what may have changed before
+		c.Queue.Add(KindFirewall, "") // catch changes made before the watch began
 	case !errors.Is(err, cnm.Unsupported):
 		c.log.Error("cannot watch the firewall; changes by other programs stay until Repair", "error", err)
 	}
@@ -51,7 +52,8 @@ func (c *Core) Watch(ctx context.Context, run func(func(context.Context))) {
 	}
 }
 
-// restoreFirewall takes no lock of an operation: a container can prolong those, and until the firewall is back all containers are open.
+// restoreFirewall restores the firewall rules after another program changed them. It takes no operation lock, because a
+// container can prolong those, and all containers are exposed until the rules are back.
 func (c *Core) restoreFirewall(ctx context.Context, _ string) error {
 	changes, err := c.host.Firewall().Restore(ctx)
 	if changes > 0 {
@@ -89,7 +91,7 @@ func (c *Core) restoreLinks(ctx context.Context, owners []string, pauses map[str
 	}
 }
 
-// pause is how long something is left as it is.
+// pause is the backoff state of an owner whose links keep getting lost.
 type pause struct {
 	until  time.Time
 	length time.Duration
@@ -102,7 +104,7 @@ func (p *pause) left() time.Duration {
 	return max(0, time.Until(p.until))
 }
 
-// next returns the pause after another loss. The first one is none.
+// next returns the backoff after another loss. There is no delay after the first loss.
 func (p *pause) next() *pause {
 	if p == nil || time.Since(p.until) > lastPause {
 		return &pause{until: time.Now()}
@@ -111,8 +113,8 @@ func (p *pause) next() *pause {
 	return &pause{time.Now().Add(length), length}
 }
 
-// RestoreOwner makes true again what the records say of an owner, and reports whether something
-// differed. An empty owner stands for all networks: whose an address was is not known.
+// RestoreOwner repairs one owner's kernel state, and reports whether anything differed. An empty owner means all
+// networks, because a deleted address does not reveal its owner.
 func (c *Core) RestoreOwner(ctx context.Context, owner string) (restored bool, err error) {
 	v := c.View()
 	var networks []*cnm.Network
@@ -123,7 +125,7 @@ func (c *Core) RestoreOwner(ctx context.Context, owner string) (restored bool, e
 		}
 	} else if n := v.Network(OwnerID("network", owner)); n != nil {
 		networks = append(networks, n)
-		// Ports of a bridge that was deleted are ports of none.
+		// Deleting a bridge detaches its ports, so repair its sandboxes too.
 		for _, ep := range v.EndpointsOf(n.ID) {
 			if sb := v.Sandbox(ep.SandboxID); sb != nil && !slices.Contains(sandboxes, sb) {
 				sandboxes = append(sandboxes, sb)
