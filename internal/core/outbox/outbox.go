@@ -1,7 +1,6 @@
-// Package outbox sends messages that other processes must get, sooner or later. A process may be
-// away when there is something to say, and this one may be killed before the message has
-// arrived. So a message is recorded first, and deleted when it has arrived. Sending it twice is
-// harmless.
+// Package outbox delivers messages to other processes at least once. A recipient may be down, and this process may be
+// killed before delivery, so each message is stored first and deleted once it is delivered. Messages must be
+// idempotent.
 package outbox
 
 import (
@@ -18,25 +17,26 @@ import (
 	"github.com/docker/libnetwork/internal/util/undo"
 )
 
-// Store records messages.
+// Store persists outbox messages.
 type Store interface {
-	// WriteMessages commits changes of messages, at once.
+	// WriteMessages adds and deletes messages in one transaction.
 	WriteMessages(ctx context.Context, pairs ...cnm.Pair[cnm.Message]) error
 }
 
-// Deliver sends a message to its process.
+// Deliver sends a message to its recipient.
 type Deliver func(context.Context, *cnm.Message) error
 
-// ErrKeep is for a message whose subject has not ended yet.
+// ErrKeep is returned by a Deliver function if the message's subject still exists. The message stays stored, and is not
+// retried.
 var ErrKeep = errors.New("keep the message")
 
-// How long to wait before a process that could not be reached is tried again: longer each time.
+// Initial and maximum backoff before an unreachable recipient is retried.
 const (
 	firstRetry = time.Second
 	lastRetry  = time.Minute
 )
 
-// Outbox sends messages. It is safe for concurrent use; New makes one.
+// Outbox delivers stored messages and retries failed ones. It is safe for concurrent use. Create one with New.
 type Outbox struct {
 	store   Store
 	deliver Deliver
@@ -45,9 +45,9 @@ type Outbox struct {
 	mu   sync.Mutex // guards the maps
 	open map[string]*cnm.Message
 	kept map[string]bool
-	// trying has the keys of the messages that Try has taken out of open, and that were not dropped since.
+	// trying holds the keys of the messages that Try has removed from open, and that have not been dropped since.
 	trying map[string]bool
-	// wake has room for one.
+	// wake signals Run that there is a new message. Its capacity is 1.
 	wake chan struct{}
 }
 
@@ -56,19 +56,18 @@ func New(store Store, deliver Deliver, log *slog.Logger) *Outbox {
 	return &Outbox{store: store, deliver: deliver, log: log, open: make(map[string]*cnm.Message), kept: make(map[string]bool), trying: make(map[string]bool), wake: make(chan struct{}, 1)}
 }
 
-// Call is a call by which another process makes or allocates something for a change.
+// Call is a request that makes another process create or allocate something for a change.
 type Call struct {
-	// Do makes the call, and Undo takes it back.
+	// Do makes the call, and Undo reverses it.
 	Do, Undo func(context.Context) error
-	// Open reports whether an error of Do leaves open what was done.
+	// Open reports whether an error from Do leaves it unknown whether the call took effect.
 	Open func(error) bool
-	// Back is the message that has the same effect as Undo: it is recorded before Do, and
-	// deleted with the change.
+	// Back is the message with the same effect as Undo. It is stored before Do, and deleted when the change commits.
 	Back *cnm.Message
 }
 
-// Make makes a call. If the change fails, or the result of the call is unknown, the call is
-// taken back, at once or as soon as the process can be reached.
+// Make stores the call's rollback message and then makes the call. If the change fails or the call's outcome is
+// unknown, the call is reversed, immediately or once the recipient is reachable.
 func (o *Outbox) Make(ctx context.Context, u *undo.Stack, change *cnm.Change, call Call) error {
 	if err := o.store.WriteMessages(ctx, cnm.Pair[cnm.Message]{Is: call.Back}); err != nil {
 		return err
@@ -85,7 +84,7 @@ func (o *Outbox) Make(ctx context.Context, u *undo.Stack, change *cnm.Change, ca
 	return nil
 }
 
-// Made is the second half of Make, for a call that has been made, and whose message is recorded.
+// Made is the second half of Make, for a call that has already succeeded and whose rollback message is stored.
 func (o *Outbox) Made(u *undo.Stack, change *cnm.Change, call Call) {
 	change.Messages = append(change.Messages, cnm.Pair[cnm.Message]{Was: call.Back})
 	u.Push("roll back at "+call.Back.To(), func(ctx context.Context) error {
@@ -96,19 +95,19 @@ func (o *Outbox) Made(u *undo.Stack, change *cnm.Change, call Call) {
 	})
 }
 
-// Record records a message that nothing sends before the process ends.
+// Record stores a message without queueing it, so it is delivered only by a later process.
 func (o *Outbox) Record(ctx context.Context, m *cnm.Message) error {
 	return o.store.WriteMessages(ctx, cnm.Pair[cnm.Message]{Is: m})
 }
 
-// Keep remembers a recorded message whose subject has not ended yet.
+// Keep notes that m is stored but must not be sent yet, because its subject still exists.
 func (o *Outbox) Keep(m *cnm.Message) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.kept[m.Key()] = true
 }
 
-// Recorded reports whether a message of that key was kept.
+// Recorded reports whether Keep was called for a message with m's key.
 func (o *Outbox) Recorded(m *cnm.Message) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -131,7 +130,7 @@ func (o *Outbox) drop(ctx context.Context, m *cnm.Message) {
 	}
 }
 
-// Send tries to send a recorded message at once. If the process is away, Run goes on trying.
+// Send tries to deliver a stored message immediately. If the recipient is unreachable, Run retries it.
 func (o *Outbox) Send(ctx context.Context, m *cnm.Message) {
 	if err := o.result(ctx, m, o.deliver(ctx, m)); err != nil {
 		o.later(m, err)
@@ -143,7 +142,7 @@ func (o *Outbox) later(m *cnm.Message, err error) {
 	o.add(m)
 }
 
-// Load takes over messages that earlier processes left.
+// Load queues the messages that earlier processes left undelivered.
 func (o *Outbox) Load(messages []*cnm.Message) {
 	for _, m := range messages {
 		o.add(m)
@@ -158,11 +157,11 @@ func (o *Outbox) add(m *cnm.Message) {
 	o.mu.Unlock()
 	select {
 	case o.wake <- struct{}{}:
-	default: // it is running already
+	default: // a wake-up is already pending
 	}
 }
 
-// Run sends the open messages, until ctx is done.
+// Run delivers queued messages, retrying with backoff, until ctx is done.
 func (o *Outbox) Run(ctx context.Context) {
 	retry := backoff.Backoff{First: firstRetry, Max: lastRetry}
 	for {
@@ -182,8 +181,8 @@ func (o *Outbox) Run(ctx context.Context) {
 	}
 }
 
-// Try sends each open message once, and reports whether one is left. A process that cannot be
-// reached is tried once: messages to others do not wait for each of its own.
+// Try attempts each queued message once, and reports whether any remain. After one attempt on an unreachable recipient
+// it skips that recipient's other messages, so that they do not delay the rest.
 func (o *Outbox) Try(ctx context.Context) (left bool) {
 	o.mu.Lock()
 	messages := make([]*cnm.Message, 0, len(o.open))
@@ -210,7 +209,8 @@ func (o *Outbox) Try(ctx context.Context) (left bool) {
 	return left
 }
 
-// result deletes a message unless it is to be sent again: then it returns an error.
+// result handles the outcome of a delivery. It returns err if the message must be retried, keeps the message on
+// ErrKeep, and otherwise deletes it.
 func (o *Outbox) result(ctx context.Context, m *cnm.Message, err error) error {
 	switch {
 	case errors.Is(err, ErrKeep):
@@ -225,5 +225,5 @@ func (o *Outbox) result(ctx context.Context, m *cnm.Message, err error) error {
 	return nil
 }
 
-// IsAway reports whether there was no answer.
+// IsAway reports whether err means that the recipient did not answer.
 func IsAway(err error) bool { return errors.Is(err, cnm.Unavailable) || errors.Is(err, cnm.Timeout) }
