@@ -1,5 +1,5 @@
-// Package bolt is a store in one file, which one process at a time can open. A
-// commit is on the disk when Update returns.
+// Package bolt implements cnm.Store in a single bbolt file, which only one process can have open. A commit is on disk
+// when Update returns.
 package bolt
 
 import (
@@ -28,9 +28,9 @@ import (
 // bucket holds all entries, as in the files of the first releases.
 var bucket = []byte("libnetwork")
 
-// mapSize returns how much of the address space the file is given, in bytes. A file that
-// outgrows its place is mapped anew, for which a commit waits until no View is open.
-// It costs neither memory nor disk, except on Windows, which would grow the file to it.
+// mapSize returns the initial size of the file's memory map, in bytes. A file that outgrows its map must be remapped,
+// which makes a commit wait for all open Views. A large map costs neither memory nor disk, except on Windows, which
+// would grow the file to match.
 func mapSize() int {
 	if runtime.GOOS == "windows" {
 		return 0
@@ -38,7 +38,7 @@ func mapSize() int {
 	return 64 << 20
 }
 
-// Options say how to open a file.
+// Options configure Open.
 type Options struct {
 	// LockTimeout is how long to wait for another process to close the file; zero
 	// means one second.
@@ -59,10 +59,9 @@ type Store struct {
 	reserve    reserve
 }
 
-// Open opens or makes the file at path. A file that is in use is Unavailable, one
-// that is damaged Internal, one that may not be written Forbidden; a damaged file is
-// left as it is. On a disk that is mounted read-only, what is there can be read, and an
-// Update is Unavailable until the disk can be written.
+// Open opens or creates the store at path. The error is Unavailable if the file is in use, Internal if it is damaged,
+// and Forbidden if it may not be written. A damaged file is left untouched. On a read-only file system the store can be
+// read, and Update returns Unavailable until the file system is writable.
 func Open(path string, options Options) (_ *Store, err error) {
 	op := fmt.Sprintf("open store %q", path)
 	defer recoverDamage(op, path, &err)
@@ -84,8 +83,8 @@ func Open(path string, options Options) (_ *Store, err error) {
 }
 
 func (s *Store) open(readOnly bool) error {
-	// The list of free pages is kept in the file: without it bbolt would look for them
-	// when opening, in a goroutine of its own, where a damaged page ends the process.
+	// Keep the freelist in the file. Otherwise bbolt rebuilds it on open in its own goroutine, where a damaged page
+	// would crash the process.
 	db, err := bbolt.Open(s.path, 0o600, &bbolt.Options{
 		Timeout: cmp.Or(s.options.LockTimeout, time.Second), FreelistType: bbolt.FreelistMapType,
 		InitialMmapSize: mapSize(), ReadOnly: readOnly, OpenFile: s.reserve.open,
@@ -96,8 +95,7 @@ func (s *Store) open(readOnly bool) error {
 	return err
 }
 
-// makeWritable opens a file for writing that could only be read so far. The error is EROFS as long
-// as that has not changed.
+// makeWritable reopens a read-only store for writing. It returns EROFS while the file system is still read-only.
 func (s *Store) makeWritable() error {
 	s.mu.RLock()
 	readOnly := !s.closed && s.db.IsReadOnly()
@@ -110,7 +108,7 @@ func (s *Store) makeWritable() error {
 	if s.closed || !s.db.IsReadOnly() {
 		return nil
 	}
-	// Until this succeeds, the open file stays.
+	// Test for write access first, so that a failure leaves the database open.
 	attempt, err := os.OpenFile(s.path, os.O_RDWR, 0)
 	if err != nil {
 		return err
@@ -124,8 +122,8 @@ func (s *Store) makeWritable() error {
 	return nil
 }
 
-// begin makes the bucket in a new file, and reads an old one from end to end, so
-// that damage shows now and not in the middle of an operation.
+// begin creates the bucket in a new file. It reads an existing file in full, so that damage is found now rather than
+// during an operation.
 func (s *Store) begin(op string) (err error) {
 	defer recoverDamage(op, s.path, &err)
 	fresh := false
@@ -152,8 +150,8 @@ func (s *Store) begin(op string) (err error) {
 	return storeError(op, s.path, err)
 }
 
-// recoverDamage turns a panic of bbolt, or a fault in reading its mapped file, into
-// an error. Deferred by a function whose goroutine reads the file.
+// recoverDamage turns a bbolt panic, or a fault while reading the mapped file, into an error. Defer it in the goroutine
+// that reads the file.
 func recoverDamage(op, path string, err *error) {
 	if r := recover(); r != nil {
 		*err = damaged(op, path, fmt.Sprint(r))
@@ -165,7 +163,7 @@ func damaged(op, path, what string) error {
 		"the file is damaged (%s); it was left as it is: move %q aside to start empty, or restore a backup", what, path))
 }
 
-// storeError classifies what bbolt and the file system return.
+// storeError adds an error kind to an error from bbolt or the file system.
 func storeError(op, path string, err error) error {
 	var known *cnm.Error
 	switch {
@@ -203,8 +201,8 @@ func (s *Store) View(ctx context.Context, fn func(cnm.Tx) error) error {
 	return u.err
 }
 
-// Update implements cnm.Store. Callers that come while a commit is under way share the next one: a commit
-// waits for the disk, and takes no longer for several.
+// Update implements cnm.Store. Calls that arrive during a commit are batched into the next one, since a commit's time
+// is spent waiting for the disk.
 func (s *Store) Update(ctx context.Context, fn func(cnm.Tx) error) error {
 	const op = "write store"
 	if err := ctx.Err(); err != nil {
@@ -227,18 +225,18 @@ func (s *Store) Update(ctx context.Context, fn func(cnm.Tx) error) error {
 	return own.err
 }
 
-// update is what a caller wants done in a transaction.
+// update is one caller's function within a shared transaction, and its result.
 type update struct {
 	fn func(cnm.Tx) error
-	// refusal is the error of fn. Only end makes it the caller's: until then the transaction may still be lost.
+	// refusal is the error from fn. Only end copies it to err, because the transaction may still fail before that.
 	refusal error
-	// err is that of fn, as it is, or else that of the transaction.
+	// err is the caller's result: the unwrapped error from fn, or else the transaction's error.
 	err error
 	// done says that the transaction has ended.
 	done bool
 }
 
-// end takes the error of the transaction.
+// end sets the update's result, given the transaction's error.
 func (u *update) end(err error) {
 	u.done = true
 	if u.err = err; u.refusal != nil {
@@ -266,11 +264,11 @@ func (q *queue) take() []*update {
 	return all
 }
 
-// errNothing ends a transaction in which no function succeeded.
+// errNothing rolls back a transaction in which no function succeeded.
 var errNothing = errors.New("nothing to commit")
 
-// run runs functions in one transaction. What a function wrote before it failed is taken back, and the
-// others are committed.
+// run calls the updates' functions in one transaction. The writes of a function that fails are rolled back, and the
+// rest are committed.
 func (s *Store) run(op string, transaction func(*bbolt.DB, func(*bbolt.Tx) error) error, all []*update) (err error) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -279,7 +277,7 @@ func (s *Store) run(op string, transaction func(*bbolt.DB, func(*bbolt.Tx) error
 	}
 	t := &tx{reading: true}
 	defer func() {
-		// A panic of a function itself is passed on.
+		// Recover only panics in bbolt, not those in a caller's function.
 		if t.reading {
 			if r := recover(); r != nil {
 				err = damaged(op, s.path, fmt.Sprint(r))
@@ -331,7 +329,8 @@ type tx struct {
 	// reading is true while bbolt's code runs, so that a panic is known to come from
 	// the file.
 	reading bool
-	// before has what the function that runs has replaced, the first first. A nil value stands for none.
+	// before has the old values that the running function has overwritten, in write order. A nil value means that the
+	// key did not exist.
 	before []replaced
 	// growth is how many bytes of keys and values the function has added.
 	growth int
