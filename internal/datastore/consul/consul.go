@@ -1,9 +1,8 @@
-// Package consul is a store on the servers of Consul, in their key-value part.
+// Package consul implements cnm.Store on Consul's key-value store.
 //
-// Consul commits up to 64 changes at once, and one Update writes no more than 62 keys and
-// 512 KiB together, in base64; what is larger is Exhausted. Updates of all processes are committed
-// one after the other: see package versioned, which also explains how little is read.
-// Other programs must not write below the prefix.
+// Consul allows 64 operations per transaction, so one Update can write at most 62 keys and 512 KiB in total, measured
+// in base64. A larger one fails with Exhausted. Updates from all processes are serialized; package versioned explains
+// how, and how reads are cached. Other programs must not write under the prefix.
 package consul
 
 import (
@@ -25,7 +24,7 @@ import (
 	"github.com/docker/libnetwork/internal/datastore/versioned"
 )
 
-// DefaultPort is the one that Consul serves HTTP on.
+// DefaultPort is Consul's default HTTP port.
 const DefaultPort = 8500
 
 // Limits of Consul: operations in a transaction, as documented for its KV verbs, and
@@ -35,25 +34,21 @@ const (
 	mostBytes      = 512 << 10
 )
 
-// Times.
+// Timeouts.
 const (
 	connectTimeout = 2 * time.Second
-	// waitTime is how long a server may wait for a change before it says that there was
-	// none; waitGrace is how much longer that may take.
+	// waitTime is how long a blocking query waits for a change. waitGrace is the extra time allowed for its response.
 	waitTime  = 30 * time.Second
 	waitGrace = 10 * time.Second
 )
 
-// Options say how to talk to the servers. With a user name the login is that of HTTP;
-// without, the password is a token of Consul. If there is none either, it is what the
-// environment says in CONSUL_HTTP_TOKEN.
+// Options configure the connection. With a Username, the client uses HTTP basic authentication. Without one, Password
+// is a Consul ACL token, which defaults to the environment variable CONSUL_HTTP_TOKEN.
 type Options = remotestore.Options
 
-// Open returns a store, which is a cnm.Watcher too. Its address is host:port/prefix, or
-// several agents with commas between, of which one that answers is asked; the prefix,
-// libnetwork if there is none, starts all keys. Invalid is for an address or options that
-// could never work. No server is asked: what does not answer is Unavailable when the
-// store is used, until it does.
+// Open returns a store, which also implements cnm.Watcher. The address is host:port/prefix, and may list several
+// comma-separated agents, of which any that answers is used. The key prefix defaults to "libnetwork". A malformed
+// address or option is an Invalid error. Open does not connect; operations return Unavailable while no agent answers.
 func Open(address string, options Options) (*versioned.Store, error) {
 	const op = "open consul store"
 	parsed, err := remotestore.ParseAddress(address, DefaultPort)
@@ -86,7 +81,7 @@ type server struct {
 	prefix    string // with a slash at the end
 	transport *http.Transport
 	clients   []*api.Client
-	// answering counts up to the next client when one does not answer.
+	// answering selects the client in use. It is incremented when that client's agent does not answer.
 	answering atomic.Uint64
 }
 
@@ -103,10 +98,11 @@ func (s *server) newClient(agent string, options Options) (*api.Client, error) {
 	return api.NewClient(config)
 }
 
-// refusals turns a refused transaction into an api.StatusError. The client does that for other requests, but drops the status here.
+// refusals turns an HTTP error response to a transaction into an api.StatusError. The Consul client does that for other
+// requests, but drops the status of transactions.
 type refusals struct{ http.RoundTripper }
 
-// longestReason bounds what is read of a refusal, in bytes.
+// longestReason limits how much of an error response is read, in bytes.
 const longestReason = 1 << 10
 
 // RoundTrip implements http.RoundTripper.
@@ -120,8 +116,8 @@ func (t refusals) RoundTrip(request *http.Request) (*http.Response, error) {
 	return nil, api.StatusError{Code: response.StatusCode, Body: strings.TrimSpace(string(reason))}
 }
 
-// ask sends a request to the agent that answered last; if it does not now, the next one
-// is for the next request.
+// ask sends a request to the agent that answered last. If that agent is unavailable, the next request goes to the next
+// one.
 func (s *server) ask(request func(*api.Client) error) error {
 	at := s.answering.Load()
 	err := s.wrap(request(s.clients[at%uint64(len(s.clients))]))
@@ -153,7 +149,7 @@ func (s *server) wrap(err error) error {
 	return cnm.E(s.name, cnm.Internal, err)
 }
 
-// consistent asks for what is committed, and not for what one server knows of it.
+// consistent returns query options for a strongly consistent read, rather than one server's possibly stale copy.
 func consistent(ctx context.Context) *api.QueryOptions {
 	return (&api.QueryOptions{RequireConsistent: true}).WithContext(ctx)
 }
