@@ -11,11 +11,11 @@ import (
 	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
-// Membership says where the nodes of a cluster are listed, and which of them this node is.
+// Membership combines a source of cluster nodes with this node's own registration.
 type Membership struct {
 	Watcher Watcher
-	// Registry and Store are nil unless the nodes are in a store. Self is the node that is
-	// registered; without a host none is.
+	// Registry and Store are nil unless the nodes are listed in a store. Self is the node to register; if its Host is
+	// empty, none is registered.
 	Registry *Registry
 	Store    cnm.Store
 	Self     Node
@@ -23,10 +23,9 @@ type Membership struct {
 }
 
 const (
-	// deregisterTime bounds how long a node that ends waits for its record to be deleted in
-	// the store.
+	// deregisterTime limits how long a stopping node waits for its record to be deleted from the store.
 	deregisterTime = 2 * time.Second
-	// How long to wait before the store is asked again to know this node: longer each time.
+	// Initial and maximum pause between attempts to register this node.
 	firstRetry = time.Second
 	lastRetry  = time.Minute
 )

@@ -14,11 +14,11 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Node is where a node can be reached.
+// Node is the address of a cluster node.
 type Node struct {
 	// Host is an address or a name.
 	Host string
-	// Port is 0 if none was said.
+	// Port is 0 if none was given.
 	Port uint16
 }
 
@@ -86,9 +86,9 @@ func invalid(text, why string) error {
 
 // Change is one event of a watch.
 type Change struct {
-	// Nodes are all that there are now, in order.
+	// Nodes is the complete current list, sorted.
 	Nodes []Node
-	// Joined and Left are the differences to the event before.
+	// Joined and Left are the differences from the previous event.
 	Joined, Left []Node
 }
 
@@ -100,21 +100,20 @@ func Difference(before, now []Node) Change {
 
 // Watcher watches the nodes of a cluster.
 type Watcher interface {
-	// Watch yields the nodes that there are, even if there are none, and then each
-	// change, until ctx is done or the loop is left. An error is yielded when a source
-	// does not answer; the watch goes on, and the nodes of the last event remain valid.
+	// Watch first yields the current nodes, even if there are none, and then each change, until ctx is done or the loop
+	// exits. It yields an error when the source is unreachable; the watch continues, and the last list stays valid.
 	Watch(ctx context.Context) iter.Seq2[Change, error]
 }
 
-// mostNodes bounds a list of nodes.
+// mostNodes is the maximum length of a node list.
 const mostNodes = 10_000
 
 // Static is a list of nodes that does not change. It implements Watcher.
 type Static []Node
 
-// ParseStatic reads node,node,... A node may hold ranges of numbers, as 192.0.2.[1-20]:2377
-// or, as the first releases wrote it, [1:20]; numbers that start with zeros keep their
-// width. A node that is named twice is there once. Anything else is Invalid.
+// ParseStatic parses a comma-separated list of nodes. A node may contain numeric ranges, such as 192.0.2.[1-20]:2377,
+// or [1:20] as in the first releases. Numbers with leading zeros keep their width. Duplicates are dropped. Malformed
+// input is an Invalid error.
 func ParseStatic(text string) (Static, error) {
 	var out Static
 	seen := make(map[Node]bool)
@@ -139,7 +138,7 @@ func ParseStatic(text string) (Static, error) {
 	return out, nil
 }
 
-// expand writes out the ranges of a pattern, no more than most.
+// expand expands the ranges in a pattern. It fails if there are more than most results.
 func expand(pattern string, most int) ([]string, error) {
 	out := []string{""}
 	for rest := pattern; ; {
@@ -171,11 +170,10 @@ func expand(pattern string, most int) ([]string, error) {
 	return out, nil
 }
 
-// span is what stands in the brackets of a range.
+// span is the first and last number of a range such as [1-20].
 type span struct{ first, last string }
 
-// cutRange finds the first range. Brackets with something else in them, such as those of
-// an IPv6 address, are none.
+// cutRange splits text around its first range. It skips brackets with other contents, such as an IPv6 address.
 func cutRange(text string) (before string, r span, after string, found bool) {
 	for from := 0; ; {
 		open := strings.IndexByte(text[from:], '[')

@@ -16,27 +16,26 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Defaults, as in the first releases: a sign of life each 20 seconds, and three of them
-// until a node is gone.
+// Defaults, as in the first releases: a heartbeat every 20 seconds, and a node is gone after missing three.
 const (
 	DefaultHeartbeat = 20 * time.Second
 	DefaultTTL       = 3 * DefaultHeartbeat
 )
 
-// Bounds of Options, and of what other nodes say.
+// Limits for Options, and for the TTLs that other nodes announce.
 const (
 	leastHeartbeat = 50 * time.Millisecond
 	leastTTL       = 100 * time.Millisecond
 	longestTTL     = time.Hour
 )
 
-// Options say how often a node gives a sign of life.
+// Options configure a Registry's heartbeats.
 type Options struct {
-	// Heartbeat is the time between two signs of life, and between two looks at those of
-	// others; zero means a third of TTL.
+	// Heartbeat is the interval for sending heartbeats and for checking those of other nodes. Zero means a third of
+	// TTL.
 	Heartbeat time.Duration
-	// TTL is how long a node is taken for alive after a sign; at least twice Heartbeat.
-	// Zero means three times Heartbeat, and DefaultTTL if that is zero too.
+	// TTL is how long a node counts as alive after a heartbeat. It must be at least twice Heartbeat. Zero means three
+	// times Heartbeat, or DefaultTTL if that is zero too.
 	TTL time.Duration
 	// Log gets a message when the heartbeat could not be written; nil means no log.
 	Log *slog.Logger
@@ -61,7 +60,7 @@ func (o Options) complete() (Options, error) {
 	return o, nil
 }
 
-// Registry is the nodes in a store. It implements Watcher, and is safe for concurrent use.
+// Registry registers and lists nodes in a store. It implements Watcher, and is safe for concurrent use.
 type Registry struct {
 	store   cnm.Store
 	options Options
@@ -78,8 +77,8 @@ type heart struct {
 	done    chan struct{} // closed when the goroutine has ended
 }
 
-// New returns the registry in a store, which it does not close. If the store is a
-// cnm.Watcher, joins and leaves are reported at once; otherwise at the next heartbeat.
+// New returns a registry that uses store, and never closes it. If the store is a cnm.Watcher, joins and leaves are
+// reported at once; otherwise at the next heartbeat.
 func New(store cnm.Store, options Options) (*Registry, error) {
 	options, err := options.complete()
 	if err != nil {
@@ -88,8 +87,8 @@ func New(store cnm.Store, options Options) (*Registry, error) {
 	return &Registry{store: store, options: options, beats: make(map[Node]*heart)}, nil
 }
 
-// Register registers a node, and keeps it registered until Close, also after an outage
-// of the store. Exists is for a node that was registered here before.
+// Register registers a node and keeps it registered until Close, even across store outages. It returns an Exists error
+// if this registry already has the node.
 func (r *Registry) Register(ctx context.Context, node Node) error {
 	op := fmt.Sprintf("register node %q", node)
 	if parsed, err := ParseNode(node.String()); err != nil || parsed != node {
@@ -217,8 +216,8 @@ func remove(tx cnm.Tx, name string) error {
 	return tx.Delete(beatKeys + name)
 }
 
-// bury deletes nodes from the store that have sent no heartbeat meanwhile. A failure
-// does no harm: other nodes do the same, and so does the next call.
+// bury deletes dead nodes from the store, unless they have sent a heartbeat since. A failure is harmless, since other
+// nodes and the next call try again.
 func (r *Registry) bury(ctx context.Context, dead []string, beats map[string]lastBeat) {
 	for _, name := range dead {
 		err := r.store.Update(ctx, func(tx cnm.Tx) error {
@@ -287,7 +286,7 @@ func forward(ctx context.Context, watcher cnm.Watcher, changed chan<- struct{}) 
 		}
 		select {
 		case changed <- struct{}{}:
-		default: // one is under way
+		default: // a signal is already pending
 		}
 	}
 }

@@ -25,18 +25,17 @@ type nodeRecord struct {
 	Port   uint16 `json:"port,omitempty"`
 }
 
-// beatRecord is a sign of life. What counts is that it changes.
+// beatRecord is a heartbeat. Readers only check whether it has changed.
 type beatRecord struct {
 	Schema int `json:"schema"`
-	// Session is another one each time that a node registers.
+	// Session is a random ID that changes each time the node registers.
 	Session string `json:"session"`
 	Count   uint64 `json:"count"`
-	// TTL is how long after this sign the node is to be taken for alive, in milliseconds.
+	// TTL is how long the node counts as alive after this heartbeat, in milliseconds.
 	TTL int64 `json:"ttl"`
 }
 
-// snapshot is what a store holds of nodes at one moment: records, by what follows the
-// prefix of their keys.
+// snapshot holds the node and heartbeat records read from the store at one time, keyed by node name.
 type snapshot struct{ nodes, beats map[string]string }
 
 func read(tx cnm.Tx) (snapshot, error) {
@@ -56,10 +55,10 @@ func read(tx cnm.Tx) (snapshot, error) {
 // roster decides which nodes are alive, from successive snapshots of the store.
 type roster struct {
 	beats map[string]lastBeat
-	blind bool // the store did not answer when it was looked at last
+	blind bool // the last read of the store failed
 }
 
-// lastBeat is when a sign of life was seen to change.
+// lastBeat is a node's latest heartbeat record, and when it was first seen.
 type lastBeat struct {
 	beat  string
 	since time.Time
@@ -68,7 +67,7 @@ type lastBeat struct {
 // missed notes that the store did not answer.
 func (r *roster) missed() { r.blind = true }
 
-// look returns the nodes that are alive, and the names of those that are not any more.
+// look returns the live nodes in a snapshot, and the names of the expired ones.
 func (r *roster) look(now time.Time, s snapshot) (alive []Node, dead []string) {
 	next := make(map[string]lastBeat, len(s.nodes))
 	for name, text := range s.nodes {
@@ -103,9 +102,8 @@ func decodeNode(name, text string) (Node, bool) {
 	return node, err == nil && node.String() == name
 }
 
-// ttlOf returns the time to live that a sign of life gives, with a half more: time for a
-// sign that is late since the store was busy. An unreadable sign gives the shortest
-// time.
+// ttlOf returns the TTL in a heartbeat plus 50%, to allow for a heartbeat delayed by a busy store. An unreadable
+// heartbeat gets the minimum TTL.
 func ttlOf(beat string) time.Duration {
 	var record beatRecord
 	_ = json.Unmarshal([]byte(beat), &record) // the zero value will do
@@ -113,7 +111,7 @@ func ttlOf(beat string) time.Duration {
 	return ttl + ttl/2
 }
 
-// difference returns what is in one sorted list and not in the other.
+// difference returns the nodes in from that are not in without. Both lists are sorted.
 func difference(from, without []Node) []Node {
 	var out []Node
 	for _, node := range from {

@@ -8,22 +8,21 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Source is where nodes are known.
+// Source is a parsed discovery URL: a static node list or a store.
 type Source struct {
-	// Static is the list itself, if it is one.
+	// Static is the node list of a nodes:// URL.
 	Static Static
-	// Provider and Address say which store otherwise: the names of package datastore,
-	// and what the store's Open takes.
+	// Provider and Address identify the store otherwise: a provider name of package datastore, and the address for its
+	// Open function.
 	Provider, Address string
 }
 
-// DefaultPath is where a store has the nodes unless the source says otherwise, as it was
-// in the first releases.
+// DefaultPath is the default key prefix for nodes in a store, as in the first releases.
 const DefaultPath = "docker/nodes"
 
-// ParseSource reads nodes://192.0.2.[1-20]:2377,node21:2377, or provider://host:port/path
-// with one of the providers given. The path, DefaultPath if there is none, is the prefix
-// of the store's keys. Anything else is Invalid.
+// ParseSource parses a URL such as nodes://192.0.2.[1-20]:2377,node21:2377, or provider://host:port/path with one of
+// the given providers. The path is the store's key prefix, and defaults to DefaultPath. Anything else is an Invalid
+// error.
 func ParseSource(text string, providers ...string) (Source, error) {
 	const op = "node discovery"
 	scheme, rest, ok := strings.Cut(strings.TrimSpace(text), "://")
