@@ -21,36 +21,37 @@ import (
 
 // Limits of a transaction.
 const (
-	// serverLimit is the default of etcd's --max-txn-ops. It bounds the longest list of a transaction, comparisons included. A
-	// nested transaction gets what that list leaves over.
+	// serverLimit is the default of etcd's --max-txn-ops. It limits the longest list in a transaction, including the
+	// comparisons. A nested transaction may use only what that list leaves over.
 	serverLimit = 128
-	// ownOperations are added to the writes: the slot, and the key that deletions write.
+	// ownOperations is the number of operations that a commit adds to the caller's writes: one for the slot, and one
+	// for the key that marks deletions.
 	ownOperations   = 2
 	mostComparisons = 100
 	mostOperations  = 60
-	// mostWrites can be nested two deep.
+	// mostWrites is the number of writes that fit when transactions are nested two deep.
 	mostWrites = mostOperations * mostOperations
 )
 
-// slot is the key that the commits of one operation at a time write, besides their own
-// changes. Commits of one process that run at once have a slot each.
+// slot is a key that each commit writes in addition to its own changes, so that its outcome can be determined after a
+// lost response. Concurrent commits use separate slots.
 //
-// The key holds the id of its last commit. A commit also compares the key's revision.
-// So after a lost answer the key either holds the commit's id: it was made; or it can be
-// written over: it will never be made.
+// The key holds the ID of its last commit, and each commit also compares the key's revision. So after a lost response,
+// either the key holds the commit's ID and the commit succeeded, or the key can be overwritten, which ensures that the
+// commit never will.
 type slot struct {
 	key      string
 	revision int64 // of the last change; 0 if the key is missing
 }
 
-// slotAge is when the keys of a process that did not delete them are deleted.
+// slotAge is the age at which slots left behind by other processes are deleted.
 const slotAge = 30 * 24 * time.Hour
 
-// mostCommits is how many commits of a process may be under way; each needs a slot, and
-// slots stay until the store is closed.
+// mostCommits limits the concurrent commits of a Store, because each needs a slot, and slots stay until the store is
+// closed.
 const mostCommits = 64
 
-// enter waits until another commit may begin.
+// enter waits until fewer than mostCommits commits are running, and takes a turn.
 func (s *Store) enter(ctx context.Context) error {
 	timeout := time.NewTimer(s.options.Timeout)
 	defer timeout.Stop()
@@ -84,19 +85,17 @@ func (s *Store) giveSlot(sl *slot) {
 	s.free = append(s.free, sl)
 }
 
-// newCommitID returns the value of a slot: an id, and the time, by which it is known to
-// be of a process that ended.
+// newCommitID returns a value for a slot: a random ID, and the current time, which sweep uses to find abandoned slots.
 func newCommitID() string {
 	id := make([]byte, 16)
 	_, _ = rand.Read(id) // does not fail: see its documentation
 	return hex.EncodeToString(id) + " " + strconv.FormatInt(time.Now().Unix(), 10)
 }
 
-// commit makes the writes if nothing that was read has changed; otherwise it returns
-// remotestore.ErrLost.
+// commit applies the writes if nothing that r read has changed. Otherwise it returns remotestore.ErrLost.
 func (s *Store) commit(ctx context.Context, r *reader, writes []remotestore.Write) error {
 	if len(writes) == 0 {
-		return nil // all was read at one revision, which is as good as a commit at it
+		return nil // all reads were at one revision, so a read-only update is already consistent
 	}
 	if len(writes) > mostWrites {
 		return cnm.E(s.name, cnm.Exhausted, fmt.Errorf("one transaction cannot write %d keys, but %d", len(writes), mostWrites))
@@ -147,8 +146,7 @@ func (s *Store) commitIf(ctx context.Context, t transaction) (*clientv3.TxnRespo
 	return nil, nil
 }
 
-// errUnsure says that a commit may have been made or not.
-// It is not to be changed.
+// errUnsure means that the response to a commit was lost, so its outcome is unknown. Do not modify it.
 var errUnsure = errors.New("the answer was lost")
 
 // send sends a commit once, with its ID for the slot.
@@ -179,11 +177,10 @@ func (s *Store) send(ctx context.Context, sl *slot, id string, t transaction) (*
 	return response, nil
 }
 
-// findOutcome finds out what became of a commit whose answer was lost, and prevents that
-// it is made later if it has not been made by now.
+// findOutcome determines whether a commit whose response was lost succeeded. If it has not, findOutcome ensures that it
+// never will.
 func (s *Store) findOutcome(ctx context.Context, sl *slot, id string) (made bool, err error) {
-	// The caller's context may be the reason why the answer was lost. A moment more is
-	// well spent on finding out what happened.
+	// The response may have been lost because ctx is done. Take a little longer anyway, to find out what happened.
 	lasting := context.WithoutCancel(ctx)
 	if ctx.Err() != nil {
 		var cancel context.CancelFunc
@@ -222,7 +219,7 @@ func (s *Store) findOutcome(ctx context.Context, sl *slot, id string) (made bool
 			return nil
 		}
 		found := inner.Responses[0].GetResponseRange()
-		if len(found.Kvs) == 1 && string(found.Kvs[0].Value) == fence { // of a try whose answer was lost
+		if len(found.Kvs) == 1 && string(found.Kvs[0].Value) == fence { // written by an earlier attempt whose response was lost
 			sl.revision = found.Kvs[0].ModRevision
 			return nil
 		}
@@ -236,11 +233,10 @@ func (s *Store) findOutcome(ctx context.Context, sl *slot, id string) (made bool
 	return made, err
 }
 
-// outcomeTime is how long an operation whose context is done goes on to find out whether
-// it was committed.
+// outcomeTime is how long findOutcome keeps trying after the caller's context is done.
 const outcomeTime = time.Second
 
-// comparisons are the conditions under which the reader has read the latest state.
+// comparisons returns the conditions that hold if nothing that r read has changed.
 func (s *Store) comparisons(r *reader) []clientv3.Cmp {
 	notSince := func(key string) clientv3.Cmp {
 		return clientv3.Compare(clientv3.ModRevision(key), "<", r.revision+1)
@@ -262,18 +258,19 @@ func (s *Store) comparisons(r *reader) []clientv3.Cmp {
 	return out
 }
 
-// nothingChanged replaces comparisons that are too many: nothing in the store may have changed.
+// nothingChanged returns a single condition that no key in the store has changed. It is used when there would be too
+// many comparisons.
 func (s *Store) nothingChanged(r *reader) []clientv3.Cmp {
 	return []clientv3.Cmp{clientv3.Compare(clientv3.ModRevision(s.root()), "<", r.revision+1).WithPrefix()}
 }
 
-// nesting returns how many writes fit into one nested transaction below so many comparisons, and how many into all.
+// nesting returns how many writes fit in each nested transaction, and in total, given the number of comparisons.
 func nesting(comparisons int) (each, all int) {
 	outer := max(comparisons, mostOperations+ownOperations)
 	return serverLimit - outer, (serverLimit - outer) * (outer - ownOperations)
 }
 
-// operations are the writes, nested if they are many.
+// operations converts writes to etcd operations, in nested transactions if there are too many.
 func (s *Store) operations(writes []remotestore.Write, comparisons int) []clientv3.Op {
 	var out []clientv3.Op
 	deletes := false
@@ -306,12 +303,12 @@ func revisionOf(response interface{ GetKvs() []*mvccpb.KeyValue }) int64 {
 	return 0
 }
 
-// sweepLimit bounds how many keys of ended processes are looked at.
+// sweepLimit is the maximum number of slots that one sweep examines.
 const sweepLimit = 1000
 
-// sweep deletes the slots of processes that ended long ago without closing their store.
-// If the clock is wrong, commits under way in other processes may become unsure, but not
-// wrong: they know the revision that their slot had.
+// sweep deletes the slots of processes that exited long ago without closing their store. With a wrong clock it may
+// delete live slots. Their commits may then have an unknown outcome but never a wrong one, since they know their slot's
+// revision.
 func (s *Store) sweep(ctx context.Context, client *clientv3.Client) {
 	response, err := client.Get(ctx, s.slotRoot(), clientv3.WithPrefix(), clientv3.WithLimit(sweepLimit),
 		clientv3.WithSort(clientv3.SortByModRevision, clientv3.SortAscend))
@@ -336,7 +333,7 @@ func (s *Store) sweep(ctx context.Context, client *clientv3.Client) {
 	}
 }
 
-// forgetSlots deletes the slots of this store. What is in doubt stays.
+// forgetSlots deletes this store's slots, except those of commits whose outcome is unknown.
 func (s *Store) forgetSlots(client *clientv3.Client) {
 	s.mu.Lock()
 	free := s.free
@@ -355,7 +352,7 @@ func (s *Store) forgetSlots(client *clientv3.Client) {
 			continue
 		}
 		if _, err := client.Txn(ctx).Then(deletions...).Commit(); code(err) == codes.PermissionDenied {
-			return // this host may have given up its place in the store just now
+			return // this host may have just left the cluster
 		} else if err != nil {
 			s.options.Log.Info("store: cannot delete this process's keys", "store", s.name, "error", err)
 			return

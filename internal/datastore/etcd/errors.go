@@ -14,7 +14,7 @@ import (
 	"github.com/docker/libnetwork/internal/datastore/remotestore"
 )
 
-// wrap classifies what the client returns. Unavailable means that another try may do.
+// wrap adds an error kind to an etcd client error. Unavailable means that a retry may succeed.
 func (s *Store) wrap(err error) error {
 	var known *cnm.Error
 	switch {
@@ -50,8 +50,7 @@ func (s *Store) byCode(err error) error {
 	case codes.ResourceExhausted:
 		return cnm.E(s.name, cnm.Exhausted, err)
 	case codes.Unauthenticated:
-		// The token that the password was changed for is forgotten when a server starts;
-		// the client asks for another.
+		// A restarted server forgets its auth tokens. The client then logs in again.
 		return cnm.E(s.name, cnm.Unavailable, err)
 	case codes.PermissionDenied:
 		return cnm.E(s.name, cnm.Forbidden, errors.New(status.Convert(err).Message()))
@@ -67,8 +66,8 @@ func (s *Store) byCode(err error) error {
 	return cnm.E(s.name, cnm.Internal, err)
 }
 
-// isDeadline reports whether the server noticed the end of the request's time before this process did. etcd passes its
-// context's error on with the code Unknown.
+// isDeadline reports whether the server noticed the request's deadline before this process did. etcd returns its
+// context's error with the code Unknown.
 func isDeadline(err error) bool {
 	c := code(err)
 	return (c == codes.DeadlineExceeded || c == codes.Unknown) && status.Convert(err).Message() == context.DeadlineExceeded.Error()

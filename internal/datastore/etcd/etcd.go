@@ -1,14 +1,12 @@
-// Package etcd is a store on the servers of etcd, version 3.4 or later.
+// Package etcd implements cnm.Store on etcd 3.4 or later.
 //
-// An Update is one transaction of etcd, which is committed only if nothing that it read
-// has changed: each key that was read is compared by its revision, and for each prefix
-// that was listed no key below it may be newer than what was read. A comparison of a
-// range does not see what is missing in it. So each deletion also writes one key for the
-// whole store, which is compared along with lists. What other programs delete below the
-// prefix is not seen by lists in that way; what they write is.
+// An Update is one etcd transaction, which commits only if nothing that it read has changed. Each key read is compared
+// by revision, and no key under a listed prefix may be newer than the read. A range comparison cannot detect deleted
+// keys, so each deletion also writes one store-wide marker key, which is compared whenever a prefix was listed. Lists
+// therefore conflict with other programs' writes under the prefix, but not with their deletions.
 //
-// A commit whose answer is lost is neither repeated blindly nor given up: each one also
-// writes a key of its own process, from which is read what became of it.
+// A commit whose response is lost is neither blindly repeated nor abandoned. Each commit also writes a key owned by its
+// process, from which the outcome can be read.
 package etcd
 
 import (
@@ -32,10 +30,10 @@ import (
 	"github.com/docker/libnetwork/internal/datastore/remotestore"
 )
 
-// DefaultPort is the one that servers of etcd listen on for clients.
+// DefaultPort is etcd's default client port.
 const DefaultPort = 2379
 
-// Times of connections.
+// Connection timing.
 const (
 	// keepAlive is how often a silent connection is probed; servers refuse more than one
 	// probe in five seconds.
@@ -45,7 +43,7 @@ const (
 	longestBackoff   = time.Second
 )
 
-// Options say how to talk to the servers.
+// Options configure the connection to the servers.
 type Options = remotestore.Options
 
 // Store implements cnm.Store and cnm.Watcher. It is safe for concurrent use.
@@ -54,12 +52,12 @@ type Store struct {
 	address remotestore.Address
 	options Options
 	gate    remotestore.Gate
-	// process names the keys of this store's commits.
+	// process is the part of the slot keys that is unique to this Store.
 	process string
 
 	// connecting is held while the client is made.
 	connecting chan struct{}
-	// committing has room for the commits under way, and so for slots.
+	// committing is a semaphore that limits concurrent commits, and with them the number of slots.
 	committing chan struct{}
 	cache      cache
 
@@ -69,10 +67,9 @@ type Store struct {
 	slots  int
 }
 
-// Open returns a store. Its address is host:port/prefix, or several servers with commas
-// between; the prefix, libnetwork if there is none, starts all keys. Invalid is for an
-// address or options that could never work. No server is asked: what does not answer is
-// Unavailable when the store is used, until it does.
+// Open returns a store. The address is host:port/prefix, and may list several comma-separated servers. The key prefix
+// defaults to "libnetwork". A malformed address or option is an Invalid error. Open does not connect; operations return
+// Unavailable while no server answers.
 func Open(address string, options Options) (*Store, error) {
 	const op = "open etcd store"
 	parsed, err := remotestore.ParseAddress(address, DefaultPort)
@@ -95,8 +92,8 @@ func Open(address string, options Options) (*Store, error) {
 	}, nil
 }
 
-// connect returns the client, made at the first call. Only with a password does that
-// talk to a server.
+// connect returns the etcd client, creating it on the first call. Creating it contacts a server only if there is a
+// password.
 func (s *Store) connect(ctx context.Context) (*clientv3.Client, error) {
 	select {
 	case s.connecting <- struct{}{}:
@@ -124,7 +121,7 @@ func (s *Store) connect(ctx context.Context) (*clientv3.Client, error) {
 	return client, nil
 }
 
-// endpoints are the servers as the client wants them.
+// endpoints returns the servers' URLs for the etcd client.
 func (s *Store) endpoints() []string {
 	scheme, servers := "http://", s.address.Servers
 	if s.options.TLS != nil {
@@ -157,14 +154,14 @@ func (s *Store) newClient() (*clientv3.Client, error) {
 		Username: s.options.Username, Password: s.options.Password,
 		DialTimeout: min(s.options.AttemptTimeout(), connectTimeout), DialKeepAliveTime: keepAlive, DialKeepAliveTimeout: keepAliveTimeout,
 		DialOptions: dial,
-		// Our own tries are bounded by time, and end with the cause.
+		// Leave retries to this package, which limits them by time and returns the cause.
 		MaxUnaryRetries: 1,
-		Logger:          zap.NewNop(), // what goes wrong is in the errors
+		Logger:          zap.NewNop(), // failures are reported through errors
 	})
 }
 
-// failFast has a request fail with the cause if there is no connection; the client would
-// have it wait for one until its time is over. Implements grpc.UnaryClientInterceptor.
+// failFast is a grpc.UnaryClientInterceptor that makes a request fail at once, with the cause, if there is no
+// connection. By default the etcd client would wait for one until the deadline.
 func failFast(ctx context.Context, method string, request, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, options ...grpc.CallOption) error {
 	return invoke(ctx, method, request, reply, conn, append(options, grpc.WaitForReady(false))...)
 }
@@ -182,9 +179,9 @@ func (s *Store) ask(ctx context.Context, request func(context.Context, *clientv3
 	})
 }
 
-// loginAgain drops a client that logged in and gets no answers: a server that has started
-// anew knows nothing of the login, and servers before etcd 3.5 refuse the client's next
-// login because of that, for as long as it lives.
+// loginAgain discards an authenticated client after an Unavailable error, so that the next request creates a new one. A
+// restarted server has forgotten the login, and servers before etcd 3.5 then refuse all further logins from that
+// client.
 func (s *Store) loginAgain(client *clientv3.Client, err error) {
 	if s.options.Username == "" || client == nil || !errors.Is(err, cnm.Unavailable) {
 		return
@@ -196,14 +193,14 @@ func (s *Store) loginAgain(client *clientv3.Client, err error) {
 	}
 	s.mu.Unlock()
 	if latest {
-		_ = client.Close() // the error would be that of its context, which ends thereby
+		_ = client.Close() // the only error is that of its own cancelled context
 	}
 }
 
-// root starts the keys of all entries. It is itself the key that deletions write.
+// root returns the prefix of all entries' keys. It is also the marker key that deletions write.
 func (s *Store) root() string { return s.address.Prefix + "/" }
 
-// Close implements cnm.Store. It ends what is under way.
+// Close implements cnm.Store. It cancels running operations.
 func (s *Store) Close() error {
 	if !s.gate.Close() {
 		return nil
@@ -221,8 +218,8 @@ func (s *Store) Close() error {
 	return nil
 }
 
-// View implements cnm.Store: everything is read at one revision. If the servers forget
-// that revision while fn runs, reading on is a Conflict.
+// View implements cnm.Store. All reads are at one revision. If that revision is compacted while fn runs, further reads
+// return a Conflict error.
 func (s *Store) View(ctx context.Context, fn func(cnm.Tx) error) error {
 	ctx, leave, err := s.gate.Enter(ctx, s.name)
 	if err != nil {
@@ -238,10 +235,9 @@ func (s *Store) View(ctx context.Context, fn func(cnm.Tx) error) error {
 	return remotestore.NewTransaction(r, false).Run(fn)
 }
 
-// Update implements cnm.Store. It is made again while others change what it read; how
-// long is for ctx to say. An error of kind Unavailable may say that it is not known
-// whether it was committed: then the servers went silent for longer than
-// Options.Timeout right after it was sent.
+// Update implements cnm.Store. It reruns fn whenever another writer changed what fn read, until ctx is done. An
+// Unavailable error may say that the outcome is unknown, which happens if the servers go silent for longer than
+// Options.Timeout just after the commit was sent.
 func (s *Store) Update(ctx context.Context, fn func(cnm.Tx) error) error {
 	ctx, leave, err := s.gate.Enter(ctx, s.name)
 	if err != nil {
@@ -272,8 +268,7 @@ func (s *Store) Update(ctx context.Context, fn func(cnm.Tx) error) error {
 	})
 }
 
-// errForgotten says that the servers no longer have the revision that is being read.
-// It is not to be changed.
+// errForgotten means that the servers no longer have the revision being read. Do not modify it.
 var errForgotten = errors.New("the revision being read is no longer available (compaction or restore); try again")
 
 // reader reads at the revision of its first request.
@@ -281,13 +276,13 @@ type reader struct {
 	store    *Store
 	ctx      context.Context
 	revision int64            // 0 before the first request
-	keys     map[string]int64 // what was read, with the revision of its last change, 0 if it is missing
-	prefixes []string         // what was listed
+	keys     map[string]int64 // keys read, with the revision of their last change, or 0 if missing
+	prefixes []string         // prefixes listed
 	// fetched has the keys that an earlier request has read at this revision.
 	fetched map[string]*clientv3.GetResponse
 }
 
-// pin chooses the revision: the latest.
+// pin fixes the reader at the latest revision.
 func (r *reader) pin() error {
 	_, err := r.get(r.store.root(), clientv3.WithKeysOnly())
 	return err

@@ -22,7 +22,7 @@ import (
 	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
-// How long a watch waits after a break, and after an error that needs the operator.
+// Pauses before a watch reconnects: after a broken stream, and after an error that the operator must fix.
 const (
 	watchPause     = 100 * time.Millisecond
 	forbiddenPause = 5 * time.Second
@@ -66,19 +66,20 @@ func (s *Store) Watch(ctx context.Context, prefix string) iter.Seq2[[]cnm.StoreC
 	}
 }
 
-// watch is one call of Watch.
+// watch holds the state of one call of Watch.
 type watch struct {
 	store  *Store
 	prefix string // with the root
 	known  map[string]version
-	// cluster and revision are those of the known state.
+	// cluster and revision are the etcd cluster ID and revision of the known state.
 	cluster  uint64
 	revision int64
 	// current is false before the first yield and after an error. The next list is then yielded even if nothing differs.
 	current bool
 }
 
-// version tells the writes of a key apart, also those that have the same revision before and after a restore.
+// version identifies one write of a key. The hash distinguishes writes that got the same revision before and after a
+// restore.
 type version struct {
 	revision int64
 	sum      [sha256.Size]byte
@@ -88,8 +89,8 @@ func versionOf(entry *mvccpb.KeyValue) version {
 	return version{entry.ModRevision, sha256.Sum256(entry.Value)}
 }
 
-// follow yields what differs from the known state, and then changes until the stream breaks. If yield returns false, so does
-// goOn. The error is nil for a break that a new stream may mend.
+// follow yields the differences from the known state, and then changes until the stream breaks. goOn is false if yield
+// returned false. The error is nil if a new stream may simply be opened.
 func (w *watch) follow(ctx context.Context, yield func([]cnm.StoreChange) bool) (goOn bool, err error) {
 	// A member without a leader ends the stream, instead of being silent.
 	streaming, cancel := context.WithCancel(clientv3.WithRequireLeader(ctx))
@@ -124,8 +125,8 @@ func (w *watch) follow(ctx context.Context, yield func([]cnm.StoreChange) bool) 
 	}
 }
 
-// open starts a stream that lasts as long as ctx, and lists the prefix, both within the attempt. The stream comes first, so that
-// a restore at any time after the list breaks it.
+// open starts a watch stream that lives as long as ctx, and lists the prefix, both before attempt is done. The stream
+// is opened first, so that any restore after the list breaks it.
 func (w *watch) open(ctx, attempt context.Context, client *clientv3.Client) (_ pb.Watch_WatchClient, _ *clientv3.GetResponse, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	detach := context.AfterFunc(attempt, cancel)
