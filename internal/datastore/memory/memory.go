@@ -1,4 +1,4 @@
-// Package memory is a store that lasts as long as the process.
+// Package memory implements cnm.Store in memory. Its contents are lost when the process exits.
 package memory
 
 import (
