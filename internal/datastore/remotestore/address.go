@@ -13,13 +13,13 @@ import (
 // DefaultPrefix is where keys are kept unless the address says otherwise.
 const DefaultPrefix = "libnetwork"
 
-// Bounds of an address. A cluster of more servers than that cannot agree in time.
+// Limits of an address. A cluster with more servers could not reach consensus in time.
 const (
 	mostServers   = 64
 	longestPrefix = 256
 )
 
-// Address says where a store is.
+// Address is the parsed address of a store: its servers and key prefix.
 type Address struct {
 	// Servers are host:port, at least one.
 	Servers []string
@@ -27,11 +27,11 @@ type Address struct {
 	Prefix string
 }
 
-// String returns the address as it is written.
+// String returns the address in the form that ParseAddress reads.
 func (a Address) String() string { return strings.Join(a.Servers, ",") + "/" + a.Prefix }
 
-// ParseAddress reads host:port,host:port/prefix. A server without a port gets the one
-// given; no prefix means DefaultPrefix. Anything else is Invalid.
+// ParseAddress parses "host:port,host:port/prefix". port is the default for servers without one, and the prefix
+// defaults to DefaultPrefix. Malformed input is an Invalid error.
 func ParseAddress(text string, port int) (Address, error) {
 	text = strings.TrimSpace(text)
 	if scheme, rest, ok := strings.Cut(text, "://"); ok {
@@ -59,7 +59,7 @@ func ParseAddress(text string, port int) (Address, error) {
 	return out, nil
 }
 
-// checkPrefix allows what each kind of server takes as part of a path.
+// checkPrefix rejects a prefix that any of the supported servers would not accept in a path.
 func checkPrefix(prefix string) error {
 	if len(prefix) > longestPrefix {
 		return fmt.Errorf("is longer than %d bytes", longestPrefix)

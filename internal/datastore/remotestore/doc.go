@@ -1,4 +1,3 @@
-// Package remotestore holds what stores on servers have in common, whichever the
-// servers: how their address is written, their options, the transaction that buffers
-// what a function writes, and retries while a server does not answer.
+// Package remotestore has the code shared by the etcd, Consul and ZooKeeper stores: address parsing, options, a
+// transaction that buffers writes, and retries while servers are unavailable.
 package remotestore

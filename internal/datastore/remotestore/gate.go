@@ -7,7 +7,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Gate lets operations in until a store is closed. The zero Gate is open.
+// Gate tracks a store's running operations, and rejects new ones once it is closed. The zero Gate is open.
 type Gate struct {
 	group sync.WaitGroup
 
@@ -17,9 +17,8 @@ type Gate struct {
 	cancel map[int]context.CancelCauseFunc
 }
 
-// Enter returns a context for an operation, which ends with the store, and what to call
-// when the operation is over. The error is Unavailable once the store is closed, and
-// Timeout for a context that is done.
+// Enter starts an operation. It returns a context that is cancelled when the gate closes, and a function to call when
+// the operation ends. The error is Unavailable if the gate is closed, and Timeout if ctx is done.
 func (g *Gate) Enter(ctx context.Context, store string) (context.Context, func(), error) {
 	if ctx.Err() != nil {
 		return nil, nil, Interrupted(ctx, store)
@@ -46,8 +45,7 @@ func (g *Gate) Enter(ctx context.Context, store string) (context.Context, func()
 	}, nil
 }
 
-// Close ends the operations under way and waits for them. It reports whether this was
-// the first call.
+// Close cancels the running operations and waits for them. It reports whether this was the first call.
 func (g *Gate) Close() bool {
 	g.mu.Lock()
 	first := !g.closed

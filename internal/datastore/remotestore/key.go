@@ -9,8 +9,8 @@ import (
 // Keys that start with a dot are free for the store's own entries, since EscapeKey never
 // returns one.
 
-// EscapeKey writes a key with letters, digits, dashes, underlines, dots and the bytes of
-// allowed only; others as %XX. So is a dot at the start.
+// EscapeKey percent-encodes a key. It keeps letters, digits, dashes, underscores, the bytes in allowed, and dots other
+// than a leading one.
 func EscapeKey(key, allowed string) string {
 	var out strings.Builder
 	for i := range len(key) {
@@ -26,7 +26,7 @@ func EscapeKey(key, allowed string) string {
 	return out.String()
 }
 
-// UnescapeKey takes EscapeKey back; false means that another program wrote the key.
+// UnescapeKey reverses EscapeKey. It returns false for a key that EscapeKey cannot have produced.
 func UnescapeKey(escaped string) (string, bool) {
 	if escaped == "" || escaped[0] == '.' {
 		return "", false

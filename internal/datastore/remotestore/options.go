@@ -15,39 +15,39 @@ import (
 
 // Limits of Options.Timeout.
 const (
-	// DefaultTimeout is what zero means: longer than a cluster takes to choose a new
-	// leader, so that losing one shows as a delay and not as an error.
+	// DefaultTimeout is the default for Options.Timeout. It is longer than a leader election, so losing a leader causes
+	// a delay rather than an error.
 	DefaultTimeout = 10 * time.Second
 	leastTimeout   = 10 * time.Millisecond
 	longestTimeout = 10 * time.Minute
-	// silentPart is which part of the time-out is left for servers that are known to be silent: they may be slow, too.
+	// silentPart divides the timeout while the servers are known to be unresponsive. Some wait remains, since they may
+	// just be slow.
 	silentPart = 5
 )
 
-// Options say how to talk to a store. The zero value is a plain connection without login.
+// Options configure the connection to a store. The zero value connects without TLS or login.
 type Options struct {
-	// TLS nil means a connection without TLS.
+	// TLS enables TLS if it is not nil.
 	TLS *tls.Config
 	// Username and Password are empty for a store without login.
 	Username, Password string
-	// Timeout bounds how long an operation waits for servers that do not answer, before
-	// it is Unavailable. Operations that lose against others are not bounded by it but
-	// by their context. Zero means DefaultTimeout. Once an operation has waited in vain, later ones wait for a fifth
-	// of that, until the servers answer again.
+	// Timeout is how long an operation waits for unresponsive servers before it returns Unavailable. Retries after
+	// write conflicts are limited only by the context. Zero means DefaultTimeout. After one operation has timed out,
+	// later ones wait only a fifth as long, until the servers answer again.
 	Timeout time.Duration
-	// Servers returns where the servers of etcd are at the moment, as host:port; nil means that they stay where the
-	// address says. It is called often, and must not wait.
+	// Servers, if not nil, returns the current etcd servers as host:port, overriding the address. It is called often,
+	// and must not block.
 	Servers func() []string
-	// Dial opens the connections to etcd, in place of a direct one or one through a web proxy; nil is the usual way.
+	// Dial, if not nil, opens the connections to etcd, instead of dialling directly or through a web proxy.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
-	// Client starts the names of the keys that etcd commits write besides their entries, so that servers can grant each
-	// client its own. It may be empty.
+	// Client is a prefix for the bookkeeping keys that etcd commits write, so that servers can grant each client access
+	// to its own. It may be empty.
 	Client string
-	// Log gets a message when servers stop to answer, answer again, and when an
-	// operation keeps losing against others; nil means no log.
+	// Log receives messages when the servers stop or resume answering, and when an operation has repeated write
+	// conflicts. Nil disables logging.
 	Log *slog.Logger
 
-	// silent is set while servers do not answer; Complete makes it.
+	// silent is true while the servers do not answer. Complete allocates it.
 	silent *atomic.Bool
 }
 
@@ -77,7 +77,7 @@ func (o Options) CheckLogin() error {
 // Silent reports whether the last operation has waited for the servers in vain.
 func (o Options) Silent() bool { return o.silent.Load() }
 
-// patience is how long the next operation waits.
+// patience returns the timeout for the next operation.
 func (o Options) patience() time.Duration {
 	if o.silent.Load() {
 		return o.Timeout / silentPart

@@ -11,8 +11,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
-// Pauses between tries double from the first to the last, less a random part, so that
-// hosts that collided do not collide again.
+// Pauses between retries double from the first to the last value, minus a random jitter, so that hosts that collided do
+// not collide again.
 const (
 	firstConflictPause = time.Millisecond
 	lastConflictPause  = 100 * time.Millisecond
@@ -24,11 +24,11 @@ const (
 // silent leaves time to ask another.
 const attempts = 3
 
-// longestLogged is how many lost attempts are not logged; later ones are logged at each
-// doubling.
+// longestLogged is the number of write conflicts at which Race starts logging. It logs again each time the number
+// doubles.
 const longestLogged = 8
 
-// pause waits before the n-th try, from 1 on, or until ctx is done.
+// pause waits before retry number n, counted from 1, or until ctx is done.
 func pause(ctx context.Context, n int, first, last time.Duration) error {
 	d := last
 	if n < 16 {
@@ -37,8 +37,8 @@ func pause(ctx context.Context, n int, first, last time.Duration) error {
 	return backoff.Sleep(ctx, d/2+rand.N(d/2+1))
 }
 
-// Ask calls request, again while it is Unavailable, for as long as Options.Timeout
-// allows. Each call gets a part of that time. If ctx ends first the error is Timeout.
+// Ask calls request, and retries while it returns Unavailable, for up to Options.Timeout. Each call gets a share of
+// that time. If ctx is done first, Ask returns a Timeout error.
 func (o Options) Ask(ctx context.Context, store string, request func(context.Context) error) error {
 	start := time.Now()
 	end := start.Add(o.patience())
@@ -97,7 +97,7 @@ func Interrupted(ctx context.Context, store string) error {
 	return cnm.E(store, cnm.Timeout, cause)
 }
 
-// Race calls attempt, again while it is Conflict, until ctx is done.
+// Race calls attempt, and retries while it returns ErrLost, until ctx is done.
 func (o Options) Race(ctx context.Context, store string, attempt func(context.Context) error) error {
 	start := time.Now()
 	for n := 1; ; n++ {
@@ -118,9 +118,9 @@ func (o Options) Race(ctx context.Context, store string, attempt func(context.Co
 	}
 }
 
-// Errors of stores. They are not to be changed.
+// Sentinel errors of remote stores. Do not modify them.
 var (
-	// ErrLost ends an attempt of Race that is to be made again.
+	// ErrLost reports a write conflict. It makes Race retry the attempt.
 	ErrLost = errors.New("another program changed what was read")
 	// ErrClosed is the cause when a closed store is used.
 	ErrClosed = errors.New("is closed")

@@ -10,7 +10,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Reader reads one state of a store.
+// Reader reads from one consistent snapshot of a store.
 type Reader interface {
 	// Get returns a value that the caller may keep, and whether there is one.
 	Get(key string) ([]byte, bool, error)
@@ -18,14 +18,14 @@ type Reader interface {
 	List(prefix string) ([]cnm.KeyValue, error)
 }
 
-// Write is what a transaction does to one key.
+// Write is a buffered put or delete of one key.
 type Write struct {
 	Key    string
 	Value  []byte
 	Delete bool
 }
 
-// Transaction implements cnm.Tx: it reads from a Reader and keeps what is written.
+// Transaction implements cnm.Tx. It reads from a Reader and buffers its writes.
 type Transaction struct {
 	reader   Reader
 	writable bool
@@ -35,12 +35,12 @@ type Transaction struct {
 	failure error
 }
 
-// NewTransaction returns a transaction on what the reader reads.
+// NewTransaction returns a transaction that reads from reader.
 func NewTransaction(reader Reader, writable bool) *Transaction {
 	return &Transaction{reader: reader, writable: writable, writes: make(map[string]Write)}
 }
 
-// Run calls fn. A failure of the reader comes before the error of fn.
+// Run calls fn with the transaction. An error from the reader takes precedence over fn's error.
 func (t *Transaction) Run(fn func(cnm.Tx) error) error {
 	err := fn(t)
 	if t.failure != nil {
@@ -49,7 +49,7 @@ func (t *Transaction) Run(fn func(cnm.Tx) error) error {
 	return err
 }
 
-// Writes returns what was written, by key.
+// Writes returns the buffered writes, sorted by key.
 func (t *Transaction) Writes() []Write {
 	out := make([]Write, 0, len(t.writes))
 	for _, key := range slices.Sorted(maps.Keys(t.writes)) {
