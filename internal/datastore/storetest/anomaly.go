@@ -13,8 +13,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// testSum moves amounts between entries, some of which come and go; each reader sees
-// the same sum.
+// testSum moves amounts between entries, creating and deleting some, and checks that every reader sees the same total.
 func testSum(t *testing.T, f Factory) {
 	const accounts, amount, workers, rounds = 5, 100, 4, 25
 	one := f.Open(t)
@@ -86,8 +85,8 @@ func set(tx cnm.Tx, key string, balance int) error {
 	return tx.Put(key, []byte(strconv.Itoa(balance)))
 }
 
-// testExclusion lets writers put an entry of their own if there is none of others, so
-// that there is never more than one. Only a store that compares lists ensures that.
+// testExclusion builds a lock from a list: each writer adds its key only if the prefix is empty. That is exclusive only
+// if the store detects conflicts on listed prefixes.
 func testExclusion(t *testing.T, f Factory) {
 	const workers, rounds = 6, 15
 	one := f.Open(t)

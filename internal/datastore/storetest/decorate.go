@@ -10,13 +10,13 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// CountingStore counts what is asked of another store.
+// CountingStore wraps a store and counts its updates.
 type CountingStore struct {
 	cnm.Store
 	updates atomic.Int64
 }
 
-// Counting returns a store that counts.
+// Counting wraps store in a CountingStore.
 func Counting(store cnm.Store) *CountingStore { return &CountingStore{Store: store} }
 
 // Updates returns the number of calls of Update.
@@ -37,7 +37,7 @@ type FailingStore struct {
 	failAt int
 }
 
-// Failing returns a store that works on another one.
+// Failing wraps store in a FailingStore.
 func Failing(store cnm.Store) *FailingStore { return &FailingStore{Store: store} }
 
 // FailAt makes the n-th Update from now fail, once, after its function has run and

@@ -28,7 +28,7 @@ func NoLeaks(t *testing.T, open func() cnm.Store) {
 	}
 	short, cancelShort := context.WithTimeout(context.Background(), time.Millisecond)
 	defer cancelShort()
-	for short.Err() == nil { // one is given up half way
+	for short.Err() == nil { // so that one update is cancelled midway
 		if err := s.Update(short, func(tx cnm.Tx) error { return tx.Put("b", nil) }); err != nil && !errors.Is(err, cnm.Timeout) {
 			t.Error(err)
 		}

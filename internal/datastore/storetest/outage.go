@@ -13,9 +13,9 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Disturbed has several writers commit to a store while its servers or connections are
-// disturbed, which lasts until done is closed. No commit may be lost or made twice, and
-// none may fail: disturb must leave the store usable within its time-out.
+// Disturbed runs several writers against a store while disturb disrupts its servers or connections, until done is
+// closed. It checks that no commit fails, is lost or is applied twice, so disturb must let the store recover within its
+// timeout.
 func Disturbed(t *testing.T, s cnm.Store, rounds int, disturb func(done <-chan struct{})) {
 	t.Helper()
 	const writers = 4
@@ -73,8 +73,7 @@ func note(tx cnm.Tx, writer, i int) error {
 	return errors.Join(tx.Put(key, []byte(text)), tx.Put("count", []byte(strconv.Itoa(n+1))))
 }
 
-// Serves waits until a store takes a commit: a busy machine's servers may need more than its
-// time-out for the first one.
+// Serves retries a write until it succeeds, since on a busy machine the first commit may exceed the store's timeout.
 func Serves(t testing.TB, s cnm.Store, key, value string) {
 	t.Helper()
 	start := time.Now()
@@ -89,8 +88,7 @@ func Serves(t testing.TB, s cnm.Store, key, value string) {
 	}
 }
 
-// Refused checks that a store is Unavailable whose servers refuse it, and that its error has
-// the reason, as soon as that is known.
+// Refused checks that a store whose servers reject it returns Unavailable, with an error that eventually contains why.
 func Refused(t testing.TB, s cnm.Store, why string) {
 	t.Helper()
 	for start := time.Now(); ; {
@@ -107,9 +105,9 @@ func Refused(t testing.TB, s cnm.Store, why string) {
 	}
 }
 
-// Outage checks that a store is Unavailable within its time-out once its servers are gone,
-// whether they refuse connections or are silent, that it serves again by itself, and that
-// a watch then yields what it has missed.
+// Outage checks that a store returns Unavailable within its timeout after gone stops its servers, whether they refuse
+// connections or hang. After back, it checks that the store recovers by itself and that a watch yields the changes it
+// missed.
 func Outage(t *testing.T, s cnm.Store, timeout time.Duration, gone, back func()) {
 	t.Helper()
 	Serves(t, s, "before", "1")

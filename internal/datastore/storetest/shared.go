@@ -11,9 +11,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// RunShared runs the contract of stores that several processes have in common: an
-// Update runs again if what it read changes before it is committed, and a watch yields
-// changes.
+// RunShared runs the contract tests for stores that several processes share: an Update is rerun if what it read changes
+// before it commits, and a watch yields changes.
 func RunShared(t *testing.T, f Factory) {
 	t.Run("what was read and changed makes an update run again", func(t *testing.T) { testConflicts(t, f) })
 	t.Run("two stores on the same data see each other", func(t *testing.T) { testTwo(t, f) })
@@ -22,8 +21,8 @@ func RunShared(t *testing.T, f Factory) {
 	runWatch(t, f)
 }
 
-// before is what a store holds when testConflicts begins.
-var before = map[string]string{"n/a": "1", "n/b": "2", "m": "3"} // is not changed
+// before is the store's content at the start of testConflicts.
+var before = map[string]string{"n/a": "1", "n/b": "2", "m": "3"} // read-only
 
 func testConflicts(t *testing.T, f Factory) {
 	get := func(key string) func(cnm.Tx) error {
@@ -107,7 +106,7 @@ func testTwo(t *testing.T, f Factory) {
 	expect(t, two, map[string]string{"a": "1"})
 	update(t, two, func(tx cnm.Tx) error { return errors.Join(tx.Delete("a"), tx.Put("b", []byte("2"))) })
 	expect(t, one, map[string]string{"b": "2"})
-	// Many commits of one, more than a store keeps track of, and then the other's.
+	// Make more commits on one store than a store tracks, then one on the other.
 	for i := range 150 {
 		put(t, one, fmt.Sprint("k", i%10), fmt.Sprint(i))
 	}

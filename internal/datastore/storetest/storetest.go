@@ -1,5 +1,5 @@
-// Package storetest is for tests: the contract that every cnm.Store fulfils, and
-// stores that count, or fail on demand.
+// Package storetest has the contract tests that every cnm.Store must pass, and wrappers that count updates or fail on
+// demand.
 package storetest
 
 import (
@@ -22,15 +22,14 @@ import (
 type Factory struct {
 	// Open returns an empty store.
 	Open func(t testing.TB) cnm.Store
-	// Reopen closes a store and opens it again on the same data; nil for stores that
-	// do not last.
+	// Reopen closes a store and opens it again on the same data. It is nil for stores that are not persistent.
 	Reopen func(t testing.TB, store cnm.Store) cnm.Store
-	// Again opens another store on the data of one that stays open; nil for stores that
-	// one process at a time can open.
+	// Again opens a second store on the same data while the first stays open. It is nil for stores that only one
+	// process can open.
 	Again func(t testing.TB, store cnm.Store) cnm.Store
 }
 
-// Run runs the contract.
+// Run runs the cnm.Store contract tests.
 func Run(t *testing.T, f Factory) {
 	tests := map[string]func(*testing.T, Factory){
 		"values come back as copies":        testCopies,
@@ -282,7 +281,7 @@ func testReadYourWrites(t *testing.T, f Factory) {
 
 func testReopen(t *testing.T, f Factory) {
 	if f.Reopen == nil {
-		return // the store does not last, and does not say that it does
+		return // the store is not persistent
 	}
 	s := f.Open(t)
 	put(t, s, "a", "1")

@@ -17,7 +17,7 @@ import (
 // watchLimit is how long it may take until a watch yields a change, on a busy machine.
 const watchLimit = time.Minute
 
-// runWatch runs the contract of cnm.Watcher.
+// runWatch runs the cnm.Watcher contract tests.
 func runWatch(t *testing.T, f Factory) {
 	t.Run("a watch yields what is there, then what changes", func(t *testing.T) { testWatch(t, f) })
 	t.Run("a watch that is behind ends up with the truth", func(t *testing.T) { testWatchModel(t, f) })
@@ -25,9 +25,8 @@ func runWatch(t *testing.T, f Factory) {
 	t.Run("a watch ends with its context and its store", func(t *testing.T) { testWatchEnd(t, f) })
 }
 
-// Follow applies the changes that a watch yields until done says that it is enough, and
-// fails the test if that takes too long. Errors are passed over, as the contract has
-// it.
+// Follow applies a watch's changes to a map until done returns true for it, and fails the test on timeout. It skips
+// errors, which the contract allows a watch to yield.
 func Follow(t testing.TB, s cnm.Store, prefix string, done func(map[string]string) bool) map[string]string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), watchLimit)
