@@ -1,11 +1,8 @@
-// Package versioned is a store on servers that can replace one value if it is still of
-// a known version, along with others, at once; but that cannot read several values of
-// one moment later on.
+// Package versioned implements cnm.Store on servers that support an atomic multi-key compare-and-swap, but not snapshot
+// reads.
 //
-// One entry, the head, is written by every commit, which is made only if the head is the
-// one that the commit's reads belong to. So commits happen one after the other, whatever
-// they are about, and each saw all those before it. The head lists the keys of the last
-// commits: a process keeps the entries of the latest head it knows, and reads only what
-// has changed since. It also lists their ids, so that a commit whose answer was lost is
-// known to have been made, or not.
+// Every commit writes one special entry, the head, and succeeds only if the head is unchanged since the commit's reads.
+// So all commits are serialized, whichever keys they touch. The head lists the keys of the latest commits, so a process
+// can cache the entries and reread only those that changed. It also lists the commits' IDs, so that the outcome of a
+// commit whose response was lost can be determined.
 package versioned

@@ -10,34 +10,34 @@ import (
 	"github.com/docker/libnetwork/internal/datastore/remotestore"
 )
 
-// Bounds of what a head lists.
+// Limits on the history in a head.
 const (
 	mostCommits = 64
-	// mostKeys is how many keys the commits of a head have together; one with more is
-	// listed without its keys, and all is read again.
+	// mostKeys limits the total number of keys listed in a head. Commits beyond that are listed without keys, which
+	// forces readers to reload everything.
 	mostKeys = 128
-	// mostKeyBytes is how long they are together.
+	// mostKeyBytes limits the total length of those keys.
 	mostKeyBytes = 16 << 10
 )
 
-// formVersion is the version of the form below.
+// formVersion is the format version of the head.
 const formVersion = 1
 
-// head is the value of the head, in JSON.
+// head is the JSON value of the entry that every commit writes.
 type head struct {
 	Form int `json:"form"`
 	// Sequence counts the commits of the store.
 	Sequence uint64 `json:"sequence"`
-	// Commits are the last ones, the latest at the end.
+	// Commits are the most recent commits, oldest first.
 	Commits []commit `json:"commits"`
 }
 
-// commit says what one commit changed.
+// commit lists the keys that one commit changed.
 type commit struct {
 	ID string `json:"id"`
 	// Keys are base64, since keys are bytes and JSON is text.
 	Keys []string `json:"keys,omitempty"`
-	// Many says that they are too many to list.
+	// Many is true if the keys were omitted because there are too many.
 	Many bool `json:"many,omitempty"`
 }
 
@@ -62,7 +62,7 @@ func parseHead(value []byte) (head, error) {
 	return h, nil
 }
 
-// after returns the head that a commit writes.
+// after returns the encoded head for a new commit that follows h.
 func (h head) after(id string, writes []remotestore.Write) ([]byte, error) {
 	made := commit{ID: id}
 	for _, w := range writes {
@@ -70,7 +70,7 @@ func (h head) after(id string, writes []remotestore.Write) ([]byte, error) {
 	}
 	commits := append(h.Commits[:len(h.Commits):len(h.Commits)], made)
 	commits = commits[max(0, len(commits)-mostCommits):]
-	// The latest keep their keys as long as there is room.
+	// Keep the keys of the newest commits, as far as the limits allow.
 	keys, size := 0, 0
 	for i := len(commits) - 1; i >= 0; i-- {
 		for _, key := range commits[i].Keys {
@@ -84,8 +84,8 @@ func (h head) after(id string, writes []remotestore.Write) ([]byte, error) {
 	return json.Marshal(head{Form: formVersion, Sequence: h.Sequence + 1, Commits: commits})
 }
 
-// last returns the id of the last commit. A store that was deleted and begun anew may
-// reach the same version again, but not the same id.
+// last returns the ID of the latest commit. A store that was deleted and recreated may reach the same version again,
+// but not the same ID.
 func (h head) last() string {
 	if len(h.Commits) == 0 {
 		return ""
@@ -93,8 +93,8 @@ func (h head) last() string {
 	return h.Commits[len(h.Commits)-1].ID
 }
 
-// follows returns the commits between another head and this one, and false if that is not
-// known: they are too many, or the store was begun anew.
+// follows returns the commits made between earlier and h. It returns false if they are unknown, because there were too
+// many or the store was recreated.
 func (h head) follows(earlier head) ([]commit, bool) {
 	if h.Sequence < earlier.Sequence || h.Sequence-earlier.Sequence > uint64(len(h.Commits)) {
 		return nil, false
@@ -122,8 +122,8 @@ func (h head) since(earlier head) ([]string, bool) {
 	return keys, ok
 }
 
-// made reports whether a commit that was to follow an earlier head is in h, and whether h
-// can say that at all.
+// made reports whether h includes the commit id, which was based on the head earlier. known is false if h's history
+// does not reach back far enough to tell.
 func (h head) made(id string, earlier head) (made, known bool) {
 	for _, c := range h.Commits {
 		if c.ID == id {

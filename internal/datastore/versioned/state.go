@@ -10,7 +10,7 @@ import (
 	"github.com/docker/libnetwork/internal/datastore/remotestore"
 )
 
-// state is what the store held at one head. It never changes.
+// state is an immutable snapshot of the store at one head.
 type state struct {
 	version uint64 // of the head
 	head    head
@@ -39,7 +39,7 @@ func (s *state) List(prefix string) ([]cnm.KeyValue, error) {
 	return out, nil
 }
 
-// below returns the entries below a prefix; a state that could not be read has none.
+// below returns the entries under a prefix. It returns none if s is nil.
 func (s *state) below(prefix string) []cnm.KeyValue {
 	if s == nil {
 		return nil
@@ -52,7 +52,7 @@ func (s *state) below(prefix string) []cnm.KeyValue {
 	return s.entries[from:to]
 }
 
-// with returns entries changed by writes.
+// with returns a copy of the sorted entries with the writes applied.
 func with(entries []cnm.KeyValue, writes []remotestore.Write) []cnm.KeyValue {
 	last := make(map[string]remotestore.Write, len(writes))
 	for _, w := range writes {
@@ -75,7 +75,7 @@ func with(entries []cnm.KeyValue, writes []remotestore.Write) []cnm.KeyValue {
 	return append(out, entries...)
 }
 
-// entriesOf sorts what was loaded.
+// entriesOf converts a map to a list of entries sorted by key.
 func entriesOf(loaded map[string][]byte) []cnm.KeyValue {
 	out := make([]cnm.KeyValue, 0, len(loaded))
 	for _, key := range slices.Sorted(maps.Keys(loaded)) {
@@ -84,7 +84,7 @@ func entriesOf(loaded map[string][]byte) []cnm.KeyValue {
 	return out
 }
 
-// changes returns what makes one list of entries another.
+// changes returns the differences between two sorted lists of entries.
 func changes(from, to []cnm.KeyValue) []cnm.StoreChange {
 	var out []cnm.StoreChange
 	gone := func(e cnm.KeyValue) { out = append(out, cnm.StoreChange{Key: e.Key, Deleted: true}) }

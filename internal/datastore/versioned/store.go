@@ -13,21 +13,20 @@ import (
 	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
-// Server is what a store needs of its servers. Errors of kind Unavailable say that
-// another try may do, and that what was asked for may have happened.
+// Server is the backend of a Store. An Unavailable error means that a retry may succeed, and that the request may have
+// been carried out.
 type Server interface {
-	// Head returns the latest head, and its version: another one for each value, 0 if
-	// there is none yet.
+	// Head returns the current head and its version. The version differs for each value, and is 0 if there is no head
+	// yet.
 	Head(ctx context.Context) (version uint64, value []byte, err error)
-	// Load returns all entries, not necessarily of one moment.
+	// Load returns all entries. They need not be a consistent snapshot.
 	Load(ctx context.Context) (map[string][]byte, error)
-	// Fetch returns the entries of some keys, as they are or were after the last Head.
+	// Fetch returns the values of some keys, which are at least as new as the last result of Head.
 	Fetch(ctx context.Context, keys []string) (map[string][]byte, error)
-	// Commit replaces the head of the given version, and makes the writes, at once, and
-	// returns the new head's version. If the head is of another version, Commit changes
-	// nothing and returns remotestore.ErrLost.
+	// Commit atomically replaces the head and applies the writes, and returns the new head's version. If the head's
+	// version is no longer the given one, it changes nothing and returns remotestore.ErrLost.
 	Commit(ctx context.Context, version uint64, head []byte, writes []remotestore.Write) (uint64, error)
-	// Wait returns when the head may have a version other than the given one.
+	// Wait blocks until the head's version may differ from the given one.
 	Wait(ctx context.Context, version uint64) error
 	Close() error
 }
@@ -43,7 +42,7 @@ type Store struct {
 	latest *state     // nil before anything was read
 }
 
-// New returns a store; its name is for errors.
+// New returns a store backed by server. The name appears in errors.
 func New(name string, options remotestore.Options, server Server) *Store {
 	return &Store{name: name, options: options, server: server}
 }
@@ -54,8 +53,7 @@ func (s *Store) cached() *state {
 	return s.latest
 }
 
-// keep remembers a state. It does not matter if the state is not the latest: the next
-// read brings it up to date.
+// keep caches a state. It need not be the latest, since the next read brings it up to date.
 func (s *Store) keep(st *state) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -66,7 +64,7 @@ func (s *Store) ask(ctx context.Context, request func(context.Context) error) er
 	return s.options.Ask(ctx, s.name, request)
 }
 
-// askHead returns the latest head with nothing known of the entries.
+// askHead returns a state with the latest head and no entries.
 func (s *Store) askHead(ctx context.Context) (*state, error) {
 	out := &state{}
 	err := s.ask(ctx, func(ctx context.Context) (err error) {
@@ -80,8 +78,7 @@ func (s *Store) askHead(ctx context.Context) (*state, error) {
 	return out, err
 }
 
-// catchUpLimit bounds how often the entries are read again because they change faster
-// than they can be read.
+// catchUpLimit limits how often current rereads entries that keep changing.
 const catchUpLimit = 100
 
 // current returns the latest state.
@@ -96,8 +93,8 @@ func (s *Store) current(ctx context.Context) (*state, error) {
 			s.keep(st)
 			return st, nil
 		}
-		// This may read entries that are newer than the head, and only some of them: the
-		// next round then finds a later head, and reads what it changed.
+		// This may read a mix of entries from the head and from later commits. The next round then finds a newer head,
+		// and rereads the keys that it changed.
 		if now.entries, err = s.read(ctx, st, now.head); err != nil {
 			return nil, err
 		}
@@ -150,10 +147,9 @@ func (s *Store) View(ctx context.Context, fn func(cnm.Tx) error) error {
 	return remotestore.NewTransaction(st, false).Run(fn)
 }
 
-// Update implements cnm.Store. It is made again while others commit; how long is for ctx
-// to say. An error of kind Unavailable may say that it is not known whether it was
-// committed: then the servers went silent for longer than Options.Timeout right after it
-// was sent.
+// Update implements cnm.Store. It reruns fn whenever another commit came first, until ctx is done. An Unavailable error
+// may say that the outcome is unknown, which happens if the servers go silent for longer than Options.Timeout just
+// after the commit was sent.
 func (s *Store) Update(ctx context.Context, fn func(cnm.Tx) error) error {
 	ctx, leave, err := s.gate.Enter(ctx, s.name)
 	if err != nil {
@@ -190,17 +186,18 @@ func (s *Store) Update(ctx context.Context, fn func(cnm.Tx) error) error {
 	})
 }
 
-// failureLimit is how often in a row a commit is sent at least to servers that answer, but fail it each time.
+// failureLimit is the minimum number of consecutive attempts at a commit that the servers keep failing, although they
+// answer other requests.
 const failureLimit = 8
 
-// notMadeError is a commit that failed as if the servers were down, and is known not to have been made.
+// notMadeError reports a commit that failed as if the servers were down, and is known not to have been applied.
 type notMadeError struct{ cause error }
 
 // Error implements error.
 func (e *notMadeError) Error() string { return e.cause.Error() }
 
-// commit makes the writes if the state is still the latest; otherwise it returns
-// remotestore.ErrLost. A *notMadeError is worth another try, too.
+// commit applies the writes if st is still the latest state. Otherwise it returns remotestore.ErrLost. A *notMadeError
+// may be retried too.
 func (s *Store) commit(ctx context.Context, st *state, writes []remotestore.Write) error {
 	if len(writes) == 0 {
 		return nil
@@ -238,15 +235,13 @@ func (s *Store) commit(ctx context.Context, st *state, writes []remotestore.Writ
 	return nil
 }
 
-// outcomeTime is how long an operation whose context is done goes on to find out whether
-// it was committed.
+// outcomeTime is how long findOutcome keeps trying after the caller's context is done.
 const outcomeTime = time.Second
 
-// findOutcome finds out what became of a commit whose answer was lost, and prevents that
-// it is made later if it has not been made by now.
+// findOutcome determines whether a commit whose response was lost succeeded. If it has not, findOutcome ensures that it
+// never will.
 func (s *Store) findOutcome(ctx context.Context, st *state, id string) (made bool, err error) {
-	// The caller's context may be the reason why the answer was lost. A moment more is
-	// well spent on finding out what happened.
+	// The response may have been lost because ctx is done. Take a little longer anyway, to find out what happened.
 	lasting := context.WithoutCancel(ctx)
 	if ctx.Err() != nil {
 		var cancel context.CancelFunc
@@ -258,14 +253,14 @@ func (s *Store) findOutcome(ctx context.Context, st *state, id string) (made boo
 		return false, cnm.E(s.name, cnm.Internal, err)
 	}
 	rest := s.options
-	rest.Timeout -= rest.AttemptTimeout() // which the commit has had
+	rest.Timeout -= rest.AttemptTimeout() // already spent on the commit
 	err = rest.Ask(lasting, s.name, func(ctx context.Context) error {
 		version, value, err := s.server.Head(ctx)
 		if err != nil {
 			return err
 		}
 		if version == st.version {
-			// The commit may still be under way: write another one in its place.
+			// The commit may still be in flight. Commit an empty one, so that it can no longer succeed.
 			_, err := s.server.Commit(ctx, version, fence, nil)
 			if !errors.Is(err, remotestore.ErrLost) {
 				return err
@@ -326,7 +321,7 @@ func (s *Store) Watch(ctx context.Context, prefix string) iter.Seq2[[]cnm.StoreC
 	}
 }
 
-// Close implements cnm.Store. It ends what is under way.
+// Close implements cnm.Store. It cancels running operations.
 func (s *Store) Close() error {
 	if !s.gate.Close() {
 		return nil
