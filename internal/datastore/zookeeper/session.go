@@ -17,8 +17,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// session is a client of ZooKeeper, which connects by itself, again and again, and begins
-// another session when its own has expired.
+// session wraps a ZooKeeper client, which reconnects by itself and starts a new session when the old one expires.
 type session struct {
 	conn   *zk.Conn
 	events <-chan zk.Event
@@ -27,9 +26,9 @@ type session struct {
 	loggedIn bool
 
 	mu      sync.Mutex // guards what follows
-	has     bool       // there is a connection with a session
-	had     bool       // there was one
-	refused bool       // since then, a server has closed a connection without an answer
+	has     bool       // currently connected with a session
+	had     bool       // had a session at some time
+	refused bool       // a server closed a connection without answering since the last session
 	changed chan struct{}
 	last    error // why the last connection did not become a session; nil if none was tried
 }
@@ -41,8 +40,8 @@ func (s *session) note(err error) {
 	s.refused = s.refused || s.had && (errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET))
 }
 
-// worn reports whether the client must be replaced. A server that was restored from a backup turns away, without a word and for
-// ever, a client that has seen a later transaction.
+// worn reports whether the client must be replaced. A server restored from a backup silently and permanently rejects a
+// client that has seen a later transaction.
 func (s *session) worn() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -59,7 +58,7 @@ func (s *session) trouble() string {
 	return s.last.Error()
 }
 
-// silent is a logger: what goes wrong is in the errors.
+// silent is a zk.Logger that discards everything. Failures are reported through errors.
 type silent struct{}
 
 // Printf implements zk.Logger.
@@ -84,8 +83,8 @@ func (s *server) connection(ctx context.Context) (*zk.Conn, error) {
 	}
 }
 
-// open returns the session, which is made at the first call and when it is worn. Names of servers are looked
-// up then; the rest is done by the client's own goroutine.
+// open returns the session, creating one on the first call or when the old one is worn. The client connects in its own
+// goroutine.
 func (s *server) open() (*session, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -157,14 +156,14 @@ func (s *server) dial(network, address string, timeout time.Duration, note func(
 	return &firstAnswer{Conn: conn, limit: min(max(s.options.AttemptTimeout(), leastAnswer), longestAnswer), note: note}, nil
 }
 
-// How long a server that took a connection may take to open the session.
+// Bounds on how long a server that accepted a connection may take to open the session.
 const (
 	leastAnswer   = time.Second
 	longestAnswer = 5 * time.Second
 )
 
-// firstAnswer is a connection that a server must answer soon. The client waits for six
-// times the length of a session, and asks no other server meanwhile.
+// firstAnswer wraps a connection with a short deadline for the server's first response. Without it, the client would
+// wait six session timeouts before trying another server.
 type firstAnswer struct {
 	net.Conn
 	limit    time.Duration
@@ -198,7 +197,7 @@ func (s *session) state() (has bool, changed <-chan struct{}) {
 	return s.has, s.changed
 }
 
-// event is called by the client.
+// event is the client's callback. It tracks whether there is a session.
 func (s *session) event(e zk.Event) {
 	if e.Type != zk.EventSession {
 		return
@@ -215,13 +214,13 @@ func (s *session) event(e zk.Event) {
 // close ends the session, and waits for the client's goroutines.
 func (s *session) close() {
 	s.conn.Close()
-	for range s.events { // is closed by the last of them
+	for range s.events { // the client's last goroutine closes the channel
 	}
 }
 
-// hosts implements zk.HostProvider. The client's own looks names up once, and not at all
-// if that fails; this one leaves it to each connection. And the client waits a second when
-// a round begins anew: here each server is tried once before.
+// hosts implements zk.HostProvider. The default provider resolves names only once, and gives up if that fails; this one
+// leaves resolution to each connection. It also tries every server once before the client's one-second pause between
+// rounds.
 type hosts struct {
 	mu      sync.Mutex // guards what follows
 	servers []string

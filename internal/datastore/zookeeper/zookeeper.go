@@ -1,11 +1,9 @@
-// Package zookeeper is a store on the servers of ZooKeeper, version 3.4 or later.
+// Package zookeeper implements cnm.Store on ZooKeeper 3.4 or later.
 //
-// The node of the prefix is written by each commit, and each key is a node right below
-// it, since one transaction of ZooKeeper can check and write those but cannot make the
-// folders that keys with slashes would need. Updates of all processes are committed one
-// after the other: see package versioned, which also explains how little is read. Other
-// programs must not write below the prefix. One Update writes no more than ZooKeeper
-// takes as one message, some 900 KiB.
+// Every commit writes the prefix's node, and each key is a direct child of it. Keys are not nested, because a
+// transaction cannot also create the parent nodes that keys with slashes would need. Updates from all processes are
+// serialized; package versioned explains how, and how reads are cached. Other programs must not write under the prefix.
+// One Update must fit in a ZooKeeper message, about 900 KiB.
 package zookeeper
 
 import (
@@ -23,31 +21,30 @@ import (
 	"github.com/docker/libnetwork/internal/datastore/versioned"
 )
 
-// DefaultPort is the one that ZooKeeper listens on for clients.
+// DefaultPort is ZooKeeper's default client port.
 const DefaultPort = 2181
 
-// Bounds.
+// Size and concurrency limits.
 const (
-	// mostBytes is what one commit may hold: servers take messages of 1 MiB
-	// (jute.maxbuffer), and the client has as much.
+	// mostBytes is the maximum size of a commit. Servers and the client accept messages of up to 1 MiB
+	// (jute.maxbuffer).
 	mostBytes = 900 << 10
-	// mostWrites keeps the nodes' names within that.
+	// mostWrites limits the keys per commit, so that their node paths also fit in the message.
 	mostWrites = 1000
-	// together is how many reads are under way at once.
+	// together is the number of concurrent reads.
 	together = 32
-	// largestMessage is what a server may send: the names of all nodes come as one.
+	// largestMessage is the maximum size of a response. It is large because the names of all nodes arrive in one.
 	largestMessage = 64 << 20
 )
 
-// Options say how to talk to the servers. A user name and a password log in by ZooKeeper's
-// scheme digest; what is made then is for that user only.
+// Options configure the connection. With a Username and Password the client logs in with ZooKeeper's digest scheme, and
+// only that user can access the nodes it creates.
 type Options = remotestore.Options
 
-// Open returns a store, which is a cnm.Watcher too. Its address is host:port/prefix, or
-// several servers with commas between; the prefix, libnetwork if there is none, is the
-// path of the node below which everything is. Invalid is for an address or options that
-// could never work. No server is asked: what does not answer is Unavailable when the
-// store is used, until it does.
+// Open returns a store, which also implements cnm.Watcher. The address is host:port/prefix, and may list several
+// comma-separated servers. The prefix is the path of the parent node of all keys, and defaults to "libnetwork". A
+// malformed address or option is an Invalid error. Open does not connect; operations return Unavailable while no server
+// answers.
 func Open(address string, options Options) (*versioned.Store, error) {
 	const op = "open zookeeper store"
 	parsed, err := remotestore.ParseAddress(address, DefaultPort)
@@ -86,8 +83,8 @@ type server struct {
 	session *session
 }
 
-// call runs a request, which the client would not end with ctx. A request that is given
-// up goes on until the client sees that the connection is gone, and Close waits for it.
+// call runs a request and returns early if ctx is done, which the ZooKeeper client does not support. An abandoned
+// request continues until the client notices the lost connection, and Close waits for it.
 func call[T any](ctx context.Context, s *server, request func(*zk.Conn) (T, error)) (T, error) {
 	var none T
 	conn, err := s.connection(ctx)
@@ -111,7 +108,7 @@ func call[T any](ctx context.Context, s *server, request func(*zk.Conn) (T, erro
 	}
 }
 
-// wrap classifies what the client returns, save what its callers look for.
+// wrap adds an error kind to a client error. It leaves unchanged the errors that callers test for.
 func (s *server) wrap(err error) error {
 	switch {
 	case err == nil, errors.Is(err, zk.ErrNoNode), errors.Is(err, zk.ErrNodeExists), errors.Is(err, zk.ErrBadVersion), errors.Is(err, zk.ErrNotEmpty):
@@ -230,8 +227,8 @@ func (s *server) Commit(ctx context.Context, version uint64, head []byte, writes
 		results, err := conn.Multi(operations...)
 		switch {
 		case errors.Is(err, zk.ErrBadVersion), errors.Is(err, zk.ErrNoNode), errors.Is(err, zk.ErrNodeExists):
-			// Whether each node exists was looked at after the head; if that has changed
-			// another program committed.
+			// Each node's existence was checked after the head was read, so a mismatch means that another process has
+			// committed.
 			return 0, remotestore.ErrLost
 		case err != nil:
 			return 0, err
@@ -242,7 +239,7 @@ func (s *server) Commit(ctx context.Context, version uint64, head []byte, writes
 	})
 }
 
-// operation returns what makes a write, which depends on whether the node exists.
+// operation returns the ZooKeeper operations for a write, which depend on whether the node exists.
 func (s *server) operation(conn *zk.Conn, w remotestore.Write) ([]any, error) {
 	path := s.node(w.Key)
 	exists, _, err := conn.Exists(path)
@@ -259,7 +256,7 @@ func (s *server) operation(conn *zk.Conn, w remotestore.Write) ([]any, error) {
 	return []any{&zk.CreateRequest{Path: path, Data: w.Value, Acl: s.acl}}, nil
 }
 
-// makeRoot makes the node of the prefix, and those above it.
+// makeRoot creates the prefix's node and its ancestors.
 func (s *server) makeRoot(ctx context.Context) error {
 	path := ""
 	for element := range strings.SplitSeq(strings.TrimPrefix(s.root, "/"), "/") {
@@ -312,8 +309,8 @@ func (s *server) Close() error {
 	return nil
 }
 
-// leastSession and longestSession bound how long the servers wait for a client that went
-// silent, and it for them.
+// leastSession and longestSession bound the session timeout: how long the servers wait for a silent client, and the
+// client for them.
 const (
 	leastSession   = 2 * time.Second
 	longestSession = 20 * time.Second
