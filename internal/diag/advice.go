@@ -10,7 +10,7 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// otherLink stands for a link that no rule names.
+// otherLink is a placeholder link name that no firewall rule matches.
 const otherLink = "?"
 
 // foreignChains returns the chains at a hook for which doctor has advice.
@@ -26,8 +26,8 @@ func (s *scene) advisable(c survey.Chain) bool {
 		(c.Table != shared || c.Name != "FORWARD" || c.Family == "inet")
 }
 
-// firewallLinks returns the links that a host firewall must accept at a hook. Our present links replace a pattern that would
-// open another program's links too, as "br-*" does with Docker's bridges.
+// firewallLinks returns the link patterns that a host firewall must accept at a hook. A pattern that would also match
+// another program's links, as "br-*" does Docker's bridges, is replaced by the names of our existing links.
 func (s *scene) firewallLinks(hook string) (out netstate.LinkPatterns) {
 	own := append(slices.Sorted(maps.Keys(s.bridges)), netstate.IngressLink, netstate.EncryptedIngressLink)
 	var others []string
@@ -37,7 +37,7 @@ func (s *scene) firewallLinks(hook string) (out netstate.LinkPatterns) {
 		}
 	}
 	if slices.Contains(s.machine.Hints, "docker") || slices.Contains(others, "docker0") {
-		others = append(others, "br-0123456789ab") // the bridge of its next network
+		others = append(others, "br-0123456789ab") // stands for bridges that Docker creates later
 	}
 	for _, pattern := range netstate.FirewallLinks(hook, slices.Collect(maps.Keys(s.bridges))...) {
 		matches := netstate.LinkPatterns{pattern}.Match
@@ -76,7 +76,7 @@ func (s *scene) blockedLinks(c survey.Chain) (links netstate.LinkPatterns, first
 	return links, first
 }
 
-// samples returns packets from and to the links of a pattern, present and future.
+// samples returns test packets from and to the existing and future links that match a pattern.
 func (s *scene) samples(c survey.Chain, pattern string) (out []survey.Packet) {
 	links := []string{pattern}
 	for _, link := range append(slices.Collect(maps.Keys(s.bridges)), netstate.IngressLink, netstate.EncryptedIngressLink) {
@@ -161,7 +161,7 @@ func (s *scene) advertisedLinks() []survey.Link {
 	})
 }
 
-// acceptRA uses slashes because a link name may contain dots.
+// acceptRA returns the sysctl assignment accept_ra=2 for a link. It uses slashes because a link name may contain dots.
 func acceptRA(link string) string {
 	return shellcmd.Word("net/ipv6/conf/" + link + "/accept_ra=2")
 }

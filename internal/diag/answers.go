@@ -16,54 +16,56 @@ import (
 )
 
 const (
-	// probeTime is how long hosts wait for each other's packets: not all of them are asked at the same moment.
+	// probeTime is how long hosts wait for each other's probe packets, since they do not all get the request at the
+	// same moment.
 	probeTime = time.Second
-	// measuredFor is how long what was measured is the answer to all questions.
+	// measuredFor is how long a measurement is cached.
 	measuredFor = time.Second
-	// heardFor is how long a host counts as heard after its last packet. A host that gets no answers tries to agree on
-	// keys each 5 s (REKEY_TIMEOUT of WireGuard).
+	// heardFor is how long a host counts as heard after its last packet. It exceeds the 5 s at which WireGuard retries
+	// an unanswered handshake (REKEY_TIMEOUT).
 	heardFor = 9 * time.Second
 )
 
-// hostQuestion is what daemons ask each other: whom a host reaches, and what becomes of a packet if there is one.
+// hostQuestion is a diagnostic request to another daemon. It asks which hosts that daemon reaches and, if Packet is
+// set, what happens to the packet there.
 type hostQuestion struct {
 	Packet *packet `json:"packet,omitempty"`
-	// Connect asks for connections to these ports of the asking host instead.
+	// Connect instead asks the host to open TCP connections to these ports of the requester.
 	Connect []uint16 `json:"connect,omitempty"`
 }
 
-// measurement is what a host says of itself and its ways to others. Pairs have the ids of networks, and no From.
+// measurement is a host's answer to a hostQuestion. In its Pairs, Network is an ID and From is empty.
 type measurement struct {
 	Containers int     `json:"containers"`
 	Pairs      []tried `json:"pairs"`
-	// Packet is nil unless this host was asked for one that is for a container here.
+	// Packet is set only if the request had a packet for a container on the answering host.
 	Packet *arrival `json:"packet,omitempty"`
 	// Connections answer hostQuestion.Connect.
 	Connections []connections `json:"connections,omitempty"`
 }
 
-// tried is a way to another host.
+// tried is the result of testing the path to another host.
 type tried struct {
 	httpapi.ReachPair
-	// Hears says that packets of the other host arrive here.
+	// Hears is true if packets from the other host arrive here.
 	Hears bool `json:"hears"`
 }
 
-// meter measures when hosts ask for it.
+// meter measures this host's connectivity to the others, on their request.
 type meter struct {
 	Options
 	// connecting has the ids of the hosts for which connectBack is running.
 	connecting sync.Map
 
-	mu sync.Mutex // is held while one measures, and guards what follows
-	// last was measured at that time, and lastAll says whether by all hosts at once.
+	mu sync.Mutex // held during a measurement; guards the fields below
+	// last is the cached measurement, taken at the time at. lastAll is true if all hosts measured together.
 	last    measurement
 	lastAll bool
 	at      time.Time
-	// received is how much had come from each host when this one listened last.
+	// received has the bytes received from each WireGuard peer at the time listened.
 	received map[cluster.PublicKey]int64
 	listened time.Time
-	// heard is when something came from a host last, and failing since when it has answered nothing.
+	// heard is when each peer last sent anything, and failing when it stopped answering pings.
 	heard, failing map[cluster.PublicKey]time.Time
 }
 
@@ -93,8 +95,8 @@ func AnswerHosts(o Options) {
 	})
 }
 
-// measure tries the ways to other hosts, unless that was done a moment ago. With all set, all hosts do so at this moment:
-// then it also notes which of those without containers in common it hears.
+// measure pings the other hosts, unless a recent result is cached. all means that every host is measuring now; measure
+// then also notes whether it hears the hosts with which it shares no network.
 func (m *meter) measure(ctx context.Context, all bool) measurement {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -135,8 +137,8 @@ func allOf(peers []cluster.Peer, is func(cluster.Peer) bool) bool {
 	return !slices.ContainsFunc(peers, func(p cluster.Peer) bool { return !is(p) })
 }
 
-// probe sends a datagram to each host that there is no way to from container to container, and returns these hosts. They
-// drop it behind the link that decrypts, which counts it.
+// probe sends a datagram to each WireGuard peer that no crossing in ways covers, and returns those peers. They drop the
+// datagram, but their WireGuard link counts it.
 func (m *meter) probe(ctx context.Context, ways []crossing) []cluster.Peer {
 	var others []cluster.Peer
 	var addresses []netip.Addr
@@ -146,7 +148,7 @@ func (m *meter) probe(ctx context.Context, ways []crossing) []cluster.Peer {
 			others, addresses = append(others, p), append(addresses, address)
 		}
 	}
-	if len(others) > crossedAtMost { // a part of them would not be the one that sends something here
+	if len(others) > crossedAtMost { // no use sampling: the peers would pick different subsets
 		return nil
 	}
 	if err := m.Engine.Inside().Discard(ctx, addresses); err != nil {
@@ -155,9 +157,9 @@ func (m *meter) probe(ctx context.Context, ways []crossing) []cluster.Peer {
 	return others
 }
 
-// listen notes which hosts have sent something since it was called last.
+// listen records which peers have sent anything since the last call.
 func (m *meter) listen(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, probeTime/2) // a program that carries packets may hang
+	ctx, cancel := context.WithTimeout(ctx, probeTime/2) // a userspace WireGuard process may hang
 	defer cancel()
 	received, lately := m.Engine.Inside().Received(ctx), time.Since(m.listened) < heardFor
 	for key, bytes := range received {
@@ -168,8 +170,8 @@ func (m *meter) listen(ctx context.Context) {
 	m.received, m.listened = received, time.Now()
 }
 
-// hears reports whether something has come from a host lately. While its answers are missing, what came before that does
-// not count.
+// hears reports whether packets from a host have arrived recently. While its pings go unanswered, packets from before
+// the first failure do not count.
 func (m *meter) hears(c crossing, start time.Time) bool {
 	if c.trip != 0 {
 		delete(m.failing, c.key)
@@ -181,8 +183,8 @@ func (m *meter) hears(c crossing, start time.Time) bool {
 	return m.heard[c.key].After(m.failing[c.key]) && time.Since(m.heard[c.key]) < heardFor
 }
 
-// chosen returns one way to each other host and port of it: the one for the longest packets. Of very many hosts it
-// returns some by lot.
+// chosen reduces ways to one crossing per host and tunnel port, preferring the largest packet size. Above crossedAtMost
+// it takes a random sample.
 func chosen(ways []crossing) []crossing {
 	slices.SortStableFunc(ways, func(a, b crossing) int {
 		return cmp.Or(cmp.Compare(a.node, b.node), cmp.Compare(a.port, b.port), cmp.Compare(b.size, a.size))
@@ -195,7 +197,7 @@ func chosen(ways []crossing) []crossing {
 	return ways
 }
 
-// microseconds of a time that is not zero are 1 at least.
+// microseconds converts d to microseconds, rounding a nonzero duration up to at least 1.
 func microseconds(d time.Duration) int64 {
 	if d == 0 {
 		return 0

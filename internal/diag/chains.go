@@ -16,7 +16,7 @@ const (
 	icmpv6 = netstate.Protocol(58)
 	// clientPort stands for the sender's ephemeral port, to which replies go.
 	clientPort = 49999
-	// dnatPriority is where the kernel translates destinations (NF_IP_PRI_NAT_DST).
+	// dnatPriority is the netfilter priority at which the kernel does DNAT (NF_IP_PRI_NAT_DST).
 	dnatPriority = -100
 )
 
@@ -57,7 +57,7 @@ func hooksOf(p survey.Packet) []string {
 	return []string{"prerouting", "forward", "postrouting"}
 }
 
-// atHook returns the packet with the links that a hook shows.
+// atHook returns p with the input and output links that chains at the given hook see.
 func (w *walk) atHook(p survey.Packet, hook string) survey.Packet {
 	switch hook {
 	case "prerouting", "input":
@@ -88,7 +88,8 @@ type filter struct {
 
 func (w *walk) hostFilter() filter { return filter{where: placeHost, chains: w.machine.Chains} }
 
-// enters reports whether the packet is still in sight after the chains that precede the host's own DNAT.
+// enters runs the packet through the host's chains that come before DNAT, and reports whether it can be followed
+// further.
 func (w *walk) enters() bool {
 	w.firstOut = ""
 	if way, _ := w.machine.Host.Way(w.destination); !w.machine.Host.Local(w.destination) {
@@ -104,7 +105,8 @@ func (w *walk) passesEarly(f filter, p survey.Packet) bool {
 	return w.passes(f, p, beforeDNAT)
 }
 
-// passesLate leaves out the chains that see a reply before conntrack does, or that translate only first packets.
+// passesLate runs the packet and its reply through the filter chains that come after DNAT. It skips the earlier chains,
+// which see a reply before conntrack does, and NAT chains, which see only first packets.
 func (w *walk) passesLate(f filter, p survey.Packet) bool {
 	late := func(c survey.Chain) bool { return !c.NAT && !beforeDNAT(c) }
 	return w.passes(f, p, late) && w.passes(f, replyTo(p), late)
@@ -156,12 +158,12 @@ func (w *walk) passesChain(f filter, c survey.Chain, p survey.Packet) bool {
 
 func whyDropped(c survey.Chain) string { return cmp.Or(c.Why, "it has a matching rule") }
 
-// listCommand returns the command that prints a chain of the base chain's table.
+// listCommand returns a shell command that prints the named chain in c's table.
 func (f filter) listCommand(c survey.Chain, chain string) string {
 	if table, legacy := strings.CutSuffix(c.Table, " (legacy)"); legacy {
 		return c.Family + "tables-legacy -t " + shellcmd.Word(table) + " -S " + shellcmd.Word(chain)
 	}
-	if f.container != "" { // nft parses its arguments, so it gets no names that a container has chosen
+	if f.container != "" { // nft parses its arguments, so never pass it names that a container chose
 		return shellcmd.New("dnet exec", f.container).Program("nft", "list", "ruleset").String()
 	}
 	return shellcmd.Line("nft list chain", c.Family, c.Table, chain)
@@ -214,7 +216,8 @@ func linkWith(space survey.Space, address netip.Addr) string {
 	return ""
 }
 
-// bridged is foreign for a packet that stays on a bridge: br_netfilter shows it to the IP chains.
+// bridged is like foreign, for a packet that stays on one bridge. The IP chains see such a packet only with
+// br_netfilter.
 func (w *walk) bridged(bridge string) bool {
 	if bridge == "" {
 		return true

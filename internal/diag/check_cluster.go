@@ -16,18 +16,19 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// clusterHealth is what this host knows of its cluster. All but lagging is known without quorum.
+// clusterHealth is the cluster's state as seen from this host. All fields except lagging are available without quorum.
 type clusterHealth struct {
 	member bool
 	outage *store.Outage
-	// live says that the store has answered since the daemon started, and trouble why this host's records are not in it.
+	// live is true if the store has answered since the daemon started. trouble is the error that keeps this host's
+	// records from being published.
 	live    bool
 	trouble error
 	peers   []agent.Peer
 	legacy  []string
 	paths   pathHealth
 	ignored []store.Ignored
-	// lagging has the hosts that do not enforce the current policies, by network.
+	// lagging has a network name and host name for each host that does not enforce that network's current policies.
 	lagging  [][2]string
 	failures []core.Failure
 }
@@ -43,7 +44,7 @@ func healthOf(e engine.Inside) clusterHealth {
 
 func (h *clusterHealth) quorum() bool { return h.outage == nil && h.live }
 
-// findLagging asks the store, briefly.
+// findLagging fills in h.lagging from the store, waiting at most answerTime.
 func (h *clusterHealth) findLagging(ctx context.Context, e engine.Inside) {
 	if !h.member || !h.quorum() {
 		return

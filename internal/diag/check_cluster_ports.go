@@ -21,16 +21,16 @@ import (
 // underlay is how other hosts reach this one.
 type underlay struct {
 	address netip.Addr
-	// clear says that an overlay network is not encrypted.
+	// clear is true if any overlay network is unencrypted.
 	clear bool
-	// peerPorts are those at which this host listens for WireGuard peers.
+	// peerPorts are the UDP ports on which this host listens for WireGuard peers.
 	peerPorts []uint16
 }
 
 func underlayOf(ctx context.Context, e *engine.Engine) underlay {
 	out := underlay{address: cmp.Or(e.Inside().Address(ctx), netip.IPv4Unspecified())}
 	out.clear = slices.ContainsFunc(e.View().Networks(), func(n *cnm.Network) bool { return n.TunnelID != 0 && !n.Dynamic && !e.Plan(n).Encrypted })
-	peers, _ := e.Inside().Access.Peers(ctx) // the queue reports what cannot be read
+	peers, _ := e.Inside().Access.Peers(ctx) // the core's queue reports read errors
 	for _, p := range peers {
 		out.peerPorts = append(out.peerPorts, p.Port)
 	}
@@ -86,7 +86,8 @@ func (x *examination) openInput(c survey.Chain, uplink string, first int, closed
 	return x.openCommand(c, first, closed)
 }
 
-// closedIn returns what a chain drops, and the index of the first rule that does; -1 if only the policy does.
+// closedIn returns the cluster ports that a chain drops, and the index of the first rule that drops one, or -1 if only
+// the chain's policy does.
 func (x *examination) closedIn(c survey.Chain, uplink string) (closed []opening, first int) {
 	first = -1
 	try := func(o opening, p survey.Packet) {

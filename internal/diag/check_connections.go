@@ -17,10 +17,11 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// mostClients is how many hosts are asked to connect. Some may be of a release that cannot.
+// mostClients is how many other hosts are asked to test connections. It is more than one because hosts of older
+// releases cannot.
 const mostClients = 3
 
-// attempt is what became of connections to a published port of this host.
+// attempt is the result of test connections to one of this host's published ports.
 type attempt struct {
 	connections
 	to      netip.Addr
@@ -85,7 +86,7 @@ func (x *examination) entrance(service engine.PublishedService, outside netip.Ad
 
 // askClients has other hosts connect to ports of this one. A host of an earlier release answers without connecting.
 func (x *examination) askClients(ctx context.Context, e engine.Inside, outside netip.Addr, ports []uint16) (out []attempt) {
-	// The path from a host that needs a relay says nothing about that of clients.
+	// Skip relayed hosts: their path says nothing about a real client's.
 	clients := slices.DeleteFunc(slices.Clone(x.cluster.peers), func(p agent.Peer) bool {
 		path, steered := x.cluster.paths.paths[p.ID]
 		return p.Down() || steered && !path.Endpoint.IsValid()

@@ -41,8 +41,8 @@ func (x *examination) checkDockerDNS() (out []complaint) {
 	return out
 }
 
-// closedToDockerDNS returns what a chain drops of the queries from Docker's bridges, and the index of the first rule that does; -1 if
-// only the policy does.
+// closedToDockerDNS returns the DNS traffic from Docker's bridges that a chain drops, and the index of the first rule
+// that drops any, or -1 if only the chain's policy does.
 func closedToDockerDNS(c survey.Chain) (closed []opening, first int) {
 	const port = 53
 	first = -1

@@ -9,7 +9,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// optional are abilities that are worth knowing of, and that nothing needs.
+// optional reports whether a kernel ability is only informative, rather than required.
 func optional(a survey.Ability) bool { return a.Module == "br_netfilter" || a.Name == "IPv6" }
 
 func (x *examination) checkKernel() []complaint {

@@ -24,7 +24,7 @@ func (x *examination) checkConnections() []complaint {
 		"the conntrack table has %d of %d entries; new connections are dropped when it is full", used, most)}
 }
 
-// dnsPort is that of the domain name system (RFC 1035 section 4.2).
+// dnsPort is the DNS port (RFC 1035 section 4.2).
 const dnsPort = 53
 
 func (x *examination) checkResolvConf() []complaint {
@@ -56,8 +56,8 @@ func (x *examination) checkResolvConf() []complaint {
 	return nil
 }
 
-// Limits of room, in bytes and files: a record takes a few KiB, and the store is written
-// anew page by page.
+// Thresholds for low disk space, in bytes and in files. A record takes a few KiB, and the store is rewritten page by
+// page.
 const (
 	littleRoom = 64 << 20
 	noRoom     = 4 << 20
@@ -82,7 +82,7 @@ func (x *examination) checkDisk() []complaint {
 	return out
 }
 
-// writableByOthers are the permission bits of the group and of everybody to write.
+// writableByOthers is the mask of the group and world write permission bits.
 const writableByOthers = 0o022
 
 func (x *examination) checkDataDir() []complaint {

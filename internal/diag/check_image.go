@@ -8,7 +8,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// imageRights names the containers that a policy allows something because of a label of their image.
+// imageRights reports containers that gain rights from a policy through a label set by their image.
 func imageRights(v *cnm.View) (out []complaint) {
 	const fix = "select the container by a label that its image does not have"
 	for _, sb := range v.Sandboxes() {
@@ -17,7 +17,7 @@ func imageRights(v *cnm.View) (out []complaint) {
 		if !image.Known {
 			keys = slices.Sorted(maps.Keys(sb.Runtime.Labels))
 		}
-		if !image.Distrusted { // Compose puts its own into the images that it builds
+		if !image.Distrusted { // Compose adds its own labels to the images that it builds
 			keys = slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return strings.HasPrefix(key, "com.docker.compose.") })
 		}
 		policy, selector := gainedBy(v, sb, keys)
@@ -41,8 +41,8 @@ func imageRights(v *cnm.View) (out []complaint) {
 	return out
 }
 
-// gainedBy returns the title and the selector of a policy that allows a container more with these labels than it would if they were
-// distrusted. The title is empty if there is none.
+// gainedBy returns the title and selector of a policy that grants a container more rights because of the labels in
+// keys. The title is empty if there is none.
 func gainedBy(v *cnm.View, sb *cnm.Sandbox, keys []string) (policy string, selector map[string]string) {
 	if len(keys) == 0 {
 		return "", nil

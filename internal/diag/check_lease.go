@@ -8,7 +8,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// checkLeases names the containers whose addresses may be given to other machines, or soon will be.
+// checkLeases reports containers whose DHCP leases have expired or are about to, so that other machines may get their
+// addresses.
 func (x *examination) checkLeases() []complaint {
 	names := make(map[string]string)
 	for _, n := range x.records.Networks {

@@ -30,7 +30,7 @@ func (x *examination) checkRecords() []complaint {
 	return out
 }
 
-// hostSettings are those of the host that networks ask for.
+// hostSettings returns the sysctls that networks need in the host's namespace.
 func hostSettings(records engine.Records) []netstate.Sysctl {
 	var out []netstate.Sysctl
 	for _, n := range records.Networks {
@@ -54,7 +54,7 @@ func (x *examination) checkSettings() []complaint {
 	return slices.Compact(out)
 }
 
-// checkEncryption names the networks whose containers' frames go to other hosts in clear.
+// checkEncryption reports networks whose traffic between hosts is unencrypted.
 func (x *examination) checkEncryption() []complaint {
 	var out []complaint
 	for _, n := range x.records.Networks {
@@ -74,7 +74,7 @@ func (x *examination) checkEncryption() []complaint {
 	return out
 }
 
-// mark starts the alias of the links of every controller, before its name.
+// mark is the prefix of the alias on every link that an engine owns. The engine's instance name follows.
 const mark = "libnetwork "
 
 func (x *examination) checkOtherControllers() []complaint {
@@ -97,8 +97,8 @@ func (x *examination) checkOtherControllers() []complaint {
 	return out
 }
 
-// checkManagers tells of programs that may take addresses or bridges away from links of this controller,
-// which then puts them back each time.
+// checkManagers reports network managers that manage this engine's links. They may remove addresses or bridge ports,
+// which the engine then keeps restoring.
 func (x *examination) checkManagers() []complaint {
 	links := make(map[string][]string)
 	for _, l := range x.machine.Host.Links {
@@ -114,7 +114,7 @@ func (x *examination) checkManagers() []complaint {
 	return out
 }
 
-// pools are the subnets of our networks.
+// pools returns the subnets of each network.
 func (x *examination) pools() map[*cnm.Network][]netip.Prefix {
 	out := make(map[*cnm.Network][]netip.Prefix)
 	for _, n := range x.records.Networks {
@@ -200,8 +200,8 @@ func (x *examination) checkPorts() []complaint {
 	return out
 }
 
-// listener returns a program's socket that is in the place of one of ours. A proxy of ours
-// listens, too, and so may the program that holds a port itself; and a port of UDP that is only held looks as if somebody did.
+// listener returns another program's socket that listens on a published port. It ignores ports that our own proxy or
+// the caller holds, and UDP ports, where our placeholder socket looks like a listener.
 func (x *examination) listener(b cnm.PortBinding) (survey.Port, bool) {
 	if !b.HostIP.IsValid() || b.Proxy || b.Held || netstate.Protocol(b.Protocol) != netstate.TCP {
 		return survey.Port{}, false
@@ -217,7 +217,7 @@ func (x *examination) listener(b cnm.PortBinding) (survey.Port, bool) {
 	return x.machine.Sockets[i], true
 }
 
-// proxied reports whether the socket is that of a userland proxy of ours.
+// proxied reports whether a socket belongs to one of our userland proxies.
 func (x *examination) proxied(s survey.Port) bool {
 	for _, ep := range x.records.Endpoints {
 		for _, b := range ep.Published {
@@ -230,8 +230,8 @@ func (x *examination) proxied(s survey.Port) bool {
 	return false
 }
 
-// checkEphemeral looks at rows of ports that are too long to be held: a program of the
-// host may be given one of them.
+// checkEphemeral reports published port ranges that overlap the ephemeral range and are too long to reserve with
+// sockets. The kernel may give such a port to a program on the host.
 func (x *examination) checkEphemeral() []complaint {
 	fields := strings.Fields(x.machine.Sysctls[keyEphemeral])
 	if len(fields) != 2 {
@@ -279,8 +279,8 @@ func reserved(list string, first, last int) bool {
 	return false
 }
 
-// mostPorts is how many a bridge of Linux takes (BR_MAX_PORTS in net/bridge/br_private.h,
-// and port number 0 is none).
+// mostPorts is the maximum number of ports on a Linux bridge (BR_MAX_PORTS in net/bridge/br_private.h, minus the unused
+// port 0).
 const mostPorts = 1023
 
 func (x *examination) checkBridgePorts() []complaint {

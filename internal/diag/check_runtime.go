@@ -8,7 +8,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// runtimeComplaints reports what a container runtime keeps from working.
+// runtimeComplaints reports features that do not work because of a container runtime's behaviour or settings.
 func runtimeComplaints(e *engine.Engine) (out []complaint) {
 	v := e.View()
 	services := make(map[[2]string]bool) // by network ID and name
@@ -38,10 +38,11 @@ func runtimeComplaints(e *engine.Engine) (out []complaint) {
 	return slices.Concat(out, unlabelled(v), ignoredOptions(v), imageRights(v))
 }
 
-// dockerComplaints reports where Docker bypasses dnet's DNS server or policies for a container. Services has their network IDs and names.
+// dockerComplaints reports where Docker bypasses dnet's DNS server or policies for a container. services has all
+// services, by network ID and name.
 func dockerComplaints(e *engine.Engine, sb *cnm.Sandbox, name string, services map[[2]string]bool) (out []complaint) {
 	v := e.View()
-	ahead := e.Inside().Naming.Resolve(sb.ID, "").Serving // of Docker's DNS server
+	ahead := e.Inside().Naming.Resolve(sb.ID, "").Serving // our DNS server answers before Docker's
 	for _, ep := range v.Members(sb.ID) {
 		n := v.Network(ep.NetworkID)
 		if n == nil {
@@ -65,7 +66,7 @@ func dockerComplaints(e *engine.Engine, sb *cnm.Sandbox, name string, services m
 	return out
 }
 
-// unlabelled reports the CNI containers whose labels no runtime has told.
+// unlabelled reports CNI containers whose labels could not be read from their runtime.
 func unlabelled(v *cnm.View) []complaint {
 	var names []string
 	for _, sb := range v.Sandboxes() {

@@ -2,8 +2,8 @@ package diag
 
 import "slices"
 
-// checkSavedRuleset reports the link names of stored networks that new networks may no longer have. The rules need the name as it
-// is, and the nft program has no way to write it.
+// checkSavedRuleset reports existing networks with link names that are no longer allowed for new ones. The rules must
+// contain such a name verbatim, but nft has no syntax for it, so a saved ruleset cannot be loaded.
 func (x *examination) checkSavedRuleset() (out []complaint) {
 	for _, n := range x.records.Networks {
 		var names []string

@@ -22,11 +22,12 @@ const (
 const (
 	// scrapeTime is how long a scrape waits for an etcd member.
 	scrapeTime = 2 * time.Second
-	// renewalOverdue is what is left of a certificate whose renewal has failed for a month.
+	// renewalOverdue is the remaining lifetime of a certificate whose renewal has been failing for a month.
 	renewalOverdue = 90 * 24 * time.Hour
 	// earliestYear is before any release with clusters. A clock that shows an earlier one is wrong.
 	earliestYear = 2025
-	// fullPercent of the quota is not reached as long as compaction frees space.
+	// fullPercent is the share of the etcd quota that counts as nearly full. It is not reached while compaction frees
+	// space.
 	fullPercent = 80
 )
 

@@ -16,8 +16,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// NewCollector returns the figures of a controller. It asks for them when it is asked; its
-// metrics are in docs/operations/monitoring.md.
+// NewCollector returns a Prometheus collector for an engine, which reads the values at each scrape.
+// docs/operations/monitoring.md lists the metrics.
 func NewCollector(o Options) prometheus.Collector {
 	c := &collector{options: o, metrics: make(map[string]metric), descriptions: make(map[string]*prometheus.Desc), total: newTotals()}
 	for _, m := range metrics(o.PerContainer) {
@@ -27,8 +27,7 @@ func NewCollector(o Options) prometheus.Collector {
 	return c
 }
 
-// Handler serves the figures of a controller, and those of the process and of Go's runtime,
-// in the formats of Prometheus.
+// Handler serves the metrics of an engine, the process and the Go runtime in the Prometheus formats.
 func Handler(o Options) http.Handler {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(NewCollector(o), collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
@@ -78,7 +77,7 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	s.sandboxes()
 }
 
-// sample is one answer in the making.
+// sample holds the state of one scrape.
 type sample struct {
 	*collector
 	out     chan<- prometheus.Metric
@@ -87,7 +86,7 @@ type sample struct {
 
 func (s *sample) put(name string, value float64, labels ...string) {
 	for i := range labels {
-		// Names come from users; what is not UTF-8 would spoil the whole answer.
+		// Names come from users, and invalid UTF-8 would fail the whole scrape.
 		labels[i] = strings.ToValidUTF8(labels[i], "?")
 	}
 	s.out <- prometheus.MustNewConstMetric(s.descriptions[name], s.metrics[name].kind, value, labels...)
@@ -138,7 +137,7 @@ func (s *sample) addresses() {
 			if use.Known {
 				available := float64(use.Available)
 				if use.Available == math.MaxUint64 {
-					available = math.Inf(1) // that many or more
+					available = math.Inf(1) // the count saturated
 				}
 				s.put(metricAvailable, available, n.Name, use.Pool.String())
 			}

@@ -21,7 +21,8 @@ const (
 	mostPerPort, mostConnections = 8, 512
 )
 
-// connections says how the connections to one published port went. None is tried if policies may refuse the client.
+// connections counts the results of test connections to one published port. Tried is zero if policies might refuse the
+// client.
 type connections struct {
 	Port    uint16 `json:"port"`
 	Tried   int    `json:"tried"`
@@ -30,8 +31,8 @@ type connections struct {
 	Lost int `json:"lost,omitempty"`
 }
 
-// connect opens TCP connections to an address of a host, at those of the ports that a service with ready backends publishes.
-// It sends no data. Source is the address that policies see; zero if that is not known.
+// connect opens test TCP connections to the address to, on each of the ports that a service with ready backends
+// publishes. It sends no data. source is the client address that policies see, or zero if unknown.
 func connect(ctx context.Context, e engine.Inside, source, to netip.Addr, ports []uint16) []connections {
 	ctx, cancel := context.WithTimeout(ctx, connectTime)
 	defer cancel()
@@ -118,8 +119,9 @@ func labelsByNetwork(e engine.Inside, own *cnm.Network, endpointID string, addre
 	return out
 }
 
-// connectBack plays an outside client for the host that asks. That host is untrusted, so it names no address: the connections go
-// to the one that it has proved to be its own, and only to ports of published services. A host gets one check at a time.
+// connectBack opens test connections to the requesting host, acting as an outside client. That host is untrusted and
+// cannot choose the target: connections go only to its verified address, and only to published service ports. Each host
+// gets one check at a time.
 func (m *meter) connectBack(ctx context.Context, asker string, ports []uint16) []connections {
 	if _, busy := m.connecting.LoadOrStore(asker, nil); busy {
 		return nil

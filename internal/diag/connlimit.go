@@ -29,7 +29,8 @@ const (
 // connectionUse is how close containers are to the limit on tracked connections.
 type connectionUse struct {
 	netstate.ConnectionLimit
-	// bySource is nil if the whole table is too small for any container to be near the limit.
+	// bySource counts tracked connections by source address. It is nil if the conntrack table has too few entries for
+	// any container to be near the limit.
 	bySource map[netip.Addr]int
 	err      error
 }
@@ -113,7 +114,8 @@ func (x *examination) checkConnectionLimit() (out []complaint) {
 	return out
 }
 
-// withinLimit reports whether the sender's connection limit may let a new connection pass, which conntrack sees at a bridge.
+// withinLimit checks a new connection at a bridge against the sender's connection limit. It returns false if the limit
+// is certain to drop it.
 func (w *walk) withinLimit(bridge string) bool {
 	if w.from != placeContainer || bridge == "" || !w.counted(w.container, bridge) {
 		return true
@@ -132,7 +134,7 @@ func (w *walk) withinLimit(bridge string) bool {
 	return true
 }
 
-// connectionLimit has a series only for the containers that have met the limit.
+// connectionLimit adds the connection limit's metrics. Only containers that have hit the limit get a drop counter.
 func (s *sample) connectionLimit() {
 	limit, err := s.options.Engine.Inside().ConnectionLimit(context.Background())
 	if err != nil && !errors.Is(err, cnm.Unsupported) {

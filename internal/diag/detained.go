@@ -25,8 +25,8 @@ func (w *walk) mayAskUpstream(name string) bool {
 	return true
 }
 
-// detainedContainers reports the containers for which the host holds back DNS queries. That is a warning only once a query has
-// failed, because a container with a VPN often has a resolver of its own.
+// detainedContainers reports containers whose DNS queries the host does not forward, because their own firewall or VPN
+// blocks them. It warns only once a query has failed, since a container with a VPN often has its own resolver.
 func (x *examination) detainedContainers(ctx context.Context, e engine.Inside) (out []complaint) {
 	for _, sb := range x.records.Sandboxes {
 		detention, say := e.Naming.Detention(ctx, sb.ID), inform

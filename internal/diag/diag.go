@@ -1,10 +1,8 @@
-// Package diag tells how a controller and its host are doing: [NewCollector] gives its
-// figures to Prometheus, [Doctor] looks for what is or soon will be wrong, [Explain] says
-// why a packet arrives or does not, and [Dump] writes all that somebody needs who is to
-// help from afar.
+// Package diag diagnoses an engine and its host. [NewCollector] exports Prometheus metrics, [Doctor] looks for current
+// and upcoming problems, [Explain] traces why a packet does or does not arrive, and [Dump] writes a support bundle.
 //
-// Nothing here changes the host. What the machine is like is read by package
-// kernel/survey; what is made of it are pure functions of that and of the records.
+// Nothing here changes the host. Package kernel/survey reads the machine's state, and the checks are pure functions of
+// that state and the engine's records.
 package diag
 
 import (
@@ -18,23 +16,23 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Options say whom to ask. The engine is required.
+// Options configure the diagnostics. Engine is required.
 type Options struct {
 	Engine *engine.Engine
-	// Version is that of the program, for people; it may be empty.
+	// Version is the program's version, for display. It may be empty.
 	Version string
-	// DefaultNetwork is the name of the network that there should be; empty means none.
+	// DefaultNetwork is the name of the configured default network, or empty if there is none.
 	DefaultNetwork string
-	// Settings are those of the program, for the support bundle, where what is named like a secret is left
-	// out. They must have a form in JSON.
+	// Settings are the program's settings for the support bundle, which hides values whose names suggest a secret. They
+	// must be encodable as JSON.
 	Settings any
-	// Bus is the address of the D-Bus on which firewalld is looked for. Empty means the
-	// system's, unless the engine's host is another namespace than that of the process.
+	// Bus is the address of the D-Bus on which to look for firewalld. Empty means the system bus, unless the engine's
+	// host namespace differs from the process's.
 	Bus string
 	// ResolvConf is the path of the host's resolv.conf; empty means /etc/resolv.conf.
 	ResolvConf string
-	// PerContainer tells the traffic of each container, and not only of each network. That
-	// is a series for each container there ever was, to whoever keeps them.
+	// PerContainer exports traffic metrics for each container, not only each network. Prometheus then stores a series
+	// for every container that ever existed.
 	PerContainer bool
 	// Cluster returns the state of the built-in etcd, or nil outside a cluster that has one. It may be nil itself.
 	Cluster func(context.Context) *membership.Health
@@ -42,7 +40,7 @@ type Options struct {
 
 func (o Options) resolvConf() string { return cmp.Or(o.ResolvConf, "/etc/resolv.conf") }
 
-// survey looks at the host, with what the checks want to know.
+// survey reads the host's state that the checks need.
 func (o Options) survey(ctx context.Context, records engine.Records, ports []survey.Port) (*survey.Report, error) {
 	keys := wantedSysctls()
 	for _, setting := range hostSettings(records) {
@@ -57,12 +55,12 @@ func (o Options) survey(ctx context.Context, records engine.Records, ports []sur
 	})
 }
 
-// surveyPath looks at what a packet meets on the host.
+// surveyPath reads only the host's state that affects a packet's path.
 func (o Options) surveyPath(ctx context.Context) (*survey.Report, error) {
 	return survey.Take(ctx, survey.Options{HostNamespace: o.Engine.Inside().Config.HostNamespace, Sysctls: wantedSysctls(), PathOnly: true})
 }
 
-// Settings of the host that matter to containers.
+// Host sysctls that affect containers.
 const (
 	keyForward4  = netstate.Forwarding4
 	keyForward6  = netstate.Forwarding6

@@ -71,8 +71,8 @@ func (w *walk) behindUplink() *cnm.Sandbox {
 	return nil
 }
 
-// permittedAtUplink is permitted for such a container. On a gateway bridge the policies of all its networks apply, and a
-// published service has those of its own network on any bridge.
+// permittedAtUplink is like permitted, for the container that behindUplink finds. On a gateway bridge, the policies of
+// all its networks apply. For a published service, the policies of the service's network apply on any bridge.
 func (w *walk) permittedAtUplink(from sender) bool {
 	sb := w.behindUplink()
 	if sb == nil {
@@ -110,8 +110,9 @@ func (w *walk) publisher(f filter) string {
 	return ""
 }
 
-// relayed reports whether the listener on the host is likely a runtime's proxy, such as docker-proxy, and loses sight if so.
-// Such a proxy takes the loopback and IPv6 connections to a port that its runtime translates for IPv4 clients.
+// relayed reports whether the host's listener is probably a runtime's proxy, such as docker-proxy, and if so marks the
+// outcome as unknown. Such a proxy takes loopback and IPv6 connections to a port that its runtime translates for IPv4
+// clients.
 func (w *walk) relayed() bool {
 	outside := survey.Packet{In: otherLink, Protocol: w.protocol, Port: w.port, Destination: w.hostAddress("", false), Local: true}
 	publisher := w.publisher(w.hostFilter())

@@ -18,23 +18,24 @@ import (
 	"github.com/docker/libnetwork/internal/util/apiconn"
 )
 
-// examination is all that checks look at. They are pure functions of it.
+// examination holds all inputs of Doctor's checks, which are pure functions of it.
 type examination struct {
 	*scene
-	instance    string // what stands in the mark of the controller's links
+	instance    string // the engine's name in its links' aliases
 	differences []engine.Difference
-	// resolvConf is what the host's resolv.conf holds.
+	// resolvConf is the content of the host's resolv.conf.
 	resolvConf string
 	dataDir    string
-	// dnsAddress is that of the DNS server on the host; zero without one.
+	// dnsAddress is the address of the daemon's DNS server on the host, or zero if there is none.
 	dnsAddress netip.Addr
 	// etcd is nil outside a cluster with the built-in etcd.
 	etcd *membership.Health
-	// defaultNetwork is the name of the one that is configured; empty if none is.
+	// defaultNetwork is the name of the configured default network, or empty.
 	defaultNetwork string
 	features       []kernel.FeatureStatus
 	crossings      []crossing
-	// ingress is why ports of services are not published as they should be, and handsOver says that other hosts get some.
+	// ingress is the error from publishing service ports, if any. handsOver is true if some connections are forwarded
+	// to other hosts.
 	ingress   error
 	handsOver bool
 	floating  []engine.FloatingAddress
@@ -48,7 +49,7 @@ type examination struct {
 	unconfined []string
 	// remoteEndpoints counts the containers of other hosts, by network ID.
 	remoteEndpoints map[string]int
-	// runtimes is what Docker or podman keeps from working.
+	// runtimes has the problems caused by Docker or podman.
 	runtimes      []complaint
 	dropped       []complaint
 	diverted      []complaint
@@ -60,7 +61,7 @@ type examination struct {
 	namespace string
 }
 
-// complaint is what a check finds wrong, without the check's name.
+// complaint is a finding without the name of its check.
 type complaint struct {
 	level, message, fix string
 	// runs says that fix is a shell command that "doctor --fix" may run.
@@ -72,16 +73,16 @@ func (c complaint) runnable() complaint {
 	return c
 }
 
-// examine is one thing to look at.
+// examine is one of Doctor's checks.
 type examine struct {
-	// name is that in findings, and in docs/operations/doctor.md.
+	// name identifies the check in findings and in docs/operations/doctor.md.
 	name string
-	// fine is the message if there is nothing to say.
+	// fine is the message when the check finds no problem.
 	fine string
 	look func(*examination) []complaint
 }
 
-// checks is the table of all.
+// checks returns all of Doctor's checks, in output order.
 func checks() []examine {
 	return []examine{
 		{"kernel", "the kernel has all required features", (*examination).checkKernel},
@@ -132,10 +133,10 @@ func checks() []examine {
 	}
 }
 
-// Doctor looks for what is wrong on the host, and for what soon will be. Each check gives
-// one finding or more, in the same order each time; one that finds nothing says so with
-// the level ok. It changes nothing. It sends pings between containers of several hosts, and connects to published TCP services
-// without sending data. It tests containers' own firewalls with an empty datagram. An error means that there is nothing to go by.
+// Doctor checks the host for current and upcoming problems. Each check yields at least one finding, in a fixed order; a
+// check that passes yields one with level ok. Doctor changes nothing, but it pings between containers on different
+// hosts, connects to published TCP services without sending data, and tests containers' own firewalls with an empty
+// datagram. It returns an error only if the host cannot be examined at all.
 func Doctor(ctx context.Context, o Options) ([]httpapi.Finding, error) {
 	const op = "examine the host"
 	records := o.Engine.Inside().Records()
@@ -221,7 +222,7 @@ func (x *examination) findings(of []examine) []httpapi.Finding {
 	return out
 }
 
-// checkFeatures tells of kernel features that only some networks need, and this kernel lacks.
+// checkFeatures reports missing kernel features that only some networks need.
 func (x *examination) checkFeatures() []complaint {
 	var out []complaint
 	for _, f := range x.features {
@@ -236,10 +237,10 @@ func (x *examination) checkFeatures() []complaint {
 	return out
 }
 
-// wideRow is how many ports in a row are held by sockets at most (package portmap).
+// wideRow is the longest port range that package portmap reserves with sockets.
 const wideRow = 256
 
-// heldPorts are those of the host that a socket of the controller must hold.
+// heldPorts returns the published host ports that the engine should be holding with a socket.
 func heldPorts(records engine.Records) []survey.Port {
 	var out []survey.Port
 	for _, ep := range records.Endpoints {

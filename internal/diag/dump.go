@@ -24,19 +24,18 @@ import (
 	"github.com/docker/libnetwork/internal/util/atomicfile"
 )
 
-// Times that sources of a bundle may take.
+// Timeouts for collecting parts of a support bundle.
 const (
 	programTime = 5 * time.Second
-	// eventTime is how long to wait for events that are remembered: they come at once.
+	// eventTime is how long to collect past events, which arrive at once.
 	eventTime = 200 * time.Millisecond
 )
 
-// Dump writes a bundle for somebody who is to help: a tar file, compressed with gzip, with
-// what the controller holds, what the host and each container's namespace hold, and what
-// Doctor finds. What could not be read is a line of its file errors.txt. It has addresses
-// and names of networks and containers, and no secrets that are named like one.
+// Dump writes a support bundle: a gzipped tar file with the engine's records, the network state of the host and of each
+// container, and Doctor's findings. Anything that could not be read is listed in errors.txt. The bundle contains the
+// names and addresses of networks and containers, but hides values whose names suggest a secret.
 //
-// An error means that the bundle is not complete, because the writer took no more.
+// An error means that writing failed and the bundle is incomplete.
 func Dump(ctx context.Context, o Options, to io.Writer) error {
 	zip := gzip.NewWriter(to)
 	b := &bundle{options: o, archive: tar.NewWriter(zip), now: time.Now()}
@@ -48,17 +47,17 @@ func Dump(ctx context.Context, o Options, to io.Writer) error {
 	return cnm.Wrap("write support bundle", errors.Join(b.err, b.archive.Close(), zip.Close()))
 }
 
-// bundle is one in the making.
+// bundle is a support bundle being written.
 type bundle struct {
 	options  Options
 	records  engine.Records
 	archive  *tar.Writer
 	now      time.Time
 	problems []string
-	err      error // the first of the writer
+	err      error // first write error
 }
 
-// folder is where all is in the archive.
+// folder is the top-level directory in the archive.
 const folder = "libnetwork/"
 
 func (b *bundle) file(name string, content []byte) {
@@ -71,12 +70,12 @@ func (b *bundle) file(name string, content []byte) {
 	}
 }
 
-// problem notes what could not be read.
+// problem adds a line to errors.txt.
 func (b *bundle) problem(name string, err error) {
 	b.problems = append(b.problems, fmt.Sprintf("%s: %s\n", name, strings.ReplaceAll(err.Error(), "\n", "; ")))
 }
 
-// json adds a value; what came with an error is added too.
+// json adds a value as a JSON file. If err is not nil, it records that too.
 func (b *bundle) json(name string, value any, err error) {
 	if err != nil {
 		b.problem(name, err)
@@ -98,7 +97,7 @@ func (b *bundle) text(name, content string, err error) {
 	}
 }
 
-// controller adds what the controller tells.
+// controller adds the engine's version, settings, records and other state.
 func (b *bundle) controller(ctx context.Context) {
 	o := b.options
 	b.json("info.json", map[string]any{
@@ -126,7 +125,7 @@ func (b *bundle) controller(ctx context.Context) {
 	}
 	b.json("addresses.json", addresses, nil)
 	var goroutines bytes.Buffer
-	// 2 is the form of a panic, which says how long each has been waiting.
+	// Debug level 2 prints stacks as a panic does, with each goroutine's wait time.
 	err = pprof.Lookup("goroutine").WriteTo(&goroutines, 2)
 	b.text("goroutines.txt", goroutines.String(), err)
 	if build, ok := debug.ReadBuildInfo(); ok {
@@ -134,7 +133,7 @@ func (b *bundle) controller(ctx context.Context) {
 	}
 }
 
-// events returns those that are remembered.
+// events returns the past events that the engine has kept.
 func (b *bundle) events(ctx context.Context) []engine.Event {
 	ctx, cancel := context.WithTimeout(ctx, eventTime)
 	defer cancel()
@@ -145,7 +144,7 @@ func (b *bundle) events(ctx context.Context) []engine.Event {
 	return out
 }
 
-// machine adds what the host is like.
+// machine adds the host's network and system state.
 func (b *bundle) machine(ctx context.Context) {
 	host := b.options.Engine.Inside().Config.HostNamespace
 	report, err := b.options.survey(ctx, b.records, nil)
@@ -188,7 +187,7 @@ func (b *bundle) machine(ctx context.Context) {
 	b.text("host/resolv.conf", string(resolvConf), err)
 }
 
-// program adds what a program prints.
+// program runs a program and adds its output.
 func (b *bundle) program(ctx context.Context, file, namespace, path string, arguments ...string) {
 	ctx, cancel := context.WithTimeout(ctx, programTime)
 	defer cancel()
@@ -196,11 +195,11 @@ func (b *bundle) program(ctx context.Context, file, namespace, path string, argu
 	b.text(file, string(out), err)
 }
 
-// largestFile is how much of a container's own files goes into a bundle, in bytes: more is an
-// error there. It is what is read of them at other times too.
+// largestFile is the maximum size of a container's hosts or resolv.conf file in a bundle, in bytes. A larger file is
+// recorded as an error. The engine reads these files with the same limit.
 const largestFile = 1 << 20
 
-// containers adds what each namespace holds.
+// containers adds the network state of each container's namespace.
 func (b *bundle) containers(ctx context.Context) {
 	for _, rec := range b.records.Sandboxes {
 		if !rec.Namespace.Entered() {
@@ -223,7 +222,7 @@ func (b *bundle) containers(ctx context.Context) {
 	}
 }
 
-// fileName makes of an id what leads nowhere else in an archive.
+// fileName turns an ID into a safe file name that cannot escape its directory in the archive.
 func fileName(id string) string {
 	name := strings.Map(func(r rune) rune {
 		if strings.ContainsRune(`/\:`, r) || r < ' ' {
@@ -237,7 +236,7 @@ func fileName(id string) string {
 	return name
 }
 
-// spaceText writes what a namespace holds, a line each.
+// spaceText formats a namespace's links, addresses, routes and neighbours, one per line.
 func spaceText(s survey.Space) string {
 	var out strings.Builder
 	for _, l := range s.Links {
@@ -270,7 +269,7 @@ func spaceText(s survey.Space) string {
 	return out.String()
 }
 
-// intentsText writes what the packet filter is to do, by owner.
+// intentsText formats the firewall intents, one per line, sorted by owner.
 func intentsText(records engine.Records) string {
 	var lines []string
 	var owners []string

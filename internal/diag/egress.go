@@ -10,7 +10,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// egressJudge knows the egress policies of containers, and what DNS answers have opened.
+// egressJudge evaluates containers' egress policies, including addresses that DNS answers have allowed.
 type egressJudge interface {
 	Judge(sandboxID string, protocol netstate.Protocol, to netip.AddrPort) cnm.EgressVerdict
 	JudgeName(sandboxID, name string, protocol uint8, port uint16) (resolves bool, connects cnm.EgressVerdict)
@@ -65,8 +65,8 @@ func (w *walk) mayResolve(name string) bool {
 	return true
 }
 
-// refuse adds the step for what no policy allows, and reports whether the packet goes on all the same. The advice is for the first
-// policy in which the destination can be named well.
+// refuse records that no egress policy allows the packet, and reports whether it passes anyway, as in audit mode. Its
+// advice extends the first policy for which nameFor finds a good name for the destination.
 func (w *walk) refuse(v cnm.EgressVerdict, what string, nameFor func(cnm.EgressPolicy) (destination string, good bool)) bool {
 	if len(v.Policies) == 0 {
 		w.drop(w.place(), "it connects nowhere until its runtime reports its labels", "", "if this persists, find the cause: dnet doctor")

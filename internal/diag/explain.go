@@ -22,24 +22,22 @@ const (
 	drop      = "drop"
 )
 
-// Places that a packet may come from or go to, beside containers and addresses.
+// Names for a packet's source or destination, other than containers and addresses.
 const (
 	placeHost    = "host"
 	placeOutside = "outside"
 )
 
-// Explain says what becomes of a packet. It comes from a container (its id, the beginning
-// of it, or an endpoint's name), from "host", from "outside", which is somebody who
-// sends packets for containers to the host and comes by a link that no network trusts, or
-// from an address. It goes
-// to a name as the sender would resolve it, to "host", or to an address. The protocol is
-// "tcp", "udp", "sctp", or "icmp" for a ping, which has no port; empty means tcp.
+// Explain traces a packet and reports whether it arrives, and why. from is a container (by ID, ID prefix or endpoint
+// name), "host", an address, or "outside": a machine that routes packets for containers to this host over a link that
+// no network trusts. to is "host", an address, or a name, resolved as the sender would. protocol is "tcp" (the
+// default), "udp", "sctp", or "icmp" for a ping, which has no port.
 //
-// If that is a container of another host, it and the host's daemon are asked, the container by pings. For an external name, an
-// empty datagram tests the sender's own firewall. Nothing else is sent.
+// If the destination is a container on another host, Explain pings it and asks that host's daemon. For an external
+// name, it tests the sender's own firewall with an empty datagram. It sends nothing else.
 //
-// A sender that there is not is NotFound, a name that fits several is Invalid. A target
-// that there is not is an explanation, as for the sender it is.
+// An unknown sender is a NotFound error, and an ambiguous name is Invalid. An unknown destination is not an error but
+// part of the explanation.
 func Explain(ctx context.Context, o Options, from, to string, port int, protocol string) (httpapi.Explanation, error) {
 	op := fmt.Sprintf("explain the path from %q to %q", from, to)
 	p, number, err := checkQuestion(port, protocol)
@@ -105,7 +103,7 @@ func (w *walk) outcome() string {
 	return httpapi.OutcomeDropped
 }
 
-// anyICMP stands for both versions of it; it has no ports.
+// anyICMP stands for both ICMP and ICMPv6, which have no ports.
 const anyICMP = netstate.Protocol(1)
 
 func checkQuestion(port int, protocol string) (name string, number netstate.Protocol, err error) {
@@ -131,7 +129,7 @@ func checkQuestion(port int, protocol string) (name string, number netstate.Prot
 	return name, number, nil
 }
 
-// sender finds out who sends.
+// sender resolves from, and sets the packet's origin.
 func (w *walk) sender(from string) error {
 	if from == placeHost || from == placeOutside {
 		w.from = from
@@ -160,7 +158,7 @@ func (w *walk) sender(from string) error {
 	return nil
 }
 
-// one returns the container of that name.
+// one returns the only container that matches name, or an error.
 func (w *walk) one(name string) (*cnm.Sandbox, error) {
 	found := w.containers(name)
 	switch len(found) {
@@ -180,8 +178,8 @@ func (w *walk) one(name string) (*cnm.Sandbox, error) {
 	return nil, cnm.E("", cnm.Invalid, fmt.Errorf("container %q: matches %s; use a longer ID prefix", name, strings.Join(ids, ", ")))
 }
 
-// target finds the address to send to. It is not known if nobody has the name; the steps
-// say so then.
+// target resolves to, and sets the packet's destination. If the name does not resolve, it adds a step that says so and
+// returns known = false.
 func (w *walk) target(to string) (known bool, err error) {
 	if to == placeOutside || to == "" {
 		return false, cnm.E("", cnm.Invalid, errors.New(`destination: want a name, "host" or an address`))
@@ -254,8 +252,8 @@ func (w *walk) targetHost() bool {
 	return w.sameFamily()
 }
 
-// hostOf returns the address of the host that a container knows best: the one of the
-// network that gives it the default route, and otherwise of any of its networks.
+// hostOf returns the address at which a container best reaches the host: the gateway of its default route, or else the
+// host's address on any of its networks.
 func (w *walk) hostOf(sb *cnm.Sandbox) netip.Addr {
 	for _, ep := range w.members[sb.ID] {
 		for _, gateway := range []netip.Addr{ep.Gateway4, ep.Gateway6} {

@@ -15,11 +15,11 @@ import (
 type overBridge struct {
 	from                *cnm.Endpoint
 	source, destination netip.Addr
-	// step is where it belongs among the steps.
+	// step is the index in walk.steps at which to insert the note on the fast path.
 	step int
 }
 
-// whichPath says whether the packets that follow the first one take the fast path on this host.
+// whichPath adds a step that says whether the flow's later packets take the fast path on this host.
 func (w *walk) whichPath(ctx context.Context, o Options) {
 	if w.overBridge == nil || !w.arrived || w.protocol != netstate.TCP && w.protocol != netstate.UDP {
 		return

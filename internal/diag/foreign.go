@@ -72,7 +72,8 @@ func (o Options) hostsOf(ctx context.Context, ids ...string) (hosts []httpapi.Re
 	return hosts, err
 }
 
-// receiveForwarded says whether the host firewall drops a packet from another host, or a policy one for a published service.
+// receiveForwarded checks a packet from another host against this host's firewall and, for a published service, against
+// its policies.
 func receiveForwarded(ctx context.Context, o Options, p packet) arrival {
 	machine, err := o.surveyPath(ctx)
 	if err != nil {

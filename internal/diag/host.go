@@ -16,8 +16,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// binding returns what is published at the host's port that the packet is for, whether or
-// not the kernel translates it; nil if nothing is.
+// binding returns the port binding for the packet's host port and its endpoint, or nil if there is none. proxied
+// selects bindings served by the userland proxy, or else the others.
 func (w *walk) binding(proxied bool) (*cnm.PortBinding, *cnm.Endpoint) {
 	for _, ep := range w.records.Endpoints {
 		for _, b := range ep.Published {
@@ -31,8 +31,7 @@ func (w *walk) binding(proxied bool) (*cnm.PortBinding, *cnm.Endpoint) {
 	return nil, nil
 }
 
-// deliver is where packets are for the host itself: a userland proxy or a program of the
-// host takes them.
+// deliver handles a packet addressed to the host itself, which the userland proxy or a host process receives.
 func (w *walk) deliver() {
 	if w.protocol == anyICMP {
 		if w.foreign(w.in, "") {
@@ -141,7 +140,8 @@ func (w *walk) closedOverlay(link string) bool {
 	return true
 }
 
-// without says why there is no route to a container.
+// without returns a suffix for the "no route" message if the host has no address on the destination container's
+// network, and otherwise "".
 func (w *walk) without() string {
 	ep := w.holder(w.destination)
 	if ep == nil {
@@ -153,7 +153,7 @@ func (w *walk) without() string {
 	return ""
 }
 
-// forward is what the packet filter says to a packet that goes from one link to another.
+// forward reports whether our firewall rules allow forwarding the packet from its input link to out.
 func (w *walk) forward(out string) bool {
 	ipv6 := w.destination.Is6()
 	if i, ok := w.of(netstate.Separate, out, ipv6); ok && w.in == out {
@@ -207,8 +207,8 @@ func (w *walk) transit(out string) bool {
 	return true
 }
 
-// publishedAs says, of a container's port that was asked for by the container's address, by
-// which port of the host it is reached; it is empty for a port that is not published.
+// publishedAs returns advice to use the host's port instead, if the packet is addressed to a container port that is
+// published. Otherwise it returns "".
 func (w *walk) publishedAs() string {
 	ep := w.holder(w.destination)
 	if ep == nil {
@@ -235,7 +235,7 @@ func (w *walk) publishedAs() string {
 	return ""
 }
 
-// letIn says how a container gets what it does not get now.
+// letIn returns advice on how to make the destination container's port reachable.
 func (w *walk) letIn(policy netstate.Policy) string {
 	ep := w.holder(w.destination)
 	if ep == nil || w.port == 0 {
@@ -284,12 +284,12 @@ func (w *walk) refusal(policy netstate.Policy) string {
 	}
 }
 
-// leave is the end of the packet's way through the host: it may get another source there.
+// leave handles a packet that leaves the host by the link out, applying any masquerading.
 func (w *walk) leave(out string) {
 	from := sender{address: w.source}
 	w.masquerade(out)
 	if bridged := map[bool]string{false: keyBridged4, true: keyBridged6}[w.destination.Is6()]; w.in == out && w.machine.Sysctls[bridged] == "1" {
-		from.neighbour = true // the bridge turns it round, and gives it the host's address only then
+		from.neighbour = true // bridged hairpin: it is masqueraded only after policies have seen it
 	} else {
 		from.address = w.source
 	}
@@ -316,7 +316,7 @@ func (w *walk) leave(out string) {
 	w.reach(ep, from)
 }
 
-// reach is where a container gets the packet, if its policies let it in.
+// reach delivers the packet to a container, if its policies allow it.
 func (w *walk) reach(ep *cnm.Endpoint, from sender) {
 	if !w.permitted(ep, from) {
 		return
@@ -329,8 +329,8 @@ func (w *walk) reach(ep *cnm.Endpoint, from sender) {
 	w.arrive(fmt.Sprintf("container %q", w.reached.Called()), fmt.Sprintf("it is reached at %s, and sees %s", at, w.seen()))
 }
 
-// listening adds a remark if no program of the container takes the packet. It decides
-// nothing: a program may come.
+// listening adds a note if no process in the destination container listens on the port. The packet still counts as
+// arrived, since one may start later.
 func (w *walk) listening(ctx context.Context) {
 	if w.reached == nil || w.protocol != netstate.TCP && w.protocol != netstate.UDP {
 		return
@@ -344,7 +344,7 @@ func (w *walk) listening(ctx context.Context) {
 	}
 }
 
-// takes reports whether the socket is one that the packet is for.
+// takes reports whether socket s would receive the packet.
 func (w *walk) takes(s survey.Port) bool {
 	address := s.Address.Addr()
 	same := address == w.destination || address.IsUnspecified() && address.Is4() == w.destination.Is4()
@@ -398,10 +398,10 @@ func (w *walk) masquerade(out string) {
 	change(w.hostAddress(out, ipv6), "the network is masqueraded", masquerade)
 }
 
-// ours reports whether a chain is one of the library's own, whichever controller made it.
+// ours reports whether a chain belongs to this library, whichever engine created it.
 func ours(c survey.Chain) bool {
 	return strings.HasPrefix(c.Table, ourTable)
 }
 
-// ourTable is what the names of our tables begin with.
+// ourTable is the prefix of our firewall tables' names.
 const ourTable = "libnetwork-"

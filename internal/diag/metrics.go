@@ -2,7 +2,7 @@ package diag
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// metric is one that the collector has. The table of them is also docs/operations/monitoring.md.
+// metric describes one exported metric. docs/operations/monitoring.md lists the same set.
 type metric struct {
 	name   string
 	kind   prometheus.ValueType
@@ -62,7 +62,7 @@ const (
 	metricDropped    = prefix + "network_dropped_total"
 )
 
-// metrics is the table. With perContainer the traffic is told of each interface.
+// metrics returns all metrics. With perContainer, the traffic metrics have container and interface labels.
 func metrics(perContainer bool) []metric {
 	traffic := []string{"network", "direction"}
 	if perContainer {

@@ -7,37 +7,37 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// What to do, or to ask next, when a packet does not arrive.
+// Advice shown when a packet does not arrive.
 const (
 	whoHas   = "list the containers' addresses and ports: dnet ps"
 	letTalk  = "re-create the network without com.docker.network.bridge.enable_icc=false"
 	askAgain = "retry: the container may have moved"
 )
 
-// drop ends the packet's way, and says what to do about it or to ask next.
+// drop records that the packet is dropped, with next as the advice to the user.
 func (w *walk) drop(where, what, rule, next string) {
 	w.step(where, what, rule, drop)
 	w.next = next
 }
 
-// doubt notes a place that may drop the packet. The outcome is unknown, unless a later place drops it for certain.
+// doubt records a step that may drop the packet. The outcome is unknown, unless a later step drops it for certain.
 func (w *walk) doubt(where, what, next string) {
 	w.step(where, "cannot tell: "+what, "", "")
 	w.undecided, w.next = true, cmp.Or(next, w.next)
 }
 
-// loseSight notes a place at which the packet may take a way that is not modelled. The outcome is unknown.
+// loseSight records a step after which the packet's path is not modelled. The outcome is unknown.
 func (w *walk) loseSight(where, what, next string) {
 	w.doubt(where, what, next)
 	w.unknown = true
 }
 
-// asContainer says who reaches what only containers of a network reach.
+// asContainer returns advice to use one of a network's containers as the source.
 func asContainer(network string) string {
 	return "use a container on the network as the source (" + shellcmd.New("dnet ps").Flag("--filter", "network="+network).String() + " lists them)"
 }
 
-// wayOutside says how the sender gets a way out that it does not have.
+// wayOutside returns advice for a sender that has no route to the destination.
 func (w *walk) wayOutside() string {
 	name := "CONTAINER"
 	if w.container != nil {

@@ -10,9 +10,9 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// opening is what a host firewall must accept: the traffic of links, that to ports of the host, or that of links to such ports.
+// opening is traffic that a host firewall must accept, selected by link, by destination port on the host, or by both.
 type opening struct {
-	// link is a pattern, and out selects what leaves by it.
+	// link is a link name pattern. It matches the output link if out is true, and otherwise the input link.
 	link string
 	out  bool
 
@@ -29,7 +29,7 @@ func (o opening) portText(separator string) string {
 	return text
 }
 
-// interfaceWord is the link as iptables and ufw take it.
+// interfaceWord returns the link pattern in the syntax of iptables and ufw, quoted for the shell.
 func (o opening) interfaceWord() string {
 	if prefix, wildcard := strings.CutSuffix(o.link, "*"); wildcard {
 		return shellcmd.Word(prefix + "+")

@@ -8,8 +8,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// parented returns the container's own link of an endpoint that hangs on a link of the
-// host, as those of macvlan and ipvlan do; one without a name for all others.
+// parented returns an endpoint's macvlan or ipvlan link, or the zero Link if it has none.
 func (s *scene) parented(ep *cnm.Endpoint) netstate.Link {
 	for _, p := range s.records.Parts(ep.Owner()) {
 		for _, l := range p.Links {
@@ -21,8 +20,7 @@ func (s *scene) parented(ep *cnm.Endpoint) netstate.Link {
 	return netstate.Link{}
 }
 
-// shimOf returns the name of the link by which the host talks to the containers of such a
-// network; empty if there is none.
+// shimOf returns the name of the host's shim link to a macvlan or ipvlan network, or "" if there is none.
 func (s *scene) shimOf(n *cnm.Network) string {
 	if n == nil {
 		return ""
@@ -37,8 +35,8 @@ func (s *scene) shimOf(n *cnm.Network) string {
 	return ""
 }
 
-// apart reports whether links on one parent do not reach each other, and whether what they
-// send to each other goes out to a switch first.
+// apart reports whether links that share l's parent are isolated from each other (private mode), or reach each other
+// only through an external switch (VEPA mode).
 func apart(l netstate.Link) (never, bySwitch bool) {
 	mode := l.Mode
 	if l.Kind == netstate.IPvlan {
@@ -51,13 +49,13 @@ func parentName(l netstate.Link) string {
 	return fmt.Sprintf("the host's link %q (%s, mode %s)", l.Parent, l.Kind, l.Mode)
 }
 
-// byParent sends by an interface that hangs on a link of the host. The host does not see
-// such packets, and its packet filter has no say.
+// byParent follows a packet sent through a macvlan or ipvlan interface. Such packets bypass the host's IP stack and
+// firewall.
 func (w *walk) byParent(ep *cnm.Endpoint, link netstate.Link, hop netip.Addr) {
 	w.step(w.place(), fmt.Sprintf("sends from %s through its interface %q on network %q, attached to %s",
 		w.source, w.interfaceOf(ep), w.networkName(ep.NetworkID), parentName(link)), "", "")
 	next, n := w.destination, w.networks[ep.NetworkID]
-	if hop.IsValid() && !hop.IsUnspecified() { // an unspecified one stands for the link itself
+	if hop.IsValid() && !hop.IsUnspecified() { // an unspecified hop means an on-link route
 		next = hop
 	}
 	network := fmt.Sprintf("network %q", w.networkName(ep.NetworkID))
@@ -74,8 +72,8 @@ func (w *walk) byParent(ep *cnm.Endpoint, link netstate.Link, hop netip.Addr) {
 		}
 		w.reach(to, sender{address: w.source})
 	case w.machine.Host.Local(next):
-		// By ARP the host answers for all of its addresses on any of its links (arp_ignore),
-		// and by neighbour discovery for those of the link.
+		// The host answers ARP for all its addresses on any link (arp_ignore), but neighbour discovery only for the
+		// link's own.
 		if shim := w.shimOf(n); shim != "" && (next.Is4() || w.hasLocal(shim, next)) {
 			w.in = shim
 			w.atHost()
@@ -91,7 +89,8 @@ func (w *walk) byParent(ep *cnm.Endpoint, link netstate.Link, hop netip.Addr) {
 	}
 }
 
-// routed says what others need for a link that answers no question for its address.
+// routed returns a note that other machines need a route to an ipvlan network in an L3 mode, which does not answer ARP.
+// It returns "" for other modes.
 func routed(l netstate.Link) string {
 	if l.Mode != netstate.ModeL3 && l.Mode != netstate.ModeL3S {
 		return ""
@@ -112,8 +111,8 @@ func (w *walk) hasLocal(link string, address netip.Addr) bool {
 	return false
 }
 
-// toParent is how somebody outside reaches a container whose interface hangs on a link of
-// the host: by that link, and not by way of the host.
+// toParent follows a packet from outside to a macvlan or ipvlan container. It arrives directly through the parent link,
+// bypassing the host's IP stack.
 func (w *walk) toParent(ep *cnm.Endpoint, link netstate.Link) {
 	if n := w.networks[ep.NetworkID]; n != nil && n.Internal {
 		w.drop(placeOutside, fmt.Sprintf("network %q is internal: it has no external link", n.Name), "", asContainer(n.Name))
@@ -124,7 +123,8 @@ func (w *walk) toParent(ep *cnm.Endpoint, link netstate.Link) {
 	w.reach(ep, sender{address: w.source})
 }
 
-// blocked says why the host does not reach such a container, if it does not.
+// blocked returns the reason why the host cannot reach a macvlan or ipvlan container through the link by, or "" if it
+// can.
 func (w *walk) blocked(ep *cnm.Endpoint, by string) string {
 	link := w.parented(ep)
 	if n := w.networks[ep.NetworkID]; link.Name == "" || n != nil && w.shimOf(n) == by {

@@ -15,15 +15,15 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// sender is who a container's policies judge.
+// sender is a packet's source, as the receiver's policies see it.
 type sender struct {
 	address netip.Addr // the zero Addr if it is not known
-	// neighbour says that the packet comes by the network itself, and not by the host.
+	// neighbour is true if the packet comes from within the network, rather than being routed by the host.
 	neighbour bool
 }
 
-// permitted reports whether the policies of an endpoint let the packet in. If not, a step says which ones they are, and next how
-// to let it in.
+// permitted reports whether an endpoint's policies allow the packet. If not, it adds a step that names them, and advice
+// on how to allow it.
 func (w *walk) permitted(ep *cnm.Endpoint, from sender) bool {
 	var selecting []uint32
 	for _, part := range w.records.Parts(ep.Owner()) {
@@ -46,7 +46,7 @@ func (w *walk) permitted(ep *cnm.Endpoint, from sender) bool {
 	return w.allowedBy(selecting, ep, from) && (slices.Equal(inherited, selecting) || w.allowedBy(inherited, ep, client))
 }
 
-// inherit notes which other networks' policies apply to a published port; nil is no port.
+// inherit records the other networks whose policies apply to the published port b. It does nothing if b is nil.
 func (w *walk) inherit(b *cnm.PortBinding, entry *cnm.Endpoint) {
 	if b != nil && b.Sandbox {
 		w.inherited = cnm.InheritedFrom(w.members[entry.SandboxID], entry)
@@ -113,7 +113,7 @@ func (w *walk) permits(number uint32, fits func(netstate.Intent) bool) bool {
 	return is
 }
 
-// isFor reports whether a permission of ports is for the packet.
+// isFor reports whether a PermitPorts intent covers the packet's protocol and port.
 func (w *walk) isFor(i netstate.Intent) bool {
 	return i.Protocol == 0 || i.Protocol == w.protocol && i.Port <= w.port && w.port <= i.PortEnd
 }
@@ -125,7 +125,7 @@ func (s sender) isNamed(i netstate.Intent) bool {
 	return i.Source == s.address && s.neighbour || i.Prefix.IsValid() && i.Prefix.Contains(s.address)
 }
 
-// portText is the port as policies have it.
+// portText returns the packet's port in policy syntax, such as 80/tcp or icmp.
 func (w *walk) portText() string {
 	if w.protocol == anyICMP {
 		return "icmp"
@@ -152,8 +152,8 @@ func (w *walk) policyName(number uint32) string {
 	return fmt.Sprintf("policy %08x", number)
 }
 
-// permission is the command that would let the packet in: by the labels of its sender if it is a container of the network, and else by
-// its address.
+// permission returns advice with the command that would allow the packet. It selects the sender by its labels if it is
+// a container in the network, and otherwise by its address.
 func (w *walk) permission(number uint32, from sender) string {
 	n, p := w.policyOf(number)
 	if p == nil {
@@ -168,7 +168,7 @@ func (w *walk) permission(number uint32, from sender) string {
 	return "to allow it: " + newPolicy(n).Flag("--to", cnm.FormatSelector(p.To)).Flag("--from", who).Flag("--port", w.portText()).String()
 }
 
-// labelsAt returns what users have said of the container that has an address in a network.
+// labelsAt returns the user-assigned labels of the container that has an address in a network.
 func (w *walk) labelsAt(n *cnm.Network, address netip.Addr) map[string]string {
 	var all map[string]string
 	for _, ep := range w.records.Endpoints {
@@ -184,10 +184,10 @@ func (w *walk) labelsAt(n *cnm.Network, address netip.Addr) map[string]string {
 		}
 	}
 	out := maps.Clone(all)
-	// Programs that make containers name their labels by domains.
+	// Drop labels with dotted keys, which container runtimes and tools set.
 	maps.DeleteFunc(out, func(key, value string) bool { return strings.Contains(key, ".") || strings.Contains(value, ",") })
 	if name, _, _ := strings.Cut(out[cnm.LabelName], "\n"); len(out) > 1 || name == "" {
-		delete(out, cnm.LabelName) // what it is for says more
+		delete(out, cnm.LabelName) // prefer the labels that describe its role
 	} else {
 		out[cnm.LabelName] = name
 	}

@@ -16,23 +16,25 @@ import (
 )
 
 const (
-	// answerTime is enough for a host that measures, and finds others silent: three rounds of pings, and the store.
+	// answerTime is how long to wait for another host's measurement. It allows for three rounds of unanswered pings,
+	// plus the store's delay.
 	answerTime = 3*echo.Limit + time.Second
-	// quietAfter is how long ago the last report of a host is if its daemon is taken for gone: it reports each 30 s.
+	// quietAfter is how long after its last heartbeat a host's daemon counts as gone. Heartbeats come every 30 s.
 	quietAfter = 90 * time.Second
-	// several is with how many others a host must fail for that to be its own problem.
+	// several is the minimum number of peers that a host must fail with for the problem to be attributed to that host.
 	several   = 2
 	fixNarrow = "raise the MTU between the hosts, or re-create the networks with a smaller com.docker.network.driver.mtu"
 )
 
-// Reach asks all hosts whom they reach, and says what is wrong. A host that does not answer is waited for once, for
-// answerTime; what others say of it is there all the same.
+// Reach asks all hosts to test their connectivity to each other, and reports the problems found. A host that does not
+// answer is waited for once, for answerTime; the other hosts' results about it are still included.
 func Reach(ctx context.Context, o Options, hosts []httpapi.ReachHost) (httpapi.ClusterReach, error) {
 	out, _, err := o.gather(ctx, hostQuestion{}, hosts, nil)
 	return out, cnm.Wrap("query other hosts", err)
 }
 
-// gather asks hosts, all if to is empty, and puts together what they answer; the answers themselves are by id.
+// gather sends q to the hosts in to, or to all if to is empty. It returns the combined result, and the individual
+// answers by host ID.
 func (o Options) gather(ctx context.Context, q hostQuestion, hosts []httpapi.ReachHost, to []string) (httpapi.ClusterReach, map[string]measurement, error) {
 	out := httpapi.ClusterReach{Hosts: hosts, Pairs: []httpapi.ReachPair{}, Problems: []httpapi.ReachProblem{}}
 	var expected []string
@@ -61,7 +63,7 @@ func (o Options) gather(ctx context.Context, q hostQuestion, hosts []httpapi.Rea
 			n := v.Network(p.Network)
 			known := slices.ContainsFunc(out.Hosts, func(other httpapi.ReachHost) bool { return other.ID == p.To && p.To != h.ID })
 			if n == nil && p.Network != "" || !known || p.Microseconds < 0 || p.Size < 0 {
-				continue // the network is gone, or the host says what cannot be
+				continue // the network was deleted, or the answer is implausible
 			}
 			if p.From = h.ID; n != nil {
 				p.Network = n.Name
@@ -70,7 +72,7 @@ func (o Options) gather(ctx context.Context, q hostQuestion, hosts []httpapi.Rea
 			out.Pairs = append(out.Pairs, p.ReachPair)
 		}
 	}
-	// What arrives is known where it does.
+	// Only the receiving host knows whether packets arrive.
 	out.Pairs = slices.DeleteFunc(out.Pairs, func(p httpapi.ReachPair) bool {
 		_, known := hears[[2]string{p.To, p.From}]
 		return p.Network == "" && !known
@@ -84,7 +86,7 @@ func (o Options) gather(ctx context.Context, q hostQuestion, hosts []httpapi.Rea
 
 func quiet(h httpapi.ReachHost) bool { return time.Since(h.Seen) > quietAfter }
 
-// problems says what is wrong with hosts, and between them.
+// problems derives per-host and per-pair problems from a reachability result.
 func problems(r httpapi.ClusterReach) []httpapi.ReachProblem {
 	f := &faults{names: make(map[string]string), pairs: make(map[[2]string]httpapi.ReachPair)}
 	for _, h := range r.Hosts {
@@ -106,11 +108,11 @@ func problems(r httpapi.ClusterReach) []httpapi.ReachProblem {
 	return f.found
 }
 
-// faults are problems that are being looked for.
+// faults collects the problems found in a reachability result.
 type faults struct {
-	hosts []string          // ids, in the order of the problems
+	hosts []string          // IDs, in the order in which problems are reported
 	names map[string]string // by id
-	// pairs are the ways from a host to another one, the worst if there are several.
+	// pairs has the result for each sender and receiver, the worst one if there are several.
 	pairs map[[2]string]httpapi.ReachPair
 	found []httpapi.ReachProblem
 }
@@ -132,7 +134,8 @@ func (f *faults) checkDaemon(h httpapi.ReachHost) {
 	}
 }
 
-// find adds a problem for each host that fails with all of several others, and one for each two hosts besides.
+// find calls host for each host that fails with all of its peers, if there are several, and pair for each other failing
+// pair.
 func (f *faults) find(fails func(httpapi.ReachPair) bool, host func(id string, example httpapi.ReachPair, others int), pair func(p, back httpapi.ReachPair)) {
 	failed := func(a, b string) (p httpapi.ReachPair, tried, bad bool) {
 		there, is := f.pairs[[2]string{a, b}]
@@ -172,7 +175,7 @@ func (f *faults) silentHost(id string, p httpapi.ReachPair, others int) {
 		"%s: no answer between it and all %d other hosts that were probed", f.names[id], others)
 }
 
-// silentPair says in which direction packets are lost, if one of the hosts hears the other.
+// silentPair reports two hosts whose pings fail, naming the direction of the loss if one hears the other.
 func (f *faults) silentPair(p, back httpapi.ReachPair) {
 	if p.Arrives && !back.Arrives && back.From != "" {
 		p, back = back, p

@@ -17,9 +17,9 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// packet is one to a container of another host.
+// packet describes a packet for a container on another host, as sent to that host's daemon.
 type packet struct {
-	// Host is the id of that host, and Network that of the network.
+	// Host is the ID of the destination host, and Network the ID of the network.
 	Host     string            `json:"host"`
 	Network  string            `json:"network"`
 	Address  netip.Addr        `json:"address"`
@@ -30,29 +30,31 @@ type packet struct {
 	Ingress string `json:"ingress,omitempty"`
 }
 
-// arrival is what the receiver's host says of a packet.
+// arrival is the destination host's account of what happens to a packet.
 type arrival struct {
-	// Steps are what is sure, and Filters name what may drop the packet if it does not arrive.
+	// Steps are the steps known for certain. Filters name the chains that may be to blame if the packet does not
+	// arrive.
 	Steps   []httpapi.Step `json:"steps"`
 	Filters []httpapi.Step `json:"filters"`
-	// Refused says that policies of the container's network drop the packet, and Next how to let it in.
+	// Refused is true if a policy or the host's firewall drops the packet. Next is advice on how to allow it.
 	Refused bool   `json:"refused,omitempty"`
 	Next    string `json:"next,omitempty"`
-	// Unsure says that the steps name a place that may drop the packet.
+	// Unsure is true if one of the steps may drop the packet.
 	Unsure bool `json:"unsure,omitempty"`
-	// Gone says that no container can take the packet, and Unheard that no program listens.
+	// Gone is true if the destination container no longer exists, and Unheard if no process in it listens on the port.
 	Gone    bool `json:"gone"`
 	Unheard bool `json:"unheard"`
 }
 
 const (
-	// mostSteps and longestStep bound what another host's explanation may have: it is shown to people here.
+	// mostSteps and longestStep limit the number and length of the steps in another host's answer, which is shown to
+	// users here.
 	mostSteps, longestStep = 10, 500
 	// pingTime is enough for two rounds of pings.
 	pingTime = 2*echo.Limit + 500*time.Millisecond
 )
 
-// receive says what becomes of a packet that gets to this host.
+// receive traces a packet from another host on this one.
 func receive(ctx context.Context, o Options, p packet) arrival {
 	forwarded := receiveForwarded(ctx, o, p)
 	if forwarded.Refused || p.Ingress != "" {
@@ -85,7 +87,7 @@ func receive(ctx context.Context, o Options, p packet) arrival {
 		return arrival{Steps: w.steps, Refused: true}
 	}
 	out := arrival{Steps: w.steps, Unheard: w.unheard, Unsure: forwarded.Unsure || w.undecided}
-	host, _ := survey.Chains(ctx, o.Engine.HostNamespace()) // without them the answer is as good as before
+	host, _ := survey.Chains(ctx, o.Engine.HostNamespace()) // on error, just omit them
 	out.Filters = slices.Concat(droppingChains(where, inside, p.Address), droppingChains(placeHost, host, p.Address))
 	return out
 }
@@ -109,7 +111,7 @@ func called(hosts []httpapi.ReachHost, id string) string {
 	return cluster.ShortNode(id)
 }
 
-// follow follows a packet to another host: it asks the container there by pings, and the host's daemon.
+// follow traces a packet to a container on another host, by pinging the container and asking that host's daemon.
 func (w *walk) follow(ctx context.Context, o Options) {
 	p, network, size := *w.remote, fmt.Sprintf("network %q", w.networkName(w.remote.Network)), longest(o.Engine, w.by)
 	place := placeOf(o.Engine, p.Network, p.Address)
@@ -177,7 +179,7 @@ func (w *walk) blameTunnel(r httpapi.ClusterReach) {
 	}
 }
 
-// conclude ends with what the receiver's host has said.
+// conclude finishes the trace with the destination host's answer.
 func (w *walk) conclude(name string, there *arrival) {
 	w.unheard, w.undecided = w.arrived && there.Unheard, w.undecided || there.Unsure
 	verdict := ""
@@ -189,7 +191,7 @@ func (w *walk) conclude(name string, there *arrival) {
 	w.tell(name, there.Steps, verdict)
 }
 
-// unexplained ends the way of a packet whose receiver's host says nothing; err is why, if that is known.
+// unexplained finishes the trace when the destination host did not answer. err is the reason, if known.
 func (w *walk) unexplained(host string, err error) {
 	what := "its daemon did not report whether a process listens"
 	if n := w.networks[w.remote.Network]; w.arrived && (len(n.Policies) > 0 || n.PolicyRevision > 0) {
@@ -204,24 +206,24 @@ func (w *walk) unexplained(host string, err error) {
 	w.step(fmt.Sprintf("host %q", host), what, "", "")
 }
 
-// tell adds what another host has said.
+// tell appends steps reported by another host.
 func (w *walk) tell(host string, steps []httpapi.Step, verdict string) {
 	for _, s := range steps {
 		w.step(fmt.Sprintf("host %q, %s", host, plain(s.Where)), plain(s.What), "", verdict)
 	}
 }
 
-// disconnected reports whether the two hosts that have answered, or one of them, get no packets of the other.
+// disconnected reports whether the tunnel between the two hosts in r loses all packets in at least one direction.
 func disconnected(r httpapi.ClusterReach) bool {
 	answered := slices.ContainsFunc(r.Pairs, func(p httpapi.ReachPair) bool { return p.Microseconds != 0 })
 	deaf := slices.ContainsFunc(r.Pairs, func(p httpapi.ReachPair) bool { return !p.Arrives })
 	return len(r.Problems) > 0 && !answered && (deaf || len(r.Pairs) < 2)
 }
 
-// askReceiver returns what is wrong between this host and the receiver's, and what that says of the packet; nil if it
-// says nothing.
+// askReceiver asks the destination host about a packet. It returns the connectivity between the two hosts, and that
+// host's account, which is nil if it did not answer.
 func (o Options) askReceiver(ctx context.Context, p packet) (httpapi.ClusterReach, *arrival, error) {
-	if o.Engine.Inside().Shared == nil { // hosts of a swarm take no questions
+	if o.Engine.Inside().Shared == nil { // swarm hosts cannot be queried
 		return httpapi.ClusterReach{}, nil, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, answerTime)
@@ -239,7 +241,7 @@ func (o Options) askReceiver(ctx context.Context, p packet) (httpapi.ClusterReac
 	return r, there, nil
 }
 
-// plain returns text of another host without what would steer a terminal, and cut to a bearable length.
+// plain removes control characters from text sent by another host, and truncates it to longestStep bytes.
 func plain(text string) string {
 	text = strings.Map(func(r rune) rune {
 		if unicode.IsPrint(r) {

@@ -12,18 +12,17 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// scene is what an answer is made of: the records, and the machine as it was found. It is
-// never changed.
+// scene is an immutable snapshot of the engine's records and the host's state, from which diagnoses are made.
 type scene struct {
 	records engine.Records
 	machine *survey.Report
-	// filtered says that there is a packet filter to carry out intents.
+	// filtered is true if a firewall backend enforces the intents.
 	filtered bool
 	backend  string
 
 	networks  map[string]*cnm.Network    // by id
 	sandboxes map[string]*cnm.Sandbox    // by id
-	members   map[string][]*cnm.Endpoint // of sandboxes, by their id
+	members   map[string][]*cnm.Endpoint // endpoints by sandbox ID
 	bridges   map[string]*cnm.Network    // by the bridge's name
 	intents   []netstate.Intent
 }
@@ -64,8 +63,7 @@ func newScene(records engine.Records, machine *survey.Report, backend string) *s
 	return s
 }
 
-// byGatewayRank orders the endpoints of a sandbox by who gives the default route, as the
-// controller does.
+// byGatewayRank orders a sandbox's endpoints by default route priority, as the engine does.
 func (s *scene) byGatewayRank(a, b *cnm.Endpoint) int {
 	return cmp.Or(
 		cmp.Compare(b.Priority, a.Priority),
@@ -74,7 +72,8 @@ func (s *scene) byGatewayRank(a, b *cnm.Endpoint) int {
 	)
 }
 
-// named returns the endpoints that a sandbox's name stands for: not those on the gateway network, unless no other has an address.
+// named returns the endpoints that a sandbox's name resolves to. It omits those on the gateway network, unless no other
+// has an address.
 func (s *scene) named(sb *cnm.Sandbox) []*cnm.Endpoint {
 	own := slices.DeleteFunc(slices.Clone(s.members[sb.ID]), func(ep *cnm.Endpoint) bool {
 		n := s.networks[ep.NetworkID]
@@ -93,7 +92,7 @@ func (s *scene) networkName(id string) string {
 	return id
 }
 
-// bridgeOf returns the network's bridge; one without a name if it has none.
+// bridgeOf returns a network's bridge, or the zero Link if it has none.
 func bridgeOf(records engine.Records, n *cnm.Network) netstate.Link {
 	for _, p := range records.Parts(n.Owner()) {
 		for _, l := range p.Links {
@@ -117,7 +116,7 @@ func (s *scene) portOf(ep *cnm.Endpoint) netstate.Link {
 	return netstate.Link{}
 }
 
-// addressesOf returns the endpoint's own, IPv4 first.
+// addressesOf returns an endpoint's addresses, IPv4 first.
 func addressesOf(ep *cnm.Endpoint) []netip.Prefix {
 	var out []netip.Prefix
 	for _, p := range append([]netip.Prefix{ep.IPv4, ep.IPv6}, ep.LinkLocal...) {
@@ -135,7 +134,7 @@ func hasAddress(ep *cnm.Endpoint, address netip.Addr) bool {
 // holder returns the endpoint, in a sandbox, that has the address; nil if there is none.
 func (s *scene) holder(address netip.Addr) *cnm.Endpoint {
 	for _, ep := range s.records.Endpoints {
-		// Link-local addresses are the same in many networks: they name nobody.
+		// Link-local addresses repeat across networks, so they identify no endpoint.
 		if ep.SandboxID != "" && !address.IsLinkLocalUnicast() && hasAddress(ep, address) {
 			return ep
 		}
@@ -143,8 +142,8 @@ func (s *scene) holder(address netip.Addr) *cnm.Endpoint {
 	return nil
 }
 
-// container finds a sandbox by the container's id, the beginning of it, or the name of one
-// of its endpoints; several that fit are all returned.
+// containers returns the sandboxes that match name, trying in turn an ID or runtime name, an endpoint's name or alias,
+// and an ID prefix.
 func (s *scene) containers(name string) []*cnm.Sandbox {
 	for _, fits := range []func(*cnm.Sandbox) bool{
 		func(sb *cnm.Sandbox) bool { return sb.ContainerID == name || sb.ID == name || sb.Runtime.Name == name },
@@ -170,7 +169,7 @@ func (s *scene) containers(name string) []*cnm.Sandbox {
 	return nil
 }
 
-// intent returns the first one that fits, and whether there is one.
+// intent returns the first intent for which fits is true, and whether there is one.
 func (s *scene) intent(fits func(netstate.Intent) bool) (netstate.Intent, bool) {
 	i := slices.IndexFunc(s.intents, fits)
 	if i < 0 {
@@ -179,7 +178,7 @@ func (s *scene) intent(fits func(netstate.Intent) bool) (netstate.Intent, bool) 
 	return s.intents[i], true
 }
 
-// of returns whether there is an intent of the kind for the link.
+// of returns the intent of the given kind for a link, and whether there is one.
 func (s *scene) of(kind netstate.IntentKind, link string, ipv6 bool) (netstate.Intent, bool) {
 	return s.intent(func(i netstate.Intent) bool {
 		family := kind != netstate.Inbound && kind != netstate.Confine || i.IPv6 == ipv6
@@ -191,8 +190,8 @@ func (s *scene) allow(from, to string) (netstate.Intent, bool) {
 	return s.intent(func(i netstate.Intent) bool { return i.Kind == netstate.Allow && i.From == from && i.Link == to })
 }
 
-// hostAddress returns the address of the family that the host has on a link, or, if the
-// link is empty, one that others may know it by.
+// hostAddress returns the host's address of the given family on a link. If link is empty, it returns one on any link
+// other than loopback and our bridges.
 func (s *scene) hostAddress(link string, ipv6 bool) netip.Addr {
 	for _, l := range s.machine.Host.Links {
 		if link == "" && (l.Loop || s.bridges[l.Name] != nil) || link != "" && l.Name != link {

@@ -10,8 +10,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// toService reports whether the packet goes on, which may be for the address of a service: a container in the service's
-// network sends it to one of the members, on whatever host they are. The way to the first of them is followed.
+// toService handles a packet addressed to a service's VIP, by following it to the first backend, on whichever host. It
+// reports whether the trace continues, which it always does for other packets.
 func (w *walk) toService(e engine.Inside) bool {
 	for id := range w.networks {
 		for _, one := range e.View().Names(id) {
@@ -57,7 +57,8 @@ func (w *walk) toMember(e engine.Inside, networkID, service string) bool {
 	return true
 }
 
-// toPublishedService leads the packet to a member of this host, if there is one. Other hosts get it as it is.
+// toPublishedService follows a packet for a published service to a local backend, if there is one. Packets for other
+// hosts' backends are forwarded untranslated.
 func (w *walk) toPublishedService(a engine.PublishedService) {
 	total := backends(a)
 	what := fmt.Sprintf("port %d is published on all hosts for service %q of network %q", w.port, a.Service, a.Network.Name)

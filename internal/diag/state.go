@@ -7,8 +7,7 @@ import (
 	"github.com/docker/libnetwork/engine"
 )
 
-// State returns all that an engine holds and has counted, in a form to be encoded as
-// JSON.
+// State returns an engine's records and statistics, to be encoded as JSON.
 func State(e *engine.Engine) any {
 	return struct {
 		Records    engine.Records    `json:"records"`
@@ -16,7 +15,7 @@ func State(e *engine.Engine) any {
 	}{e.Inside().Records(), e.Statistics()}
 }
 
-// concealSettings returns settings as JSON has them, without what is named like a secret.
+// concealSettings converts settings to generic JSON values, hiding those whose names suggest a secret.
 func concealSettings(settings any) (out any, err error) {
 	text, err := json.Marshal(settings)
 	if err == nil {
@@ -25,10 +24,10 @@ func concealSettings(settings any) (out any, err error) {
 	return concealAny("", out), err
 }
 
-// hidden is in the place of what is not shown.
+// hidden replaces concealed values.
 const hidden = "(hidden)"
 
-// secret reports whether the name of an option is that of something not to be shown.
+// secret reports whether an option's name suggests that its value is a secret.
 func secret(name string) bool {
 	name = strings.ToLower(name)
 	for _, word := range []string{"password", "passwd", "secret", "token", "key", "credential", "auth"} {
@@ -88,14 +87,13 @@ func concealMap(values map[string]string) map[string]string {
 	return out
 }
 
-// withoutUser takes the name and password out of a URL, or of what looks like one; what
-// holds no @ stays as it is.
+// withoutUser hides the user name and password in a URL or URL-like text. Text without an @ is returned unchanged.
 func withoutUser(text string) string {
 	end := strings.LastIndexByte(text, '@')
 	if end < 0 {
 		return text
 	}
-	// Parsing it would miss what is not well-formed, and passwords often are not.
+	// Do not use url.Parse: passwords often make a URL malformed.
 	scheme, _, found := strings.Cut(text, "://")
 	if !found || len(scheme) > end {
 		return hidden
@@ -103,8 +101,7 @@ func withoutUser(text string) string {
 	return scheme + "://hidden" + text[end:]
 }
 
-// withoutSecrets returns records with what users gave to drivers and address managers, and
-// labels, without what is named like a secret.
+// withoutSecrets returns a copy of the records in which options and labels whose names suggest a secret are hidden.
 func withoutSecrets(r engine.Records) engine.Records {
 	var out engine.Records
 	for _, n := range r.Networks {

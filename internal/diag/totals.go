@@ -8,11 +8,11 @@ import (
 	"github.com/docker/libnetwork/internal/kernel"
 )
 
-// totals add up what comes and goes: the counters of a container end with it, and those of
-// a network must not fall then.
+// totals accumulates counters across containers, so that a network's counters do not decrease when a container is
+// deleted.
 type totals struct {
-	// last is what each source said when it was last asked, and sums is all that has been
-	// counted for each series, by its metric and labels.
+	// last has each source's value at the previous scrape. sums has each series' total, keyed by metric name and
+	// labels.
 	last map[string]uint64
 	sums map[string]uint64
 }
@@ -21,11 +21,11 @@ func newTotals() *totals {
 	return &totals{last: make(map[string]uint64), sums: make(map[string]uint64)}
 }
 
-// separator is in no name and label.
+// separator joins the parts of map keys. It occurs in no name or label.
 const separator = "\x00"
 
-// add counts what a source, named uniquely, says for a series. One that says less than
-// before has begun anew.
+// add adds the growth of a source's counter to a series. source must be unique. A value lower than the last one means
+// that the counter was reset.
 func (t *totals) add(source string, value uint64, series ...string) {
 	name := strings.Join(series, separator)
 	key := source + separator + name
@@ -37,8 +37,7 @@ func (t *totals) add(source string, value uint64, series ...string) {
 	t.sums[name] += grown
 }
 
-// forget drops what is remembered of sources that are gone. The name of a source begins
-// with the sandbox's id.
+// forget drops the last values of sources whose sandboxes no longer exist. A source's name starts with its sandbox ID.
 func (t *totals) forget(sandboxes map[string]bool) {
 	for key := range t.last {
 		if id, _, _ := strings.Cut(key, separator); !sandboxes[id] {
@@ -47,7 +46,7 @@ func (t *totals) forget(sandboxes map[string]bool) {
 	}
 }
 
-// drop ends series for which keep says no.
+// drop deletes the series for which keep returns false.
 func (t *totals) drop(keep func(series []string) bool) {
 	for name := range t.sums {
 		if !keep(strings.Split(name, separator)) {
@@ -56,7 +55,7 @@ func (t *totals) drop(keep func(series []string) bool) {
 	}
 }
 
-// sandboxes tells what is counted for each: questions to its DNS server, and traffic.
+// sandboxes adds the metrics that are counted per sandbox: DNS queries and traffic.
 func (s *sample) sandboxes() {
 	networks := make(map[string]string) // by id
 	interfaces := make(map[[2]string]string)
@@ -87,7 +86,7 @@ func (s *sample) sandboxes() {
 	}
 	s.total.forget(ids)
 	s.total.drop(func(series []string) bool {
-		// Of what has gone nobody wants to know for ever.
+		// Drop the series of deleted networks and containers.
 		return series[0] == metricQueries || alive[series[1]] && (len(series) < 4 || containers[series[3]])
 	})
 	s.put(metricWaiting, float64(waiting))
@@ -99,7 +98,7 @@ func (s *sample) sandboxes() {
 }
 
 func (s *sample) traffic(e engine.Inside, sb *engine.Sandbox, interfaces map[[2]string]string) {
-	// A sandbox that is deleted at this moment, or has no namespace yet, has none.
+	// A sandbox that is being deleted, or has no namespace yet, has no counters.
 	counters, err := e.InterfaceStatistics(context.Background(), sb.ID)
 	if err != nil {
 		return
@@ -121,7 +120,7 @@ func (s *sample) traffic(e engine.Inside, sb *engine.Sandbox, interfaces map[[2]
 	}
 }
 
-// directions returns what was received and sent, by metric.
+// directions returns the received and sent counts for each traffic metric.
 func directions(n kernel.Statistics) map[string][2]uint64 {
 	return map[string][2]uint64{
 		metricBytes: {n.RxBytes, n.TxBytes}, metricPackets: {n.RxPackets, n.TxPackets},

@@ -16,39 +16,40 @@ import (
 )
 
 const (
-	// askedOfHost is how many containers of another host are asked before it counts as not reached: one may not
-	// answer to pings.
+	// askedOfHost is how many of another host's containers are pinged before it counts as unreachable, since a
+	// container may ignore pings.
 	askedOfHost = 3
-	// crossedAtMost bounds how many ways to other hosts are tried at once.
+	// crossedAtMost limits how many paths to other hosts are tested at once.
 	crossedAtMost = 64
-	// shortPacket is the length of a packet that passes everywhere, in bytes.
+	// shortPacket is a packet size that fits any MTU, in bytes.
 	shortPacket = 64
 )
 
-// crossing is what became of packets from a container to those of another host.
+// crossing is a ping test from a local container to another host's containers in one network, and its result.
 type crossing struct {
 	network *cnm.Network
-	// node is the id of the other host, and host and port where packets for it are sent, by UDP.
+	// node is the other host's ID. host and port are the UDP destination of its tunnel packets.
 	node string
 	host netip.Addr
 	port uint16
-	// key is the other host's for encrypted networks; zero if the network is not encrypted.
+	// key is the other host's WireGuard key, or zero if the network is not encrypted.
 	key cluster.PublicKey
-	// from is the namespace that asks, and otherwise the one that does so if the first gets no answer, which may be its
-	// own fault; it may be empty. Asked are the addresses of containers there.
+	// from is the namespace that sends the pings. otherwise is an optional second namespace, tried if the first gets no
+	// reply, in case the first is at fault. asked has the addresses of the remote containers.
 	from, otherwise string
 	asked           []netip.Addr
-	// size is how long packets may be, in bytes; zero if nothing says so.
+	// size is the network's MTU in bytes, or zero if unknown.
 	size int
-	// trip is how long a short packet took there and back; zero if none was answered. Whole says whether one as long
-	// as the network allows was answered, too.
+	// trip is the round-trip time of a short ping, or zero if none was answered. whole is true if a ping of the full
+	// MTU was answered too.
 	trip  time.Duration
 	whole bool
-	// err is why nothing could be sent: then nothing is known.
+	// err is set if no ping could be sent, which makes the test inconclusive.
 	err error
 }
 
-// crossings returns the ways from this host's containers to those of each other host that has some in the same network.
+// crossings returns a crossing for each overlay network with local containers and each other host with containers in
+// it.
 func crossings(e *engine.Engine) []crossing {
 	v := e.View()
 	var peers map[netip.Addr]cluster.Peer
@@ -58,10 +59,10 @@ func crossings(e *engine.Engine) []crossing {
 	var out []crossing
 	for _, n := range v.Networks() {
 		members := slices.DeleteFunc(v.EndpointsOf(n.ID), func(ep *cnm.Endpoint) bool { return !inSandbox(v, ep) })
-		if n.TunnelID == 0 || len(members) == 0 || n.Ingress { // tasks answer no pings by the ingress network
+		if n.TunnelID == 0 || len(members) == 0 || n.Ingress { // swarm tasks do not answer pings on the ingress network
 			continue
 		}
-		// Containers with egress policies are asked to ping only if there is no other.
+		// Ping from a container with egress policies only if there is no other.
 		if free := slices.DeleteFunc(slices.Clone(members), func(ep *cnm.Endpoint) bool { return cnm.EgressOf(v, v.Sandbox(ep.SandboxID)).Selected() }); len(free) > 0 {
 			members = free
 		}
@@ -83,7 +84,7 @@ func crossings(e *engine.Engine) []crossing {
 			if len(out) == first || out[len(out)-1].node != p.Node {
 				c := way
 				c.node, c.host = p.Node, p.Host
-				if peer, encrypted := peers[c.host]; encrypted { // by which port packets really pass
+				if peer, encrypted := peers[c.host]; encrypted { // report the WireGuard endpoint that packets really use
 					c.key, c.host, c.port = peer.Key, peer.Endpoint.Addr(), peer.Endpoint.Port()
 				}
 				out = append(out, c)
@@ -96,7 +97,7 @@ func crossings(e *engine.Engine) []crossing {
 	return out
 }
 
-// cross sends pings by all ways at once, and notes what became of them. It takes no longer than three that nobody answers.
+// cross runs all crossings concurrently and stores their results. It takes at most three ping timeouts.
 func cross(ctx context.Context, ways []crossing) {
 	var all, again []*crossing
 	for i := range ways {
@@ -159,7 +160,7 @@ func tunnelPort(e *engine.Engine, n *cnm.Network) (port uint16) {
 	return port
 }
 
-// longest returns how long packets of an endpoint may be.
+// longest returns the MTU of an endpoint's interface, or zero if unknown.
 func longest(e *engine.Engine, ep *cnm.Endpoint) int {
 	for _, part := range e.Inside().Parts(ep.Owner()) {
 		for _, link := range part.Links {

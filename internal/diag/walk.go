@@ -15,11 +15,11 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// placeContainer is where a packet comes from if container is set.
+// placeContainer is the value of walk.from when the sender is walk.container.
 const placeContainer = "container"
 
-// walk follows the first packet of a conversation, from station to station. The intents
-// decide as the back ends of the packet filter do; docs/guides/firewall.md has it in words.
+// walk traces the first packet of a connection, step by step. It evaluates the intents as the firewall backends do;
+// docs/guides/firewall.md describes the rules.
 type walk struct {
 	*scene
 	resolve func(sandboxID, name string) (engine.Resolution, error)
@@ -27,7 +27,7 @@ type walk struct {
 	// detention says whether the host holds back a sandbox's DNS queries.
 	detention func(sandboxID string) resolver.Detention
 
-	// service returns what is published for a service at a port of the host.
+	// service returns the service published at a host port, if there is one.
 	service func(protocol netstate.Protocol, port uint16, address netip.Addr) (engine.PublishedService, bool)
 
 	floating []engine.FloatingAddress
@@ -36,16 +36,16 @@ type walk struct {
 	elsewhere func(networkID string) []*cluster.Place
 
 	from      string       // placeHost, placeOutside or placeContainer
-	container *cnm.Sandbox // of placeContainer
+	container *cnm.Sandbox // set if from is placeContainer
 	// senderSpace has the links of that container; none if they cannot be read.
 	senderSpace   survey.Space
 	connectionUse connectionUse
 
-	// The packet, as it is at the station.
+	// The packet's headers at the current step.
 	protocol            netstate.Protocol
 	source, destination netip.Addr
 	port                uint16
-	in                  string // the host's link that it came in by; empty: the host sent it
+	in                  string // the host link that it arrived on; empty if the host sent it
 	translated          bool
 	// firstOut is the link that the route to the original destination names; empty for an address of the host.
 	firstOut string
@@ -56,18 +56,18 @@ type walk struct {
 
 	steps   []httpapi.Step
 	arrived bool
-	// unheard says that no program listens where the packet gets to, and unknown that the
-	// packet cannot be followed to its end.
+	// unheard is true if no process listens at the destination. unknown is true if the packet cannot be traced to its
+	// end.
 	unheard, unknown bool
 	// undecided says that a chain of another program may drop the packet.
 	undecided bool
 	// mesh is set if the packet is for a published service.
 	mesh *meshPacket
-	// next is what to do or to ask next.
+	// next is the advice shown to the user.
 	next string
 	// reached is the container that the packet arrives at; nil if it is none.
 	reached *cnm.Sandbox
-	// remote is the packet if it goes to a container of another host; nil otherwise. It leaves by the endpoint by.
+	// remote is set if the packet goes to a container on another host. by is then the endpoint through which it leaves.
 	remote *packet
 	by     *cnm.Endpoint
 	// overBridge is set if the packet goes from a container over its bridge, without NAT.
@@ -108,8 +108,8 @@ func (w *walk) start() {
 	}
 }
 
-// wayOut returns the endpoint that a container's packets for the address go by, and the
-// next hop; zero means that it is on the link.
+// wayOut returns the endpoint through which the sending container routes address, and the next hop, which is zero for
+// an on-link destination.
 func (w *walk) wayOut(address netip.Addr) (ep *cnm.Endpoint, hop netip.Addr, found bool) {
 	best := -1
 	try := func(by *cnm.Endpoint, to netip.Prefix, via netip.Addr) {
@@ -124,7 +124,7 @@ func (w *walk) wayOut(address netip.Addr) (ep *cnm.Endpoint, hop netip.Addr, fou
 		for _, r := range member.Routes {
 			try(member, r.Destination, r.NextHop)
 		}
-		// They are in the order of rank: the first with a gateway gives the default route.
+		// Members are sorted by priority, so the first with a gateway provides the default route.
 		for _, gateway := range []netip.Addr{member.Gateway4, member.Gateway6} {
 			if gateway.IsValid() && gateway.Is4() == address.Is4() {
 				try(member, netip.PrefixFrom(gateway, 0).Masked(), gateway)
@@ -216,7 +216,7 @@ func (w *walk) whyNoRoute() string {
 	return "none of its networks has a gateway for " + family
 }
 
-// onLink sends to somebody on the same network.
+// onLink follows a packet to a destination on the sender's own network.
 func (w *walk) onLink(ep *cnm.Endpoint) {
 	n, bridge := w.networks[ep.NetworkID], w.bridge(ep)
 	network := fmt.Sprintf("network %q", w.networkName(ep.NetworkID))
@@ -268,7 +268,8 @@ func (w *walk) onLink(ep *cnm.Endpoint) {
 	w.reach(to, sender{w.source, true})
 }
 
-// tunnelTo returns where the frames for an address of a network are sent to, if that is another host.
+// tunnelTo returns the tunnel endpoint of the host that has an address in a network. It is invalid if no other host has
+// the address.
 func (w *walk) tunnelTo(networkID string, address netip.Addr) (host netip.AddrPort) {
 	n := w.networks[networkID]
 	if n == nil {
@@ -334,7 +335,7 @@ func (w *walk) fromOutside() {
 	w.atHost()
 }
 
-// atHost is where packets come to the host, and those of the host begin.
+// atHost follows a packet that has reached the host's IP stack, or that the host itself sends.
 func (w *walk) atHost() {
 	if w.in != "" && w.destination.IsLoopback() {
 		rule := ""
@@ -374,8 +375,8 @@ func (w *walk) atHost() {
 	w.deliver()
 }
 
-// published returns the intent that translates the packet's destination: one for just the
-// address goes before one for all.
+// published returns the DNAT intent that matches the packet. An intent for the exact host address takes precedence over
+// a wildcard.
 func (w *walk) published() (netstate.Intent, bool) {
 	if w.in != "" && w.source.IsValid() && w.source.IsLinkLocalUnicast() {
 		return netstate.Intent{}, false // not forwarded: left to the userland proxy
