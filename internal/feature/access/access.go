@@ -1,7 +1,8 @@
-// Package access lets clients that are no containers into networks: the processes of a host, and WireGuard peers such as
-// laptops. Each client has a sandbox with an endpoint in each of its networks, which forwards its connections with SNAT.
+// Package access connects clients that are not containers to networks: a host's own processes, and WireGuard peers such
+// as laptops. Each client has a gateway sandbox with an endpoint in each of its networks, which forwards its
+// connections with SNAT.
 //
-// The sandboxes follow from Network.HostAccess and from the stored peers, and are created again after a reboot.
+// The sandboxes are derived from Network.HostAccess and from the stored peers, and are re-created after a reboot.
 package access
 
 import (
@@ -21,11 +22,11 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Options are what the feature works with.
+// Options holds the feature's dependencies.
 type Options struct {
 	Core *core.Core
 	Host sys.Host
-	// Disk has this host's records, and Node is its ID.
+	// Disk is this host's local store, and Node is this host's ID.
 	Disk   cnm.Store
 	Node   string
 	Attach *attach.Feature
@@ -40,17 +41,17 @@ type Feature struct {
 	closed   bool
 	// unwatch ends the watch of systemd-resolved, if there is one.
 	unwatch func()
-	// peers is nil until they have been read.
+	// peers caches the stored peers; nil until they are first read.
 	peers atomic.Pointer[[]storedPeer]
 }
 
-// Kinds of scope in the core's queue.
+// Queue kinds for updating host access and WireGuard peers.
 const (
 	kindHost  = "host access"
 	kindPeers = "WireGuard peers"
 )
 
-// Kinds of scope that the core keeps for a sandbox.
+// Scope kinds for the tables that core.Keep maintains in an access sandbox.
 const (
 	kindGateway = "the gateway of a client"
 	kindKey     = "the key of a peer"
@@ -81,7 +82,7 @@ func (f *Feature) Close(ctx context.Context) error {
 	return f.save(ctx, nil)
 }
 
-// Hold keeps access sandboxes as they are until release is called.
+// Hold blocks all changes to access sandboxes until release is called.
 func (f *Feature) Hold() (release func()) {
 	f.changing.Lock()
 	return f.changing.Unlock
@@ -119,9 +120,9 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	}
 }
 
-// client is what an access sandbox is to be.
+// client describes the desired state of one access sandbox.
 type client struct {
-	// name is that of the sandbox's container.
+	// name is the sandbox's container ID.
 	name     string
 	access   cnm.Access
 	endpoint cnm.Endpoint
@@ -149,8 +150,9 @@ func (f *Feature) deleteSandbox(ctx context.Context, sb *cnm.Sandbox) error {
 	return nil
 }
 
-// connect creates a client's sandbox if it is missing, and connects it to its networks and no others. A network that fails does
-// not stop the rest. The firewall comes before the first endpoint, since a new namespace may inherit IP forwarding.
+// connect creates a client's sandbox if it is missing, and connects it to exactly the client's networks. A failure on
+// one network does not stop the others. The firewall is set before the first endpoint joins, because a new namespace
+// may inherit IP forwarding.
 func (f *Feature) connect(ctx context.Context, c client) (sb *cnm.Sandbox, err error) {
 	if sb = f.sandboxes(c.access.Kind)[c.name]; sb == nil {
 		if sb, err = f.Attach.DraftSandbox(ctx, cnm.Sandbox{ContainerID: c.name, Access: c.access}); err == nil {
@@ -194,12 +196,13 @@ func (f *Feature) setFirewall(ctx context.Context, sb *cnm.Sandbox, networks []*
 	four, _ := gatewayOf(sb.Access)
 	want := netstate.Gateway{Link: clientLink(sb), Address: four.Addr(), Subnets: subnetsOf(networks...)}
 	for _, n := range networks {
-		// These lead to the host's programs and to the published ports of other networks, and no policy applies to them.
+		// Block the host's own addresses: they expose host processes and other networks' published ports, and no policy
+		// applies to them.
 		want.Except = append(want.Except, n.HostAddresses()...)
 	}
 	want.DNSOverUDP, want.DNSOverTCP = f.DNS.ServerAddresses(sb.ID)
 	kept := core.InSandbox(sb, want)
-	kept.Restore = func(ctx context.Context) error { // with the link to the client, and that link's peer
+	kept.Restore = func(ctx context.Context) error { // also restores the link to the client, and its WireGuard peer
 		err := f.Core.RepairSome(ctx, &core.Repair{}, nil, []*cnm.Sandbox{sb})
 		f.Core.Queue.Wait(ctx, kindOf(sb), "")
 		return err

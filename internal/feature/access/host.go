@@ -47,7 +47,8 @@ func (f *Feature) checkHostAccess(ctx context.Context, n *cnm.Network) error {
 	return checkRoutes(n, routes)
 }
 
-// checkRoutes refuses a network whose routes would take traffic from one of the host's.
+// checkRoutes returns an error if a network's subnets overlap one of the host's routes, whose traffic they would
+// divert.
 func checkRoutes(n *cnm.Network, routes []netstate.Route) error {
 	for _, subnet := range subnetsOf(n) {
 		if i := slices.IndexFunc(routes, func(r netstate.Route) bool { return r.Destination.Overlaps(subnet) }); i >= 0 {
@@ -94,7 +95,7 @@ func (f *Feature) applyHost(ctx context.Context) error {
 		},
 	})
 	if errs = append(errs, err); sb != nil {
-		// The watch comes first, so that no start of systemd-resolved falls between the two.
+		// Start watching first, so that a restart of systemd-resolved right after SplitDNS is not missed.
 		f.unwatch()
 		f.unwatch, err = f.Host.WatchSplitDNS(func() { f.Core.Queue.Add(kindHost, "") })
 		errs = append(errs, err, f.Host.SplitDNS(ctx, hostLink(sb), gateway.Addr(), domains))

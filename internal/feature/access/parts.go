@@ -11,13 +11,15 @@ import (
 )
 
 const (
-	// peerNumbers is how many /30 subnets peers have in 198.19.0.0/17, a part of the benchmarking range (RFC 2544) that no LAN uses.
+	// peerNumbers is the number of /30 peer subnets in 198.19.0.0/17, part of the benchmarking range (RFC 2544), which
+	// no LAN uses.
 	peerNumbers = 1 << 13
-	// peerMTU is WireGuard's usual one, for a path of 1500 bytes.
+	// peerMTU is WireGuard's usual MTU for a path MTU of 1500 bytes.
 	peerMTU = 1420
 )
 
-// gatewayOf returns the sandbox's addresses on the link to its client, which has the next ones.
+// gatewayOf returns an access sandbox's addresses on the link to its client. The client has the next address of each
+// family.
 func gatewayOf(a cnm.Access) (four, six netip.Prefix) {
 	if four, six = netstate.HostGateway(); a.Kind == cnm.AccessHost {
 		return four, six
@@ -28,7 +30,7 @@ func gatewayOf(a cnm.Access) (four, six netip.Prefix) {
 	return netip.PrefixFrom(netip.AddrFrom4([4]byte{198, 19, high, low}), four.Bits()), netip.PrefixFrom(netip.AddrFrom16(address), six.Bits())
 }
 
-// clientLink is the link in the sandbox that leads to its client.
+// clientLink returns the name of the link, inside an access sandbox, that connects it to its client.
 func clientLink(sb *cnm.Sandbox) string {
 	if sb.Access.Kind == cnm.AccessHost {
 		return "host0"
@@ -36,10 +38,10 @@ func clientLink(sb *cnm.Sandbox) string {
 	return netstate.WireGuardPrefix + sb.ID[:12]
 }
 
-// hostLink is the host's end of that link, for host access.
+// hostLink returns the name of the host's end of the veth pair to the host access sandbox.
 func hostLink(sb *cnm.Sandbox) string { return netstate.VethPrefix + sb.ID[:11] }
 
-// reach is what the networks of a sandbox have in common.
+// reach summarizes the networks of an access sandbox: their subnets, whether any has IPv6, and the lowest MTU.
 type reach struct {
 	subnets []netip.Prefix
 	ipv6    bool
@@ -84,7 +86,8 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) (out []netstate.Part, err er
 	return out, nil
 }
 
-// gateways returns the sandbox's addresses in the families that its networks have. IPv4 is always there, for DNS.
+// gateways returns the sandbox's gateway addresses for the families that its networks use. IPv4 is always included, for
+// DNS.
 func (r reach) gateways(sb *cnm.Sandbox) []netip.Prefix {
 	four, six := gatewayOf(sb.Access)
 	if r.ipv6 {
@@ -114,7 +117,8 @@ func (r reach) inside(sb *cnm.Sandbox) netstate.Part {
 	return part
 }
 
-// onHost routes the networks to the sandbox. The host forwards nothing that way, so neither its LAN nor its other containers get in.
+// onHost returns the host's link and routes from the networks' subnets to the sandbox. Forwarding to that link is
+// blocked, so neither the LAN nor other containers can use it.
 func (r reach) onHost(sb *cnm.Sandbox) netstate.Part {
 	link := hostLink(sb)
 	part := netstate.Part{

@@ -19,10 +19,11 @@ import (
 )
 
 const (
-	// keyPeers is where this host's store has the peers, in format peersVersion.
+	// keyPeers is the local store key of the peer list, and peersVersion is its format version.
 	keyPeers     = "peers"
 	peersVersion = 1
-	// firstPeerPort is the one after WireGuard's usual port, which the host may use itself.
+	// firstPeerPort is the first UDP port tried for a peer. It skips WireGuard's usual port, which the host may use
+	// itself.
 	firstPeerPort = 51821
 	mostPeers     = 256
 )
@@ -34,7 +35,8 @@ type storedPeer struct {
 	Number  uint16             `json:"number"`
 }
 
-// Load reads the stored peers, once the records are loaded, and queues what these and the networks need.
+// Load reads the stored peers, and queues the setup of their sandboxes and of host access. Call it after the records
+// are loaded.
 func (f *Feature) Load(ctx context.Context) {
 	f.Core.Queue.Add(kindHost, "")
 	if peers, err := f.load(ctx); err != nil || len(peers)+len(f.sandboxes(cnm.AccessPeer)) > 0 {
@@ -42,7 +44,7 @@ func (f *Feature) Load(ctx context.Context) {
 	}
 }
 
-// load returns the peers in a list that the caller may change. It reads the store until that has worked once.
+// load returns a copy of the peer list. It reads the store until one read has succeeded, and then uses the cache.
 func (f *Feature) load(ctx context.Context) (peers []storedPeer, err error) {
 	if known := f.peers.Load(); known != nil {
 		return slices.Clone(*known), nil
@@ -78,7 +80,7 @@ func (f *Feature) save(ctx context.Context, peers []storedPeer) error {
 	return err
 }
 
-// AddPeer lets a client in. It is stored last, so that nothing stays of a call that fails or is killed.
+// AddPeer adds a WireGuard client. The peer is stored last, so that a failed or interrupted call leaves nothing behind.
 func (f *Feature) AddPeer(ctx context.Context, draft cluster.Client) error {
 	f.changing.Lock()
 	defer f.changing.Unlock()
@@ -136,7 +138,8 @@ func (f *Feature) checkPeer(draft cluster.Client, others []storedPeer) error {
 	return cnm.CheckNewName("peer", draft.Name)
 }
 
-// allocate chooses a peer's port, key and tunnel addresses. These are random, so that one laptop can be a peer of several hosts.
+// allocate chooses a peer's port, key and tunnel addresses. The addresses are random, so that one laptop can be a peer
+// of several hosts.
 func (f *Feature) allocate(ctx context.Context, draft cluster.Client, others []storedPeer) (p storedPeer, err error) {
 	draft.Created = time.Now().UTC().Truncate(time.Millisecond)
 	p = storedPeer{Client: draft, Number: rand.N[uint16](peerNumbers)} //nolint:gosec // it is no secret
@@ -186,7 +189,7 @@ func (f *Feature) RemovePeer(ctx context.Context, name string) error {
 	if err := f.save(ctx, slices.Delete(peers, i, i+1)); err != nil {
 		return err
 	}
-	f.Core.Queue.Add(kindPeers, "") // which tries again if this fails
+	f.Core.Queue.Add(kindPeers, "") // the queue retries if the deletion below fails
 	return f.deleteSandbox(context.WithoutCancel(ctx), f.sandboxes(cnm.AccessPeer)[name])
 }
 

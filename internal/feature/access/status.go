@@ -16,12 +16,13 @@ type PeerStatus struct {
 	cluster.Client
 	Networks []*cnm.Network
 	HostKey  cluster.PublicKey
-	// Addresses are the client's in the tunnel, and Routes what it sends there. DNS is among them.
+	// Addresses are the client's tunnel addresses, and Routes the prefixes that it routes into the tunnel. Routes
+	// includes the address DNS.
 	Addresses []netip.Addr
 	Routes    []netip.Prefix
 	DNS       netip.Addr
 	MTU       int
-	// Handshake is the latest one since the link was created; zero if there was none.
+	// Handshake is the time of the latest handshake since the link was created; zero if there was none.
 	Handshake time.Time
 }
 
@@ -40,7 +41,7 @@ func (f *Feature) Peers(ctx context.Context) ([]PeerStatus, error) {
 			}
 		}
 		if sb := sandboxes[p.Name]; sb != nil {
-			// What fails here fails in the queue too, which doctor reports.
+			// Ignore errors: the queue hits the same ones, and doctor reports them.
 			r, _ := f.reachOf(f.Core.View(), sb)
 			s.MTU = r.mtu
 			if links, unlinked := f.Host.WireGuard(sb.Namespace.Path); unlinked == nil {
