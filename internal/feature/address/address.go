@@ -1,5 +1,4 @@
-// Package address is the feature that gives networks their subnets, and endpoints their
-// addresses, by address managers.
+// Package address is the feature that allocates subnets for networks and addresses for endpoints, through IPAM drivers.
 package address
 
 import (
@@ -24,14 +23,15 @@ import (
 	"github.com/docker/libnetwork/internal/util/undo"
 )
 
-// Options are what the feature works with.
+// Options holds the feature's dependencies.
 type Options struct {
 	Core      *core.Core
 	Drivers   *providers.Set
 	Container sys.Container
 	// Table knows the subnets that other hosts have routes to. It is nil without a cluster store.
 	Table *store.Table
-	// Host distinguishes this host's endpoints from those of others with the same name, at a DHCP server.
+	// Host is part of DHCP client IDs, to distinguish this host's endpoints from those of other hosts with the same
+	// name.
 	Host   string
 	Events *event.Feature
 	Outbox *outbox.Outbox
@@ -50,13 +50,12 @@ type Feature struct {
 	now     func() time.Time
 }
 
-// New returns the feature. It holds nothing yet.
+// New returns the feature, with no addresses allocated.
 func New(options Options) *Feature {
 	return &Feature{Options: options, held: make(map[string]bool), leases: newLeases(), now: time.Now}
 }
 
-// hold notes that an owner's addresses are allocated, and reports whether that was noted
-// before.
+// hold marks an owner's addresses as allocated, and reports whether they already were.
 func (f *Feature) hold(u *undo.Stack, owner string) (before bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -106,7 +105,7 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 				return err
 			}
 		case f.hold(u, p.Is.Owner()):
-		case c.Here: // a service comes from another host with its addresses
+		case c.Here: // a service taken over from another host keeps its addresses
 		case c.Repair:
 			f.replay(ctx, p.Is.Owner(), func(ctx context.Context) error { return f.restoreEndpoint(ctx, n, p.Is) })
 		default:
@@ -118,8 +117,8 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 	return nil
 }
 
-// announce records, with the change, messages that return allocations to plugins: a plugin may
-// be away.
+// announce adds to the change the outbox messages that release allocations to IPAM plugins, which may be unreachable
+// now.
 func (f *Feature) announce(c *cnm.Change, allocations []*cnm.Message) {
 	for _, m := range allocations {
 		if _, plugin, err := f.Drivers.Manager(m.IPAM); err == nil && plugin != nil {
@@ -128,8 +127,7 @@ func (f *Feature) announce(c *cnm.Change, allocations []*cnm.Message) {
 	}
 }
 
-// replay requests again the addresses of a record. What fails is tried again at the next
-// repair.
+// replay calls do to request a record's addresses again. A failure is logged, and retried at the next repair.
 func (f *Feature) replay(ctx context.Context, owner string, do func(context.Context) error) {
 	if err := do(ctx); err != nil {
 		f.Log.Error("cannot restore addresses; retrying at the next repair", "owner", owner, "error", err)
@@ -137,7 +135,7 @@ func (f *Feature) replay(ctx context.Context, owner string, do func(context.Cont
 	}
 }
 
-// Parts implements cnm.Feature: addresses are the drivers' business.
+// Parts implements cnm.Feature. It returns nothing, because the drivers configure the addresses.
 func (f *Feature) Parts(*cnm.View, *cnm.Change) ([]netstate.Part, error) { return nil, nil }
 
 // Follow implements cnm.Feature.
@@ -157,7 +155,7 @@ func (f *Feature) Follow(ctx context.Context, v *cnm.View, c *cnm.Change) {
 				}
 			}
 			f.dropLease(v, p.Was)
-			if !c.Here || f.Drivers.Shared(n) { // a plugin's addresses go with the service to another host
+			if !c.Here || f.Drivers.Shared(n) { // a plugin's addresses move with the service to its new host
 				f.release(ctx, f.ofEndpoint(n, p.Was), n != nil && n.Dynamic)
 			}
 			f.drop(p.Was.Owner())
@@ -171,8 +169,8 @@ func (f *Feature) Follow(ctx context.Context, v *cnm.View, c *cnm.Change) {
 	}
 }
 
-// release returns allocations to their address managers. A manager that is away gets the
-// message later. If soon is true a plugin gets it in the background: containers of a cluster's manager do not wait for that to go.
+// release returns allocations to their IPAM drivers; an unreachable driver gets the message later. If soon is true,
+// plugins are notified in the background, so that deleting a swarm container does not wait for them.
 func (f *Feature) release(ctx context.Context, allocations []*cnm.Message, soon bool) {
 	for _, m := range allocations {
 		manager, plugin, err := f.Drivers.Manager(m.IPAM)
@@ -214,7 +212,7 @@ func (f *Feature) inUse(m *cnm.Message) bool {
 	v := f.Core.View()
 	for _, n := range v.Networks() {
 		if n.IPAM.Driver != m.IPAM {
-			continue // pools of others may be called the same
+			continue // different IPAM drivers may use the same pool ID
 		}
 		allocations := f.ofNetwork(n, false)
 		for _, ep := range v.EndpointsOf(n.ID) {
@@ -236,21 +234,21 @@ func (f *Feature) ofEndpoint(n *cnm.Network, ep *cnm.Endpoint) []*cnm.Message {
 			out = append(out, &cnm.Message{IPAM: n.IPAM.Driver, Pool: pool, Address: prefix.Addr()})
 		}
 	}
-	if ep.Lease == nil { // which goes back to its server
+	if ep.Lease == nil { // a leased address is returned to its DHCP server instead
 		add(ep.Pool4, ep.IPv4)
 	}
 	add(ep.Pool6, ep.IPv6)
 	return out
 }
 
-// ofNetwork returns what a network has; of one whose copies on other hosts stay only what is
-// this host's.
+// ofNetwork returns a network's allocations, as messages that release them. If here is true, other hosts keep the
+// network, and only this host's own addresses are included.
 func (f *Feature) ofNetwork(n *cnm.Network, here bool) []*cnm.Message {
 	var out []*cnm.Message
 	for _, subnet := range slices.Concat(n.Subnets4, n.Subnets6) {
 		for _, address := range Reserved(subnet) {
 			mine := !here || address == subnet.Host.Addr()
-			if mine && !address.IsUnspecified() { // which stands for no gateway
+			if mine && !address.IsUnspecified() { // the unspecified address means no gateway
 				out = append(out, &cnm.Message{IPAM: n.IPAM.Driver, Pool: subnet.Pool.ID, Address: address})
 			}
 		}
@@ -261,10 +259,10 @@ func (f *Feature) ofNetwork(n *cnm.Network, here bool) []*cnm.Message {
 	return out
 }
 
-// endpoint takes addresses for a new endpoint: those that its draft names, or any.
+// endpoint allocates a new endpoint's addresses: the ones its draft requests, or any free ones.
 func (f *Feature) endpoint(ctx context.Context, u *undo.Stack, c *cnm.Change, n *cnm.Network, ep *cnm.Endpoint) error {
 	if ep.RoundRobin {
-		return nil // the service is found at the addresses of its members
+		return nil // a DNS round-robin service has no VIP
 	}
 	plan, err := f.Drivers.Plan(ctx, n)
 	if err != nil {
@@ -309,10 +307,10 @@ func (f *Feature) endpoint(ctx context.Context, u *undo.Stack, c *cnm.Change, n 
 	return err
 }
 
-// fromMAC returns the address in the network's first subnet that ends with the endpoint's MAC address, which is chosen
-// if it was not. The zero Addr means that the subnet is too small, or that there is none.
+// fromMAC returns the address in the network's first IPv6 subnet that ends with the endpoint's MAC address, choosing a
+// MAC if necessary. It returns the zero Addr if there is no such subnet or it is too small.
 func fromMAC(n *cnm.Network, ep *cnm.Endpoint) (netip.Addr, error) {
-	const free = 128 - 8*len(ep.MAC) // the length of the longest prefix before a MAC address
+	const free = 128 - 8*len(ep.MAC) // the longest prefix that leaves room for a MAC address
 	if len(n.Subnets6) == 0 || n.Subnets6[0].Pool.Prefix.Bits() > free {
 		return netip.Addr{}, nil
 	}

@@ -16,32 +16,31 @@ import (
 	"github.com/docker/libnetwork/internal/util/undo"
 )
 
-// Default is the address manager of networks that name none.
+// Default is the IPAM driver of networks that specify none.
 const Default = cnm.DefaultIPAM
 
-// optionSerial asks an address manager for addresses that were not used lately.
+// optionSerial is the IPAM option that asks for addresses that were not used recently.
 const optionSerial = "com.docker.network.ipam.serial"
 
-// metaGateway is where an address manager puts a gateway of its own choice.
+// metaGateway is the pool metadata key under which an IPAM driver returns a gateway that it chose.
 const metaGateway = "com.docker.network.gateway"
 
-// allocator requests addresses from the address manager of one network, and records how to
-// release them.
+// allocator requests addresses from one network's IPAM driver, and records how to release them.
 type allocator struct {
 	f       *Feature
 	undo    *undo.Stack
 	change  *cnm.Change
 	network *cnm.Network
 	manager cnm.IPAM
-	plugin  bool // the manager is one
+	plugin  bool // the IPAM driver is a plugin
 	plan    cnm.Plan
-	rights  string // of the endpoint, on a network whose addresses hosts share
-	// avoid are what automatic subnets must not overlap, once it has been read.
+	rights  string // the endpoint's RightsOf digest, if hosts share the network's addresses
+	// avoid caches the prefixes that automatic subnets must not overlap. It is valid once observed is true.
 	avoid    []netip.Prefix
 	observed bool
 }
 
-// network fills the subnets of a new network.
+// network allocates the subnets of a new network.
 func (f *Feature) network(ctx context.Context, u *undo.Stack, c *cnm.Change, n *cnm.Network) error {
 	if !n.EnableIPv4 && len(n.IPAM.IPv4) > 0 {
 		return invalid("IPv4 subnet: IPv4 is not enabled on the network")
@@ -64,7 +63,7 @@ func (f *Feature) network(ctx context.Context, u *undo.Stack, c *cnm.Change, n *
 	}
 	a := &allocator{f: f, undo: u, change: c, network: n, manager: manager, plugin: plugin != nil, plan: plan}
 	if len(n.Subnets4)+len(n.Subnets6) > 0 {
-		return a.hostAddresses(ctx) // another host has made the network
+		return a.hostAddresses(ctx) // another host created the network
 	}
 	if n.IPAM.AddressSpace == "" {
 		local, global, err := manager.AddressSpaces(ctx)
@@ -89,8 +88,7 @@ func (f *Feature) network(ctx context.Context, u *undo.Stack, c *cnm.Change, n *
 	return err
 }
 
-// hostAddresses takes the addresses that this host is to have in the subnets of a network that
-// another host has made.
+// hostAddresses allocates this host's own addresses in the subnets of a network that another host created.
 func (a *allocator) hostAddresses(ctx context.Context) error {
 	if !a.plan.Host {
 		return nil
@@ -107,7 +105,7 @@ func (a *allocator) hostAddresses(ctx context.Context) error {
 	return nil
 }
 
-// subnets allocates one pool for each configuration; none means one of any kind.
+// subnets allocates one pool for each configuration, or one automatic pool if there are none.
 func (a *allocator) subnets(ctx context.Context, confs []cnm.PoolConfig, ipv6 bool) ([]cnm.Subnet, error) {
 	if len(confs) == 0 {
 		confs = []cnm.PoolConfig{{}}
@@ -181,9 +179,8 @@ func (a *allocator) pool(ctx context.Context, request cnm.PoolRequest) (cnm.Pool
 
 func holder(n *cnm.Network) string { return fmt.Sprintf("network %q", n.Name) }
 
-// secure makes sure that an allocation is released if the change fails. A plugin keeps it if
-// this process is killed, so the message that releases it is recorded as soon as the
-// allocation is known.
+// secure ensures that an allocation is released if the change fails. A plugin would keep the allocation if this process
+// is killed, so its release message is stored as soon as the allocation is known.
 func (a *allocator) secure(ctx context.Context, m *cnm.Message) error {
 	release := func(ctx context.Context) error { return giveBack(ctx, a.manager, m) }
 	if !a.plugin {
@@ -197,7 +194,7 @@ func (a *allocator) secure(ctx context.Context, m *cnm.Message) error {
 	return nil
 }
 
-// gateway takes the address that was asked for, or that came with the pool, or any.
+// gateway allocates a subnet's gateway: the requested address, the one that came with the pool, or any free one.
 func (a *allocator) gateway(ctx context.Context, conf cnm.PoolConfig, pool cnm.Pool) (netip.Prefix, error) {
 	if text := pool.Meta[metaGateway]; text != "" && !conf.Gateway.IsValid() {
 		gateway, err := netip.ParsePrefix(text)
@@ -296,8 +293,9 @@ func Reserved(subnet cnm.Subnet) []netip.Addr {
 	return out
 }
 
-// usedPrefixes returns the prefixes that an automatic subnet must avoid: the host's routes, and the subnets of all networks. The host has
-// no route to an overlay network, but one container may be in both that and the new network.
+// usedPrefixes returns the prefixes that an automatic subnet must avoid: the host's routes, and the subnets of all
+// networks. The host has no route to an overlay network, but a container may be attached to both it and the new
+// network.
 func (f *Feature) usedPrefixes(ctx context.Context) ([]netip.Prefix, error) {
 	out, err := f.Container.Prefixes(ctx, "")
 	for _, n := range f.Core.View().Networks() {

@@ -12,26 +12,26 @@ import (
 )
 
 const (
-	// lingering is how long a lease is kept whose endpoint has gone. Most programs that restart a container delete its
-	// endpoint and make it again: it then has the same address, and the server need not make sure that it is free.
+	// lingering is how long a DHCP lease is kept after its endpoint is deleted. Most tools restart a container by
+	// deleting and re-creating its endpoint, which then gets the same address without the server having to probe it.
 	lingering = 30 * time.Second
-	// mostIdle bounds the time between two looks at the leases. A host that sleeps does not count it.
+	// mostIdle is the longest interval between two checks of the leases. It is bounded because timers do not run while
+	// the host is suspended.
 	mostIdle = time.Minute
-	// An attempt to renew that has failed is repeated after half of the time that is left (RFC 2131 section 4.4.5), within
-	// these bounds.
+	// A failed renewal is retried after half of the remaining lease time (RFC 2131 section 4.4.5), within these bounds.
 	leastRetry, mostRetry = 5 * time.Second, 10 * time.Minute
-	// endedRetry is between attempts when no time is left.
+	// endedRetry is the interval between renewal attempts after a lease has expired.
 	endedRetry = 30 * time.Second
 )
 
-// leases are what the records do not say of leases.
+// leases holds the DHCP lease state that is not stored in records.
 type leases struct {
-	wake chan struct{} // has room for one: there is a new lease
+	wake chan struct{} // capacity 1; signals a new lease
 
 	mu sync.Mutex // guards what follows
-	// retry is when a lease is asked for again that could not be renewed, by the endpoint's id.
+	// retry holds the time of the next attempt for leases whose renewal failed, by endpoint ID.
 	retry map[string]time.Time
-	// gone are leases without an endpoint, by the client's id.
+	// gone holds the leases of recently deleted endpoints, by client ID.
 	gone map[string]gone
 }
 
@@ -70,7 +70,8 @@ func (l *leases) linger(lease cnm.Lease, now time.Time) {
 	l.gone[lease.ClientID] = gone{lease, now}
 }
 
-// again asks for the lease that a client had a moment ago.
+// again renews the lease that a recently deleted endpoint with the same client ID had. It returns NotFound if there is
+// none that fits.
 func (l *leases) again(ctx context.Context, lender cnm.Lender, wanted cnm.Lease) (cnm.Lease, error) {
 	l.mu.Lock()
 	had, is := l.gone[wanted.ClientID]
@@ -85,7 +86,7 @@ func (l *leases) again(ctx context.Context, lender cnm.Lender, wanted cnm.Lease)
 	return lender.Lease(ctx, had.lease)
 }
 
-// expired takes out the leases whose endpoints have gone before a time.
+// expired removes and returns the leases whose endpoints were deleted before the given time.
 func (l *leases) expired(before time.Time) (out []cnm.Lease) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -98,9 +99,9 @@ func (l *leases) expired(before time.Time) (out []cnm.Lease) {
 	return out
 }
 
-// KeepLeases renews the leases of all endpoints until ctx is done, and gives back those of endpoints that have gone. There
-// is one goroutine while nothing is to be done, and one round at a time for each link of the host: a server that does not
-// answer delays nobody else.
+// KeepLeases renews all endpoints' DHCP leases, and releases those of deleted endpoints, until ctx is done. Each host
+// interface has at most one renewal round at a time, in its own goroutine, so that an unresponsive server delays no
+// other segment.
 func (f *Feature) KeepLeases(ctx context.Context) {
 	var rounds sync.WaitGroup
 	busy, done := make(map[string]bool), make(chan string)
@@ -136,7 +137,8 @@ func (f *Feature) KeepLeases(ctx context.Context) {
 	}
 }
 
-// dueLeases returns the endpoints whose leases are to be renewed, by link, and how long there is nothing else to do.
+// dueLeases returns the endpoints whose leases are due for renewal, by host interface, and the time until the next
+// check.
 func (f *Feature) dueLeases() (due map[string][]*cnm.Endpoint, wait time.Duration) {
 	due, wait = make(map[string][]*cnm.Endpoint), mostIdle
 	now := f.now()
@@ -172,7 +174,7 @@ func (f *Feature) giveLeasesBack(ctx context.Context, before time.Time) {
 	}
 }
 
-// renew asks for an endpoint's lease again. The container has another address at once if it is to have one.
+// renew renews an endpoint's lease. If the server assigns a different address, the container gets it immediately.
 func (f *Feature) renew(ctx context.Context, ep *cnm.Endpoint) {
 	n := f.Core.View().Network(ep.NetworkID)
 	if n == nil || ctx.Err() != nil {
@@ -186,7 +188,7 @@ func (f *Feature) renew(ctx context.Context, ep *cnm.Endpoint) {
 	if err == nil {
 		err = f.Core.EditEndpoint(ctx, ep.ID, func(is *cnm.Endpoint) error {
 			if is.Lease == nil || is.Lease.ClientID != lease.ClientID {
-				return cnm.Conflict // it has changed meanwhile
+				return cnm.Conflict // the endpoint changed meanwhile
 			}
 			return accept(f.Core.View(), n, is, &lease)
 		})
@@ -205,7 +207,7 @@ func (f *Feature) renew(ctx context.Context, ep *cnm.Endpoint) {
 	f.failed(ctx, n, ep, err)
 }
 
-// failed notes that a lease could not be renewed. When it ends, that is told once.
+// failed schedules the next attempt after a failed renewal. If the lease has expired, it reports that once.
 func (f *Feature) failed(ctx context.Context, n *cnm.Network, ep *cnm.Endpoint, err error) {
 	now, wait := f.now(), endedRetry
 	if errors.Is(err, cnm.Forbidden) && !ep.Lease.Ended(now) {
@@ -215,7 +217,7 @@ func (f *Feature) failed(ctx context.Context, n *cnm.Network, ep *cnm.Endpoint, 
 			f.Log.Error("record that a lease has ended", "endpoint", ep.Name, "error", err)
 		}
 		f.leases.retryAt(ep.ID, now.Add(wait))
-		return // the refusal has been told
+		return // the refusal was already reported
 	}
 	if left := ep.Lease.End.Sub(now); left > 0 {
 		wait = min(max(left/2, leastRetry), left, mostRetry)

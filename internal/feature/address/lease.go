@@ -15,11 +15,11 @@ import (
 	"github.com/docker/libnetwork/internal/util/undo"
 )
 
-// longestClientID is what fits into the option, in bytes, behind its type (RFC 2132 section 9.14).
+// longestClientID is the maximum length in bytes of a DHCP client ID after its type byte (RFC 2132 section 9.14).
 const longestClientID = 254
 
-// clientID is how a DHCP server knows an endpoint: it is the same for the next one of that name in that network, which so
-// gets the same address. One that was renamed keeps its id.
+// clientID returns an endpoint's DHCP client ID. It depends on the names of the network and the endpoint, so a
+// re-created endpoint gets the same address. A renamed endpoint keeps its original ID.
 func (f *Feature) clientID(v *cnm.View, n *cnm.Network, ep *cnm.Endpoint) string {
 	id := strings.Join([]string{n.Name, ep.Name, f.Host}, "/")
 	if slices.ContainsFunc(v.EndpointsOf(n.ID), func(other *cnm.Endpoint) bool { return other.Lease != nil && other.Lease.ClientID == id }) {
@@ -31,7 +31,7 @@ func (f *Feature) clientID(v *cnm.View, n *cnm.Network, ep *cnm.Endpoint) string
 	return id
 }
 
-// borrow takes an address for a new endpoint from a server in the LAN. The view is that of after the change.
+// borrow leases an address for a new endpoint from the LAN's DHCP server. v shows the state after the change.
 func (f *Feature) borrow(ctx context.Context, u *undo.Stack, v *cnm.View, lender cnm.Lender, segment cnm.Segment, n *cnm.Network, ep *cnm.Endpoint) error {
 	wanted := cnm.Lease{Segment: segment, ClientID: f.clientID(v, n, ep)}
 	if want := ep.IPv4.Addr(); want.IsValid() {
@@ -45,7 +45,7 @@ func (f *Feature) borrow(ctx context.Context, u *undo.Stack, v *cnm.View, lender
 		wanted.HostName = ep.Name
 	}
 	if !segment.OneMAC {
-		if ep.MAC.IsZero() { // servers that do not heed the client's id go by the MAC address
+		if ep.MAC.IsZero() { // keep the MAC stable, for servers that ignore the client ID
 			sum := sha256.Sum256([]byte(wanted.ClientID))
 			ep.MAC = linkoption.Local(sum[:])
 		}
@@ -58,7 +58,7 @@ func (f *Feature) borrow(ctx context.Context, u *undo.Stack, v *cnm.View, lender
 	if err != nil {
 		return err
 	}
-	// A lease of no use ends by itself: to give it back might end that of another endpoint with the same address.
+	// Let an unusable lease expire: releasing it could end the lease of another endpoint with the same address.
 	if err := accept(v, n, ep, &lease); err != nil {
 		return err
 	}
@@ -66,8 +66,8 @@ func (f *Feature) borrow(ctx context.Context, u *undo.Stack, v *cnm.View, lender
 	return nil
 }
 
-// accept puts a lease into an endpoint's record. The server has a say on the address only, and not on one that another
-// container of the host has: subnet and gateway are the network's.
+// accept writes a lease into an endpoint's record. Only the address is taken from the server, and it is rejected if
+// another container on this host has it. The subnet and gateway remain the network's.
 func accept(v *cnm.View, n *cnm.Network, ep *cnm.Endpoint, lease *cnm.Lease) error {
 	subnet, address := n.Subnets4[0], lease.Address.Addr()
 	for _, other := range v.Endpoints() {
@@ -79,7 +79,7 @@ func accept(v *cnm.View, n *cnm.Network, ep *cnm.Endpoint, lease *cnm.Lease) err
 		return cnm.E("", cnm.Conflict, fmt.Errorf("address %s of DHCP server %s: not usable for containers in subnet %s with gateway %s; if the LAN was renumbered, re-create the network",
 			lease.Address, lease.Server, subnet.Pool.Prefix, subnet.Gateway.Addr()))
 	}
-	ep.Published = slices.Clone(ep.Published) // the record that it is from is not to change
+	ep.Published = slices.Clone(ep.Published) // the slice is shared with the published record
 	for i, port := range ep.Published {
 		if port.IP == ep.IPv4.Addr() {
 			ep.Published[i].IP = address
@@ -89,8 +89,8 @@ func accept(v *cnm.View, n *cnm.Network, ep *cnm.Endpoint, lease *cnm.Lease) err
 	return nil
 }
 
-// rejoin makes sure of the address of an endpoint that comes into a container again, if its lease was not renewed
-// meanwhile, as while no engine ran.
+// rejoin renews an overdue lease when its endpoint joins a container, for example after a period in which no engine
+// ran.
 func (f *Feature) rejoin(ctx context.Context, n *cnm.Network, p cnm.Pair[cnm.Endpoint]) error {
 	if !cnm.Joins(p) || !p.Is.Lease.Due(f.now()) {
 		return nil
@@ -101,7 +101,7 @@ func (f *Feature) rejoin(ctx context.Context, n *cnm.Network, p cnm.Pair[cnm.End
 	}
 	lease, err := f.renewed(ctx, lender, n, p.Is)
 	if errors.Is(err, cnm.Timeout) && !p.Is.Lease.Ended(f.now()) {
-		return nil // it is the endpoint's until then (RFC 2131 section 3.2)
+		return nil // the address stays valid until the lease expires (RFC 2131 section 3.2)
 	}
 	if err != nil {
 		return err
@@ -121,14 +121,14 @@ func (f *Feature) lender(n *cnm.Network) (cnm.Lender, error) {
 	return lender, nil
 }
 
-// renewed returns the lease of an endpoint as the server grants it now. If the server refuses the address, it is one of
-// another address; Forbidden says that there is none that the network can use.
+// renewed asks the server to renew an endpoint's lease. If the server refuses the address, it requests a new lease
+// instead. Forbidden means that no address usable in the network was offered.
 func (f *Feature) renewed(ctx context.Context, lender cnm.Lender, n *cnm.Network, ep *cnm.Endpoint) (cnm.Lease, error) {
 	lease, err := lender.Lease(ctx, *ep.Lease)
 	if !errors.Is(err, cnm.Forbidden) {
 		return lease, err
 	}
-	if !ep.Lease.Ended(f.now()) { // or it has been told
+	if !ep.Lease.Ended(f.now()) { // an expired lease was already reported
 		f.tell(n, ep, err.Error())
 	}
 	fresh := *ep.Lease
@@ -143,13 +143,13 @@ func (f *Feature) renewed(ctx context.Context, lender cnm.Lender, n *cnm.Network
 	return lease, cnm.E("", cnm.Forbidden, fmt.Errorf("%w; and there is no other: %w", err, another))
 }
 
-// tell reports what has become of a lease.
+// tell logs a change in a lease's state, and emits an event for it.
 func (f *Feature) tell(n *cnm.Network, ep *cnm.Endpoint, what string) {
 	f.Log.Warn("DHCP lease", "endpoint", ep.Name, "network", n.Name, "what", what)
 	f.Events.Add(event.Event{Type: event.Endpoint, Action: event.Lease, ID: ep.ID, Name: ep.Name, Network: n.Name, NetworkID: n.ID, SandboxID: ep.SandboxID, Detail: what})
 }
 
-// dropLease gives the lease of an endpoint that has gone back, after a while.
+// dropLease schedules the release of a deleted endpoint's lease, unless another endpoint has taken it over.
 func (f *Feature) dropLease(v *cnm.View, ep *cnm.Endpoint) {
 	if ep.Lease == nil || slices.ContainsFunc(v.EndpointsOf(ep.NetworkID), func(other *cnm.Endpoint) bool {
 		return other.Lease != nil && other.Lease.ClientID == ep.Lease.ClientID

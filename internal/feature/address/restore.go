@@ -10,9 +10,9 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// An address manager of this build keeps nothing: after a restart it gets its allocations
-// again, as requests for given addresses. An address manager in another process remembers
-// them, or wants the requests too, and claims in a store of several hosts are still there.
+// Built-in IPAM drivers keep no state: after a restart their allocations are replayed as requests for specific
+// addresses. An IPAM plugin either remembers its allocations or asks for the same replay, and claims in the cluster
+// store persist.
 
 func (f *Feature) restoreNetwork(ctx context.Context, n *cnm.Network) error {
 	manager, plugin, err := f.Drivers.Manager(n.IPAM.Driver)
@@ -41,8 +41,8 @@ func (f *Feature) restoreEndpoint(ctx context.Context, n *cnm.Network, ep *cnm.E
 	return replayEndpoint(ctx, manager, ep)
 }
 
-// Replay requests again, from an address manager, all that the records of these networks have
-// of it. Networks that are gone by then are left out.
+// Replay repeats to an IPAM driver the requests for all pools and addresses recorded for these networks. Networks
+// deleted meanwhile are skipped.
 func (f *Feature) Replay(ctx context.Context, manager cnm.IPAM, networks []*cnm.Network) error {
 	var errs []error
 	for _, n := range networks {
@@ -90,7 +90,7 @@ func replayNetwork(ctx context.Context, manager cnm.IPAM, n *cnm.Network) error 
 func replayEndpoint(ctx context.Context, manager cnm.IPAM, ep *cnm.Endpoint) error {
 	var errs []error
 	replay := func(pool string, prefix netip.Prefix) {
-		if !prefix.IsValid() || pool == "" { // the latter is an address that the driver chose
+		if !prefix.IsValid() || pool == "" { // an address without a pool was chosen by the network driver
 			return
 		}
 		_, err := manager.RequestAddress(ctx, cnm.AddressRequest{PoolID: pool, Address: prefix.Addr(), MAC: ep.MAC, Options: ep.IPAMOptions})

@@ -10,7 +10,7 @@ import (
 	"github.com/docker/libnetwork/internal/ipams/builtin"
 )
 
-// SubnetUse is the state of a subnet's addresses.
+// SubnetUse describes the address usage of one subnet.
 type SubnetUse struct {
 	Pool netip.Prefix
 	// Range, if valid, is the part of the pool that automatic addresses come from.
@@ -18,31 +18,31 @@ type SubnetUse struct {
 	Gateway netip.Addr
 	// Holders are sorted by address.
 	Holders []Holder
-	// Available counts the addresses that an endpoint can still get without asking for one. The
-	// largest uint64 stands for that or more; Known is false if the IPAM driver does not report it.
+	// Available counts the addresses left for automatic allocation, capped at the maximum uint64. Known is false if the
+	// IPAM driver does not report it.
 	Available uint64
 	Known     bool
 }
 
-// Holder is what holds an address.
+// Holder identifies what an allocated address is used by.
 type Holder struct {
 	Address netip.Addr
 	// Kind is "gateway", "auxiliary" or "endpoint".
 	Kind string
-	// Name is that of the endpoint, or of the auxiliary address; ID is the endpoint's.
+	// Name is the name of the endpoint or auxiliary address, and ID is the endpoint's ID.
 	Name, ID string
 	// Container is the id of the container whose sandbox the endpoint is in, if it is on this host.
 	Container string
-	// Host is the id of another host's engine that has the endpoint; empty for this one's.
+	// Host is the engine ID of the endpoint's host; empty for this host.
 	Host string
 }
 
-// poolStatus is what an IPAM driver may report about its pools.
+// poolStatus is implemented by IPAM drivers that can report a pool's usage.
 type poolStatus interface {
 	Status(poolID string) (builtin.Status, error)
 }
 
-// Use returns the state of a network's addresses, one entry for each subnet, IPv4 first.
+// Use returns the address usage of each of a network's subnets, IPv4 first.
 func (f *Feature) Use(n *cnm.Network) ([]SubnetUse, error) {
 	v := f.Core.View()
 	manager, _, err := f.Drivers.Manager(n.IPAM.Driver)
@@ -50,7 +50,7 @@ func (f *Feature) Use(n *cnm.Network) ([]SubnetUse, error) {
 		return nil, err
 	}
 	teller, tells := manager.(poolStatus)
-	tells = tells && !f.Drivers.Shared(n) // the store that hosts share is not asked for this
+	tells = tells && !f.Drivers.Shared(n) // avoid a query to the cluster store
 	holders := endpointHolders(v, n)
 	var out []SubnetUse
 	for _, subnet := range slices.Concat(n.Subnets4, n.Subnets6) {
