@@ -16,18 +16,18 @@ import (
 	"github.com/docker/libnetwork/internal/util/undo"
 )
 
-// Options of a network that concern announcements. The network's driver has checked them.
+// Network options that configure announcements. The network's driver has already validated them.
 const (
 	optCount    = "com.docker.network.advertise_addr_nmsgs"
 	optInterval = "com.docker.network.advertise_addr_ms"
 )
 
-// Settings are how often addresses are announced, and how far apart, unless the network says
-// otherwise.
+// Settings holds the default number of announcements per address, and the interval between them. Network options
+// override them.
 type Settings struct {
 	Count    int
 	Interval time.Duration
-	// AtOnce announces each address once, before the operation returns: the process ends then.
+	// AtOnce sends a single announcement before the operation returns, for processes that exit right afterwards.
 	AtOnce bool
 }
 
@@ -36,16 +36,16 @@ type Feature struct {
 	container sys.Container
 	settings  Settings
 	log       *slog.Logger
-	// run starts what goes on until the context that it gets is done.
+	// run starts a background goroutine, whose context is cancelled when the engine closes.
 	run func(func(context.Context))
 
 	mu    sync.Mutex // guards what follows
 	quiet map[string]context.CancelFunc
-	// histories are by network ID.
+	// histories holds each network's address history, by network ID.
 	histories map[string]*history
 }
 
-// New returns the feature. Run starts a goroutine that ends with the controller.
+// New returns the feature. run must start a goroutine that ends with the controller.
 func New(container sys.Container, settings Settings, run func(func(context.Context)), log *slog.Logger) *Feature {
 	return &Feature{
 		container: container, settings: settings, run: run, log: log,
@@ -102,7 +102,7 @@ func (f *Feature) start(ctx context.Context, v *cnm.View, ep *cnm.Endpoint) {
 	announce := func(ctx context.Context) bool {
 		err := f.container.Announce(ctx, sb.Namespace.Path, ep.Interface, addresses)
 		if err != nil && ctx.Err() == nil {
-			// The container may be gone, and neighbours learn the addresses in time.
+			// Not worth a warning: the container may be gone, and neighbours will learn the addresses anyway.
 			f.log.Debug("announce addresses", "namespace", sb.Namespace.Path, "link", ep.Interface, "error", err)
 		}
 		return err == nil
@@ -130,7 +130,7 @@ func (f *Feature) start(ctx context.Context, v *cnm.View, ep *cnm.Endpoint) {
 	})
 }
 
-// settingsOf returns the network's own settings over those of all.
+// settingsOf returns the default settings, overridden by the network's options.
 func (f *Feature) settingsOf(n *cnm.Network) Settings {
 	settings := f.settings
 	if n == nil {

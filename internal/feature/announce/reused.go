@@ -8,14 +8,16 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// maxReleased is how many addresses a history holds besides those that were in use when it began. An IPv6 subnet never runs out.
+// maxReleased is how many addresses a history may hold beyond those in use when it started. It is needed because an
+// IPv6 subnet never runs out of new addresses.
 const maxReleased = 1 << 14
 
-// history holds the last MAC address of each IP address of a network, released ones too: this host's containers may have it cached.
+// history holds the last MAC address of each IP address in a network. It includes released addresses, which this host's
+// containers may still have cached.
 type history struct {
 	macs map[netip.Addr]netstate.MAC
-	// older are the IDs of local endpoints that joined before the history began, as before a restart of the daemon. They may have
-	// cached addresses that are not in it.
+	// older holds the IDs of local endpoints that joined before the history started, for example before a daemon
+	// restart. They may have cached addresses that are not in it.
 	older map[string]bool
 	// limit is the size at which the history is dropped; zero until it is seeded.
 	limit int
@@ -50,7 +52,7 @@ func (h *history) seed(v *cnm.View, networkID string) {
 	h.limit = len(h.macs) + maxReleased
 }
 
-// announcements are MAC addresses by bridge and IP address.
+// announcements holds the MAC addresses to announce, by bridge and IP address.
 type announcements map[string]map[netip.Addr]netstate.MAC
 
 func (a announcements) add(bridge string, address netip.Addr, mac netstate.MAC) {
@@ -60,8 +62,9 @@ func (a announcements) add(bridge string, address netip.Addr, mac netstate.MAC) 
 	a[bridge][address] = mac
 }
 
-// announceReused announces the addresses that have a new MAC address and whose containers cannot reach local caches themselves.
-// A bridge passes no ARP or neighbour discovery to its VXLAN link, and we send nothing inside a runtime's namespace.
+// announceReused announces, on the bridge, addresses that now have a different MAC and whose containers cannot announce
+// it to local neighbours themselves. A bridge passes no ARP or neighbour discovery to its VXLAN link, and we send
+// nothing from inside a runtime's namespace.
 func (f *Feature) announceReused(ctx context.Context, v *cnm.View, c *cnm.Change) {
 	for bridge, macs := range f.reused(v, c) {
 		if err := f.container.AnnounceOnBridge(ctx, bridge, macs); err != nil && ctx.Err() == nil {
