@@ -1,6 +1,6 @@
-// Package attach is the feature that connects containers: it makes their namespaces, and has
-// drivers say which links, addresses and rules networks and endpoints need. Which endpoint gives
-// a sandbox its default route is decided here.
+// Package attach is the feature that connects containers to networks. It creates their namespaces, collects the links,
+// addresses and firewall intents that drivers require for networks and endpoints, and chooses the endpoint that
+// provides each sandbox's default route.
 package attach
 
 import (
@@ -26,8 +26,8 @@ type Feature struct {
 	drivers *providers.Set
 	paths   Paths
 	log     *slog.Logger
-	// parents has room for one: the operation that brings a network to a parent, or takes it
-	// from there.
+	// parents is a lock (capacity 1), held by the operation that attaches a network to a shared parent link or detaches
+	// it.
 	parents chan struct{}
 }
 
@@ -79,7 +79,8 @@ func (f *Feature) findGone(ctx context.Context, v *cnm.View, c *cnm.Change) erro
 	return nil
 }
 
-// network claims the host's links of a new network, and checks that it can be there.
+// network claims the host link names of a new network, and checks that its subnets and parent links do not conflict
+// with others.
 func (f *Feature) network(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change, p cnm.Pair[cnm.Network]) error {
 	if p.Was != nil {
 		return nil
@@ -108,7 +109,7 @@ func (f *Feature) network(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 
 func ofLink(name string) string { return "link/" + name }
 
-// hostLinks are the names of those links of the host that are the network's alone.
+// hostLinks returns the names of the host links that belong to this network alone.
 func hostLinks(n *cnm.Network, parts []netstate.Part) []string {
 	var names []string
 	for _, p := range parts {
@@ -123,7 +124,7 @@ func hostLinks(n *cnm.Network, parts []netstate.Part) []string {
 
 // Load claims the links of networks that were loaded.
 func (f *Feature) Load(v *cnm.View) {
-	var u undo.Stack // the claims stay
+	var u undo.Stack // never unwound: the claims stay
 	for _, n := range v.Networks() {
 		if parts, err := f.drivers.NetworkParts(v, n); err == nil {
 			for _, name := range hostLinks(n, parts) {
@@ -133,7 +134,7 @@ func (f *Feature) Load(v *cnm.View) {
 	}
 }
 
-// sandbox makes the namespace of a new sandbox, or binds the one that it awaited.
+// sandbox creates the namespace of a new sandbox, binds the one that it awaited, or arranges its removal.
 func (f *Feature) sandbox(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change, p cnm.Pair[cnm.Sandbox]) (err error) {
 	namespaces := f.host.Namespaces()
 	switch {
@@ -165,8 +166,8 @@ func (f *Feature) sandbox(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 	return nil
 }
 
-// checkShared refuses the namespace of another sandbox: there is one embedded DNS server in
-// each, and the second would take over the first one's, and remove it when it ends.
+// checkShared returns an error if sb's namespace already belongs to another sandbox. A namespace has one embedded DNS
+// server; the second sandbox would take it over and remove it on deletion.
 func (f *Feature) checkShared(ctx context.Context, v *cnm.View, sb *cnm.Sandbox) error {
 	own, err := f.host.Namespaces().Identity(ctx, sb.Namespace.Path)
 	if err != nil {
@@ -183,8 +184,8 @@ func (f *Feature) checkShared(ctx context.Context, v *cnm.View, sb *cnm.Sandbox)
 	return nil
 }
 
-// endpoint completes an endpoint's draft. A repair completes it anew, since this version or its
-// settings may compute something else than those that made the record.
+// endpoint has the driver fill in an endpoint's draft. A repair does so again, because this version or its settings may
+// give a different result than when the record was created.
 func (f *Feature) endpoint(ctx context.Context, after *cnm.View, c *cnm.Change, p cnm.Pair[cnm.Endpoint]) error {
 	if p.Is == nil {
 		return nil
@@ -225,7 +226,8 @@ func (f *Feature) endpoint(ctx context.Context, after *cnm.View, c *cnm.Change, 
 	return nil
 }
 
-// checkInterface refuses a name that another interface of the container has: the new one would take its place.
+// checkInterface returns an error if another interface of the container has the same name, which the new one would
+// replace.
 func checkInterface(v *cnm.View, ep *cnm.Endpoint) error {
 	for _, other := range v.Members(ep.SandboxID) {
 		if other.ID != ep.ID && other.Interface == ep.Interface && ep.Interface != "" {
@@ -254,16 +256,15 @@ func (f *Feature) Follow(ctx context.Context, v *cnm.View, c *cnm.Change) {
 	}
 }
 
-// forgetConnections prevents that packets for a deleted endpoint reach the container that gets
-// its addresses next.
+// forgetConnections flushes an endpoint's conntrack entries, so that its traffic does not reach the next container with
+// its addresses.
 func (f *Feature) forgetConnections(ep *cnm.Endpoint) {
 	for _, address := range cnm.Addresses(ep) {
 		f.host.Forget(address)
 	}
 }
 
-// forgetter is an additional method of some hosts: it closes what is open in a namespace that
-// stays.
+// forgetter is implemented by hosts that can close their cached sockets in a namespace that is not being deleted.
 type forgetter interface{ Forget(path string) }
 
 // leaveNamespace removes a deleted sandbox's namespace, unless it belongs to another engine.

@@ -14,10 +14,10 @@ import (
 	"github.com/docker/libnetwork/internal/util/atomicfile"
 )
 
-// Paths are the locations of an engine's namespaces and container files, none of which outlive a reboot. No other engine uses them, so
-// whatever has no record there is garbage.
+// Paths are the locations of an engine's namespaces and container files, none of which survive a reboot. No other
+// engine uses them, so whatever has no record there is garbage.
 type Paths struct {
-	// Namespaces is the directory of namespaces. Prefix starts the names of this engine's.
+	// Namespaces is the directory of namespace files, and Prefix is the name prefix of this engine's.
 	Namespaces, Prefix string
 	// Files has one directory for each sandbox.
 	Files string
@@ -66,8 +66,8 @@ func (f *Feature) DraftSandbox(ctx context.Context, draft cnm.Sandbox) (*cnm.San
 	return &draft, nil
 }
 
-// ResolvePaths takes the symbolic links out of the paths that the caller named. From then on none
-// is followed: the folders may belong to the container. Known paths were resolved before.
+// ResolvePaths resolves the symbolic links in the file paths that the caller gave. No link is followed later, because
+// the directories may belong to the container. Paths listed in known were already resolved.
 func ResolvePaths(sb *cnm.Sandbox, known ...string) error {
 	for _, path := range []struct {
 		at      *string

@@ -22,8 +22,8 @@ func lowerMTU(parts []netstate.Part, ep *cnm.Endpoint, namespace string) {
 	}
 }
 
-// leasedRoutes returns the routes that DHCP servers gave a sandbox's endpoints, which are in the order of their rank. A server
-// cannot divert traffic for the subnets that the container is on.
+// leasedRoutes returns the static routes that DHCP servers gave a sandbox's endpoints, which must be in core.Ranked
+// order. Routes into the container's own subnets are ignored, so a server cannot divert that traffic.
 func leasedRoutes(v *cnm.View, ranked []*cnm.Endpoint) (out []netstate.Route) {
 	for _, ep := range ranked {
 		if n := v.Network(ep.NetworkID); ep.Lease == nil || n == nil || n.Internal {

@@ -15,8 +15,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/undo"
 )
 
-// Networks may hang on the same link of the host, their parent. One part of such a network is
-// then the parent, which other networks have too: it goes with the last.
+// Several networks may share one host link as their parent. Each of them then describes the parent as a shared part,
+// which is deleted with the last of them.
 
 // holdParents takes the lock of all parents if the change creates or deletes a network that has one, or changes Self, which
 // describes the shared links of overlay networks. It keeps the lock until the change is committed or rolled back.
@@ -44,12 +44,12 @@ func (f *Feature) holdParents(ctx context.Context, u *undo.Stack, v *cnm.View, c
 	return nil
 }
 
-// hangs reports whether a network has links of the host in common with others, or may have.
+// hangs reports whether a network uses a parent link or shares host links with other networks.
 func hangs(n *cnm.Network, parts []netstate.Part) bool {
 	return len(loads(parts)) > 0 || len(shared(n, parts)) > 0
 }
 
-// loads returns what a network wants links of the host to carry, by their names.
+// loads returns the Load that the parts put on each parent link, by link name.
 func loads(parts []netstate.Part) map[string]netstate.Load {
 	out := make(map[string]netstate.Load)
 	for _, p := range parts {
@@ -62,14 +62,14 @@ func loads(parts []netstate.Part) map[string]netstate.Load {
 	return out
 }
 
-// HasParent reports whether a network's endpoints hang on a link of the host.
+// HasParent reports whether a network's endpoints are children of a host link, as with macvlan.
 func (f *Feature) HasParent(n *cnm.Network) bool {
 	parts, err := f.drivers.Driver(n.Driver).Network(&cnm.Self{}, n) // a parent does not depend on Self
 	return err == nil && len(loads(parts)) > 0
 }
 
-// checkParents refuses a network whose load is incompatible with that of others on the same
-// parent, or of a kind that the kernel does not have.
+// checkParents refuses a network whose links conflict with those of other networks on the same parent interface, or are
+// of a kind that the kernel does not support.
 func (f *Feature) checkParents(v *cnm.View, n *cnm.Network, parts []netstate.Part) error {
 	own := loads(parts)
 	for _, load := range own {
@@ -95,7 +95,7 @@ func (f *Feature) checkParents(v *cnm.View, n *cnm.Network, parts []netstate.Par
 	return nil
 }
 
-// checkLoads says what is wrong with two loads of one parent.
+// checkLoads returns an error if two loads cannot share one parent link.
 func checkLoads(load, there netstate.Load) error {
 	switch {
 	case load.Kind != there.Kind:
@@ -122,9 +122,8 @@ func bridgeOf(parts []netstate.Part) string {
 	return ""
 }
 
-// checkTaken refuses a bridge whose subnet the user chose and the host reaches by another link:
-// the bridge's address would cut the host, or the containers, off from there. Automatic subnets
-// are chosen beside what the host reaches.
+// checkTaken rejects a bridge whose user-chosen subnet the host already reaches through another link, because the
+// bridge's address would cut the host or the containers off from it. Automatic subnets already avoid the host's routes.
 func (f *Feature) checkTaken(ctx context.Context, n *cnm.Network, parts []netstate.Part) error {
 	bridge := bridgeOf(parts)
 	if bridge == "" {
@@ -166,8 +165,8 @@ func reachedBy(by netstate.Route) string {
 	return fmt.Sprintf("the host reaches %s by its link %q", by.Destination, by.Link)
 }
 
-// otherSubnet says how to resolve the conflict. Only in a network that the host itself is on can
-// containers have addresses of that subnet.
+// otherSubnet returns advice for a subnet that conflicts with the route by. It suggests macvlan only if the host is
+// directly attached to that subnet.
 func otherSubnet(by netstate.Route) string {
 	const choose = "choose another subnet"
 	if by.Link == "" || by.Gateway.IsValid() {

@@ -16,7 +16,7 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) ([]netstate.Part, error) {
 		if p.Is != nil {
 			continue
 		}
-		// Parts that other networks use too stay.
+		// Keep the shared parts that other networks still use.
 		if parts, err := f.drivers.NetworkParts(v, p.Was); err == nil {
 			out = append(out, f.ofOthers(v, c, shared(p.Was, parts))...)
 		}
@@ -59,7 +59,7 @@ func (f *Feature) sharedTunnels(v *cnm.View) (out []netstate.Part) {
 	return out
 }
 
-// shared returns the owners of those parts that are not the network's alone.
+// shared returns the owners of the parts that n shares with other networks.
 func shared(n *cnm.Network, parts []netstate.Part) map[string]bool {
 	out := make(map[string]bool)
 	for _, part := range parts {
@@ -70,8 +70,7 @@ func shared(n *cnm.Network, parts []netstate.Part) map[string]bool {
 	return out
 }
 
-// ofOthers returns what networks that the change does not concern have in common with those that
-// it does.
+// ofOthers returns the parts with the given shared owners that networks outside the change still need.
 func (f *Feature) ofOthers(v *cnm.View, c *cnm.Change, shared map[string]bool) []netstate.Part {
 	if len(shared) == 0 {
 		return nil
@@ -95,8 +94,8 @@ func (f *Feature) ofOthers(v *cnm.View, c *cnm.Change, shared map[string]bool) [
 	return out
 }
 
-// Sandbox returns what a sandbox needs with the endpoints that are in it: nothing as long as its
-// namespace is awaited, or if it has none.
+// Sandbox returns the desired kernel state of a sandbox and its endpoints. It is empty while the namespace is awaited,
+// or if there is none.
 func (f *Feature) Sandbox(v *cnm.View, sb *cnm.Sandbox) ([]netstate.Part, error) {
 	if sb.Namespace.Kind == cnm.Awaited || sb.Namespace.Kind == cnm.NoNamespace {
 		return nil, nil
@@ -143,8 +142,8 @@ func (f *Feature) Sandbox(v *cnm.View, sb *cnm.Sandbox) ([]netstate.Part, error)
 	return append(out, own), nil
 }
 
-// sendersAcross lets an endpoint send from the addresses of the sandbox's other endpoints:
-// answers from these leave by the default route.
+// sendersAcross returns the intents that let an endpoint send from the addresses of the sandbox's other endpoints,
+// because replies from those addresses leave by the default route.
 func sendersAcross(ep *cnm.Endpoint, parts []netstate.Part, members []*cnm.Endpoint) []netstate.Intent {
 	var out []netstate.Intent
 	for _, part := range parts {
@@ -165,8 +164,8 @@ func sendersAcross(ep *cnm.Endpoint, parts []netstate.Part, members []*cnm.Endpo
 	return out
 }
 
-// waiting returns the parts with the links for the namespace on the host instead, without
-// addresses or routes: the engine that takes the links sets these.
+// waiting rewrites parts so that the links for namespace are created on the host instead, without addresses or routes.
+// The engine that takes over the links configures those.
 func waiting(parts []netstate.Part, namespace string) []netstate.Part {
 	out := slices.Clone(parts)
 	for i, part := range out {
