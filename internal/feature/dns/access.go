@@ -12,14 +12,14 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// readUpstreams are the host's upstream servers as they were at one time.
+// readUpstreams caches the host's upstream DNS servers, with the time they were read.
 type readUpstreams struct {
 	servers []resolver.Upstream
 	at      time.Time
 }
 
-// hostUpstreams returns the servers that access sandboxes forward to, from the host. They are never systemd-resolved or a
-// server of ours, which would send the query back or answer for other networks.
+// hostUpstreams returns the DNS servers that access sandboxes forward to, from the host's namespace. It excludes
+// systemd-resolved and our own servers, which would loop the query back or answer for other networks.
 func (f *Feature) hostUpstreams() []resolver.Upstream {
 	if known := f.upstreams.Load(); known != nil && time.Since(known.at) < ownFor {
 		return known.servers
@@ -38,8 +38,9 @@ func (f *Feature) hostUpstreams() []resolver.Upstream {
 	return fresh.servers
 }
 
-// servesHost reports whether an address is that of a DNS server that we run for the host. Such a server has names of networks
-// that a container is not on, and forwards the rest to the host's other servers, so a container loses nothing by skipping it.
+// servesHost reports whether server is one of the DNS servers that we run for the host. Such a server knows names in
+// networks that a container is not on, and forwards the rest to the host's other servers, so a container loses nothing
+// by skipping it.
 func (f *Feature) servesHost(server netip.Addr) bool {
 	gateway, _ := netstate.HostGateway()
 	return server.Unmap() == gateway.Addr() || server.Unmap() == f.Outside.Unmap()

@@ -16,8 +16,9 @@ import (
 	"github.com/docker/libnetwork/internal/util/undo"
 )
 
-// A Docker container has Docker's DNS server at 127.0.0.11. Ours runs ahead of it, and passes it the names that are not ours. Docker
-// forwards from the host, past any egress policy, so a confined container is cut off from it and we forward from the host instead.
+// A Docker container has Docker's DNS server at 127.0.0.11. Our server intercepts its queries first, and passes on the
+// names that it does not know. Docker forwards from the host, bypassing egress policies, so a confined container is cut
+// off from Docker's server and we forward from the host instead.
 
 // engineNamespace returns the path of a Docker container's namespace; empty for other sandboxes.
 func engineNamespace(sb *cnm.Sandbox) string {
@@ -28,7 +29,7 @@ func engineNamespace(sb *cnm.Sandbox) string {
 	return path
 }
 
-// redirectMode returns how a Docker container's queries are to be divided between the two servers.
+// redirectMode returns how a Docker container's DNS queries are divided between our server and Docker's.
 func redirectMode(v *cnm.View, sandboxID string) netstate.RedirectMode {
 	sb := v.Sandbox(sandboxID)
 	if engineNamespace(sb) == "" || !asksForServer(v, sb) {
@@ -40,7 +41,7 @@ func redirectMode(v *cnm.View, sandboxID string) netstate.RedirectMode {
 	return netstate.RedirectAhead
 }
 
-// dockerNames returns the names that Docker's server has on a local network; nil if there are none.
+// dockerNames returns the names that Docker's DNS server has for a local network, or nil if there are none.
 func dockerNames(v *cnm.View, networkID string) *resolver.Names {
 	var all []resolver.Record
 	for _, ep := range v.EndpointsOf(networkID) {
@@ -57,7 +58,7 @@ func dockerNames(v *cnm.View, networkID string) *resolver.Names {
 	return resolver.NewNames(all, nil, nil)
 }
 
-// runsAhead reports whether a sandbox is a running Docker container that is to have our server.
+// runsAhead reports whether sb is a running Docker container whose queries our DNS server should intercept.
 func (f *Feature) runsAhead(ctx context.Context, v *cnm.View, sb *cnm.Sandbox) bool {
 	if engineNamespace(sb) == "" || !asksForServer(v, sb) {
 		return false
@@ -66,7 +67,7 @@ func (f *Feature) runsAhead(ctx context.Context, v *cnm.View, sb *cnm.Sandbox) b
 	return alive && err == nil
 }
 
-// steered returns the Docker containers with a server whose redirect a change may alter.
+// steered returns the Docker containers that have our DNS server and whose redirect the change may alter.
 func (f *Feature) steered(v *cnm.View, c *cnm.Change) (out []*box) {
 	ids := c.SandboxIDs()
 	for _, p := range c.Networks {
@@ -85,8 +86,9 @@ func (f *Feature) steered(v *cnm.View, c *cnm.Change) (out []*box) {
 	return out
 }
 
-// reserveRedirects has the redirects written before the change is published, so that no query is judged by newer records than its
-// redirect. A change fails if it would leave a confined container with Docker's server, unless the change is a fact.
+// reserveRedirects arranges for the DNS redirects to be written before the change is published, so that no query is
+// judged by newer records than its redirect. The change fails if a confined container would keep access to Docker's
+// server, unless it is a repair or comes from another host.
 func (f *Feature) reserveRedirects(u *undo.Stack, before, after *cnm.View, c *cnm.Change) {
 	boxes := f.steered(after, c)
 	if len(boxes) == 0 {
@@ -103,7 +105,8 @@ func (f *Feature) reserveRedirects(u *undo.Stack, before, after *cnm.View, c *cn
 	})
 }
 
-// followRedirects writes the redirects again from the newest records: a policy and a container's labels can change at the same time.
+// followRedirects rewrites the redirects from the latest records, because a policy and a container's labels can change
+// concurrently.
 func (f *Feature) followRedirects(v *cnm.View, c *cnm.Change) {
 	if boxes := f.steered(v, c); len(boxes) > 0 {
 		c.Later(func(ctx context.Context) { _ = steerAll(ctx, boxes, f.Core.View) }) // steer logs its errors
@@ -147,8 +150,8 @@ func (b *box) steer(ctx context.Context, view func() *cnm.View) error {
 	return cnm.Wrap("confine the DNS queries of container "+sb.ContainerID, err)
 }
 
-// behind changes a server's options so that it forwards to Docker's server. Queries that an egress policy allows still go to the
-// trusted upstreams.
+// behind changes a DNS server's options so that it forwards to Docker's server. Queries that an egress policy allows
+// still go to the trusted upstreams.
 func (b *box) behind(path string, o *resolver.Options) {
 	docker := []resolver.Upstream{{
 		Address: netip.AddrPortFrom(resolverAddress(), dnsPort), Key: b.id,

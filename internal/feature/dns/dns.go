@@ -1,5 +1,5 @@
-// Package dns is the feature that lets containers find each other, and what is outside, by
-// name: a DNS server for each container, its hosts file and its resolv.conf.
+// Package dns is the feature that provides name resolution for containers: an embedded DNS server for each one, its
+// hosts file and its resolv.conf.
 package dns
 
 import (
@@ -24,7 +24,7 @@ import (
 	"github.com/docker/libnetwork/internal/util/undo"
 )
 
-// Options are what the feature works with.
+// Options holds the feature's dependencies and settings.
 type Options struct {
 	Core *core.Core
 	Host sys.Host
@@ -34,11 +34,11 @@ type Options struct {
 	Flows *flows.Feature
 	// Outside is the host address at which ServeOutside listens; zero for none.
 	Outside netip.Addr
-	// Files is the folder with one folder for each sandbox's files.
+	// Files is the directory that holds one subdirectory for each sandbox's files.
 	Files string
-	// Silent starts no DNS servers: the process ends with one operation.
+	// Silent disables the DNS servers, for processes that exit after one operation.
 	Silent bool
-	// Sockets keeps those of the DNS servers for the next process; nil does not.
+	// Sockets, if not nil, keeps the DNS servers' sockets open for the next process.
 	Sockets cnm.SocketStore
 	Log     *slog.Logger
 }
@@ -46,14 +46,15 @@ type Options struct {
 // Feature implements cnm.Feature.
 type Feature struct {
 	Options
-	// forwarder asks name servers outside for the DNS servers of all sandboxes.
+	// forwarder queries upstream servers on behalf of all sandboxes' DNS servers.
 	forwarder *resolver.Forwarder
 	upstreams atomic.Pointer[readUpstreams]
 	// hostDomains are the names of the networks with host access. Writers hold mu.
 	hostDomains atomic.Pointer[[]string]
-	// commits counts those that have changed this host's records.
+	// commits counts the commits that changed this host's records.
 	commits atomic.Uint64
-	// keptPackets and keptStreams are an earlier process's sockets at the address Outside. Resume sets them.
+	// keptPackets and keptStreams are the sockets on the address Outside that an earlier process left open. Resume sets
+	// them.
 	keptPackets  net.PacketConn
 	keptStreams  net.Listener
 	outsideError atomic.Pointer[error]
@@ -61,11 +62,11 @@ type Feature struct {
 	mu       sync.Mutex // guards the maps
 	networks map[string]*networkNames
 	boxes    map[string]*box
-	// children are the ids of sandboxes that have lines in other containers' hosts files.
+	// children holds the IDs of the sandboxes that add entries to other containers' hosts files.
 	children map[string]bool
 
 	asking sync.Mutex // guards what follows
-	// own says of addresses whether they are the host's, as it was at askedAt.
+	// own caches whether each address belongs to the host, as of askedAt.
 	own     map[netip.Addr]bool
 	askedAt time.Time
 }
@@ -78,7 +79,7 @@ func New(options Options) *Feature {
 	}
 }
 
-// network returns the names of a network, made when they are asked for.
+// network returns the name cache of a network, creating it if necessary.
 func (f *Feature) network(id string) *networkNames {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -90,10 +91,10 @@ func (f *Feature) network(id string) *networkNames {
 	return n
 }
 
-// changed outdates the names of a network.
+// changed invalidates the cached names of a network.
 func (f *Feature) changed(networkID string) { f.network(networkID).version.Add(1) }
 
-// box returns what the feature has of a sandbox, made if it is missing.
+// box returns the DNS state of a sandbox, creating it if necessary.
 func (f *Feature) box(id string) *box {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -105,18 +106,17 @@ func (f *Feature) box(id string) *box {
 	return b
 }
 
-// known returns what the feature has of a sandbox, or nil.
+// known returns the DNS state of a sandbox, or nil if there is none.
 func (f *Feature) known(id string) *box {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.boxes[id]
 }
 
-// Reserve implements cnm.Feature. A DNS server begins to listen while the rest of the change is
-// under way.
+// Reserve implements cnm.Feature. It starts DNS servers concurrently with the rest of the change.
 func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change) error {
 	if c.Repair && c.Found == nil {
-		return nil // the machine is not looked at yet
+		return nil // the records are only being loaded
 	}
 	after, listening := v.With(c), make(map[string]<-chan struct{})
 	for _, id := range c.SandboxIDs() {
@@ -135,7 +135,7 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 			u.Push("remove the files", func(context.Context) error { f.forget(p.Is.ID); return nil })
 			c.Beside(func(ctx context.Context) error {
 				if server := listening[p.Is.ID]; server != nil {
-					<-server // resolv.conf names it
+					<-server // resolv.conf depends on whether the server started
 				}
 				err := b.write(ctx, v.With(c), p.Is)
 				if err == nil && p.Is.Namespace.Pinned() && len(p.Is.ParentUpdates) == 0 {
@@ -146,8 +146,7 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 		case p.Was.Namespace.Kind == p.Is.Namespace.Kind:
 			u.Push("roll back the files", func(ctx context.Context) error { return b.write(ctx, v, p.Was) })
 			c.Then(func(ctx context.Context) error {
-				// A file that is too large was made so by the container: the log says it when the
-				// file is written again.
+				// Only the container can have made the file too large. That is logged at the next write.
 				err := b.write(ctx, v.With(c), p.Is)
 				if errors.Is(err, atomicfile.ErrTooLarge) {
 					return nil
@@ -159,7 +158,7 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 	return nil
 }
 
-// wantsServer reports whether a sandbox is to have a DNS server.
+// wantsServer reports whether a sandbox should have an embedded DNS server.
 func (f *Feature) wantsServer(ctx context.Context, v *cnm.View, sb *cnm.Sandbox) bool {
 	return !f.Silent && (sb.Namespace.Entered() && asksForServer(v, sb) || f.runsAhead(ctx, v, sb))
 }
@@ -171,7 +170,7 @@ func asksForServer(v *cnm.View, sb *cnm.Sandbox) bool {
 	})
 }
 
-// Parts implements cnm.Feature: names need nothing of the kernel but sockets.
+// Parts implements cnm.Feature. It returns nothing, because DNS needs only sockets.
 func (f *Feature) Parts(*cnm.View, *cnm.Change) ([]netstate.Part, error) { return nil, nil }
 
 // Follow implements cnm.Feature.
@@ -230,7 +229,7 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	}
 }
 
-// forget ends what a deleted sandbox has here.
+// forget stops a deleted sandbox's DNS server and removes its files.
 func (f *Feature) forget(id string) {
 	f.mu.Lock()
 	b := f.boxes[id]
@@ -244,7 +243,7 @@ func (f *Feature) forget(id string) {
 	}
 }
 
-// Stop ends all DNS servers. Sockets that are kept stay so.
+// Stop stops all DNS servers. Sockets in the socket store stay open.
 func (f *Feature) Stop() {
 	f.mu.Lock()
 	boxes := make([]*box, 0, len(f.boxes))
@@ -255,13 +254,13 @@ func (f *Feature) Stop() {
 	for _, b := range boxes {
 		b.stop()
 	}
-	_ = f.forwarder.Close() // it is always nil
+	_ = f.forwarder.Close() // never fails
 }
 
-// Statistics returns what name servers outside were asked.
+// Statistics returns the counters of queries forwarded to upstream servers.
 func (f *Feature) Statistics() resolver.ForwarderStatistics { return f.forwarder.Statistics() }
 
-// Served returns what a sandbox's DNS server has counted; nothing without one.
+// Served returns the counters of a sandbox's DNS server; all zero if it has none.
 func (f *Feature) Served(sandboxID string) resolver.Statistics {
 	if b := f.known(sandboxID); b != nil {
 		if server := b.server.Load(); server != nil {

@@ -21,34 +21,34 @@ import (
 	"github.com/docker/libnetwork/internal/util/defaultpath"
 )
 
-// The host's own file, which a sandbox's starts from unless it names another.
+// hostResolvConf is the host's resolv.conf, from which a sandbox's is generated unless it names another.
 const hostResolvConf = defaultpath.ResolvConf
 
-// fileMode is that of both files: programs of any user in the container read them.
+// fileMode is the mode of hosts and resolv.conf, which every user in the container must be able to read.
 const fileMode fs.FileMode = 0o644
 
-// largestFile is how large a hosts file or a resolv.conf may be, in bytes. The container writes to
-// them, and each change of its networks reads them.
+// largestFile is the maximum size of a hosts file or resolv.conf, in bytes. The container can write to them, and each
+// change of its networks reads them.
 const largestFile = 1 << 20
 
 // containerFiles is the state of a sandbox's hosts file and resolv.conf.
 //
-// What the container does to them can make the work on them take long. So changes only say that
-// the files are due, and write them when the locks are released.
+// A container can make access to these files slow. A change therefore only marks them as due, and writes them after its
+// locks are released.
 type containerFiles struct {
-	// due says that the files do not say yet what the records do.
+	// due is true while the files lag behind the records.
 	due atomic.Bool
-	// written is the change that made the sandbox, if it has written all that there is to write.
+	// written is the change that created the sandbox, if that change already wrote the files completely.
 	written atomic.Pointer[cnm.Change]
 
 	mu sync.Mutex // guards what follows, and is held while the files are written
-	// troubles are the last errors: one that stays is logged once.
+	// troubles holds the previous errors, so that a persistent one is logged only once.
 	troubles []string
-	// ipv6 says that the sandbox's own namespace was seen to have IPv6.
+	// ipv6 caches that the sandbox's own namespace has IPv6.
 	ipv6 bool
 }
 
-// write makes the hosts file and resolv.conf as the records of the view say.
+// write generates the hosts file and resolv.conf from the records in v.
 func (b *box) write(ctx context.Context, v *cnm.View, sb *cnm.Sandbox) error {
 	if !sb.Namespace.Pinned() && sb.Namespace.Kind != cnm.Awaited && sb.HostsPath == "" && sb.ResolvConfPath == "" {
 		return nil
@@ -59,8 +59,8 @@ func (b *box) write(ctx context.Context, v *cnm.View, sb *cnm.Sandbox) error {
 	return errors.Join(b.writeHosts(v, sb, ipv6), b.writeResolvConf(v, sb, ipv6, b.server.Load() != nil))
 }
 
-// writeDue writes the files if they are due, and waits for another goroutine that does. The change
-// that they follow stands whether or not they can be written; the next one tries again.
+// writeDue writes the files if they are due, waiting for any concurrent write. A failure does not undo the change that
+// made them due; the next change tries again.
 func (b *box) writeDue(ctx context.Context) {
 	if b.gone.Load() {
 		return
@@ -78,7 +78,7 @@ func (b *box) writeDue(ctx context.Context) {
 	}
 }
 
-// followRecord writes the files as the records say now. The caller holds the lock of the files.
+// followRecord writes the files from the current records. The caller holds b.mu.
 func (b *box) followRecord(ctx context.Context) {
 	v, served := b.f.Core.View(), b.serves()
 	sb := v.Sandbox(b.id)
@@ -91,13 +91,12 @@ func (b *box) followRecord(ctx context.Context) {
 		errs = append(errs, b.writeResolvConf(v, sb, ipv6, served))
 	}
 	b.report(sb, errs...)
-	if b.gone.Load() { // meanwhile, and what was removed then may be back
+	if b.gone.Load() { // deleted meanwhile; the write may have re-created its files
 		b.removeFiles()
 	}
 }
 
-// report logs errors, but for those that there were the last time too. The caller holds the lock
-// of the files.
+// report logs the errors that did not also occur last time. The caller holds b.mu.
 func (b *box) report(sb *cnm.Sandbox, errs ...error) {
 	var troubles []string
 	for _, err := range errs {
@@ -112,7 +111,7 @@ func (b *box) report(sb *cnm.Sandbox, errs ...error) {
 	b.troubles = troubles
 }
 
-// hasIPv6 reports whether IPv6 lines make sense in the files; the caller holds their lock.
+// hasIPv6 reports whether the sandbox's files should have IPv6 entries. The caller holds b.mu.
 func (b *box) hasIPv6(ctx context.Context, sb *cnm.Sandbox) bool {
 	if !sb.Namespace.Entered() && sb.Namespace.Kind != cnm.HostNamespace {
 		return false
@@ -125,8 +124,8 @@ func (b *box) hasIPv6(ctx context.Context, sb *cnm.Sandbox) bool {
 	return true
 }
 
-// hostsEntries are the container's own names with its addresses, what the caller added, and what
-// other containers added.
+// hostsEntries returns a container's hosts file entries: its own names, the caller's extra hosts, and those added by
+// other containers.
 func (f *Feature) hostsEntries(v *cnm.View, sb *cnm.Sandbox) []etchosts.Entry {
 	var entries []etchosts.Entry
 	if names := ownNames(sb); len(names) > 0 {
@@ -148,7 +147,7 @@ func (f *Feature) hostsEntries(v *cnm.View, sb *cnm.Sandbox) []etchosts.Entry {
 	return append(entries, f.parentEntries(v, sb.ContainerID)...)
 }
 
-// gatewayAddresses are the host's in the networks that give the default routes.
+// gatewayAddresses returns the host's addresses in the networks that provide the sandbox's default routes.
 func (f *Feature) gatewayAddresses(v *cnm.View, sb *cnm.Sandbox) []netip.Addr {
 	var out []netip.Addr
 	ranked := core.Ranked(v, v.Members(sb.ID))
@@ -164,8 +163,8 @@ func (f *Feature) gatewayAddresses(v *cnm.View, sb *cnm.Sandbox) []netip.Addr {
 	return out
 }
 
-// hostAddress returns where an endpoint with that gateway reaches the host: on a parent's network
-// the gateway is another machine.
+// hostAddress returns the address at which an endpoint with the given gateway reaches the host. On a network with a
+// parent link, the gateway is another machine.
 func (f *Feature) hostAddress(n *cnm.Network, gateway netip.Addr) netip.Addr {
 	if n == nil || !f.Attach.HasParent(n) {
 		return core.NextHop(gateway)
@@ -178,7 +177,7 @@ func (f *Feature) hostAddress(n *cnm.Network, gateway netip.Addr) netip.Addr {
 	return netip.Addr{}
 }
 
-// ownNames are the full name and the short one.
+// ownNames returns a container's fully qualified and short host names.
 func ownNames(sb *cnm.Sandbox) []string {
 	switch {
 	case sb.Hostname == "":
@@ -190,7 +189,7 @@ func ownNames(sb *cnm.Sandbox) []string {
 	}
 }
 
-// parentEntries are the lines that other sandboxes want in this container's file.
+// parentEntries returns the entries that other sandboxes add to this container's hosts file.
 func (f *Feature) parentEntries(v *cnm.View, containerID string) []etchosts.Entry {
 	f.mu.Lock()
 	var children []*cnm.Sandbox
@@ -219,7 +218,7 @@ func (f *Feature) parentEntries(v *cnm.View, containerID string) []etchosts.Entr
 	return entries
 }
 
-// updateParent writes the hosts file of another container, in which this one has a line.
+// updateParent rewrites the hosts file of the container that update adds an entry to.
 func (f *Feature) updateParent(ctx context.Context, update cnm.ParentUpdate) {
 	for _, sb := range f.Core.View().Sandboxes() {
 		if sb.ContainerID == update.ContainerID && sb.HostsPath != "" {
@@ -232,7 +231,7 @@ func (f *Feature) updateParent(ctx context.Context, update cnm.ParentUpdate) {
 	}
 }
 
-// writeHosts has the hosts file follow the records; the caller holds the lock of the files.
+// writeHosts updates the hosts file from the records. The caller holds b.mu.
 func (b *box) writeHosts(v *cnm.View, sb *cnm.Sandbox, ipv6 bool) error {
 	if sb.HostsPath == "" {
 		return nil
@@ -253,8 +252,8 @@ func (b *box) writeHosts(v *cnm.View, sb *cnm.Sandbox, ipv6 bool) error {
 	})
 }
 
-// writeResolvConf names the embedded DNS server, if there is one, and tells that which servers to
-// ask. A file that the user has changed is left alone.
+// writeResolvConf writes the sandbox's resolv.conf. If served is true, it points the file at the embedded DNS server
+// and sets that server's upstreams. A file that the user has edited is left alone.
 func (b *box) writeResolvConf(v *cnm.View, sb *cnm.Sandbox, ipv6, served bool) error {
 	if sb.ResolvConfPath == "" && !served {
 		return nil
@@ -275,7 +274,7 @@ func (b *box) writeResolvConf(v *cnm.View, sb *cnm.Sandbox, ipv6, served bool) e
 			file.DropIPv6()
 		}
 	}
-	// Whatever has become of the container's file, its questions go where they should.
+	// The upstreams are set by now, so queries work whatever the state of the container's file.
 	if sb.ResolvConfPath == "" {
 		return nil
 	}
@@ -290,7 +289,8 @@ func (b *box) writeResolvConf(v *cnm.View, sb *cnm.Sandbox, ipv6, served bool) e
 	return atomicfile.WriteResolved(sb.ResolvConfPath, content, fileMode)
 }
 
-// origin is what the sandbox's resolv.conf says without us, and the file that it starts from.
+// origin returns the sandbox's resolver configuration before the embedded server is inserted, and the path of the file
+// that it comes from.
 func (b *box) origin(v *cnm.View, sb *cnm.Sandbox) (source string, file resolvconf.File, err error) {
 	source, read := hostResolvConf, readIfThere
 	if sb.OriginResolvConfPath != "" {
@@ -328,11 +328,12 @@ func resolvedUpstreams() []netip.Addr {
 	return resolvconf.Parse(content).Servers
 }
 
-// resolverNdots is how many dots a name has at least that is tried as it is first, where no file
-// says otherwise (resolv.conf(5)): names of containers have none.
+// resolverNdots is the default ndots option (resolv.conf(5)). It is 0 so that container names, which have no dots, are
+// tried as they are first.
 const resolverNdots = 0
 
-// givenNameServers are those of the sandbox, or else of its endpoints, or else of their networks.
+// givenNameServers returns the DNS servers configured on the sandbox, or else on its endpoints, or else on their
+// networks.
 func givenNameServers(v *cnm.View, sb *cnm.Sandbox) []netip.Addr {
 	given := sb.DNS
 	ranked := core.Listed(v, sb.ID)
@@ -357,7 +358,7 @@ func givenNameServers(v *cnm.View, sb *cnm.Sandbox) []netip.Addr {
 	return servers
 }
 
-// readIfThere gives nil for a file that is not there, or for no path.
+// readIfThere reads a file. It returns nil without an error if the path is empty or the file does not exist.
 func readIfThere(path string) ([]byte, error) {
 	if path == "" {
 		return nil, nil
@@ -377,15 +378,15 @@ func readOrigin(path string) ([]byte, error) {
 
 func originError(err error) error { return cnm.Wrap("read the origin file", err) }
 
-// removeFiles removes the files that are in a place of ours. Others are the caller's. It does not
-// wait for the lock of the files: followRecord looks behind it.
+// removeFiles removes the sandbox's files from the engine's own directory; files elsewhere belong to the caller. It
+// does not take b.mu, so followRecord checks for a concurrent deletion after writing.
 func (b *box) removeFiles() {
 	if err := os.RemoveAll(filepath.Join(b.f.Files, b.id)); err != nil {
 		b.f.Log.Error("remove files", "sandbox", b.id, "error", err)
 	}
 }
 
-// Sweep removes the folders of sandboxes without a record.
+// Sweep removes the directories of sandboxes without a record.
 func (f *Feature) Sweep(known func(sandboxID string) bool, r *core.Repair) error {
 	entries, err := os.ReadDir(f.Files)
 	if errors.Is(err, os.ErrNotExist) {
@@ -401,7 +402,7 @@ func (f *Feature) Sweep(known func(sandboxID string) bool, r *core.Repair) error
 	return errors.Join(errs...)
 }
 
-// Hold has the work on a sandbox's files take until release, as a container may.
+// Hold blocks all writes to a sandbox's files until release is called, as a container could.
 func (f *Feature) Hold(sandboxID string) (release func()) {
 	b := f.box(sandboxID)
 	b.mu.Lock()

@@ -9,7 +9,7 @@ import (
 	"github.com/docker/libnetwork/internal/util/filewatch"
 )
 
-// HostNames is the host's resolv.conf. What cannot be read is an empty one, as libc has it.
+// HostNames parses the host's resolv.conf. Like libc, it treats an unreadable file as empty.
 func HostNames() resolvconf.File {
 	content, err := readIfThere(hostResolvConf)
 	if err != nil {
@@ -18,8 +18,8 @@ func HostNames() resolvconf.File {
 	return resolvconf.Parse(content)
 }
 
-// FollowHost makes running containers follow the host's resolv.conf, which was the known one when
-// they were served, until ctx is done.
+// FollowHost watches the host's resolv.conf and updates running containers when it changes, until ctx is done. known is
+// the content that they currently use.
 func (f *Feature) FollowHost(ctx context.Context, known resolvconf.File) {
 	changes, done := make(chan struct{}, 1), make(chan struct{})
 	go func() {
@@ -27,7 +27,7 @@ func (f *Feature) FollowHost(ctx context.Context, known resolvconf.File) {
 		filewatch.Watch(ctx, hostResolvConf, func() {
 			select {
 			case changes <- struct{}{}:
-			default: // once is enough
+			default: // an update is already pending
 			}
 		})
 	}()
@@ -48,8 +48,7 @@ func (f *Feature) FollowHost(ctx context.Context, known resolvconf.File) {
 	}
 }
 
-// concerns reports whether the sandbox has something of what differs between two states of the
-// host's resolv.conf.
+// concerns reports whether a change of the host's resolv.conf from old to fresh affects the sandbox.
 func concerns(v *cnm.View, sb *cnm.Sandbox, old, fresh *resolvconf.File) bool {
 	if sb.OriginResolvConfPath != "" && sb.OriginResolvConfPath != hostResolvConf {
 		return false
@@ -59,7 +58,7 @@ func concerns(v *cnm.View, sb *cnm.Sandbox, old, fresh *resolvconf.File) bool {
 		!slices.Equal(old.Servers, fresh.Servers) && len(givenNameServers(v, sb)) == 0
 }
 
-// readHost reads the host's resolv.conf for the sandbox again.
+// readHost regenerates the sandbox's resolv.conf and upstreams from the host's resolv.conf.
 func (b *box) readHost(ctx context.Context) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -13,21 +13,21 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// networkNames are what the containers of a network are called. They are made of the records
-// when a container asks after a change, and not at each change: a thousand containers that come
-// at once are not worth a thousand lists.
+// networkNames caches the DNS names of one network. They are rebuilt from the records at the first query after a
+// change, so that starting a thousand containers does not rebuild them a thousand times.
 type networkNames struct {
 	id string
-	// version counts the changes.
+	// version is incremented by each change to the network's names.
 	version atomic.Uint64
-	// made holds the last list, and the version that it is of.
+	// made holds the last computed names, with the version that they reflect.
 	made   atomic.Pointer[namesOf]
-	making sync.Mutex // so that one list is made at a time
+	making sync.Mutex // serializes rebuilds
 }
 
 type namesOf struct {
 	version uint64
-	// names are for containers, and outside for all who cannot reach services: they find the members instead.
+	// names is the view for containers. outside is for clients that cannot reach VIPs, and resolves services to their
+	// backends.
 	names, outside *resolver.Names
 	// docker stands in for Docker's DNS server on one of Docker's local networks; nil on other networks.
 	docker *resolver.Names
@@ -40,14 +40,15 @@ func (n *namesOf) of(outside bool) *resolver.Names {
 	return n.names
 }
 
-// current returns the names as the records have them, for containers or for those outside.
+// current returns a network's up-to-date names, rebuilding them if necessary. outside selects the view for clients that
+// cannot reach VIPs.
 func (f *Feature) current(n *networkNames, outside bool) *resolver.Names {
 	if made := n.made.Load(); made != nil && made.version == n.version.Load() {
 		return made.of(outside)
 	}
 	n.making.Lock()
 	defer n.making.Unlock()
-	version := n.version.Load() // before the records, which may be newer then
+	version := n.version.Load() // read before the records, so that a concurrent change forces a rebuild
 	if made := n.made.Load(); made != nil && made.version == version {
 		return made.of(outside)
 	}
@@ -76,11 +77,12 @@ func (f *Feature) current(n *networkNames, outside bool) *resolver.Names {
 	return made.of(outside)
 }
 
-// allMembers is in front of a service's name where its members are asked for, as with Docker.
+// allMembers is the prefix that resolves a service's name to all of its backends, as in Docker.
 const allMembers = "tasks."
 
-// records are those of all that has names, each with the network's name behind it too. The first one is what its
-// addresses are called. The name of a service with an address is not that of its members, unless all of them are asked for.
+// records returns the DNS records for all endpoints and services, each name also qualified with the network's name.
+// Reverse lookups return the first name. A service with a VIP resolves to that VIP, and to its backends only with the
+// allMembers prefix.
 func records(all cnm.Names, networkName string) (out []resolver.Record) {
 	services, balanced := make(map[string]bool), make(map[string]bool)
 	for _, one := range all {
@@ -104,8 +106,8 @@ func records(all cnm.Names, networkName string) (out []resolver.Record) {
 	return out
 }
 
-// ports are the named ports of services. They are at the service's name, or at those of its members where that has no address: for
-// those outside none has.
+// ports returns the SRV records for services' named ports. They point to the service's name, or to its backends if it
+// has no VIP or outside is true.
 func ports(all cnm.Names, networkName string, outside bool) (out []resolver.Service) {
 	for _, service := range all {
 		if !service.Service || len(service.ServicePorts) == 0 {
@@ -144,13 +146,14 @@ func namesFor(networkName string, names []string, addresses []netip.Addr) (out [
 	return out
 }
 
-// alias is what a sandbox calls an endpoint in one of its networks, by the place of that in the list.
+// alias is a sandbox's private name for an endpoint. network is the index of that endpoint's network in
+// surroundings.networks.
 type alias struct {
 	alias, name string
 	network     int
 }
 
-// surroundings is what a sandbox sees: the networks that it is in, and what it calls others in them.
+// surroundings holds the networks whose names a sandbox can resolve, and its link aliases.
 type surroundings struct {
 	networks []*networkNames
 	aliases  []alias
@@ -158,12 +161,12 @@ type surroundings struct {
 	outside bool
 	// exclusive says that the client is a Docker container that cannot reach Docker's server.
 	exclusive bool
-	// names are those of the networks that view is made of.
+	// names holds the per-network names from which view was built.
 	names []*resolver.Names
 	view  *resolver.View
 }
 
-// look returns the view as it is now. Between changes it costs a comparison for each network.
+// look returns the sandbox's current DNS view. Between changes it costs one comparison per network.
 func (b *box) look() *resolver.View {
 	s := b.surroundings.Load()
 	if s == nil {
@@ -177,7 +180,7 @@ func (b *box) look() *resolver.View {
 	for _, n := range s.networks {
 		fresh.names = append(fresh.names, b.f.current(n, s.outside))
 	}
-	if s.exclusive { // last, as when Docker's server answers
+	if s.exclusive { // add Docker's names last, as if Docker's server answered
 		for _, n := range s.networks {
 			fresh.names = append(fresh.names, n.made.Load().docker)
 		}
@@ -194,20 +197,20 @@ func (b *box) look() *resolver.View {
 		}
 		fresh.view = resolver.NewView(resolver.NewNames(own, nil, nil), fresh.names...)
 	}
-	// Another question may have been faster, or the sandbox has joined another network.
+	// The swap fails if another query was faster, or the sandbox has joined another network.
 	b.surroundings.CompareAndSwap(s, fresh)
 	return fresh.view
 }
 
-// see makes the sandbox see the networks that its endpoints are in.
+// see updates the networks and aliases that the sandbox can resolve, from its endpoints in v.
 func (b *box) see(v *cnm.View) {
 	sb := v.Sandbox(b.id)
-	s := &surroundings{outside: engineNamespace(sb) != "" && sb.NamespacePath() == ""} // VIPs follow Docker's report of the start
+	s := &surroundings{outside: engineNamespace(sb) != "" && sb.NamespacePath() == ""} // VIPs work only once Docker has reported the container's start
 	// Docker's server answers for Docker's local networks, if ours passes queries to it.
 	mode := redirectMode(v, b.id)
 	docker := mode == netstate.RedirectAhead
 	s.exclusive = mode == netstate.RedirectExclusive
-	// Tasks of unrelated services meet in an ingress network, and reach only published ports there.
+	// Omit the ingress network: unrelated services share it, and can reach only published ports there.
 	named := slices.DeleteFunc(core.Listed(v, b.id), func(ep *cnm.Endpoint) bool {
 		n := v.Network(ep.NetworkID)
 		return n != nil && n.Ingress || docker && (ep.DisableResolution || ep.Labels[cnm.LabelLocalNames] != "")
@@ -221,25 +224,25 @@ func (b *box) see(v *cnm.View) {
 	b.surroundings.Store(s)
 }
 
-// Resolution is what answers for a name.
+// Resolution describes how a DNS name resolves in a sandbox.
 type Resolution struct {
-	// Known says that the name is that of a container, or the address in one of the sandbox's
-	// networks: then no server outside is asked.
+	// Known is true if the query is answered locally, because it is for a container's name or for an address in one of
+	// the sandbox's networks.
 	Known bool
-	// Addresses are those of the name, and Name that of the address.
+	// Addresses is the answer for a name, and Name the answer for a reverse lookup.
 	Addresses []netip.Addr
 	Name      string
 	// Networks are the names of the sandbox's networks that know the name.
 	Networks []string
-	// Servers are asked for everything else, in this order.
+	// Servers are the upstream servers for all other names, in the order they are tried.
 	Servers []netip.AddrPort
-	// Serving says that the sandbox has a DNS server of ours; without one, what is in resolv.conf
-	// is asked by the container itself.
+	// Serving is true if the sandbox has an embedded DNS server. Otherwise the container queries the servers in its
+	// resolv.conf directly.
 	Serving bool
 }
 
-// Resolve tells what answers when a process in the sandbox asks for a name or, by its text form,
-// an address. It asks no server outside.
+// Resolve reports how a DNS query from the sandbox would be answered; for an IP address, the reverse lookup. It does
+// not contact upstream servers.
 func (f *Feature) Resolve(sandboxID, name string) Resolution {
 	b := f.known(sandboxID)
 	if b == nil {
@@ -280,7 +283,7 @@ func (f *Feature) Resolve(sandboxID, name string) Resolution {
 	return out
 }
 
-// Sees returns what a sandbox's DNS server answers from; nil if there is no such sandbox.
+// Sees returns the names that a sandbox's DNS server can resolve, or nil if there is no such sandbox.
 func (f *Feature) Sees(sandboxID string) *resolver.View {
 	if b := f.known(sandboxID); b != nil {
 		return b.look()

@@ -16,13 +16,13 @@ import (
 	"github.com/docker/libnetwork/internal/util/filewatch"
 )
 
-// bindAgain is how long to wait for an address that the host has not yet: a container engine makes its bridge
-// when it starts.
+// bindAgain is the retry interval for binding an address that the host does not have yet, such as that of a bridge
+// which Docker creates when it starts.
 const bindAgain = time.Second
 
-// ServeOutside answers at the address Outside for the names of containers in all networks, until ctx is done:
-// for programs of the host, and for containers of an engine that has DNS servers of its own. The host's name
-// servers are asked for everything else.
+// ServeOutside serves the container names of all networks on the address Outside until ctx is done. It is for host
+// processes, and for containers of an engine with its own DNS servers. Other queries are forwarded to the host's
+// servers.
 func (f *Feature) ServeOutside(ctx context.Context) {
 	address := f.Outside
 	packets, streams := f.keptPackets, f.keptStreams
@@ -36,7 +36,7 @@ func (f *Feature) ServeOutside(ctx context.Context) {
 	read := func() {
 		var upstreams []resolver.Upstream
 		for _, server := range HostNames().Servers {
-			if server != address { // the host asks here itself
+			if server != address { // skip this server, which the host's resolv.conf may list
 				upstreams = append(upstreams, resolver.Upstream{Address: netip.AddrPortFrom(server, dnsPort), Dial: f.Host.Ports().Dial})
 			}
 		}
@@ -49,10 +49,10 @@ func (f *Feature) ServeOutside(ctx context.Context) {
 	})
 	f.Log.Info("serving DNS for container names", "address", address)
 	filewatch.Watch(ctx, hostResolvConf, read)
-	_ = server.Close() // the error is always nil
+	_ = server.Close() // never fails
 }
 
-// outsideID stands for a sandbox's ID in the socket store.
+// outsideID is the key of ServeOutside's sockets in the socket store, in place of a sandbox ID.
 const outsideID = "host"
 
 // takeOutside takes the sockets that an earlier process has kept for ServeOutside, unless the address has changed.
@@ -80,7 +80,7 @@ func (f *Feature) keepOutside(packets net.PacketConn, streams net.Listener) {
 	}
 }
 
-// OutsideError returns why ServeOutside cannot listen; nil if it does.
+// OutsideError returns the reason why ServeOutside cannot listen, or nil if it is listening.
 func (f *Feature) OutsideError() error {
 	if err := f.outsideError.Load(); err != nil {
 		return *err
@@ -88,7 +88,8 @@ func (f *Feature) OutsideError() error {
 	return nil
 }
 
-// listenOutside returns no sockets if ctx is done before the address can be listened at.
+// listenOutside opens UDP and TCP sockets on at, retrying until it succeeds. It returns nil sockets if ctx is done
+// first.
 func (f *Feature) listenOutside(ctx context.Context, at netip.AddrPort) (packets net.PacketConn, streams net.Listener) {
 	var config net.ListenConfig
 	said := ""
@@ -98,7 +99,7 @@ func (f *Feature) listenOutside(ctx context.Context, at netip.AddrPort) (packets
 				return err
 			}
 			if streams, err = config.Listen(ctx, "tcp", at.String()); err != nil {
-				_ = packets.Close() // nothing was asked yet
+				_ = packets.Close() // not used yet
 			}
 			return err
 		})
@@ -119,23 +120,24 @@ func (f *Feature) listenOutside(ctx context.Context, at netip.AddrPort) (packets
 	}
 }
 
-// everything sees all networks.
+// everything is the DNS view of ServeOutside, which covers all networks.
 type everything struct {
 	f   *Feature
 	now atomic.Pointer[moment]
 }
 
-// moment is what there was after a number of commits.
+// moment caches the view of all networks as of a given commit count.
 type moment struct {
 	commits uint64
 	box     box
-	// clients are the IDs of Docker containers' sandboxes, by the addresses that their queries come from.
+	// clients maps the source addresses of Docker containers' queries to their sandbox IDs.
 	clients map[netip.Addr]string
 }
 
 func (e *everything) look() *resolver.View { return e.moment().box.look() }
 
-// lookAs returns nil unless the client is a Docker container that can use VIPs. Its own networks come first.
+// lookAs returns the DNS view for a Docker container that can use VIPs, with its own networks first. It returns nil for
+// any other client.
 func (e *everything) lookAs(client netip.Addr) *resolver.View {
 	m := e.moment()
 	id, is := m.clients[client]
@@ -178,7 +180,7 @@ func (e *everything) moment() *moment {
 			s.networks = append(s.networks, e.f.network(n.ID))
 		}
 		m.box.surroundings.Store(s)
-		e.now.Store(m) // another question may store an older one, which the next question notices
+		e.now.Store(m) // a concurrent query may store an older one, which the next query detects
 	}
 	return m
 }

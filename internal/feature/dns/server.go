@@ -19,40 +19,42 @@ import (
 	"github.com/docker/libnetwork/internal/util/undo"
 )
 
-// dnsPort is that of the domain name system (RFC 1035 section 4.2).
+// dnsPort is the standard DNS port (RFC 1035 section 4.2).
 const dnsPort = 53
 
-// resolverAddress is where the DNS server of each container is: there, and not in any network, so
-// that no other container reaches it.
+// resolverAddress returns the address of each container's embedded DNS server. It is a loopback address, so no other
+// container can reach it.
 func resolverAddress() netip.Addr { return netip.AddrFrom4([4]byte{127, 0, 0, 11}) }
 
-// box is what the feature has of a sandbox.
+// box holds the DNS state of one sandbox: its server, upstreams and files.
 type box struct {
 	f  *Feature
 	id string
-	// ahead is a record of the sandbox, if our server runs ahead of Docker's. exclusive says that Docker's is unreachable.
+	// ahead holds the sandbox's record if our server intercepts queries to Docker's. exclusive is true if Docker's
+	// server is unreachable.
 	ahead     atomic.Pointer[cnm.Sandbox]
 	exclusive atomic.Bool
 	// gone is set when the sandbox is deleted.
 	gone atomic.Bool
 	// server is the DNS server, or nil; operations that hold the sandbox's lock change it.
 	server atomic.Pointer[resolver.Server]
-	// redirect leads to the server's sockets.
+	// redirect is the rule that sends the sandbox's queries to the server's sockets.
 	redirect atomic.Pointer[netstate.Redirect]
 	// provisional is set while the change that starts the server may still be rolled back.
 	provisional atomic.Bool
-	// surroundings is what the server answers from, and upstreams are the servers that it asks.
+	// surroundings holds the names that the server answers locally, and upstreams the servers that it forwards to.
 	surroundings atomic.Pointer[surroundings]
 	upstreams    atomic.Pointer[[]resolver.Upstream]
-	// trusted are the same servers, asked from the host.
+	// trusted holds the upstream servers as queried from the host's namespace, where the container cannot forge
+	// answers.
 	trusted atomic.Pointer[[]resolver.Upstream]
-	// asksResolved says that the host's systemd-resolved is one of them.
+	// asksResolved is true if the host's systemd-resolved is among the upstreams.
 	asksResolved atomic.Bool
 	containerFiles
 }
 
-// listen makes the sandbox's DNS server listen, if it has none, while the change goes on. The channel is closed when it
-// does, or cannot; it is nil for one that listened before.
+// listen starts the sandbox's DNS server concurrently with the change. The returned channel is closed once the server
+// listens or has failed to; it is nil if the server was already running.
 func (b *box) listen(ctx context.Context, u *undo.Stack, c *cnm.Change, sb *cnm.Sandbox) <-chan struct{} {
 	if b.server.Load() != nil {
 		return nil
@@ -64,7 +66,7 @@ func (b *box) listen(ctx context.Context, u *undo.Stack, c *cnm.Change, sb *cnm.
 	}
 	b.provisional.Store(true)
 	c.Done(func() { b.provisional.Store(false) })
-	go func() { // the change waits for it, or what takes the change back
+	go func() { // the change, or its rollback, waits for this goroutine
 		defer close(done)
 		if packets, streams := b.open(ctx, sb); packets != nil {
 			b.serve(sb, packets, streams)
@@ -75,15 +77,15 @@ func (b *box) listen(ctx context.Context, u *undo.Stack, c *cnm.Change, sb *cnm.
 	return done
 }
 
-// serves reports whether the sandbox has a DNS server that no rollback will stop. Writers outside a change ask this, or
-// resolv.conf could name a server that is gone.
+// serves reports whether the sandbox has a DNS server that no rollback can stop. Code that writes resolv.conf outside a
+// change must check it, or the file could name a server that is gone.
 func (b *box) serves() bool {
 	server := b.server.Load()
 	return server != nil && !b.provisional.Load() && b.server.Load() == server
 }
 
-// open makes the sockets of the sandbox's DNS server. Without them, which the log says, the container has its
-// networks all the same, and the name servers that are in its resolv.conf without us.
+// open creates the sockets of the sandbox's DNS server. On failure it logs the error and returns nil; the container
+// still gets its networks, and uses its original DNS servers directly.
 func (b *box) open(ctx context.Context, sb *cnm.Sandbox) (packets net.PacketConn, streams net.Listener) {
 	var err error
 	if path := engineNamespace(sb); path != "" {
@@ -125,11 +127,13 @@ func (b *box) serve(sb *cnm.Sandbox, packets net.PacketConn, streams net.Listene
 	b.server.Store(resolver.Serve(datagram.New(packets), streams, options))
 }
 
-// detained returns a check of whether the sandbox's own firewall or VPN route stops queries to a server, so that the host must not
-// send them in its place. The zero address stands for any server outside. If the check fails, the host sends nothing.
+// detained returns a function that reports whether the sandbox's own firewall or VPN route blocks queries to server, in
+// which case the host must not send them on its behalf. The zero address means any external server. A failed check
+// counts as blocked.
 func (b *box) detained(sb *cnm.Sandbox, server netip.Addr) func(context.Context) bool {
 	return func(ctx context.Context) bool {
-		// Under an egress policy the host always asks, and an audit would record the check's packet.
+		// Skip the check under an egress policy: the host always sends those queries, and an audit would record the
+		// probe packet.
 		v := b.f.Core.View()
 		if now := v.Sandbox(b.id); now != nil && cnm.EgressOf(v, now).Selected() {
 			return false
@@ -153,7 +157,7 @@ func (b *box) trustedServers() []resolver.Upstream {
 	return nil
 }
 
-// kindRedirect is that of a sandbox's scope in the core.
+// kindRedirect is the core.Keep scope kind of a sandbox's DNS redirect.
 const kindRedirect = "the DNS redirect of a container"
 
 // ServerAddresses returns where a sandbox's DNS server listens; zero without one.
@@ -165,8 +169,8 @@ func (f *Feature) ServerAddresses(sandboxID string) (udp, tcp netip.AddrPort) {
 	return udp, tcp
 }
 
-// Resume starts the DNS servers of sandboxes that an earlier process had, before the first change: programs
-// in containers wait for answers. One that cannot be started is started when its sandbox is repaired.
+// Resume restarts the DNS servers of existing sandboxes. It runs before the first change, because containers are
+// waiting for answers. A server that cannot be started is started when its sandbox is repaired.
 func (f *Feature) Resume(ctx context.Context) {
 	f.readHostDomains()
 	f.takeOutside()
@@ -184,7 +188,7 @@ func (f *Feature) Resume(ctx context.Context) {
 			_ = b.steer(ctx, f.Core.View) // it logs its errors
 			return
 		}
-		// After a boot there is no namespace, and repair makes it again.
+		// After a reboot the namespace is missing, and is left to the repair.
 		if alive, err := core.Alive(ctx, f.Host.Namespaces(), sb.Namespace); err == nil && alive {
 			f.box(sb.ID).resume(ctx, v, sb)
 		}
@@ -199,13 +203,13 @@ func (b *box) resume(ctx context.Context, v *cnm.View, sb *cnm.Sandbox) {
 		}
 	}
 	b.see(v)
-	if _, file, err := b.origin(v, sb); err == nil { // else the files say so when they are written
+	if _, file, err := b.origin(v, sb); err == nil { // an error is reported when the files are written
 		b.setNameServers(v, sb, file.Internal(resolverAddress(), resolverNdots, b.place(v)))
 	}
 	b.serve(sb, packets, streams)
 }
 
-// takeSockets returns the sockets that an earlier process has kept, in which questions may be waiting; nil if
+// takeSockets returns the sockets that an earlier process kept open, which may hold queued queries. It returns nil if
 // there are none that can be used.
 func (b *box) takeSockets(ctx context.Context, sb *cnm.Sandbox) (net.PacketConn, net.Listener) {
 	if b.f.Sockets == nil {
@@ -231,12 +235,12 @@ func (b *box) stop() bool {
 		return false
 	}
 	b.f.Core.Hold(core.Scope{Kind: kindRedirect, ID: b.id}, core.Kept{})
-	_ = server.Close() // the error is always nil
+	_ = server.Close() // never fails
 	b.f.forwarder.Forget(b.id)
 	return true
 }
 
-// end is stop for good: no later process is to serve the sandbox.
+// end stops the sandbox's DNS server permanently, and removes its sockets from the socket store.
 func (b *box) end() {
 	if b.stop() && b.f.Sockets != nil {
 		if err := b.f.Sockets.Remove(b.id); err != nil {
@@ -245,8 +249,8 @@ func (b *box) end() {
 	}
 }
 
-// nameServers are those to ask for what no container is called. Internal networks have no way
-// out, not for questions either.
+// nameServers returns the upstream servers for names that are not containers. A sandbox with only internal networks has
+// none.
 func (b *box) nameServers() []resolver.Upstream {
 	if upstreams := b.upstreams.Load(); upstreams != nil {
 		return *upstreams
@@ -254,7 +258,8 @@ func (b *box) nameServers() []resolver.Upstream {
 	return nil
 }
 
-// place is what the container reaches, as its records say.
+// place describes the container's connectivity for package resolvconf: its address families, and which servers are
+// local to the host.
 func (b *box) place(v *cnm.View) resolvconf.Container {
 	place := resolvconf.Container{Local: b.f.hasAddress, Ours: b.f.servesHost}
 	for _, ep := range v.Members(b.id) {
@@ -264,8 +269,8 @@ func (b *box) place(v *cnm.View) resolvconf.Container {
 	return place
 }
 
-// ownFor is how long it counts as known which addresses are the host's own: a thousand containers that start
-// at once have the same name servers.
+// ownFor is how long the host's own addresses are cached. It saves lookups when many containers with the same DNS
+// servers start at once.
 const ownFor = time.Second
 
 // hasAddress reports whether an address is the host's own.
@@ -283,8 +288,8 @@ func (f *Feature) hasAddress(address netip.Addr) bool {
 	return own
 }
 
-// askAddress asks the kernel: the host uses an address of its own for packets that go there, too. Nothing is
-// sent.
+// askAddress reports whether address is local, by checking whether the kernel picks it as the source for a socket
+// connected to it. Nothing is sent.
 func (f *Feature) askAddress(address netip.Addr) bool {
 	conn, err := f.Host.Ports().Dial(context.Background(), "udp", netip.AddrPortFrom(address, dnsPort).String())
 	if err != nil {
@@ -295,9 +300,9 @@ func (f *Feature) askAddress(address netip.Addr) bool {
 	return err == nil && from.Addr().Unmap() == address.Unmap()
 }
 
-// setNameServers takes those that the sandbox's resolv.conf would name without us. Answers that
-// come in by a container's namespace, where it may forge them, are kept for that container only;
-// those that the host gets are for all.
+// setNameServers sets the DNS server's upstreams to the servers of the sandbox's original resolv.conf. Answers received
+// in a container's namespace, where it could forge them, are cached for that container only; answers received by the
+// host are shared.
 func (b *box) setNameServers(v *cnm.View, sb *cnm.Sandbox, outside resolvconf.Outside) {
 	if sb.Access.Kind != "" {
 		return
