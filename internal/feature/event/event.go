@@ -12,26 +12,25 @@ import (
 	"github.com/docker/libnetwork/internal/util/undo"
 )
 
-// Event is a change that has been recorded and realised.
+// Event describes a change that has been stored and applied.
 type Event struct {
-	// Sequence grows by one with each event of a controller's life. It begins at the time, in
-	// microseconds, so that a later controller's numbers are behind those of an earlier one.
+	// Sequence increases by one with each event. It starts at the current time in microseconds, so that a later
+	// controller's numbers are higher than an earlier one's.
 	Sequence uint64
 	Time     time.Time
 	Type     Type
 	Action   Action
-	// ID and Name are those of the network or endpoint, or the id of the sandbox and of its
-	// container.
+	// ID and Name identify the network or endpoint. For a sandbox, they are its ID and its container's ID.
 	ID, Name string
-	// Network and NetworkID are those of the endpoint's network, and SandboxID and Container
-	// those of the sandbox that it joined or left.
+	// Network and NetworkID identify an endpoint's network. SandboxID and Container identify the sandbox that it joined
+	// or left.
 	Network, NetworkID   string
 	SandboxID, Container string
-	// Detail says more in words; it may be empty.
+	// Detail is an optional human-readable description.
 	Detail string
 }
 
-// Type says what an event concerns.
+// Type is the type of object that an event is about.
 type Type string
 
 // Types of events.
@@ -53,21 +52,19 @@ const (
 	Leave   Action = "leave"
 	Rename  Action = "rename"
 	Refresh Action = "refresh"
-	// Ready: a sandbox has got the namespace that it awaited.
+	// Ready means that a sandbox has received the namespace it was waiting for.
 	Ready Action = "ready"
-	// Repair: what differed from the records has been made true again.
+	// Repair means that kernel state was repaired to match the records.
 	Repair Action = "repair"
-	// Rotate: the host has a new key for encrypted networks, and the old one is gone.
+	// Rotate means that the host has replaced its key for encrypted networks.
 	Rotate Action = "rotate"
-	// Lease: the DHCP server of a LAN has refused to prolong an endpoint's lease, or the lease has ended, or the endpoint has
-	// another address.
+	// Lease means that an endpoint's DHCP lease was refused or has expired, or that its address has changed.
 	Lease Action = "lease"
-	// Missed: events before the next one may be missing, since they are not kept any more.
+	// Missed means that some events before the next one are no longer buffered.
 	Missed Action = "missed"
 )
 
-// remembered is how many events are kept for readers that come late: some minutes of a busy
-// host, in about a megabyte.
+// remembered is the number of events buffered for late readers: a few minutes on a busy host, in about a megabyte.
 const remembered = 4096
 
 // Feature implements cnm.Feature.
@@ -78,8 +75,7 @@ func New() *Feature {
 	return &Feature{journal.New[Event](remembered, uint64(time.Now().UnixMicro()))}
 }
 
-// Read returns events, from the one after the given number on, and goes on until ctx is done
-// or Close is called.
+// Read streams the events that follow the one numbered after, until ctx is done or Close is called.
 func (f *Feature) Read(ctx context.Context, after uint64) iter.Seq[Event] {
 	return f.events.Read(ctx, after, func(last uint64) Event {
 		return Event{Sequence: last, Time: time.Now(), Type: Controller, Action: Missed}
@@ -145,8 +141,8 @@ func (f *Feature) sandbox(action Action, sb *cnm.Sandbox) {
 	f.Add(Event{Type: Sandbox, Action: action, ID: sb.ID, Name: sb.ContainerID, SandboxID: sb.ID, Container: sb.ContainerID})
 }
 
-// endpoint adds the events of one endpoint. Containers are those of sandboxes that the change
-// deletes, by id.
+// endpoint emits the events for one endpoint's change. containers maps the IDs of the change's existing sandboxes,
+// which it may have deleted, to their container IDs.
 func (f *Feature) endpoint(v *cnm.View, p cnm.Pair[cnm.Endpoint], containers map[string]string) {
 	add := func(action Action, ep *cnm.Endpoint, in bool) {
 		event := Event{Type: Endpoint, Action: action, ID: ep.ID, Name: ep.Name, NetworkID: ep.NetworkID}
