@@ -1,6 +1,6 @@
-// Package gateway is the feature that connects sandboxes to the outside whose own networks do
-// not: through the default gateway network, which is created when it is first needed, unless
-// the user has created it, and stays.
+// Package gateway is the feature that gives external connectivity to sandboxes whose own networks have none, by
+// connecting them to the default gateway network. That network is created on first use, unless the user has created it,
+// and is never deleted automatically.
 package gateway
 
 import (
@@ -18,18 +18,18 @@ import (
 	"github.com/docker/libnetwork/internal/util/undo"
 )
 
-// Network is the name of the network. It is that of 2017; its bridge is called otherwise, since a Docker Engine
-// on the same host makes one of that name.
+// Network is the name of the default gateway network, as in the legacy library. Its bridge has a different name,
+// because a Docker Engine on the same host creates a bridge with this one.
 const Network = cnm.GatewayNetwork
 
-// network6 is the name of the one for sandboxes with IPv6, which is there besides: that the host forwards IPv6 is a
-// decision of those who have networks with it.
+// network6 is the name of a second gateway network, for sandboxes with IPv6. It is separate so that the host forwards
+// IPv6 only if the user has IPv6 networks.
 const network6 = cnm.GatewayNetwork6
 
-// start is how names of endpoints in it start.
+// start is the name prefix of endpoints on the gateway network.
 const start = "gateway_"
 
-// ownInterface is what their interfaces are called where a runtime names the others.
+// ownInterface is the name of the gateway interface in containers whose other interfaces are named by a runtime.
 const ownInterface = "gateway0"
 
 // Feature implements cnm.Feature.
@@ -37,7 +37,7 @@ type Feature struct {
 	Core *core.Core
 	Log  *slog.Logger
 
-	making sync.Mutex // so that the network is made once
+	making sync.Mutex // ensures that the network is created only once
 }
 
 // Reserve implements cnm.Feature.
@@ -47,7 +47,7 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 	}
 	after := v.With(c)
 	for _, id := range c.SandboxIDs() {
-		if sb := after.Sandbox(id); sb == nil || sb.Namespace.Kind == cnm.Handover || sb.Access.Kind != "" { // these have a way out of their own
+		if sb := after.Sandbox(id); sb == nil || sb.Namespace.Kind == cnm.Handover || sb.Access.Kind != "" { // these have their own external connectivity
 			continue
 		}
 		var own []*cnm.Endpoint
@@ -69,7 +69,7 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 		default:
 			err := f.add(ctx, u, after, c, id)
 			if err != nil && !slices.ContainsFunc(c.Endpoints, cnm.Joins) {
-				// The endpoint leaves all the same.
+				// No endpoint is joining, so do not fail the leave that caused this.
 				f.Log.Error("connect a container to the default gateway network", "sandbox", id, "error", err)
 				continue
 			}
@@ -88,19 +88,19 @@ func joinsIPv6(c *cnm.Change, sandboxID string) bool {
 	})
 }
 
-// IsGateway reports whether an endpoint is one that the feature has made, as a way out for others.
+// IsGateway reports whether ep is a gateway endpoint that this feature created.
 func IsGateway(v *cnm.View, ep *cnm.Endpoint) bool {
 	n := v.Network(ep.NetworkID)
 	return n != nil && n.IsGateway() && strings.HasPrefix(ep.Name, start)
 }
 
-// seeks reports whether a sandbox with these endpoints is to get a way out.
+// seeks reports whether a sandbox with these endpoints needs a gateway endpoint.
 func seeks(members []*cnm.Endpoint) bool {
 	return slices.ContainsFunc(members, func(ep *cnm.Endpoint) bool { return ep.SeeksGateway }) &&
 		!slices.ContainsFunc(members, func(ep *cnm.Endpoint) bool { return ep.Gateway4.IsValid() || ep.Gateway6.IsValid() })
 }
 
-// add has the sandbox join the network with an endpoint of its own, in the same change.
+// add extends the change with a new endpoint that connects the sandbox to the gateway network.
 func (f *Feature) add(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change, sandboxID string) error {
 	members := v.Members(sandboxID)
 	n, err := f.network(ctx, u, v, slices.ContainsFunc(members, func(ep *cnm.Endpoint) bool { return ep.IPv6.IsValid() }))
@@ -145,7 +145,7 @@ func (f *Feature) network(ctx context.Context, u *undo.Stack, v *cnm.View, ipv6 
 		return nil, err
 	}
 	u.Push("delete network \""+name+"\"", func(ctx context.Context) error {
-		if err := f.Core.DeleteNetwork(ctx, draft.ID, false); err != nil && !errors.Is(err, cnm.Forbidden) { // others use it by now
+		if err := f.Core.DeleteNetwork(ctx, draft.ID, false); err != nil && !errors.Is(err, cnm.Forbidden) { // Forbidden: other containers use it by now
 			return err
 		}
 		return nil
@@ -153,7 +153,7 @@ func (f *Feature) network(ctx context.Context, u *undo.Stack, v *cnm.View, ipv6 
 	return v.NetworkByName(name), nil
 }
 
-// Parts implements cnm.Feature: what the endpoint needs is its driver's business.
+// Parts implements cnm.Feature. It returns nothing, because the gateway network's driver describes the endpoint.
 func (*Feature) Parts(*cnm.View, *cnm.Change) ([]netstate.Part, error) { return nil, nil }
 
 // Follow implements cnm.Feature.
