@@ -11,13 +11,12 @@ import (
 	"github.com/docker/libnetwork/internal/util/undo"
 )
 
-// Claims are keys that are exclusive to one record, such as names and links of the host, and
-// keys with several users, which must not be taken while they are in use. A claim is made
-// before its record is committed and dropped after it is deleted, so that two concurrent
-// operations never get the same.
+// Claims tracks keys that one record holds exclusively, such as names and host links, and shared keys, which cannot be
+// taken exclusively while in use. A key is claimed before its record is committed and released after the record is
+// deleted, so two concurrent operations never get the same one.
 type Claims struct {
 	mu   sync.Mutex
-	held map[string]int // alone, or how many users there are
+	held map[string]int // the number of users, or alone for an exclusive claim
 }
 
 const alone = -1
@@ -38,7 +37,7 @@ func (c *Claims) Take(u *undo.Stack, key string) bool {
 	return true
 }
 
-// TakeOver is Take for a key that has some users, who all end with the same change.
+// TakeOver is like Take for a shared key with exactly the given number of users, all of which the same change deletes.
 func (c *Claims) TakeOver(u *undo.Stack, key string, users int) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -55,7 +54,7 @@ func (c *Claims) TakeOver(u *undo.Stack, key string, users int) bool {
 	return true
 }
 
-// Use claims a key together with other users, and reports whether it is not exclusive.
+// Use claims a key as one of several users. It reports false if the key is held exclusively.
 func (c *Claims) Use(u *undo.Stack, key string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -1,6 +1,5 @@
-// Package identity is the feature that keeps names unique: of networks, of endpoints in
-// a network, and of containers. It also prevents that a network with endpoints is
-// deleted.
+// Package identity is the feature that keeps names unique: network names, endpoint names within a network, and
+// container IDs. It also prevents the deletion of a network that has endpoints.
 package identity
 
 import (
@@ -21,12 +20,12 @@ type Feature struct {
 	drivers *providers.Set
 }
 
-// New returns the feature. Others may have claims beside its own.
+// New returns the feature. claims may be shared with other features.
 func New(claims *Claims, drivers *providers.Set) *Feature {
 	return &Feature{claims, drivers}
 }
 
-// Keys of claims.
+// ofName and the following functions return the keys under which records claim their names.
 func ofName(n *cnm.Network) string       { return "name/" + n.Name }
 func ofID(n *cnm.Network) string         { return "id/" + n.ID }
 func ofDriver(n *cnm.Network) string     { return "driver/" + n.Driver }
@@ -82,7 +81,7 @@ func (f *Feature) network(u *undo.Stack, v *cnm.View, c *cnm.Change, p cnm.Pair[
 	case f.single(p.Is) && !f.claims.Take(u, ofDriver(p.Is)):
 		return cnm.E("", cnm.Forbidden, fmt.Errorf("driver %q: allows only one network, which already exists", p.Is.Driver))
 	default:
-		// A copy of another host's network has its settings from there.
+		// A copy of another host's network already has its settings, and may lack the config-only network.
 		if from := settings(v, p.Is); from != nil && !f.claims.Use(u, ofUse(from.ID)) {
 			return cnm.ErrNoSuchNetwork(from.Name)
 		}
@@ -90,7 +89,7 @@ func (f *Feature) network(u *undo.Stack, v *cnm.View, c *cnm.Change, p cnm.Pair[
 	return nil
 }
 
-// settings returns the network that another one has its settings from; nil is none.
+// settings returns the config-only network that n takes its settings from, or nil.
 func settings(v *cnm.View, n *cnm.Network) *cnm.Network {
 	if n.ConfigFrom == "" {
 		return nil
@@ -101,7 +100,7 @@ func settings(v *cnm.View, n *cnm.Network) *cnm.Network {
 	return nil
 }
 
-// users returns the names of the networks that have their settings from one.
+// users returns the names of the networks that take their settings from the config-only network from.
 func users(v *cnm.View, from *cnm.Network) (names []string) {
 	for _, n := range v.Networks() {
 		if n.ConfigFrom == from.Name {
@@ -140,7 +139,7 @@ func (f *Feature) endpoint(u *undo.Stack, after *cnm.View, p cnm.Pair[cnm.Endpoi
 // Load claims the names of loaded records. If two records have the same name, both
 // stay.
 func (f *Feature) Load(v *cnm.View) {
-	var u undo.Stack // the claims stay
+	var u undo.Stack // never unwound: the claims stay
 	for _, n := range v.Networks() {
 		f.claims.Take(&u, ofName(n))
 		f.claims.Take(&u, ofID(n))
