@@ -31,8 +31,8 @@ func (f *Feature) withIPsec(v *cnm.View) []*cnm.Network {
 	return slices.DeleteFunc(v.Tunneled(), func(n *cnm.Network) bool { return !f.Drivers.PlanOf(n).Channeled })
 }
 
-// protect commits the SAs for all hosts of encrypted swarm networks, before forwarding entries lead to them. It returns the error
-// for each of those networks that is due.
+// protect commits the IPsec SAs for all hosts of encrypted swarm networks, before any forwarding entry points to them.
+// It returns the result for each such network that is listed in due.
 func (f *Feature) protect(ctx context.Context, due []string) map[string]error {
 	v, errs, hosts := f.Core.View(), make(map[string]error), make(map[netip.Addr]time.Time)
 	networks := f.withIPsec(v)
@@ -47,9 +47,9 @@ func (f *Feature) protect(ctx context.Context, due []string) map[string]error {
 	}
 	var err error
 	switch self := v.Self(); {
-	case len(networks) == 0 && len(self.SAs) > 0: // the kernel's went with the last network
+	case len(networks) == 0 && len(self.SAs) > 0: // the kernel's SAs were deleted with the last network
 		err = f.Core.SetSelf(ctx, func(self *cnm.Self) { self.SAs = []netstate.Channel{} })
-	case len(networks) > 0 && self.SwarmAddress.IsValid(): // before the host has joined, its containers reach no others
+	case len(networks) > 0 && self.SwarmAddress.IsValid(): // until the host has joined the swarm, its containers reach no other host
 		err = f.commitSAs(ctx, self, slices.Collect(maps.Keys(hosts)))
 	}
 	for id := range errs {
@@ -68,7 +68,7 @@ func (f *Feature) commitSAs(ctx context.Context, self *cnm.Self, hosts []netip.A
 		return err
 	}
 	commit := f.Core.SetSelf
-	if self.SAs == nil { // the kernel may have those of an earlier process
+	if self.SAs == nil { // the kernel may still have an earlier process's SAs
 		commit = f.Core.RepairWithSelf
 	}
 	return commit(ctx, func(self *cnm.Self) { self.SAs = append([]netstate.Channel{}, wanted...) })

@@ -1,9 +1,9 @@
-// Package overlay is the feature that leads frames to containers on other hosts: for each endpoint that
-// another host has in an overlay network, this host has an entry in the tunnel's forwarding table, and one in
-// the bridge's table of neighbours, by which it answers when containers ask for the address.
+// Package overlay is the feature that forwards frames to containers on other hosts. For each remote endpoint in an
+// overlay network, it installs an FDB entry on the VXLAN link, and a neighbour entry with which the bridge answers
+// containers' address queries.
 //
-// Nothing follows from single messages of other hosts. Each time that their endpoints change, the entries are
-// computed anew, and the difference is applied.
+// It does not react to individual messages from other hosts. Whenever their endpoints change, the entries are
+// recomputed and the difference is applied.
 //
 // The feature also encrypts the tunnels: with WireGuard in a cluster with a store, and with IPsec in a Docker Swarm.
 package overlay
@@ -33,7 +33,7 @@ import (
 	"github.com/docker/libnetwork/internal/util/undo"
 )
 
-// Options are what the feature works with.
+// Options holds the feature's dependencies and settings.
 type Options struct {
 	Core    *core.Core
 	Host    sys.Host
@@ -52,24 +52,24 @@ type Feature struct {
 	// created has the ids of networks whose tunnel this process has created.
 	created  sync.Map
 	rotation rotation
-	// ipsecKeys are the last ones from the swarm's manager.
+	// ipsecKeys holds the latest keys from the swarm manager.
 	ipsecKeys atomic.Pointer[[]cluster.Key]
 }
 
-// New returns the feature. After Start it keeps the machine up to date with other hosts.
+// New returns the feature. After Start, it keeps the kernel in sync with other hosts' endpoints.
 func New(options Options) *Feature {
 	f := &Feature{Options: options}
 	f.rotation.Feature, f.rotation.wake = f, make(chan struct{}, 1)
 	return f
 }
 
-// Numbers below firstID are left to networks that are made by hand.
+// The range of automatic VNIs. Those below firstID are left for users to choose.
 const (
 	firstID = 1 << 12
 	lastID  = cnm.LastNetworkTunnelID
 )
 
-// Reserve implements cnm.Feature: it gives a new network the number of its tunnel, which follows from its id.
+// Reserve implements cnm.Feature. It assigns a new overlay network its VNI, derived from its ID.
 func (f *Feature) Reserve(_ context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change) error {
 	f.configureNewLinks(u, v, c)
 	for _, p := range c.Networks {
@@ -113,7 +113,7 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 		case p.Is == nil:
 			f.created.Delete(p.Was.ID)
 		case p.Is.TunnelID == 0:
-		case p.Was == nil || c.Repair: // a link that was made anew knows no hosts
+		case p.Was == nil || c.Repair: // a newly created link has no forwarding entries
 			if slices.ContainsFunc(c.Applied, func(a netstate.Change) bool {
 				link, is := a.Object.(netstate.Link)
 				return is && a.Verb == netstate.Create && link.Tunnel.ID == p.Is.TunnelID
@@ -121,25 +121,26 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 				f.created.Store(p.Is.ID, true)
 			}
 			f.Changed(p.Is.ID)
-		case p.Was.PolicyRevision != p.Is.PolicyRevision: // for other hosts to learn that they are in force
+		case p.Was.PolicyRevision != p.Is.PolicyRevision: // acknowledge to other hosts that the new policies are enforced
 			f.Changed(p.Is.ID)
 		}
 	}
 }
 
-// kind is that of a network's scope in the core's queue.
+// kind is the queue kind for updating a network's forwarding entries.
 const kind = "the entries for other hosts"
 
-// Start has the core's queue apply the changes of other hosts, and acknowledge them in the table. That is nil in a Docker Swarm.
+// Start registers the queue handler that applies other hosts' changes and acknowledges them in table. In a Docker
+// Swarm, table is nil.
 func (f *Feature) Start(table *store.Table) {
 	f.table = table
 	f.Core.Queue.HandleTogether(kind, f.apply)
 }
 
-// Changed queues the entries of a network.
+// Changed queues an update of a network's forwarding entries.
 func (f *Feature) Changed(networkID string) { f.Core.Queue.Add(kind, networkID) }
 
-// Applied applies the entries of a network, and returns when the kernel has them.
+// Applied updates a network's forwarding entries, and returns once the kernel has them.
 func (f *Feature) Applied(ctx context.Context, networkID string) error {
 	if err := f.refresh(ctx, networkID); !errors.Is(err, errUnknown) {
 		return err
@@ -148,7 +149,8 @@ func (f *Feature) Applied(ctx context.Context, networkID string) error {
 }
 
 func (f *Feature) apply(ctx context.Context, ids []string) map[string]error {
-	// A host that reaches this one takes it for ready: so all networks have their entries before that.
+	// Other hosts treat this one as ready once they can reach it, so install all networks' entries before adding
+	// WireGuard peers.
 	applied, errs := make(map[string]func()), f.protect(ctx, ids)
 	for _, id := range ids {
 		n := f.Core.View().Network(id)
@@ -167,7 +169,8 @@ func (f *Feature) apply(ctx context.Context, ids []string) map[string]error {
 	return errs
 }
 
-// acknowledgement returns a function that tells other hosts that the kernel has what the view has of a network now.
+// acknowledgement captures the current version of a network's remote endpoints and policies. The returned function
+// tells other hosts that the kernel has applied that version.
 func (f *Feature) acknowledgement(n *cnm.Network) func() {
 	remote := f.Core.View().Elsewhere(n.ID)
 	return func() {
@@ -179,7 +182,7 @@ func (f *Feature) acknowledgement(n *cnm.Network) func() {
 
 var errUnknown = fmt.Errorf("the endpoints of other hosts are not known yet: %w", core.ErrPending)
 
-// refresh commits the entries of a network that follow from what other hosts have now.
+// refresh commits the forwarding entries for a network's current remote endpoints.
 func (f *Feature) refresh(ctx context.Context, id string) (err error) {
 	v := f.Core.View()
 	n := v.Network(id)
@@ -209,7 +212,8 @@ func (f *Feature) refresh(ctx context.Context, id string) (err error) {
 			},
 		})
 	case created || hosts == nil || hosts.Live:
-		// The entries of an earlier process may be newer than its last view on disk, which so counts only for a new tunnel.
+		// An earlier process's entries may be newer than the snapshot on disk, so the snapshot is used only for a newly
+		// created tunnel.
 		err = f.Core.RepairWith(ctx, id, edit)
 	}
 	if err == nil && pair.Is == nil && f.Core.View().Network(id) != nil {

@@ -13,8 +13,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// relayTime is how long frames are accepted from a host that has no endpoints any more. What is sent to a container that has moved
-// from there comes by it, until all senders know. A host that has left the cluster gets no such time.
+// relayTime is how long frames are still accepted from a host that has no endpoints left. That host relays traffic for
+// a container that moved away, until all senders know. A host that has left the cluster gets no such grace period.
 const relayTime = 30 * time.Second
 
 // Parts implements cnm.Feature.
@@ -48,9 +48,9 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) (out []netstate.Part, _ erro
 	return out, nil
 }
 
-// altered returns the ids of the endpoints whose entries may differ between was and is. The others are left out of both sides of the
-// difference, which would otherwise take long in a large network. While an address moves, two endpoints compete for one entry: then
-// all are returned.
+// altered returns the IDs of the endpoints whose entries may differ between was and is. The others are left out of the
+// diff, which would be slow in a large network. While an address moves, two endpoints compete for one entry, and then
+// all IDs are returned.
 func altered(was, is map[string]*cnm.Remote) (ids []string) {
 	macs, addresses := make(map[netstate.MAC]bool), make(map[netip.Addr]bool)
 	note := func(id string, p *cnm.Remote) {
@@ -95,7 +95,8 @@ func pick(endpoints map[string]*cnm.Remote, ids []string) map[string]*cnm.Remote
 	return out
 }
 
-// entries returns a network's for other hosts and for some of their endpoints, always in the same order.
+// entries returns a network's forwarding, neighbour and firewall entries for the other hosts and the given endpoints,
+// in a deterministic order.
 func (f *Feature) entries(v *cnm.View, n *cnm.Network, forwarding *cnm.Forwarding, endpoints map[string]*cnm.Remote) (netstate.Part, error) {
 	part := netstate.Part{Owner: n.Owner()}
 	links, err := f.Drivers.NetworkParts(v, n)
@@ -150,8 +151,8 @@ func tunnelTo(n *cnm.Network, tunnels []netstate.Link, p *cnm.Remote) string {
 	return tunnels[0].Name
 }
 
-// carries returns a test of whether a network's tunnel can send to an address. The kernel refuses an entry of the other IP family,
-// and an address outside WireGuard would carry an encrypted network's frames in the clear.
+// carries returns a function that reports whether a network's tunnel can send to a host address. The kernel rejects
+// entries of the other IP family, and an address outside WireGuard would expose an encrypted network's frames.
 func (f *Feature) carries(v *cnm.View, n *cnm.Network) func(netip.Addr) bool {
 	plan := f.Drivers.PlanOf(n)
 	links, _ := f.Drivers.NetworkParts(v, n) // entries returns this error
@@ -162,14 +163,14 @@ func (f *Feature) carries(v *cnm.View, n *cnm.Network) func(netip.Addr) bool {
 	}
 }
 
-// reachable returns the containers of other hosts with their tunnel addresses, but for those of hosts that are cut off or that the
-// tunnel cannot send to. The caller must not change the containers' map.
+// reachable returns the remote containers and their hosts' tunnel addresses, except for hosts that are fenced or that
+// the tunnel cannot send to. The caller must not modify the returned map of containers.
 func reachable(there *cnm.Elsewhere, carries func(netip.Addr) bool) (out map[string]*cnm.Remote, hosts map[netip.Addr]bool) {
 	if there == nil {
 		return nil, nil
 	}
 	out, hosts = there.Endpoints, make(map[netip.Addr]bool)
-	shared := true // records never change
+	shared := true // out still aliases the immutable record
 	for id, p := range there.Endpoints {
 		if carries(p.Host) && !p.MAC.IsZero() && !there.Fenced[p.Node] {
 			if !hosts[p.Host] {
@@ -185,12 +186,12 @@ func reachable(there *cnm.Elsewhere, carries func(netip.Addr) bool) (out map[str
 	return out, hosts
 }
 
-// next returns the record that follows from what other hosts have in a network; nil as long as that is not known.
+// next computes a network's Forwarding record from the other hosts' endpoints. It returns nil while those are unknown.
 func (f *Feature) next(v *cnm.View, n *cnm.Network, now time.Time) *cnm.Forwarding {
 	out := &cnm.Forwarding{NetworkID: n.ID, Admitted: make(map[netip.Addr]time.Time)}
 	out.Endpoints, out.Hosts = reachable(v.Elsewhere(n.ID), f.carries(v, n))
 	hosts := v.Cluster()
-	// To admit only one key of a host that has two would drop its frames.
+	// Wait for the list of hosts: admitting only one key of a host that has two would drop its frames.
 	if out.Endpoints == nil || len(out.Endpoints) > 0 && hosts != nil && hosts.Nodes == nil {
 		return nil
 	}
@@ -211,7 +212,7 @@ func (f *Feature) next(v *cnm.View, n *cnm.Network, now time.Time) *cnm.Forwardi
 		}
 	}
 	for _, node := range cmp.Or(hosts, &cnm.Cluster{}).Nodes {
-		if v.Elsewhere(n.ID).Fenced[node.ID] { // it gets no relayTime: its VIPs and names lead to a new holder of an address
+		if v.Elsewhere(n.ID).Fenced[node.ID] { // no relayTime grace period: a fenced host's VIPs and names may point to a reused address
 			for _, source := range append(node.Sources(), node.Address) {
 				delete(out.Admitted, source)
 			}
@@ -220,8 +221,8 @@ func (f *Feature) next(v *cnm.View, n *cnm.Network, now time.Time) *cnm.Forwardi
 	return out
 }
 
-// isStranger reports whether no host of the cluster has a tunnel address, as after its host was removed. It is false while the hosts
-// are not in sync.
+// isStranger reports whether no cluster host has the given tunnel address, as after its host was removed. It returns
+// false while the host list is not in sync.
 func isStranger(hosts *cnm.Cluster, address netip.Addr) bool {
 	return hosts != nil && hosts.Live && !slices.ContainsFunc(hosts.Nodes, func(node cnm.Node) bool {
 		return node.Address == address || slices.Contains(node.Sources(), address)

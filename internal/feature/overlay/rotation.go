@@ -23,7 +23,7 @@ const (
 	sessionTime = 3*time.Minute + 5*time.Second
 	// handshakeTime is enough for a new link's first handshakes, even if one is lost.
 	handshakeTime = 11 * time.Second
-	// daemonTime is how long a daemon counts as running after its last heartbeat.
+	// daemonTime is how long after its last heartbeat a daemon still counts as running.
 	daemonTime = 100 * time.Second
 	// longestRotation is how long a rotation waits for a host whose containers run and whose daemon does not.
 	longestRotation = 24 * time.Hour
@@ -36,7 +36,7 @@ const (
 	idleTime = time.Hour
 )
 
-// rotation replaces this host's WireGuard key, in the three steps of cluster.Keys.
+// rotation is the state of replacing this host's WireGuard key, in the three steps of cluster.Keys.
 type rotation struct {
 	*Feature
 	kernel sys.WireGuard
@@ -111,7 +111,7 @@ func (r *rotation) advance(ctx context.Context) time.Duration {
 		}
 		if err != nil {
 			r.reportPending(ctx, err.Error())
-			// A link may be missing, or be as an earlier process has left it.
+			// Repair the links: one may be missing, or still be as an earlier process left it.
 			if all := r.encrypted(r.Core.View()); len(all) > 0 {
 				_ = r.Core.RepairSome(ctx, &core.Repair{}, all[:1], nil) // if it fails, so does the next step
 			}
@@ -135,14 +135,15 @@ func (r *rotation) reportPending(ctx context.Context, waits string) {
 
 var errNotDue = errors.New("the key is not due")
 
-// due returns what the next step waits for; empty if it can be taken.
+// due returns what the next rotation step is waiting for, or "" if it can be taken. It returns errNotDue if no rotation
+// is needed.
 func (r *rotation) due(ctx context.Context) (waits string, err error) {
 	hosts, keys := r.table.Others(), r.keys
 	switch {
 	case !r.table.Live():
 		return "", errNotDue
 	case keys.Changing() && r.table.Away():
-		return "the store, which does not answer", nil // all other hosts look silent then
+		return "the store, which does not answer", nil // without the store, all other hosts would look silent
 	case keys.Changing() && len(r.encrypted(r.Core.View())) == 0:
 		return "", nil // nothing uses the keys
 	case keys.Next != nil:
@@ -199,7 +200,8 @@ func (r *rotation) commit(ctx context.Context, keys *cluster.Keys) error {
 	return err
 }
 
-// awaitHandshakes names the hosts that this one reaches with its old key and not yet with the new one.
+// awaitHandshakes describes the hosts that this one reaches with its old key but not yet with the new one. It returns
+// "" if there are none.
 func (r *rotation) awaitHandshakes(ctx context.Context, hosts []cluster.Host) (string, error) {
 	links := r.Core.View().Self().WireGuard
 	old, err := r.kernel.Met(ctx, links[0].Name)
@@ -233,7 +235,8 @@ func (r *rotation) waitsFor(h cluster.Host, handshakes map[cluster.PublicKey]tim
 	return age < handshakeTime || slices.ContainsFunc(h.Keys, connected)
 }
 
-// awaitDrain names the hosts that may still send to the old key. If there are none, it waits for the last packets.
+// awaitDrain describes the hosts that may still send to the old key. If there are none, it waits for packets in flight
+// and returns "".
 func (r *rotation) awaitDrain(ctx context.Context, hosts []cluster.Host) (string, error) {
 	last := r.Core.View().Self().WireGuard[1]
 	old, err := r.kernel.Met(ctx, last.Name)

@@ -12,7 +12,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/undo"
 )
 
-// peersScope returns the scope of the keys and peers of this host's WireGuard links. The links themselves are parts of the driver.
+// peersScope returns the core.Keep scope for the keys and peers of this host's WireGuard links. The overlay driver
+// describes the links themselves.
 func peersScope() core.Scope { return core.Scope{Kind: "the WireGuard peers of other hosts"} }
 
 // encrypted returns the networks that WireGuard encrypts.
@@ -44,7 +45,7 @@ func (f *Feature) connect(ctx context.Context, networkID string) error {
 		}
 	}
 	for host := range forwarding.Hosts {
-		// A host that has deleted its record must not hold back what this one acknowledges to all others.
+		// Do not wait for a removed host: that would delay this host's acknowledgements to all the others.
 		if !reached[host] && !isStranger(f.Core.View().Cluster(), host) {
 			return errUnknown
 		}
@@ -52,8 +53,8 @@ func (f *Feature) connect(ctx context.Context, networkID string) error {
 	return nil
 }
 
-// peers returns the peers of this host's WireGuard links, or errUnknown while the kernel's must stay as they are. A key that two
-// hosts publish, as clones do, is one peer.
+// peers returns the peers of this host's WireGuard links, or errUnknown while the kernel's peers must stay unchanged. A
+// key that two hosts publish, as clones do, yields one peer.
 func (f *Feature) peers(v *cnm.View) (out []netstate.WireGuardPeer, _ error) {
 	hosts := v.Cluster()
 	if hosts == nil || hosts.Nodes == nil || hosts.Moved {
