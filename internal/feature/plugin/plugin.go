@@ -1,6 +1,5 @@
-// Package plugin is the feature that calls network plugins when their networks and endpoints
-// change, and records the answers. A plugin may be away at that moment, so all that it makes for
-// us is taken back by way of the outbox.
+// Package plugin is the feature that calls network plugins when their networks and endpoints change, and records their
+// replies. A plugin may be unreachable at that moment, so everything it creates for us is released through the outbox.
 package plugin
 
 import (
@@ -21,7 +20,7 @@ import (
 	"github.com/docker/libnetwork/internal/util/undo"
 )
 
-// Options are what the feature works with.
+// Options holds the feature's dependencies.
 type Options struct {
 	Core    *core.Core
 	Drivers *providers.Set
@@ -86,9 +85,9 @@ func (f *Feature) network(ctx context.Context, u *undo.Stack, c *cnm.Change, d *
 	})
 }
 
-// deleteNetwork asks the plugin, which may refuse. It may have deleted the network already, if
-// its answer was lost or this process was killed. The recorded message shows that, and then it
-// is no error if the plugin does not know the network any more.
+// deleteNetwork asks the plugin to delete a network; the plugin may refuse. If an earlier reply was lost or this
+// process was killed, the network may already be deleted. A stored outbox message shows that, and the plugin's refusal
+// is then not an error.
 func (f *Feature) deleteNetwork(ctx context.Context, u *undo.Stack, c *cnm.Change, d *remote.Driver, n *cnm.Network) error {
 	m := &cnm.Message{Driver: n.Driver, Network: n, Ended: true}
 	before := f.Outbox.Recorded(m)
@@ -190,11 +189,12 @@ func (f *Feature) revoke(ctx context.Context, u *undo.Stack, d *remote.Driver, n
 	})
 }
 
-// Parts implements cnm.Feature: what plugins answered is recorded, and their drivers say it.
+// Parts implements cnm.Feature. It returns nothing: plugins' replies are recorded, and the remote driver turns them
+// into parts.
 func (*Feature) Parts(*cnm.View, *cnm.Change) ([]netstate.Part, error) { return nil, nil }
 
-// Follow implements cnm.Feature: messages about endpoints that have ended are sent when the links
-// that plugins made are back on the host, where they look for them.
+// Follow implements cnm.Feature. It notifies plugins of deleted endpoints only now, when their links are back on the
+// host, where plugins look for them.
 func (f *Feature) Follow(ctx context.Context, _ *cnm.View, c *cnm.Change) {
 	for _, p := range c.Messages {
 		switch {
@@ -207,12 +207,12 @@ func (f *Feature) Follow(ctx context.Context, _ *cnm.View, c *cnm.Change) {
 	}
 }
 
-// Deliver makes the recorded calls for the end of something, unless a record contradicts that by
-// now.
+// Deliver makes the plugin calls that release a message's network or endpoint, unless the records show that it is in
+// use again.
 func (f *Feature) Deliver(ctx context.Context, m *cnm.Message) error {
 	d := f.Drivers.PluginDriver(m.Driver)
 	if d == nil {
-		return nil // a driver of this build has the name now
+		return nil // a built-in driver now has this name
 	}
 	if m.Endpoint == nil {
 		if f.Core.View().Network(m.Network.ID) != nil {
