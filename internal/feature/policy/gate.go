@@ -13,16 +13,18 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// gates lets any number of containers join and leave a network at a time, or its policies change. The zero gates is ready.
+// gates holds a read-write lock for each network: any number of containers can join and leave at once, but a policy
+// change is exclusive. The zero value is ready to use.
 type gates struct {
 	mu sync.Mutex
 	of map[string]*semaphore.Weighted // by the network's id
 }
 
-// whole is what a change of policies takes of a gate, and all others one.
+// whole is the semaphore weight of a policy change, which excludes everything else. Other operations have weight 1.
 const whole = math.MaxInt64
 
-// enter waits for the networks of an operation. True stands for those whose policies change.
+// enter locks the given networks for an operation: exclusively where the value is true, which means that the network's
+// policies change.
 func (g *gates) enter(ctx context.Context, networks map[string]bool) (release func(), err error) {
 	var taken []func()
 	release = sync.OnceFunc(func() {
@@ -30,7 +32,7 @@ func (g *gates) enter(ctx context.Context, networks map[string]bool) (release fu
 			free()
 		}
 	})
-	// All take them in one order, so that no two wait for each other.
+	// Lock in ID order to avoid deadlocks.
 	for _, id := range slices.Sorted(maps.Keys(networks)) {
 		weight := int64(1)
 		if networks[id] {

@@ -10,9 +10,9 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// This file says what the packet filter does for policies. All of it follows from the records.
+// This file derives the firewall intents for ingress policies from the records.
 
-// ofNetwork returns which ports the network's policies permit, and to which addresses.
+// ofNetwork returns the intents for the ports and source prefixes that a network's ingress policies allow.
 func ofNetwork(v *cnm.View, n *cnm.Network) (out []netstate.Intent) {
 	for _, p := range n.Policies {
 		if p.Egress != nil {
@@ -51,20 +51,20 @@ func restricts(v *cnm.View, sb *cnm.Sandbox) bool {
 	})
 }
 
-// port is an endpoint's end on the host.
+// port describes an endpoint's bridge port on the host, with the policies that concern it.
 type port struct {
 	endpoint *cnm.Endpoint
 	link     string
-	// bound says that it sends from sources only.
+	// bound is true if anti-spoofing restricts the port to the addresses in sources.
 	bound   bool
 	sources []netip.Addr
-	// policies is how many the network has, by are those that say who may reach the port, and as are those that the
-	// container may reach others by.
+	// policies is the number of policies in the network. by lists the numbers of those that select this container, and
+	// as lists those that allow it as a source.
 	policies int
 	by, as   []uint32
 }
 
-// ports returns those of a sandbox.
+// ports returns the bridge ports of a sandbox's endpoints.
 func (f *Feature) ports(v *cnm.View, sb *cnm.Sandbox) ([]port, error) {
 	parts, err := f.Attach.Sandbox(v, sb)
 	if err != nil {
@@ -91,7 +91,7 @@ func (f *Feature) ports(v *cnm.View, sb *cnm.Sandbox) ([]port, error) {
 	return out, nil
 }
 
-// onHost finds the endpoint's end on the host, and where it sends from.
+// onHost finds an endpoint's bridge port and allowed source addresses in its parts.
 func onHost(ep *cnm.Endpoint, parts []netstate.Part) port {
 	out := port{endpoint: ep}
 	for _, part := range parts {
@@ -117,8 +117,8 @@ func onHost(ep *cnm.Endpoint, parts []netstate.Part) port {
 	return out
 }
 
-// dropOthers takes the addresses out that the container has in other networks, where it may send from them, too: here they
-// may be those of a neighbour.
+// dropOthers removes from p.sources the container's addresses in other networks. It may send from them, but in this
+// network they could belong to a neighbour.
 func (p *port) dropOthers(members []*cnm.Endpoint) {
 	own := cnm.Addresses(p.endpoint)
 	for _, other := range members {
@@ -130,7 +130,8 @@ func (p *port) dropOthers(members []*cnm.Endpoint) {
 	}
 }
 
-// intents returns who may reach the port, and by which policies it may reach its neighbours.
+// intents returns the intents that restrict traffic to the port, and that permit it as a source in its neighbours'
+// policies.
 func (p port) intents() (out []netstate.Intent) {
 	for place, number := range p.by[:min(len(p.by), netstate.MostPolicies)] {
 		out = append(out, netstate.Intent{Kind: netstate.Restrict, Link: p.link, Place: place, PolicyNumber: number})
@@ -147,14 +148,14 @@ func permits(policies []uint32, sources []netip.Addr) (out []netstate.Intent) {
 	return out
 }
 
-// Elsewhere returns by which policies of a network the containers of other hosts may reach those of this one.
+// Elsewhere returns the intents that permit other hosts' containers as sources in a network's policies.
 func Elsewhere(n *cnm.Network, places map[string]*cnm.Remote) (out []netstate.Intent) {
 	if len(n.Policies) == 0 {
 		return nil
 	}
 	for _, place := range places {
 		if place.MAC.IsZero() {
-			continue // it is in no container
+			continue // not attached to a container
 		}
 		sources := slices.Clone(place.Addresses)
 		if slices.ContainsFunc(sources, netip.Addr.Is6) {

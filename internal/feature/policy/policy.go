@@ -1,8 +1,8 @@
-// Package policy is the feature that has containers reached by those only whom users' policies permit.
+// Package policy is the feature that enforces ingress policies, which restrict the sources that may reach a container.
 //
-// A policy is part of its network's record. What follows from it has three owners, so that no operation waits for others:
-// the network has what the policy says of ports and addresses, and each endpoint has who may reach it, and by which policies
-// it may reach others.
+// A policy is part of its network's record. The resulting firewall intents are split among owners, so that operations
+// do not wait for each other: the network owns the allowed ports and prefixes, and each endpoint owns the policies that
+// select it and those that allow it as a source.
 package policy
 
 import (
@@ -20,7 +20,7 @@ import (
 	"github.com/docker/libnetwork/internal/util/undo"
 )
 
-// Options are what the feature works with.
+// Options holds the feature's dependencies.
 type Options struct {
 	Drivers *providers.Set
 	Attach  *attach.Feature
@@ -74,7 +74,7 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 	return f.check(v, after, c)
 }
 
-// check refuses what cannot be carried out.
+// check returns an error if the change leads to policies that cannot be enforced.
 func (f *Feature) check(v, after *cnm.View, c *cnm.Change) error {
 	concerned := make(map[string]bool)
 	for _, p := range c.Networks {
@@ -191,7 +191,7 @@ func Changed(v *cnm.View, c *cnm.Change) (ids []string) {
 	return ids
 }
 
-// naming returns the networks whose policies name one that comes or goes: they permit its subnets.
+// naming returns the networks whose policies name the network that p creates or deletes, and so allow its subnets.
 func naming(v *cnm.View, p cnm.Pair[cnm.Network]) (ids []string) {
 	one := p.Is
 	if one == nil {
@@ -216,7 +216,7 @@ func (f *Feature) Follow(_ context.Context, _ *cnm.View, c *cnm.Change) {
 	}
 }
 
-// check returns an error if the port cannot have what policies ask for.
+// check returns an error if policies cannot be enforced on the port.
 func (p port) check(sb *cnm.Sandbox) error {
 	if len(p.by) > netstate.MostPolicies {
 		return cnm.E("", cnm.Exhausted, fmt.Errorf("container %q: %d policies select it, and the limit is %d; list several sources in one policy", sb.ContainerID, len(p.by), netstate.MostPolicies))

@@ -62,7 +62,8 @@ func ServiceFilter(v *cnm.View, backend *cnm.Endpoint, target netip.Addr, b cnm.
 	return out
 }
 
-// atBridge returns the policies that the bridge enforces at an endpoint. A gateway endpoint has those of the networks that it serves.
+// atBridge returns the policies that the bridge enforces on an endpoint. A gateway endpoint also gets the policies of
+// the networks that it serves.
 func atBridge(v *cnm.View, ep *cnm.Endpoint) cnm.Rules {
 	own := cnm.RulesOf(v, ep)
 	if !gateway.IsGateway(v, ep) {
@@ -79,7 +80,7 @@ func inherited(v *cnm.View, entry *cnm.Endpoint) cnm.Rules {
 // portFilter returns the intents that enforce the inherited policies of an endpoint.
 func portFilter(v *cnm.View, entry *cnm.Endpoint) []netstate.Intent {
 	all := inherited(v, entry)
-	if len(all) == 0 || gateway.IsGateway(v, entry) { // where the bridge enforces them
+	if len(all) == 0 || gateway.IsGateway(v, entry) { // for a gateway endpoint, the bridge enforces them
 		return nil
 	}
 	return filterPorts(v, all, entry.Published)
@@ -94,7 +95,8 @@ func atUplink(v *cnm.View, sb *cnm.Sandbox) []netstate.Intent {
 	if len(all) == 0 {
 		return nil
 	}
-	// The bridge belongs to another network of the container, whose neighbours these policies do not concern.
+	// The uplink's bridge is another network of the container, whose neighbours these policies do not restrict. Filter
+	// only the published ports.
 	var published []cnm.PortBinding
 	for _, address := range uplink.Addresses() {
 		for _, b := range uplink.Ports {
@@ -139,7 +141,7 @@ func Proxied(v *cnm.View, entry *cnm.Endpoint, b cnm.PortBinding, client netip.A
 	if b.Sandbox {
 		others = inherited(v, entry)
 	}
-	if client.IsLoopback() { // as after the firewall's SNAT
+	if client.IsLoopback() { // match the address that the firewall's SNAT would give it
 		client = hostAddress(v.Network(entry.NetworkID), b.IP)
 	}
 	packet := cnm.Packet{Protocol: b.Protocol, Port: b.Port, Source: client}
