@@ -14,15 +14,16 @@ import (
 	"github.com/docker/libnetwork/internal/dns/resolver"
 )
 
-// This file turns DNS answers into grants.
+// This file turns DNS answers into grants, which open the answers' addresses in the firewall.
 
 const (
-	// portsEach bounds the pairs of address and port that one answer opens.
+	// portsEach is the maximum number of address and port pairs that one DNS answer opens.
 	portsEach = 1 << 11
-	// mostQueued bounds the pairs in a container's answers that wait for the firewall, and so how long a change of its policies waits
-	// behind them. An answer counts as at least leastQueued.
+	// mostQueued limits the address and port pairs in a container's answers that are waiting for the firewall, and so
+	// how long a policy change waits behind them. Each answer counts as at least leastQueued.
 	mostQueued, leastQueued = 4 * portsEach, 8
-	// mostAliases bounds the aliases of a container. Beyond it, the eighth that expires first is dropped.
+	// mostAliases limits the CNAME aliases remembered for a container. Beyond it, the eighth of them that expire first
+	// are dropped.
 	mostAliases = 1 << 12
 )
 
@@ -31,20 +32,20 @@ var (
 	errForgeable = errors.New("the query was sent before the container's policy was enforced")
 )
 
-// container is what the feature knows of a sandbox.
+// container holds the egress state of one sandbox: its rules, grants and CNAME aliases.
 type container struct {
 	f     *Feature
 	id    string
 	known atomic.Pointer[rules]
-	// learns is set before the first grant, so that changes of the records wait for the grants to follow.
+	// learns is set before the first grant. From then on, changes to the records wait until the grants are updated.
 	learns atomic.Bool
-	// queued is the size of the answers that wait for writing or hold it.
+	// queued is the total size of the answers that are waiting for the lock writing, or hold it.
 	queued atomic.Int64
 
 	// writing is held while the firewall changes, and is taken before mu. Changing links, grants or size takes both.
 	writing sync.Mutex
 	mu      sync.Mutex // guards what follows; nothing waits under it
-	// links are the ports that have the grants.
+	// links are the bridge ports on which the grants are installed.
 	links  []string
 	grants map[netip.Addr]grant
 	// size counts the ports of all grants.
@@ -53,7 +54,7 @@ type container struct {
 	aliases map[string]holders
 }
 
-// origins returns a name, and the allowed names whose CNAME chains have led to it.
+// origins returns name itself, followed by the allowed names whose CNAME chains led to it.
 func (c *container) origins(r *rules, name string) holders {
 	c.mu.Lock()
 	known := c.aliases[name]
@@ -98,7 +99,7 @@ func (c gate) observe(r *rules, a resolver.Answer) {
 	}
 }
 
-// learn notes the aliases of an answer, and returns the holders that it gives to addresses.
+// learn remembers an answer's CNAME aliases, and returns the allowed names for each address that the answer may open.
 func (c *container) learn(r *rules, a resolver.Answer) map[netip.Addr]holders {
 	out, now := make(map[netip.Addr]holders), time.Now()
 	for _, origin := range c.origins(r, a.Name) {
@@ -133,7 +134,8 @@ func (c *container) addAlias(r *rules, alias string, h holder) {
 	c.aliases[alias] = c.aliases[alias].with(h)
 }
 
-// open returns when the firewall has the addresses. It waits for nothing if it has them already.
+// open grants the addresses in fresh, and returns once the firewall has them. It does not block if they are already
+// open.
 func (c *container) open(fresh map[netip.Addr]holders) error {
 	next, size := c.renewed(c.rules(), fresh)
 	if len(next) == 0 {
@@ -148,14 +150,14 @@ func (c *container) open(fresh map[netip.Addr]holders) error {
 	defer c.writing.Unlock()
 	r := c.rules()
 	next, _ = c.renewed(r, fresh)
-	err := c.commit(context.Background(), r, next, false) // nothing waits but for the kernel
+	err := c.commit(context.Background(), r, next, false) // blocks only on the kernel
 	if err != nil && !errors.Is(err, cnm.NotFound) {
-		c.f.Core.Queue.Add(kindGrants, "") // the firewall may have a part of it
+		c.f.Core.Queue.Add(kindGrants, "") // the change may be partly applied
 	}
 	return err
 }
 
-// renewed returns the grants that new holders change, and how many ports they have.
+// renewed returns the grants that change when the holders in fresh are added, and their total number of ports.
 func (c *container) renewed(r *rules, fresh map[netip.Addr]holders) (next map[netip.Addr]grant, size int) {
 	next = make(map[netip.Addr]grant)
 	for _, address := range slices.SortedFunc(maps.Keys(fresh), netip.Addr.Compare) {
@@ -194,14 +196,14 @@ type hostAddresses struct {
 	all  map[netip.Addr]bool
 }
 
-// isHost reports whether the host had an address within the last second. The firewall keeps a grant from reaching the host whatever
-// this returns; it is for flows and explanations to agree with the firewall.
+// isHost reports whether address belongs to the host, from a cache at most one second old. The firewall blocks grants
+// to the host regardless; this check only makes flows and explanations agree with it.
 func (f *Feature) isHost(address netip.Addr) bool {
 	h := &f.host
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if time.Since(h.read) >= time.Second {
-		found, err := f.Links.HostAddresses(context.Background()) // nothing waits but for the kernel
+		found, err := f.Links.HostAddresses(context.Background()) // blocks only on the kernel
 		if h.read = time.Now(); err == nil {
 			h.all = make(map[netip.Addr]bool, len(found))
 			for _, a := range found {

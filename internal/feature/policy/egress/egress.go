@@ -1,7 +1,8 @@
-// Package egress is the feature that enforces egress policies: where a container may connect to.
+// Package egress is the feature that enforces egress policies, which restrict where a container may connect to.
 //
-// Addresses, subnets and containers that a policy allows follow from the records, and are parts. The addresses of DNS names follow from
-// the answers that a container gets. They are grants, which the firewall has before the answer is delivered, and which expire there.
+// The addresses, subnets and containers that a policy allows are derived from the records, as parts. The addresses of
+// allowed DNS names come from the answers that a container receives. These become grants, which are installed in the
+// firewall before the answer is delivered and expire there.
 package egress
 
 import (
@@ -26,7 +27,7 @@ import (
 	"github.com/docker/libnetwork/internal/util/undo"
 )
 
-// Firewall has the state that follows from no record. See kernel.Firewall.
+// Firewall manages the firewall state that is not derived from records, such as grants. See kernel.Firewall.
 type Firewall interface {
 	Grant(context.Context, []netstate.Grant) error
 	Granted(context.Context) ([]netstate.Grant, error)
@@ -35,7 +36,7 @@ type Firewall interface {
 	Track(ctx context.Context, namespace string, addresses []netip.Addr, isNeighbour func(netip.Addr) bool) error
 }
 
-// Options are what the feature works with.
+// Options holds the feature's dependencies.
 type Options struct {
 	Core      *core.Core
 	Attach    *attach.Feature
@@ -50,9 +51,9 @@ type Options struct {
 // Feature implements cnm.Feature.
 type Feature struct {
 	Options
-	// editing admits one change of egress policies at a time: those of two networks may select one container.
+	// editing serializes changes of egress policies, because policies of two networks may select the same container.
 	editing *semaphore.Weighted
-	// now stands for the records since the last commit.
+	// now caches data derived from the records. Each commit replaces it.
 	now atomic.Pointer[moment]
 	// containers has a *container by sandbox ID, and indexes an *index for each *cnm.Egress.
 	containers, indexes sync.Map
@@ -78,13 +79,15 @@ func New(options Options) *Feature {
 	return f
 }
 
-// Restore compares the firewall's grants with the feature's, after a start or after the rules were lost. It does not wait.
+// Restore queues a reconciliation of the firewall's grants and hold with the feature's state, after a start or after
+// the rules were lost. It does not wait.
 func (f *Feature) Restore() {
 	f.Core.Queue.Add(kindGrants, "")
 	f.Core.Queue.Add(kindHold, "")
 }
 
-// edited returns the IDs of the networks with egress policies, before or after, whose policies a change alters.
+// edited returns the IDs of the networks whose policies the change alters, and that have egress policies before or
+// after it.
 func edited(c *cnm.Change) (ids []string) {
 	for _, p := range c.Networks {
 		if p.Was != nil && p.Is != nil && (p.Was.HasEgress() || p.Is.HasEgress()) && !reflect.DeepEqual(p.Was.Policies, p.Is.Policies) {
@@ -97,7 +100,7 @@ func edited(c *cnm.Change) (ids []string) {
 // concerned returns the IDs of the sandboxes whose egress a change may alter.
 func concerned(v *cnm.View, c *cnm.Change) []string { return sandboxesOf(v, c, edited(c)) }
 
-// sandboxesOf returns the IDs of a change's sandboxes, and of those in some networks.
+// sandboxesOf returns the IDs of the change's sandboxes and of all sandboxes on the given networks.
 func sandboxesOf(v *cnm.View, c *cnm.Change, networkIDs []string) []string {
 	ids := c.SandboxIDs()
 	for _, id := range networkIDs {
@@ -111,7 +114,8 @@ func sandboxesOf(v *cnm.View, c *cnm.Change, networkIDs []string) []string {
 	return slices.Compact(ids)
 }
 
-// Reserve implements cnm.Feature. It relies on the feature policy, which lets no container join or leave a network meanwhile.
+// Reserve implements cnm.Feature. It relies on package policy to block joins and leaves while a network's policies
+// change.
 func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change) error {
 	if len(edited(c)) > 0 {
 		if err := f.editing.Acquire(ctx, 1); err != nil {
@@ -121,7 +125,7 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 		u.Push("unblock changes of egress policies", func(context.Context) error { release(); return nil })
 		c.Done(release)
 	}
-	if c.Repair || c.Here { // what another host has decided is a fact; doctor reports its problems
+	if c.Repair || c.Here { // repairs and other hosts' changes cannot be refused; doctor reports their problems
 		return nil
 	}
 	for _, p := range c.Networks {
@@ -149,8 +153,8 @@ func checkHosts(v *cnm.View, p cnm.Pair[cnm.Network]) error {
 	return v.Require(p.Is.Requirements(), p.Was.Requirements())
 }
 
-// check refuses a change that gives a container a policy or a network, if its policies could not be enforced then. What its runtime
-// reports is never refused.
+// check rejects a change that gives a container a policy or a network if its egress policies could then not be
+// enforced. Updates reported by its runtime are never rejected.
 func (f *Feature) check(ctx context.Context, before, after *cnm.View, c *cnm.Change, id string) error {
 	sb := after.Sandbox(id)
 	is := cnm.EgressOf(after, sb)

@@ -13,11 +13,12 @@ import (
 
 // This file keeps the firewall's grants equal to those of each container.
 
-// mostGrants bounds the pairs of address and port of one container. Beyond it, the eighth that expires first is dropped.
+// mostGrants limits the address and port pairs granted to one container. Beyond it, the eighth of them that expire
+// first are dropped.
 const mostGrants = 1 << 15
 
-// commit gives addresses new grants, and moves all to the container's current links. With rewrite, it does not rely on what the firewall
-// had. It may add to next. The caller holds writing.
+// commit installs the grants in next, and moves all grants to the container's current bridge ports. With rewrite, it
+// makes no assumption about what the firewall has. It may add to next. The caller holds c.writing.
 func (c *container) commit(ctx context.Context, r *rules, next map[netip.Addr]grant, rewrite bool) error {
 	if !slices.Equal(c.links, r.links) {
 		c.reconsider(r, next)
@@ -48,7 +49,8 @@ func (c *container) commit(ctx context.Context, r *rules, next map[netip.Addr]gr
 	return nil
 }
 
-// after returns what takes the firewall from an earlier grant to this one, unless this one is closed.
+// after returns the firewall update that turns the grant was into g, and whether one is needed. None is returned for a
+// closed grant.
 func (g grant) after(was grant, rewrite bool, now time.Time) (out netstate.Grant, differs bool) {
 	if len(g.ports) == 0 {
 		return out, false
@@ -58,7 +60,7 @@ func (g grant) after(was grant, rewrite bool, now time.Time) (out netstate.Grant
 	if rewrite || !slices.Equal(g.ports, was.ports) {
 		out.Open = g.ports
 	} else if !sameNames {
-		out.Open = g.ports[:1] // the names of all ports count
+		out.Open = g.ports[:1] // storing the names with one port is enough
 	}
 	return out, len(out.Open) > 0 || !g.until.Equal(was.until)
 }
@@ -82,7 +84,7 @@ func (c *container) store(r *rules, next map[netip.Addr]grant) {
 	}
 }
 
-// reconsider adds to next what the rules make of all other grants.
+// reconsider re-evaluates under r all grants that are not yet in next, and adds the results to it.
 func (c *container) reconsider(r *rules, next map[netip.Addr]grant) {
 	for address, was := range c.grants {
 		if _, decided := next[address]; !decided {
@@ -91,7 +93,7 @@ func (c *container) reconsider(r *rules, next map[netip.Addr]grant) {
 	}
 }
 
-// decide returns the grant of an address that has these holders.
+// decide returns the grant that r allows for an address with the given holders.
 func (c *container) decide(r *rules, address netip.Addr, all holders) grant {
 	if !c.f.opens(r.moment, address) {
 		return grant{}
@@ -167,7 +169,7 @@ func (f *Feature) adopt(ctx context.Context) error {
 	return errors.Join(append(errs, f.Firewall.Grant(ctx, orphans))...)
 }
 
-// adopt takes the grants of the container's links out of those that were found.
+// adopt takes over the grants found on the container's bridge ports, and removes them from found.
 func (c *container) adopt(ctx context.Context, found map[string][]netstate.Grant, then time.Time) error {
 	c.learns.Store(true)
 	c.writing.Lock()
@@ -190,7 +192,7 @@ func (c *container) adopt(ctx context.Context, found map[string][]netstate.Grant
 	return c.commit(ctx, r, next, true)
 }
 
-// merged returns the grant with the ports and names that the firewall had at some time.
+// merged returns g extended with the ports and names of a grant that was read from the firewall at the time then.
 func (g grant) merged(found netstate.Grant, then time.Time) grant {
 	g.ports = slices.Concat(g.ports, found.Open)
 	slices.SortFunc(g.ports, comparePorts)

@@ -13,22 +13,23 @@ import (
 const (
 	// longestTTL bounds how long an answer alone keeps an address open.
 	longestTTL = 24 * time.Hour
-	// slack is added to each time, so that answers within it need no change of the firewall.
+	// slack is added to each grant's lifetime, so that repeated answers within that time need no firewall update.
 	slack = 10 * time.Second
 	// mostHolders bounds the names that are remembered for one address or alias.
 	mostHolders = 16
 )
 
-// holder is an allowed name whose answer had an address or an alias.
+// holder is an allowed DNS name that keeps an address or a CNAME alias open, because an answer for that name contained
+// it.
 type holder struct {
 	name string
 	// used is the time of the last answer or packet; zero if an earlier process saw it. valid is when the answer's TTL ends.
 	used, valid time.Time
-	// forgeable says that the container could have made up the answer. It counts only during an audit.
+	// forgeable is true if the container could have forged the answer. Such a holder counts only in audit mode.
 	forgeable bool
 }
 
-// holders are sorted by their last answer, the latest first. The slice is replaced, never changed.
+// holders is a list sorted by last answer, the latest first. It is copied on write.
 type holders []holder
 
 func later(a, b time.Time) time.Time {
@@ -54,7 +55,7 @@ func (r *rules) lastOf(all holders) (until time.Time) {
 	return until
 }
 
-// keepOpen returns the longest time of the policies that allow a name.
+// keepOpen returns the longest KeepOpen among the policies that allow name, and at least GrantIdleTime.
 func (r *rules) keepOpen(name string) time.Duration {
 	longest := netstate.GrantIdleTime
 	for _, x := range r.indexes {
@@ -65,15 +66,15 @@ func (r *rules) keepOpen(name string) time.Duration {
 	return longest
 }
 
-// covers reports whether adding a holder would gain no more than the slack.
+// covers reports whether the list already has h's name with times within slack of h's, so that adding h is unnecessary.
 func (all holders) covers(h holder) bool {
 	return slices.ContainsFunc(all, func(has holder) bool {
 		return has.name == h.name && has.forgeable == h.forgeable && !has.used.Add(slack).Before(h.used) && !has.valid.Add(slack).Before(h.valid)
 	})
 }
 
-// with returns the holders with one added or renewed. At the limit, the oldest name of the same domain makes room, so that the names
-// below a wildcard displace only each other.
+// with returns the list with h added or renewed. When it is full, the oldest name in the same domain is evicted if
+// there is one, so that names under a wildcard displace only each other.
 func (all holders) with(h holder) holders {
 	out := holders{h}
 	for _, has := range all {
@@ -100,7 +101,7 @@ func (all holders) without(gone func(holder) bool) holders {
 	return slices.DeleteFunc(slices.Clone(all), gone)
 }
 
-// trusted returns the names that a later process may adopt.
+// trusted returns the names of the holders that are not forgeable, which a later process may adopt.
 func (all holders) trusted() (names []string) {
 	for _, h := range all {
 		if !h.forgeable {
@@ -110,15 +111,15 @@ func (all holders) trusted() (names []string) {
 	return names
 }
 
-// grant is an open address of a container. The zero grant is closed.
+// grant is the state of one address that is open for a container. The zero grant is closed.
 type grant struct {
 	holders holders
-	// ports are sorted.
+	// ports are the open ports, sorted.
 	ports []netstate.GrantPort
 	until time.Time
 }
 
-// grantOf returns what the rules allow at an address of these names.
+// grantOf returns the grant that the rules allow for an address with the given holders.
 func (r *rules) grantOf(all holders) (g grant) {
 	var ranges []cnm.PolicyPorts
 	for _, h := range all {

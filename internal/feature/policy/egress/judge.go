@@ -9,10 +9,10 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// dnsPort is that of RFC 1035 section 4.2.
+// dnsPort is the standard DNS port (RFC 1035 section 4.2).
 const dnsPort = 53
 
-// Judge returns what the firewall does now with a new connection of a container. The port of ICMP is zero.
+// Judge returns the firewall's current verdict on a new connection from a container. Use port zero for ICMP.
 func (f *Feature) Judge(sandboxID string, protocol netstate.Protocol, to netip.AddrPort) cnm.EgressVerdict {
 	c := f.container(sandboxID)
 	if c == nil || !c.rules().Selected() {
@@ -39,7 +39,7 @@ func (f *Feature) Judge(sandboxID string, protocol netstate.Protocol, to netip.A
 	return out
 }
 
-// peer is a container as the destinations of policies see it in one network.
+// peer describes a container in one network, for matching against policy destinations.
 type peer struct {
 	network *cnm.Network
 	labels  map[string]string
@@ -66,7 +66,8 @@ func peersAt(v *cnm.View, address netip.Addr) (out []peer) {
 	return out
 }
 
-// grantedBy returns the DNS name for which a destination is open, and the title of its policy; both are empty if it is not.
+// grantedBy returns the DNS name that opened the destination, and the title of the policy that allows it. Both are
+// empty if it is not open.
 func (c *container) grantedBy(r *rules, protocol netstate.Protocol, to netip.AddrPort) (name, policy string) {
 	c.mu.Lock()
 	g := c.grants[to.Addr()]

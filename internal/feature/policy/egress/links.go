@@ -13,12 +13,12 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// This file finds the ways out of a container that its policies do not cover.
+// This file detects paths out of a container that its egress policies cannot filter.
 
-// startTime is how long Docker may take to start a container before its hold is a problem.
+// startTime is how long Docker may take to start a container before the hold on it is reported as a problem.
 const startTime = 30 * time.Second
 
-// dockerResolver is the DNS server in each of Docker's containers.
+// dockerResolver is the address of Docker's DNS server inside its containers.
 const dockerResolver = "127.0.0.11:53"
 
 // Problems describes the containers whose egress policies are not enforced as they are written. Advice follows a semicolon.
@@ -33,7 +33,7 @@ func (f *Feature) Problems(ctx context.Context) []string {
 				"give the daemon Docker's API socket, or remove the container", sb.Called(), cnm.GatewayNetwork)}
 		} else if len(c.Policies) > 0 {
 			found[i] = f.problems(ctx, v, sb, c)
-			group.Go(func() { found[i] = append(found[i], f.unresolved(ctx, v, sb, c)...) }) // it may wait for an answer
+			group.Go(func() { found[i] = append(found[i], f.unresolved(ctx, v, sb, c)...) }) // may block on a DNS probe
 		}
 	}
 	group.Wait()
@@ -58,7 +58,8 @@ func describe(sb *cnm.Sandbox, c cnm.Confinement, problem string) string {
 	return fmt.Sprintf("container %q: egress policy %q selects it, but %s", sb.Called(), c.Policies[0].Title(), problem)
 }
 
-// unfiltered returns the problems that the records show.
+// unfiltered returns the enforcement problems that the records alone reveal: too many policies, or interfaces that
+// bypass the host's bridges.
 func (f *Feature) unfiltered(v *cnm.View, sb *cnm.Sandbox, c cnm.Confinement) (out []string, _ error) {
 	if len(c.Policies) > netstate.MostPolicies {
 		out = append(out, fmt.Sprintf("so do %d more, and the limit is %d; list several destinations in one policy", len(c.Policies)-1, netstate.MostPolicies))
@@ -79,7 +80,7 @@ func namespaceOf(sb *cnm.Sandbox) string {
 	return sb.NamespacePath()
 }
 
-// foreign returns the problems with the interfaces that other programs have given a container.
+// foreign describes the interfaces that other programs have added to a container, which cannot be filtered.
 func (f *Feature) foreign(ctx context.Context, v *cnm.View, sb *cnm.Sandbox) (out []string) {
 	path, members := namespaceOf(sb), v.Members(sb.ID)
 	if path == "" || slices.ContainsFunc(members, labelled(cnm.LabelsPending)) {
@@ -90,12 +91,12 @@ func (f *Feature) foreign(ctx context.Context, v *cnm.View, sb *cnm.Sandbox) (ou
 	}
 	exits, err := f.Links.Exits(ctx, path)
 	if err != nil {
-		return nil // it has ended, or not begun
+		return nil // the container has exited or not started
 	}
 	filtered := make(map[string]bool)     // by port; false for one of ours without policies
-	for _, other := range v.Sandboxes() { // earlier releases gave a Docker container one for each local network
+	for _, other := range v.Sandboxes() { // earlier releases gave a Docker container one sandbox per local network
 		if namespaceOf(other) == path {
-			ports, _, _ := f.ports(v, other) // without them the interface is reported
+			ports, _, _ := f.ports(v, other) // on error, the interface is reported as foreign
 			for _, p := range ports {
 				filtered[p.link] = cnm.EgressOf(v, other).Selected()
 			}
@@ -112,7 +113,8 @@ func (f *Feature) foreign(ctx context.Context, v *cnm.View, sb *cnm.Sandbox) (ou
 	return out
 }
 
-// unresolved describes a container whose DNS queries do not pass the daemon, if that matters.
+// unresolved returns a problem if a container's DNS queries bypass the daemon, so that its egress policies cannot work
+// as written.
 func (f *Feature) unresolved(ctx context.Context, v *cnm.View, sb *cnm.Sandbox, c cnm.Confinement) []string {
 	const setup = "; with Docker 28 or later, restart it; otherwise run dnet setup docker --restart, and start it again without --dns"
 	names := slices.ContainsFunc(c.Policies, func(p cnm.EgressPolicy) bool { return len(f.indexOf(p.Egress).names) > 0 })
@@ -126,10 +128,10 @@ func (f *Feature) unresolved(ctx context.Context, v *cnm.View, sb *cnm.Sandbox, 
 	if namespaceOf(sb) == "" || slices.ContainsFunc(members, labelled(cnm.LabelsPending)) {
 		return nil
 	}
-	// Docker's API does not say where its resolver forwards to.
+	// Probe Docker's resolver, because Docker's API does not say where it forwards to.
 	conn, err := f.Container.Dial(ctx, namespaceOf(sb), "udp", dockerResolver)
 	if err != nil {
-		return nil // it has ended
+		return nil // the container has exited
 	}
 	defer conn.Close() //nolint:errcheck // only a probe
 	external := slices.ContainsFunc(members, func(ep *cnm.Endpoint) bool { n := v.Network(ep.NetworkID); return n != nil && !n.Internal })
@@ -153,8 +155,9 @@ func lacksGateway(sb *cnm.Sandbox, members []*cnm.Endpoint) bool {
 		!slices.ContainsFunc(members, func(ep *cnm.Endpoint) bool { return ep.Gateway4.IsValid() || ep.Gateway6.IsValid() })
 }
 
-// wantedHold returns a hold as long as a container with enforced policies is starting in Docker. Docker adds the gateway port after its
-// last call to the plugin, so the container could send by it before the daemon has found it.
+// wantedHold returns the hold for the gateway bridge while Docker is starting a container with enforced policies, and
+// otherwise nil. Docker adds the gateway port after its last plugin call, so the container could send through it before
+// the daemon has found it.
 func wantedHold(v *cnm.View) *netstate.Hold {
 	hold, wanted := &netstate.Hold{Bridge: cnm.GatewayNetwork}, false
 	for _, sb := range v.Sandboxes() {
@@ -172,7 +175,8 @@ func wantedHold(v *cnm.View) *netstate.Hold {
 	return hold
 }
 
-// held reports whether a container needs the hold.
+// held reports whether sb is a starting Docker container with enforced egress policies whose gateway port is not known
+// yet.
 func held(v *cnm.View, sb *cnm.Sandbox) bool {
 	members := v.Members(sb.ID)
 	undescribed := slices.ContainsFunc(members, labelled(cnm.LabelsPending)) || slices.ContainsFunc(members, labelled(cnm.LabelsUnavailable))

@@ -14,19 +14,19 @@ import (
 
 // This file decides which DNS names are forwarded.
 
-// moment has what follows from the records between two commits. It is computed when a query needs it.
+// moment caches data derived from the records between two commits. Each item is computed when a query first needs it.
 type moment struct {
 	// over is closed by the next commit.
 	over chan struct{}
 	// used reports whether any network has an egress policy.
 	used func() bool
-	// clients returns sandbox IDs by the addresses that their queries come from.
+	// clients maps the source addresses of DNS queries to sandbox IDs.
 	clients func() map[netip.Addr]string
-	// subnets returns those of all networks.
+	// subnets returns the subnets of all networks.
 	subnets func() []netip.Prefix
 	// starting returns the sandboxes that AwaitsGateway is true for.
 	starting func() []*cnm.Sandbox
-	// gateway has the subnets of Docker's gateway bridge, once they were needed and found.
+	// gateway caches the subnets of Docker's gateway bridge, once they have been looked up.
 	gateway atomic.Pointer[[]netip.Prefix]
 }
 
@@ -52,7 +52,8 @@ func (f *Feature) newMoment() *moment {
 	}
 }
 
-// clientsOf prefers the newest sandbox for an address: a crashed Docker leaves records behind.
+// clientsOf maps container addresses to sandbox IDs. The newest sandbox wins, because a crashed Docker leaves stale
+// records.
 func clientsOf(v *cnm.View) map[netip.Addr]string {
 	out, all := make(map[netip.Addr]string), v.Sandboxes()
 	slices.SortFunc(all, func(a, b *cnm.Sandbox) int { return a.Created.Compare(b.Created) })
@@ -68,9 +69,9 @@ func clientsOf(v *cnm.View) map[netip.Addr]string {
 	return out
 }
 
-// index has the destinations of a policy, so that a query costs the same however many names there are.
+// index holds a policy's destinations by name, so that a query's cost does not depend on the number of names.
 type index struct {
-	// names has the ports of each name, as it is written in the policy. A name that may only be looked up has none.
+	// names maps each name or wildcard in the policy to its allowed ports. A lookup-only name has none.
 	names  map[string][]cnm.PolicyPorts
 	others []cnm.Destination
 	// everything says that any name may be resolved, because some port of any address is allowed.
@@ -126,14 +127,14 @@ func (x *index) resolves(name string) bool {
 	return listed || x.everything
 }
 
-// rules are what a container may do at one moment.
+// rules holds the egress policies in force for one container between two commits.
 type rules struct {
 	*moment
 	cnm.Confinement
-	// indexes are those of the policies in force, and links the container's bridge ports.
+	// indexes has one entry for each policy in force, and links lists the container's bridge ports.
 	indexes []*index
 	links   []string
-	// unlabelled is the sandbox as long as its labels may yet bring an audit; otherwise nil.
+	// unlabelled is the sandbox while its labels are pending and could bring it under an audit policy; otherwise nil.
 	unlabelled *cnm.Sandbox
 }
 
@@ -148,13 +149,13 @@ func (r *rules) resolves(name string) bool {
 	return slices.ContainsFunc(r.indexes, func(x *index) bool { return x.resolves(name) })
 }
 
-// resolves reports whether the rules allow a name, or one that has led to it.
+// resolves reports whether the rules allow name, either directly or as the CNAME target of an allowed name.
 func (c *container) resolves(r *rules, name string) bool {
 	return r.resolves(name) || len(c.origins(r, name)) > 1
 }
 
 func (c *container) rules() *rules {
-	m := c.f.now.Load() // before the records, which may be newer then
+	m := c.f.now.Load() // read before the records, so that a concurrent commit invalidates the result
 	if r := c.known.Load(); r != nil && r.moment == m {
 		return r
 	}
@@ -180,10 +181,10 @@ func (c *container) rules() *rules {
 	return r
 }
 
-// Lookup is a container's query for a name that no container has.
+// Lookup describes a container's DNS query for an external name.
 type Lookup struct {
 	SandboxID, Name string
-	// Addresses are those of the answer, and Host those of them that are the host's.
+	// Addresses are the addresses in the answer, and Host is the subset that belongs to the host.
 	Addresses, Host []netip.Addr
 	// Type is the record type of an answer, unless that is A or AAAA.
 	Type string
@@ -191,9 +192,9 @@ type Lookup struct {
 	Refused, Audit bool
 }
 
-// Observer gets lookups before the containers get their answers. Its methods must not block.
+// Observer is notified of DNS lookups before the containers get their answers. Its methods must not block.
 type Observer interface {
-	// Observe gets those of the containers that policies select, and of those that it records.
+	// Observe receives the lookups of containers that egress policies select, and of those for which Records is true.
 	Observe(Lookup)
 	// Recording reports whether Records may be true for any sandbox.
 	Recording() bool
@@ -227,7 +228,8 @@ func (f *Feature) GateAt(client netip.Addr, o Observer) resolver.Gate {
 	return nil
 }
 
-// container returns nil if there is no such sandbox.
+// container returns the egress state of a sandbox, creating it if necessary. It returns nil if there is no such
+// sandbox.
 func (f *Feature) container(id string) *container {
 	known, is := f.containers.Load(id)
 	if !is && f.Core.View().Sandbox(id) == nil {

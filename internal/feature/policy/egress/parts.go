@@ -13,8 +13,9 @@ import (
 	"github.com/docker/libnetwork/internal/netstate/firewall"
 )
 
-// Parts implements cnm.Feature. A network has the subnets that its policies allow. An endpoint has the policies of its port, and those
-// by which others may reach it, so that no container's start changes the parts of another.
+// Parts implements cnm.Feature. A network owns the intents for the subnets that its policies allow. An endpoint owns
+// those that confine its port and those that allow it as a destination, so that one container's start never changes
+// another's parts.
 func (f *Feature) Parts(v *cnm.View, c *cnm.Change) (out []netstate.Part, _ error) {
 	add := func(owner string, intents []netstate.Intent) {
 		if len(intents) > 0 {
@@ -28,7 +29,7 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) (out []netstate.Part, _ erro
 	}
 	targets := c.EgressTargets(v)
 	for _, id := range targets {
-		// The overlay feature has these for the networks of the change.
+		// For networks in the change itself, package overlay returns these intents.
 		if n, forwarding := v.Network(id), v.Forwarding(id); forwarding != nil && !slices.Contains(c.NetworkIDs(), id) {
 			add(n.Owner(), Elsewhere(v, n, forwarding.Endpoints))
 		}
@@ -97,7 +98,7 @@ func (f *Feature) ports(v *cnm.View, sb *cnm.Sandbox) (out []port, unbridged []*
 	return out, unbridged, nil
 }
 
-// policies returns the intents that confine the port. Policies beyond the limit allow nothing.
+// policies returns the intents that confine the port to its policies. Policies beyond the per-port limit allow nothing.
 func (p port) policies(c cnm.Confinement) (out []netstate.Intent) {
 	if len(c.Policies) == 0 {
 		return []netstate.Intent{{Kind: netstate.Egress, Link: p.link, PolicyNumber: netstate.PendingPolicy}}
@@ -112,8 +113,8 @@ func inForce(c cnm.Confinement) []cnm.EgressPolicy {
 	return c.Policies[:min(len(c.Policies), netstate.MostPolicies)]
 }
 
-// sourceCheck binds Docker's gateway port to the container's addresses, as the drivers do for ours. With a neighbour's address it could
-// use that one's open connections.
+// sourceCheck returns anti-spoofing intents for Docker's gateway port, like those the drivers add for our own ports.
+// With a neighbour's address, a container could use that neighbour's open connections.
 func sourceCheck(uplink cnm.Uplink, members []*cnm.Endpoint) []netstate.Intent {
 	if uplink.Gateway == "" || uplink.MAC.IsZero() {
 		return nil
@@ -128,7 +129,8 @@ func sourceCheck(uplink cnm.Uplink, members []*cnm.Endpoint) []netstate.Intent {
 	return p.Intents()
 }
 
-// resolving lets Docker's resolver, which asks from inside the container, reach the daemon's DNS server.
+// resolving returns the intents that let Docker's resolver, which queries from inside the container, reach the daemon's
+// DNS server.
 func (f *Feature) resolving(sb *cnm.Sandbox, p port) (out []netstate.Intent) {
 	for _, source := range p.addresses {
 		if sb.Namespace.Kind == cnm.Handover && f.DNS.IsValid() && source.Is4() == f.DNS.Is4() {
@@ -138,7 +140,8 @@ func (f *Feature) resolving(sb *cnm.Sandbox, p port) (out []netstate.Intent) {
 	return out
 }
 
-// ofNetwork returns the modes of a network's policies, and their subnets.
+// ofNetwork returns the intents for the mode (enforce or audit) and the allowed subnets of each egress policy in a
+// network.
 func ofNetwork(n *cnm.Network) (out []netstate.Intent) {
 	for _, p := range n.Policies {
 		if p.Egress == nil {
@@ -153,7 +156,8 @@ func ofNetwork(n *cnm.Network) (out []netstate.Intent) {
 	return out
 }
 
-// subnets returns the intents for a policy's subnets. They may not overlap, so a subnet gets only the ports that those around it lack.
+// subnets returns the intents for a policy's allowed subnets. Intents must not overlap, so a nested subnet gets only
+// the ports that the enclosing ones lack.
 func subnets(p *cnm.Policy) (out []netstate.Intent) {
 	ports := make(map[netip.Prefix][]cnm.PolicyPorts)
 	for _, d := range p.Egress.Allow {
@@ -186,7 +190,7 @@ func reach(p *cnm.Policy, r cnm.PolicyPorts) netstate.Intent {
 	return netstate.Intent{Kind: netstate.Reach, Protocol: netstate.Protocol(r.Protocol), Port: r.Port, PortEnd: r.PortEnd, PolicyNumber: p.Number}
 }
 
-// merged returns ports as ranges that have none in common within a protocol.
+// merged merges overlapping port ranges. Unlike cnm.MergePorts, it returns nil for an empty list.
 func merged(ports []cnm.PolicyPorts) []cnm.PolicyPorts {
 	if len(ports) == 0 {
 		return nil
@@ -194,7 +198,7 @@ func merged(ports []cnm.PolicyPorts) []cnm.PolicyPorts {
 	return cnm.MergePorts(ports)
 }
 
-// without returns what is left of ranges when others are taken out.
+// without subtracts the port ranges in taken from ranges.
 func without(ranges, taken []cnm.PolicyPorts) []cnm.PolicyPorts {
 	for _, t := range taken {
 		var left []cnm.PolicyPorts
@@ -215,7 +219,7 @@ func without(ranges, taken []cnm.PolicyPorts) []cnm.PolicyPorts {
 	return ranges
 }
 
-// reachable returns the intents by which egress policies allow a container.
+// reachable returns the intents that allow this container as a destination in the given egress policies.
 func (c peer) reachable(policies []cnm.EgressPolicy, addresses []netip.Addr) (out []netstate.Intent) {
 	for _, p := range policies {
 		var ports []cnm.PolicyPorts
@@ -235,13 +239,13 @@ func (c peer) reachable(policies []cnm.EgressPolicy, addresses []netip.Addr) (ou
 	return out
 }
 
-// Elsewhere returns the intents by which egress policies allow a network's containers on other hosts.
+// Elsewhere returns the intents that allow a network's containers on other hosts as destinations in egress policies.
 func Elsewhere(v *cnm.View, n *cnm.Network, places map[string]*cluster.Place) (out []netstate.Intent) {
 	policies := v.EgressPoliciesInto(n)
 	if len(policies) == 0 {
 		return nil
 	}
-	taken := make(map[netip.Addr]bool) // two places have one address while it moves
+	taken := make(map[netip.Addr]bool) // two endpoints share an address while it moves between hosts
 	for _, id := range slices.Sorted(maps.Keys(places)) {
 		place := places[id]
 		if place.MAC.IsZero() || slices.ContainsFunc(place.Addresses, func(a netip.Addr) bool { return taken[a] }) {
@@ -255,7 +259,8 @@ func Elsewhere(v *cnm.View, n *cnm.Network, places map[string]*cluster.Place) (o
 	return out
 }
 
-// backendNames is Endpoint.MemberOf for a container of another host, with or without its health.
+// backendNames is like Endpoint.MemberOf for a container on another host. It includes the services that currently
+// withhold connections from it.
 func backendNames(p *cluster.Place) []string {
 	names := slices.DeleteFunc(slices.Clone(p.Names), func(name string) bool { return name == p.Name || name == cnm.NameOfContainer(p.Container) })
 	return slices.AppendSeq(append(names, p.MemberOf), maps.Keys(p.Withheld))

@@ -26,7 +26,7 @@ func awaitsLabels(v *cnm.View, sb *cnm.Sandbox) bool {
 	return sb.Runtime.Name == "" && slices.ContainsFunc(v.Members(sb.ID), labelled(cnm.LabelsPending))
 }
 
-// mayBeAudited reports whether a network of a container has a policy that audits.
+// mayBeAudited reports whether any of the container's networks has an egress policy in audit mode.
 func mayBeAudited(v *cnm.View, sb *cnm.Sandbox) bool {
 	return slices.ContainsFunc(v.Members(sb.ID), func(ep *cnm.Endpoint) bool {
 		n := v.Network(ep.NetworkID)
@@ -34,7 +34,8 @@ func mayBeAudited(v *cnm.View, sb *cnm.Sandbox) bool {
 	})
 }
 
-// isNew is false for a container whose start has taken too long. A crashed runtime leaves such records behind.
+// isNew reports whether a sandbox was created less than startTime ago. Older ones that are still starting were left by
+// a crashed runtime.
 func isNew(sb *cnm.Sandbox) bool { return time.Since(sb.Created) < startTime }
 
 // expects reports whether an unknown DNS client may be a container that is recorded or audited.
@@ -48,7 +49,7 @@ func (f *Feature) expects(m *moment, o Observer) bool {
 func (f *Feature) onGateway(m *moment, client netip.Addr) bool {
 	subnets := m.gateway.Load()
 	if subnets == nil {
-		found, err := f.Links.HostSubnets(context.Background(), cnm.GatewayNetwork) // nothing waits but for the kernel
+		found, err := f.Links.HostSubnets(context.Background(), cnm.GatewayNetwork) // blocks only on the kernel
 		if err != nil || len(found) == 0 {
 			return false
 		}
@@ -58,7 +59,8 @@ func (f *Feature) onGateway(m *moment, client netip.Addr) bool {
 	return slices.ContainsFunc(*subnets, func(p netip.Prefix) bool { return p.Contains(client) })
 }
 
-// newcomer is the resolver.Gate of a client on Docker's gateway bridge that no sandbox had when its query came.
+// newcomer is the resolver.Gate for a client on Docker's gateway bridge whose address matched no sandbox when its query
+// arrived.
 type newcomer struct {
 	f        *Feature
 	client   netip.Addr

@@ -11,16 +11,18 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// The firewall closes an idle address by itself, also while the daemon is stopped. A sweep then removes what is left of the grant. It
-// also extends the grants that are in use by their policies' time, which the firewall does not know. Without grants there are no sweeps.
+// The firewall closes an idle address by itself, even while the daemon is stopped. A sweep then removes what is left of
+// the grant. It also extends grants that are in use by their policy's KeepOpen, which the firewall does not know. No
+// sweeps run while there are no grants.
 
-// longestPause is the most time between two sweeps. It is less than the firewall remembers a packet.
+// longestPause is the maximum time between two sweeps. It is shorter than the time for which the firewall remembers a
+// grant's last packet.
 const longestPause = netstate.GrantIdleTime - time.Minute
 
 // sweeper schedules sweeps.
 type sweeper struct {
 	mu sync.Mutex
-	// due is zero while none is scheduled.
+	// due is the time of the next sweep; zero if none is scheduled.
 	due   time.Time
 	timer *time.Timer
 }
@@ -40,7 +42,7 @@ func (f *Feature) sweepBy(expiry time.Time) {
 	s.due, s.timer = due, time.AfterFunc(pause, func() { f.Core.Queue.Add(kindSweep, "") })
 }
 
-// use is an address at a container's link.
+// use identifies a granted address on one bridge port.
 type use struct {
 	link    string
 	address netip.Addr
@@ -66,7 +68,8 @@ func (f *Feature) sweep(ctx context.Context, _ string) error {
 	return err
 }
 
-// sweep notes when addresses were used last, and drops the holders that had expired at that time.
+// sweep records when the container's granted addresses were last used, and drops the holders that had expired by the
+// time then.
 func (c *container) sweep(ctx context.Context, used map[use]time.Time, then time.Time) error {
 	c.writing.Lock()
 	defer c.writing.Unlock()
