@@ -7,9 +7,10 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// The kernel logs that policies have dropped a packet, or let it pass. Which ones follows from the records.
+// The kernel logs only whether policies dropped or passed a packet. This file works out from the records which policies
+// did so.
 
-// reportedLater reports whether a packet that has left a container is yet to be judged by rules that log their own verdict.
+// reportedLater reports whether a packet that left a container will still pass rules that log their own verdict.
 func (f *Feature) reportedLater(s sighting) bool {
 	// The bridge leaves routed datagrams to conntrack, which knows the replies among them.
 	if s.routed && s.Protocol != netstate.TCP && len(f.egress(s.at.Container, Dropped))+len(f.egress(s.at.Container, Audited)) > 0 {
@@ -28,7 +29,8 @@ func (f *Feature) judge(sandboxID string, s sighting) cnm.EgressVerdict {
 	return f.Egress.Judge(sandboxID, s.Protocol, netip.AddrPortFrom(s.To.Address, s.Port))
 }
 
-// deciding returns the names of the policies that have allowed a flow, or of those that should have.
+// deciding returns the names of the policies that allowed a flow or, for a denied flow, those that select the
+// container.
 func (f *Feature) deciding(s sighting) []string {
 	if s.Verdict != Allowed && !s.inbound {
 		return f.egress(s.at.Container, s.Verdict)
@@ -50,14 +52,15 @@ func (f *Feature) deciding(s sighting) []string {
 	if verdict.By != "" {
 		return append([]string{verdict.By}, allowing...)
 	}
-	// The container may have ended since, and its lookups with it.
+	// The container may have exited since, taking its DNS lookups with it.
 	if enforced := f.egress(sender.Container, Dropped); !verdict.Selected() && len(enforced) == 1 {
 		return append(enforced, allowing...)
 	}
 	return allowing
 }
 
-// egress returns a container's egress policies that have this verdict for what they do not allow.
+// egress returns the names of a container's egress policies that give disallowed traffic this verdict: Dropped for
+// enforcing ones, Audited for audits.
 func (f *Feature) egress(c *Container, verdict Verdict) (names []string) {
 	for _, m := range c.memberships {
 		n := f.Core.View().Network(m.networkID)
@@ -73,7 +76,7 @@ func (f *Feature) egress(c *Container, verdict Verdict) (names []string) {
 	return names
 }
 
-// verdictOf returns what a policy does with what it does not allow.
+// verdictOf returns the verdict that a policy gives to traffic it does not allow.
 func verdictOf(p *cnm.Policy) Verdict {
 	if p.Egress != nil && p.Egress.Audit {
 		return Audited
@@ -99,7 +102,7 @@ func (f *Feature) inbound(s sighting) (selecting, allowing []string) {
 	return titles(verdict.Selecting), titles(verdict.Allowing)
 }
 
-// senderOf returns nil for a source that is no container.
+// senderOf converts a flow's source to a cnm.Sender. It returns nil if the source is not a container.
 func senderOf(from End) *cnm.Sender {
 	if from.Container == nil {
 		return nil

@@ -10,9 +10,10 @@ import (
 )
 
 const (
-	// departedTime is how long a deleted container is still found: its last packets may be on their way from the kernel.
+	// departedTime is how long a deleted container stays in the directory, because the kernel may still deliver its
+	// last logged packets.
 	departedTime = 2 * time.Second
-	// mostPeers bounds the cache of who has an address.
+	// mostPeers limits the size of the cache that maps addresses to flow ends.
 	mostPeers = 1 << 12
 )
 
@@ -23,7 +24,7 @@ type directory struct {
 	byLink    map[string]attachment
 	byAddress map[netip.Addr]attachment
 	departed  []departure
-	// peers were found in this generation of the feature.
+	// peers caches address lookups. It is valid for the feature's generation stored in generation.
 	peers      map[peerKey]End
 	generation uint64
 }
@@ -37,7 +38,8 @@ type resident struct {
 	names     *names
 }
 
-// attachment is a resident in one of its networks. The network of a gateway link is the resident's first.
+// attachment is a local container together with one of its networks. A gateway link counts as part of the container's
+// first network.
 type attachment struct {
 	*resident
 	membership
@@ -66,7 +68,7 @@ func newDirectory(f *Feature) *directory {
 	return d
 }
 
-// update follows a change that concerned these sandboxes.
+// update refreshes the directory after a change to the given sandboxes.
 func (d *directory) update(v *cnm.View, sandboxIDs []string) {
 	clear(d.peers)
 	now := time.Now()
@@ -89,7 +91,7 @@ func (d *directory) update(v *cnm.View, sandboxIDs []string) {
 	}
 }
 
-// forget removes the links and addresses that no successor has taken.
+// forget removes a departed container's links and addresses, unless a newer container has taken them over.
 func (d *directory) forget(r *resident) {
 	for _, link := range r.links {
 		if d.byLink[link].resident == r {
@@ -109,7 +111,7 @@ func (d *directory) add(v *cnm.View, sb *cnm.Sandbox, resolved *names) {
 	if len(r.memberships) == 0 {
 		return
 	}
-	ports, _ := d.f.ports(v, sb) // the commit has computed them; without them, addresses still find the container
+	ports, _ := d.f.ports(v, sb) // the commit computed these already; on error, addresses still identify the container
 	attach := func(owner, networkID string, addresses []netip.Addr) {
 		a := attachment{r, r.memberships[0], true}
 		if i := slices.IndexFunc(r.memberships, func(m membership) bool { return m.networkID == networkID }); i >= 0 {
@@ -130,7 +132,7 @@ func (d *directory) add(v *cnm.View, sb *cnm.Sandbox, resolved *names) {
 	attach(sb.Owner(), "", sb.Runtime.Uplink.Addresses())
 }
 
-// at returns the resident at a port, or else the one with the address.
+// at returns the local container behind a bridge port, or else the one with the address.
 func (d *directory) at(link string, address netip.Addr) (attachment, bool) {
 	if a, found := d.byLink[link]; found {
 		return a, true
@@ -143,7 +145,7 @@ func (a attachment) end(address netip.Addr) End {
 	return End{Address: address, Container: a.Container, Network: a.network}
 }
 
-// peer returns who has an address, as seen from an attachment.
+// peer identifies the owner of an address, as seen from the given attachment.
 func (d *directory) peer(from attachment, address netip.Addr) End {
 	if now := d.f.generation.Load(); now != d.generation || len(d.peers) >= mostPeers {
 		d.generation = now
@@ -158,7 +160,8 @@ func (d *directory) peer(from attachment, address netip.Addr) End {
 	return end
 }
 
-// find prefers the network itself: two networks can have the same address.
+// find identifies the owner of an address. It looks in the given network first, because two networks can use the same
+// address.
 func (d *directory) find(networkID string, address netip.Addr) End {
 	v := d.f.Core.View()
 	local, isLocal := d.byAddress[address]
@@ -181,7 +184,8 @@ func within(n *cnm.Network, address netip.Addr) bool {
 	return slices.ContainsFunc(slices.Concat(n.Subnets4, n.Subnets6), func(s cnm.Subnet) bool { return s.Pool.Prefix.Contains(address) })
 }
 
-// withService names the service that a container is a backend of. A client translates the VIP itself, so packets have only the backend.
+// withService sets end.Service to a service that the container is a backend of. Clients translate the VIP themselves,
+// so logged packets show only the backend.
 func (d *directory) withService(n *cnm.Network, end End) End {
 	if n == nil {
 		return end

@@ -15,7 +15,7 @@ import (
 // Verdict is what policies did with a flow.
 type Verdict string
 
-// Verdicts.
+// Values of Verdict.
 const (
 	// Allowed says that no policy dropped the flow, not that it was answered.
 	Allowed Verdict = "allowed"
@@ -24,15 +24,16 @@ const (
 	Audited Verdict = "audited"
 )
 
-// Flow is all connections from one end to a port of another that had the same verdict.
+// Flow aggregates the connections from one source to one destination port that had the same verdict.
 type Flow struct {
 	From, To End
-	// Protocol is zero for a lookup: of a name that policies do not allow, or of records of RecordType.
+	// Protocol is zero for a DNS lookup: either of a name that policies do not allow, or of records of type RecordType.
 	Protocol   netstate.Protocol
 	Port       uint16
 	RecordType string
 	Verdict    Verdict
-	// Policies decided, as NAME.NETWORK. None means that no policy selects either end.
+	// Policies lists the policies that decided the verdict, as NAME.NETWORK. It is empty if no policy selects either
+	// end.
 	Policies    []string
 	Count       uint64
 	First, Last time.Time
@@ -40,25 +41,26 @@ type Flow struct {
 	Sequence uint64
 }
 
-// End is the source or the destination of a flow. What it refers to is shared, and must not be changed.
+// End is the source or destination of a flow. The values it points to are shared, and must not be changed.
 type End struct {
 	// Address is the last one that was used; zero in a lookup.
 	Address netip.Addr
-	// Container is nil for the host and for what is outside.
+	// Container is nil if the end is the host or an external address.
 	Container *Container
 	// Host says that the address is a gateway of one of this host's networks, or another of its addresses that a name resolved to.
 	Host bool
-	// Network is the name of the container's, and Service that of the service that it is a backend of there.
+	// Network is the name of the container's network, and Service names a service there that the container is a backend
+	// of.
 	Network, Service string
-	// Names are those that the source has resolved to the address, the latest first.
+	// Names are the DNS names that the source resolved to the address, the latest first.
 	Names []string
 }
 
-// Container is one of any host, as it was when a flow was seen.
+// Container describes a container on any host, as it was when a flow was observed.
 type Container struct {
-	// Node is its host's ID.
+	// Node is the ID of the container's host; ID and Name identify the container.
 	Node, ID, Name string
-	// shared says that it is in a cluster network.
+	// shared is true if the container is on a cluster network.
 	shared      bool
 	memberships []membership
 }
@@ -69,10 +71,11 @@ type membership struct {
 	labels             map[string]string
 }
 
-// shortID is how many digits of an ID people see and type.
+// shortID is the length of an abbreviated container ID.
 const shortID = 12
 
-// containerOf describes a sandbox. Its gateway networks are no memberships, unless it has no others.
+// containerOf describes a sandbox's container. Gateway networks are left out of its memberships, unless it has no
+// others.
 func containerOf(v *cnm.View, sb *cnm.Sandbox) *Container {
 	members := v.Members(sb.ID)
 	c := &Container{ID: sb.ContainerID, Name: cmp.Or(cnm.RuntimeName(sb, members), cnm.ShortenID(sb.ContainerID))}
@@ -116,12 +119,12 @@ func (c *Container) NetworksWith(labels map[string]string) (names []string) {
 	return names
 }
 
-// pending reports whether the container's runtime is being asked for its name and labels.
+// pending reports whether the container's name and labels are still being fetched from its runtime.
 func (c *Container) pending() bool {
 	return slices.ContainsFunc(c.memberships, func(m membership) bool { return m.labels[cnm.LabelRuntimeLabels] == cnm.LabelsPending })
 }
 
-// labelsIn returns nil if the container is not in the network.
+// labelsIn returns the container's labels in the named network, or nil if it is not on that network.
 func (c *Container) labelsIn(network string) map[string]string {
 	for _, m := range c.memberships {
 		if m.network == network {
@@ -131,7 +134,8 @@ func (c *Container) labelsIn(network string) map[string]string {
 	return nil
 }
 
-// Selector returns one that a policy of the network can name the container by: its own labels, else its Compose service, else its name.
+// Selector returns labels that a policy of the network can use to select the container: its user-defined labels, or
+// else its Compose service, or else its name.
 func (c *Container) Selector(network string) map[string]string {
 	const project, service = "com.docker.compose.project", "com.docker.compose.service"
 	all := c.labelsIn(network)

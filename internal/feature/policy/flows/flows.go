@@ -1,7 +1,8 @@
-// Package flows is the feature that shows where containers connect, and what policies drop.
+// Package flows is the feature that records where containers connect and what policies drop.
 //
-// The rules of policies always log their drops, so the log is read while a network has policies. Connections are logged only for
-// the containers that a Recording selects, whose ports have a netstate.Trace. With neither, the feature does nothing.
+// Policy rules always log their drops, so the kernel's packet log is read whenever a network has policies. Allowed
+// connections are logged only for containers that a Recording selects, whose ports get a netstate.Trace. Without
+// policies or recordings, the feature is idle.
 package flows
 
 import (
@@ -21,7 +22,7 @@ import (
 	"github.com/docker/libnetwork/internal/util/undo"
 )
 
-// Options are what the feature works with.
+// Options holds the feature's dependencies.
 type Options struct {
 	// Node is this host's ID.
 	Node   string
@@ -32,23 +33,23 @@ type Options struct {
 	Egress *egress.Feature
 }
 
-// kind is the feature's one scope: the reader of the log, and the traced ports.
+// kind is the queue kind for updating the log reader and the traced ports.
 const kind = "flow recording"
 
 // Feature implements cnm.Feature.
 type Feature struct {
 	Options
 	enabled atomic.Bool
-	// recordings are the current ones. The slice is replaced, never changed.
+	// recordings holds the active recordings. The slice is copied on write.
 	recordings atomic.Pointer[[]Recording]
-	// applied has, by sandbox ID, the recordings that its parts follow. An entry changes only under the sandbox's lock, so that
-	// the parts before a change are what the kernel has.
+	// applied maps each sandbox ID to the recordings that its parts reflect. An entry changes only under the sandbox's
+	// lock, so that the parts before a change match the kernel.
 	applied sync.Map
-	// stop ends the reader; nil without one. Only the queue's handler uses it.
+	// stop stops the log reader; nil if none is running. Only the queue's handler uses it.
 	stop func()
-	// broken is why the reader has ended by itself.
+	// broken holds the error with which the log reader failed.
 	broken atomic.Pointer[error]
-	// generation counts the changes; what was derived from the records in an earlier one may be outdated.
+	// generation counts commits. Data derived from the records in an earlier generation may be stale.
 	generation atomic.Uint64
 
 	editing sync.Mutex // held while recordings are replaced
@@ -62,7 +63,7 @@ type Feature struct {
 	unclaimed unclaimed
 	// lost counts packets that the kernel could not deliver.
 	lost uint64
-	// denied counts the verdicts that the kernel does not.
+	// denied counts the verdicts that the kernel has no counter for, such as refused DNS lookups.
 	denied map[denial]uint64
 }
 
@@ -79,7 +80,7 @@ func New(options Options) *Feature {
 	return f
 }
 
-// Enable is for programs that can be asked for flows.
+// Enable turns the feature on. Only programs that can serve flow queries call it.
 func (f *Feature) Enable() {
 	f.enabled.Store(true)
 	f.Core.Queue.Add(kind, "")
@@ -113,7 +114,7 @@ func (f *Feature) Reserve(_ context.Context, u *undo.Stack, v *cnm.View, c *cnm.
 	}
 	current := f.current()
 	for _, id := range c.SandboxIDs() {
-		// A repair starts from what the kernel has, and any other change from the parts.
+		// A repair diffs against the kernel, but any other change against the old parts, which must then stay the same.
 		if was := f.appliedTo(id); len(was)+len(current) > 0 && (c.Found != nil && c.Repair || !f.outdated(v, id, current)) {
 			f.setApplied(id, current)
 			u.Push("roll back the flow recording", func(context.Context) error { f.setApplied(id, was); return nil })
@@ -182,7 +183,7 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	}
 	defer f.generation.Add(1)
 	if len(ids) == 0 {
-		return // what is learned of other hosts waits for no reader
+		return // do not block other hosts' updates on the log reader's lock
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -190,7 +191,7 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 		f.directory.update(v, ids)
 	}
 	if len(f.unclaimed) > 0 {
-		c.Later(func(context.Context) { f.claim() }) // when the egress feature has followed too
+		c.Later(func(context.Context) { f.claim() }) // runs after the egress feature's Follow
 	}
 }
 

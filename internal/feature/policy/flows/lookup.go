@@ -24,8 +24,9 @@ func (f *Feature) Records(sandboxID string) bool {
 	return selects(f.appliedTo(sandboxID), f.Core.View(), sandboxID)
 }
 
-// Observe implements egress.Observer. An answer names the addresses of later flows. A refusal is a flow itself, and so is an
-// answer with other records than addresses, since no connection shows that the container needs its name.
+// Observe implements egress.Observer. It remembers an answer's addresses, to name the destinations of later flows. A
+// refused lookup is recorded as a flow, and so is an answer with non-address records, because no connection would show
+// that the container needs that name.
 func (f *Feature) Observe(l egress.Lookup) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -43,7 +44,7 @@ func (f *Feature) Observe(l egress.Lookup) {
 	if !l.Refused && (l.Type == "" || !f.Records(l.SandboxID)) {
 		return
 	}
-	// A client asks for both address families.
+	// Count the A and AAAA queries for a name as one lookup.
 	if f.repeats.has(connection{sender: l.SandboxID, name: l.Name + " " + l.Type, dropped: l.Refused && !l.Audit}, now) {
 		return
 	}

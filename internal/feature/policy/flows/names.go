@@ -6,13 +6,14 @@ import (
 )
 
 const (
-	// mostAddresses is how many resolved addresses of a container are remembered at least, and half as many as at most.
+	// mostAddresses is the size of each of the two generations of a container's resolved addresses, so between one and
+	// two times this many are remembered.
 	mostAddresses = 512
-	// mostNames bounds those of one address.
+	// mostNames limits the names remembered for one address.
 	mostNames = 8
 )
 
-// names are what a container has resolved lately. The zero names is empty.
+// names caches the DNS names that a container recently resolved, by address. The zero value is empty.
 type names struct {
 	recent, older map[netip.Addr][]string
 	// host has the addresses that were the host's when they were resolved last.
@@ -30,7 +31,7 @@ func (n *names) setHost(address netip.Addr, is bool) {
 	n.host[address] = true
 }
 
-// of returns the names of an address, the latest first. The slice never changes.
+// of returns the names that resolved to an address, the latest first. The returned slice is never modified.
 func (n *names) of(address netip.Addr) []string {
 	if found := n.recent[address]; found != nil {
 		return found

@@ -12,7 +12,7 @@ import (
 const (
 	// repeatTime is how long packets with the same addresses and ports count as one connection.
 	repeatTime = 10 * time.Second
-	// mostRepeats bounds their memory.
+	// mostRepeats limits the number of connections remembered to detect repeats.
 	mostRepeats = 1 << 12
 )
 
@@ -23,9 +23,9 @@ type connection struct {
 	from, to netip.AddrPort
 	protocol netstate.Protocol
 	dropped  bool
-	// sender is the ID of the sandbox, whose addresses another may have next; empty if it is not on this host.
+	// sender is the sending sandbox's ID, because its address may be reused; empty if it is not on this host.
 	sender string
-	// name is that of a lookup, which has no addresses.
+	// name is the queried name of a DNS lookup, which has no addresses.
 	name string
 }
 
@@ -40,7 +40,8 @@ func (r repeats) has(c connection, now time.Time) bool {
 	return false
 }
 
-// deliver takes what the kernel has logged.
+// deliver processes a batch of packets from the kernel's log. lost is the number of packets that the kernel could not
+// deliver.
 func (f *Feature) deliver(packets []netstate.LoggedPacket, lost uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -58,7 +59,7 @@ func (f *Feature) deliver(packets []netstate.LoggedPacket, lost uint64) {
 	}
 }
 
-// sighting is a packet, at the container whose port or policies have logged it.
+// sighting is a logged packet, together with the local container whose port or policies logged it.
 type sighting struct {
 	Flow
 	at attachment
@@ -66,7 +67,7 @@ type sighting struct {
 	inbound bool
 	// routed says that the packet has come from, or goes to, the host's IP stack.
 	routed bool
-	// uncounted says that the kernel has not counted the verdict for a policy: it is about a lookup or a published port.
+	// uncounted is true if no kernel policy counter includes this verdict, as for DNS lookups and published ports.
 	uncounted bool
 }
 
@@ -84,8 +85,8 @@ func (f *Feature) observe(p netstate.LoggedPacket, now time.Time) {
 	}
 }
 
-// owner returns whose share of the table a flow takes: its sender's. The clients of a container that are no containers have one share
-// together, apart from the container's own.
+// owner returns the key of the table quota that a flow is charged to, which is its sender's. All non-container clients
+// of a container share one quota, separate from the container's own.
 func (f *Feature) owner(s sighting) string {
 	switch sender := s.From.Container; {
 	case sender == nil:
@@ -109,7 +110,7 @@ func (f *Feature) count(s sighting, now time.Time) {
 	}
 }
 
-// sight finds both ends of a packet.
+// sight identifies both ends of a logged packet, and its verdict.
 func (f *Feature) sight(p netstate.LoggedPacket) (s sighting, found bool) {
 	s.Protocol, s.Port, s.routed = p.Protocol, p.To.Port(), p.In == "" || p.Out == ""
 	switch p.Reason {

@@ -12,14 +12,16 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// page is the most flows that one call of Flows returns. It bounds how long a caller keeps the reader of the log waiting.
+// page is the maximum number of flows that one call of Flows returns. It bounds how long a caller blocks the log
+// reader.
 const page = 500
 
 // Filter selects flows. Zero fields select all.
 type Filter struct {
-	// Selection is for either end. With Shared, it leaves out flows of which either end is a container outside all cluster networks.
+	// Selection matches either end of a flow. With Shared, it omits flows in which either end is a container outside
+	// all cluster networks.
 	Selection
-	// Network is the name of that of either end.
+	// Network matches the network name of either end.
 	Network string
 	Verdict Verdict
 	// Policy is NAME or NAME.NETWORK.
@@ -43,7 +45,8 @@ func (w Filter) wants(f *Flow) bool {
 	return w.has(f.From.Container) || w.has(f.To.Container)
 }
 
-// Flows returns the flows that have changed after a Sequence, the oldest change first. More says to ask again behind the last.
+// Flows returns the matching flows that changed after the Sequence number after, oldest change first. If more is true,
+// call it again with the last flow's Sequence.
 func (f *Feature) Flows(filter Filter, after uint64) (flows []Flow, more bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -51,12 +54,12 @@ func (f *Feature) Flows(filter Filter, after uint64) (flows []Flow, more bool) {
 	return flows, len(flows) == page
 }
 
-// Counters are totals of this host.
+// Counters holds this host's totals of dropped and missed packets.
 type Counters struct {
-	// Policies has all that can drop packets here, also those that have not.
+	// Policies has an entry for every policy that can drop packets on this host, even if it has dropped none.
 	Policies []PolicyCount
-	// Unlogged packets exceeded a container's rate limit, and Lost ones the reader's buffer. Evicted are the connections of flows that
-	// made room for others.
+	// Unlogged counts packets over a container's log rate limit, and Lost those that overflowed the reader's buffer.
+	// Evicted counts the connections of flows evicted from the table.
 	Unlogged, Lost, Evicted uint64
 }
 
@@ -70,7 +73,8 @@ type PolicyCount struct {
 	Packets         uint64
 }
 
-// Counters reads the kernel's, unless nothing can have been counted.
+// Counters returns this host's totals. It reads the kernel's counters only if a policy or recording can have counted
+// something.
 func (f *Feature) Counters(ctx context.Context) (Counters, error) {
 	f.mu.Lock()
 	out, used := Counters{Lost: f.lost, Evicted: f.table.evicted}, f.table.entries != nil

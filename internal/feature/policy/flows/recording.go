@@ -12,22 +12,22 @@ import (
 
 const (
 	mostRecordings = 64
-	// LongestRecording is the most that one request can ask for.
+	// LongestRecording is the maximum duration of one recording.
 	LongestRecording = 7 * 24 * time.Hour
 )
 
-// Recording has the connections of some containers logged for a time. It is not stored.
+// Recording requests that the selected containers' connections be logged until a given time. It is not persisted.
 type Recording struct {
 	Name string
 	Selection
 	Until time.Time
 }
 
-// Selection names containers. The zero Selection is all of them.
+// Selection selects containers. The zero value selects all of them.
 type Selection struct {
 	// Container is a name, an ID, or at least 12 digits of one.
 	Container string
-	// Labels are those that a container has in one of its networks.
+	// Labels selects containers that have these labels in one of their networks.
 	Labels map[string]string
 	// Shared leaves out containers that are in no cluster network. It is for requests of other hosts.
 	Shared bool
@@ -37,7 +37,8 @@ func (s Selection) has(c *Container) bool {
 	return c != nil && (s.Container == "" || c.called(s.Container)) && (!s.Shared || c.shared) && (len(s.Labels) == 0 || len(c.NetworksWith(s.Labels)) > 0)
 }
 
-// selects reports whether a sandbox is to be traced. While its runtime is being asked for its name and labels, it is.
+// selects reports whether any of the recordings covers a sandbox. A sandbox whose name and labels are still pending is
+// always covered.
 func selects(recordings []Recording, v *cnm.View, sandboxID string) bool {
 	if len(recordings) == 0 {
 		return false
@@ -84,7 +85,7 @@ func (f *Feature) Record(ctx context.Context, r Recording) error {
 	return nil
 }
 
-// StopRecording ends the recording of a name, if there is one. What it has seen stays.
+// StopRecording stops the named recording, if it exists. The flows it has captured are kept.
 func (f *Feature) StopRecording(ctx context.Context, name string) {
 	f.edit(func(all []Recording) []Recording {
 		return slices.DeleteFunc(all, func(r Recording) bool { return r.Name == name })
@@ -92,7 +93,7 @@ func (f *Feature) StopRecording(ctx context.Context, name string) {
 	f.Core.Queue.Wait(ctx, kind, "")
 }
 
-// Recordings returns those that are running. They must not be changed.
+// Recordings returns the active recordings. The caller must not modify them.
 func (f *Feature) Recordings() []Recording { return f.current() }
 
 // edit replaces the recordings, and sets the timer for the first that ends.

@@ -19,13 +19,13 @@ const (
 	keepTime = LongestRecording
 )
 
-// table has the flows of this host. The zero table is empty.
+// table holds this host's flows. The zero value is empty.
 type table struct {
 	entries map[key]*entry
-	// all has the entries by their Sequence, and so has each list of byOwner.
+	// all lists the entries in Sequence order, as does each list in byOwner.
 	all     list.List
 	byOwner map[string]*list.List
-	// sequence starts at the time of the first flow, so that a cursor of an earlier process is behind it.
+	// sequence starts at the time of the first flow, so that it is higher than any cursor from an earlier process.
 	sequence uint64
 	// evicted counts the connections of flows that made room for others.
 	evicted uint64
@@ -36,7 +36,7 @@ type entry struct {
 	key            key
 	owner          string
 	inAll, inOwner *list.Element
-	// generation is the feature's when Policies were found.
+	// generation is the feature's generation at which Policies was computed.
 	generation uint64
 }
 
@@ -48,7 +48,7 @@ type key struct {
 	verdict    Verdict
 }
 
-// endKey is a container in a network, a name, or an address.
+// endKey identifies one end of a flow: a container in a network, a DNS name, or an address.
 type endKey struct {
 	node, name, network string
 	address             netip.Addr
@@ -64,7 +64,7 @@ func (e End) key() endKey {
 	if _, public := cnm.PublicAddress(e.Address); public && !e.Host {
 		return endKey{name: e.Names[0]} // its addresses may change with each lookup
 	}
-	return endKey{name: e.Names[0], address: e.Address} // a policy needs both
+	return endKey{name: e.Names[0], address: e.Address} // a policy needs both the name and the private address
 }
 
 // add counts a connection of the flow, which is charged to an owner.
@@ -91,11 +91,11 @@ func (t *table) add(owner string, f Flow, now time.Time) *entry {
 	return e
 }
 
-// describe gives the first flows of a container the name and labels that its runtime has reported since. Policies returns
-// the egress policies that those labels select, for the flows that were dropped or audited without them.
+// describe updates a container's early flows with the name and labels that its runtime has reported since. policies
+// returns the egress policies that those labels select, for flows that were dropped or audited without them.
 //
-// A container that leaves a network before its runtime has answered keeps its old description: filters would hide flows of a
-// container that is in no cluster network.
+// A container that leaves a network before its runtime has answered keeps its old description, because filters would
+// hide the flows of a container that is in no cluster network.
 func (t *table) describe(was, is *Container, policies func(*Container, Verdict) []string) {
 	if was.shared && !is.shared || len(is.memberships) == 0 {
 		return
@@ -115,13 +115,14 @@ func (t *table) describe(was, is *Container, policies func(*Container, Verdict) 
 		if e.From.Container == is && e.Verdict != Allowed && len(e.Policies) == 0 {
 			e.Policies = policies(is, e.Verdict)
 		}
-		t.sequence++ // filters that have passed over it see it again
+		t.sequence++ // so that followers whose filter skipped it see it again
 		e.Sequence = t.sequence
 		t.all.MoveToBack(e.inAll)
 	}
 }
 
-// makeRoom evicts the oldest flow of an owner that has reached its share. In a full table, that is the owner with the most flows.
+// makeRoom evicts the owner's oldest flow if it has reached its quota. Otherwise, if the table is full, it evicts from
+// the owner with the most flows.
 func (t *table) makeRoom(owner string) {
 	from := t.byOwner[owner]
 	if from == nil || from.Len() < mostOfOne {
@@ -165,7 +166,7 @@ func (t *table) after(sequence uint64, now time.Time, wanted func(*Flow) bool) (
 	return out
 }
 
-// Identity returns text that is the same for the ends of one flow, on all hosts.
+// Identity returns a key for this end of a flow that is the same on all hosts.
 func (e End) Identity() string {
 	k := e.key()
 	return fmt.Sprintf("%q %q %q %s", k.node, k.name, k.network, k.address)

@@ -11,19 +11,19 @@ import (
 // Meanwhile all other ports are traced too, and their packets are kept until a container turns out to have the port.
 
 const (
-	// mostUnclaimed bounds the ports, and the packets of each.
+	// mostUnclaimed limits both the number of unknown ports and the packets kept for each.
 	mostUnclaimed = 256
 	// unclaimedTime is how long the packets of a port are kept at least.
 	unclaimedTime = 30 * time.Second
 )
 
-// unclaimed has packets by the unknown port that they came from.
+// unclaimed holds logged packets from bridge ports that no container is known to own yet, by port.
 type unclaimed map[string]*backlog
 
 type backlog struct {
 	since   time.Time
 	packets []netstate.LoggedPacket
-	// lost counts those for which there was no room.
+	// lost counts the packets that did not fit.
 	lost uint64
 }
 
@@ -47,7 +47,7 @@ func (u unclaimed) expire(now time.Time) {
 	maps.DeleteFunc(u, func(_ string, b *backlog) bool { return now.Sub(b.since) > unclaimedTime })
 }
 
-// observeOther takes a packet of a port that was not traced itself. The caller holds mu.
+// observeOther processes a packet from a port that has no Trace of its own. The caller holds mu.
 func (f *Feature) observeOther(p netstate.LoggedPacket, now time.Time) {
 	at, known := f.directory.byLink[p.In]
 	if !known {
@@ -69,7 +69,7 @@ func (f *Feature) observeOther(p netstate.LoggedPacket, now time.Time) {
 	f.observe(p, now)
 }
 
-// claim observes the kept packets of the ports that are known now.
+// claim processes the kept packets of ports whose container is now known.
 func (f *Feature) claim() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
