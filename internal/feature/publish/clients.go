@@ -8,8 +8,8 @@ import (
 	"github.com/docker/libnetwork/internal/portmap"
 )
 
-// clientCheck applies ingress policies to the clients of a holder's userland proxies. These start before their change is committed;
-// until then its draft applies.
+// clientCheck returns a function that applies ingress policies to the clients of a holder's userland proxies. Proxies
+// start before their change is committed, and until then the draft view is used.
 func (f *Feature) clientCheck(draft *cnm.View, holder portmap.Holder, entry *cnm.Endpoint) portmap.ClientCheck {
 	return func(port cnm.PortBinding, client netip.Addr) (allowed, restricted bool) {
 		port.Sandbox = holder.ID != entry.Owner()

@@ -7,8 +7,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// The host has no address on an overlay network, so the ports of an overlay endpoint are published like the sandbox's own:
-// through the endpoint that has the default route. They go when the overlay endpoint leaves.
+// The host has no address on an overlay network, so an overlay endpoint's ports are published like the sandbox's own:
+// through the endpoint that has the default route. They are unpublished when the overlay endpoint leaves.
 
 func onOverlay(v *cnm.View, ep *cnm.Endpoint) bool {
 	n := v.Network(ep.NetworkID)
@@ -34,8 +34,8 @@ func sandboxPorts(v *cnm.View, sandboxID string) []cnm.PortBinding {
 	return slices.Concat(sb.PortBindings, without(overlayPorts(v, sandboxID), sb.PortBindings))
 }
 
-// asksAnew reports whether an endpoint that stays in its sandbox publishes other ports than before. CNI runtimes give the same
-// ports to each network, so an overlay endpoint that joins or leaves can cause that too.
+// asksAnew reports whether the ports that an endpoint must publish change while it stays in its sandbox. CNI runtimes
+// pass the same ports for each network, so an overlay endpoint that joins or leaves can cause that too.
 func asksAnew(v, after *cnm.View, was, is *cnm.Endpoint) bool {
 	if !slices.Equal(was.PortBindings, is.PortBindings) {
 		return true
@@ -62,7 +62,8 @@ func noteOverlayChange(v, after *cnm.View, sandboxID string, leaves map[string]s
 	return true
 }
 
-// checkOverlays refuses overlay endpoints that request ports which nothing has published. The view has the whole change.
+// checkOverlays returns an error if an overlay endpoint requests ports that could not be published. v must include the
+// whole change.
 func checkOverlays(v *cnm.View, endpoints []*cnm.Endpoint) error {
 	for _, ep := range endpoints {
 		if err := checkOverlay(v, ep); err != nil {

@@ -1,6 +1,6 @@
-// Package publish is the feature that publishes ports of containers on the host: those of an
-// endpoint as long as it is in a sandbox, and those of a sandbox and of its overlay endpoints by
-// the endpoint that gives its default route.
+// Package publish is the feature that publishes container ports on the host. An endpoint's ports are published while it
+// is in a sandbox. The ports of a sandbox and of its overlay endpoints are published through the endpoint that provides
+// its default route.
 package publish
 
 import (
@@ -29,13 +29,13 @@ type Feature struct {
 	assume bool
 
 	mu sync.Mutex // guards held
-	// held are the reservations of endpoints and sandboxes, by their owners: one each, and more where
-	// some of the ports were taken when the others were restored.
+	// held maps endpoint and sandbox owners to their port reservations. Each has one, or several if some of its ports
+	// were in use when the rest were restored.
 	held map[string][]*portmap.Reservation
 }
 
-// New returns the feature. A process that ends with one operation assumes ports instead of
-// holding them.
+// New returns the feature. With assume, which is for processes that exit after one operation, ports are not held with
+// sockets.
 func New(view *cnm.View, ports *portmap.Mapper, drivers *providers.Set, assume bool, log *slog.Logger) *Feature {
 	return &Feature{ports: ports, drivers: drivers, view: view, assume: assume, log: log, held: make(map[string][]*portmap.Reservation)}
 }
@@ -62,8 +62,8 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 	return nil
 }
 
-// giveUp releases the ports that a change no longer publishes, if it also publishes ports of endpoints: they may be the same
-// ones. The firewall forwards to the old containers until it forwards to the new ones.
+// giveUp releases early the ports that a change stops publishing, if it also publishes endpoint ports, which may be the
+// same ones. The firewall keeps forwarding to the old containers until it switches to the new ones.
 func (f *Feature) giveUp(u *undo.Stack, v *cnm.View, c *cnm.Change) {
 	after, takes := v.With(c), false
 	leaves := make(map[string]string) // sandbox IDs by owner
@@ -90,8 +90,8 @@ func (f *Feature) giveUp(u *undo.Stack, v *cnm.View, c *cnm.Change) {
 	}
 }
 
-// reserve takes the ports that a change of a sandbox needs. What was held before stays held until
-// the change is committed.
+// reserve reserves the host ports that a sandbox needs after a change. Its previous ports stay held until the change is
+// committed.
 func (f *Feature) reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change, id string) error {
 	after := v.With(c)
 	sb, was := after.Sandbox(id), v.Sandbox(id)
@@ -109,7 +109,7 @@ func (f *Feature) reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 			}
 			continue
 		}
-		// An engine gives the ports of a container to its sandbox, and to its first endpoint too.
+		// Docker passes a container's ports both to its sandbox and to its first endpoint.
 		asked := without(ep.PortBindings, shared)
 		if stays && !asksAnew(v, after, before, ep) || !stays && len(asked) == 0 {
 			continue
@@ -136,8 +136,8 @@ func (f *Feature) reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 	return checkOverlays(v.With(c), overlays)
 }
 
-// move publishes the sandbox's ports through another endpoint when the default route changes, or
-// anew when the ports change. The host's ports stay the same.
+// move republishes the sandbox's ports when they change, or through another endpoint when the default route changes.
+// The host ports stay the same.
 func (f *Feature) move(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change, sb *cnm.Sandbox) error {
 	after := v.With(c)
 	from, to := core.Publishing(v, v.Members(sb.ID)), core.Publishing(after, after.Members(sb.ID))
@@ -243,7 +243,8 @@ func (f *Feature) serve(v *cnm.View, sb *cnm.Sandbox) error {
 	return nil
 }
 
-// withPorts returns the bindings with the ports that the host chose for them before, when the sandbox or the endpoint asked.
+// withPorts returns the requested bindings with the host ports that were chosen for them before. sandbox selects
+// whether the sandbox's or the endpoint's earlier bindings are used.
 func withPorts(asked, reserved []cnm.PortBinding, sandbox bool) []cnm.PortBinding {
 	out := slices.Clone(asked)
 	used := make(map[uint16]bool)
@@ -261,9 +262,8 @@ func withPorts(asked, reserved []cnm.PortBinding, sandbox bool) []cnm.PortBindin
 	return out
 }
 
-// restore reserves again what the records say is published, if nothing holds it. A port that
-// another program has taken meanwhile stays published by the packet filter, which comes before
-// any socket.
+// restore reserves the recorded published ports of a sandbox that are not held yet. A port that another program has
+// bound meanwhile stays published, because DNAT takes precedence over any socket.
 func (f *Feature) restore(ctx context.Context, v *cnm.View, sandboxID string) error {
 	sb := v.Sandbox(sandboxID)
 	if sb == nil {
@@ -279,8 +279,8 @@ func (f *Feature) restore(ctx context.Context, v *cnm.View, sandboxID string) er
 			}
 			has := func(r *portmap.Reservation) bool {
 				return slices.ContainsFunc(r.Bindings(), func(held cnm.PortBinding) bool {
-					held.Sandbox = b.Sandbox // a reservation does not know whether the sandbox asked
-					held.IP = b.IP           // nor that a DHCP server has given the container another address
+					held.Sandbox = b.Sandbox // reservations do not record who requested the port
+					held.IP = b.IP           // nor a new container address from DHCP
 					return held == b
 				})
 			}
@@ -293,7 +293,7 @@ func (f *Feature) restore(ctx context.Context, v *cnm.View, sandboxID string) er
 			if f.reserveAgain(ctx, holder, check, groups) == nil {
 				continue
 			}
-			// Another program has one of them.
+			// Another program has one of the ports, so reserve the rest one by one.
 			for _, group := range groups {
 				errs = append(errs, cnm.Wrap(holder.Name, f.reserveAgain(ctx, holder, check, [][]cnm.PortBinding{group})))
 			}
@@ -318,7 +318,7 @@ func (f *Feature) reserveAgain(ctx context.Context, holder portmap.Holder, check
 	return nil
 }
 
-// serveAgain starts the proxies of a sandbox that are not there yet.
+// serveAgain starts a sandbox's userland proxies that are not running yet.
 func (f *Feature) serveAgain(v *cnm.View, sandboxID string) {
 	sb := v.Sandbox(sandboxID)
 	if f.assume || sb == nil || sb.Namespace.Kind == cnm.Awaited {
@@ -368,7 +368,7 @@ func (f *Feature) Follow(_ context.Context, _ *cnm.View, c *cnm.Change) {
 	}
 }
 
-// Stop ends the proxies and gives the ports back; the packet filter goes on.
+// Stop stops the proxies and releases the ports. The firewall rules stay in place.
 func (f *Feature) Stop() {
 	f.mu.Lock()
 	defer f.mu.Unlock()

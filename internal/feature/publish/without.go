@@ -6,7 +6,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// without returns the requested bindings that are not among others. Of a range of ports it returns what is left.
+// without returns the requested bindings that are not among others. A partly covered port range is reduced to the
+// remaining ports.
 func without(asked, others []cnm.PortBinding) []cnm.PortBinding {
 	out := slices.Clone(asked)
 	for _, other := range others {
