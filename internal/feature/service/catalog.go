@@ -12,17 +12,20 @@ import (
 // catalog is an incremental index of cnm.View.Names for a network with services, with the backends of each VIP. A change of one
 // endpoint costs the same among thousands of services.
 type catalog struct {
-	// named is by endpoint ID. called indexes the containers by name, including withheld names, and services indexes the services.
+	// named holds all entries by endpoint ID. called indexes containers by name, including withheld names, and services
+	// indexes services by name.
 	named            map[string]cnm.Named
 	called, services index
 	// within maps the IDs of this host's endpoints to their sandbox IDs. sandboxes counts the endpoints of each sandbox.
 	within    map[string]string
 	sandboxes map[string]int
-	// holders counts the endpoints that have an address. Clients keep their connections to it while there is one.
+	// holders counts the endpoints that have each address. Clients keep their connections to an address while its count
+	// is positive.
 	holders map[netip.Addr]int
-	// groups have the backends behind each VIP; nil for those without any.
+	// groups holds the backends of each VIP, partitioned by VIP. An empty group is nil.
 	groups [groupCount]*group
-	// down counts the endpoints whose hosts are down. Whether they stay backends depends on all others.
+	// down counts the endpoints whose hosts are down. Whether those remain backends depends on all other endpoints, so
+	// they force a full update.
 	down int
 }
 
@@ -66,7 +69,7 @@ func (c *catalog) update() *update {
 	return &update{catalog: c, names: make(map[string]bool), addresses: make(map[netip.Addr]bool), retired: make(map[string]bool)}
 }
 
-// place records an endpoint's sandbox, which may be empty.
+// place records which sandbox an endpoint is in, or "" for none.
 func (c *catalog) place(id, sandboxID string) {
 	was := c.within[id]
 	if was == sandboxID {
@@ -175,8 +178,8 @@ func (c *catalog) of(one cnm.Named) index {
 	return c.called
 }
 
-// finish recomputes the backends of the affected VIPs, and reports whether any have changed. It also returns the addresses to which
-// clients must forget their connections.
+// finish recomputes the backends of the affected VIPs, and reports whether any changed. It also returns the addresses
+// whose conntrack entries clients must delete.
 func (u *update) finish() (gone []netip.Addr, changed bool) {
 	drafts := make(map[int]bool)
 	set := func(vip netip.Addr, is behind) {
@@ -244,7 +247,8 @@ type pending struct {
 	endpoints map[string]bool // ids
 }
 
-// with updates a network's catalog and calls do with it, or with nil if the network has no services. Clients follow by the queue.
+// with updates a network's catalog and calls do with it, or with nil if the network has no services. Clients are
+// updated through the queue.
 func (f *Feature) with(networkID string, do func(*catalog)) {
 	f.catalogMu.Lock()
 	defer f.catalogMu.Unlock()
@@ -264,14 +268,14 @@ func (f *Feature) look(networkID string, due *pending) {
 	v, c := f.Core.View(), f.catalogs[networkID]
 	var all []cnm.Named
 	if c == nil {
-		f.hasServices(networkID, true) // what changes from now on is noted
+		f.hasServices(networkID, true) // so that concurrent changes are noted from now on
 		if !anyService(v, networkID) {
 			f.hasServices(networkID, false)
 			return
 		}
 	}
 	if due.all || c == nil || c.down > 0 {
-		all = append([]cnm.Named{}, v.Names(networkID)...) // not nil
+		all = append([]cnm.Named{}, v.Names(networkID)...) // non-nil even if empty
 	}
 	if c == nil {
 		c = newCatalog()
@@ -317,7 +321,7 @@ func (f *Feature) hasServices(networkID string, has bool) {
 	}
 }
 
-// again reads one of this host's endpoints into the update.
+// again rereads one of this host's endpoints into the update.
 func (f *Feature) again(u *update, v *cnm.View, id string) {
 	var now cnm.Named
 	ep := v.Endpoint(id)

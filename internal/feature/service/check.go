@@ -14,7 +14,8 @@ const (
 	checkTimeout = time.Second
 	// readyPause is the pause between two checks of a ready backend. It leaves time to tell all clients of a failure within a second.
 	readyPause = 7 * checkTimeout / 10
-	// firstPause follows the first failed check, while the backend's program starts. Each further pause is longer by half.
+	// firstPause is the delay after the first failed check, while the backend is starting. Each further delay is 50%
+	// longer.
 	firstPause = 100 * time.Millisecond
 )
 
@@ -121,7 +122,7 @@ func (f *Feature) checkOnce(ctx context.Context, ep *cnm.Endpoint, sb *cnm.Sandb
 		pair.Is = &cnm.Health{EndpointID: ep.ID, Service: service, Reason: reason}
 	}
 	switch {
-	case ctx.Err() != nil: // the check was stopped, so its failure says nothing
+	case ctx.Err() != nil: // the check was cancelled, so ignore its result
 	case (pair.Was == nil) != (pair.Is == nil):
 		f.Log.Info("a service backend has changed", "service", service, "endpoint", ep.Name, "ready", err == nil, "check", check, "error", reason)
 		f.Core.Learn(&cnm.Change{Health: []cnm.Pair[cnm.Health]{pair}})

@@ -18,7 +18,8 @@ import (
 type client struct {
 	// departed has the addresses whose connections it has yet to end. The feature's mu guards it.
 	departed sys.Departed
-	// sticky has its copies of the groups with affinity; nil before the kernel was asked for earlier choices. Only describe uses it.
+	// sticky holds the client's own copies of the groups with session affinity; nil until its earlier choices were read
+	// from the kernel. Only describe uses it.
 	sticky map[*group]*netstate.BalancerGroup
 }
 
@@ -55,7 +56,7 @@ func (f *Feature) awaitClients(ctx context.Context, networkID string) {
 	}
 }
 
-// tellInTurn is tell, for at most maxWriters sandboxes at a time.
+// tellInTurn calls tell, limited to maxWriters sandboxes at a time.
 func (f *Feature) tellInTurn(ctx context.Context, sandboxID string) error {
 	select {
 	case <-ctx.Done():
@@ -85,7 +86,7 @@ func (f *Feature) tell(ctx context.Context, sandboxID string) error {
 		err = f.Container.Forget(ctx, sb.NamespacePath(), departed)
 	}
 	if err == nil || sb == nil || errors.Is(err, cnm.NotFound) || f.Core.Ended(ctx, sandboxID) {
-		return nil // or the container has just ended
+		return nil // success, or the container has just exited
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -95,14 +96,15 @@ func (f *Feature) tell(ctx context.Context, sandboxID string) error {
 	return cnm.Wrap(fmt.Sprintf("container %q", sb.ContainerID), err)
 }
 
-// client returns nil for a sandbox that needs no VIPs and had none. It takes the flows that the client is to forget.
+// client returns a sandbox's client state, or nil if it needs no VIPs and had none. It moves the pending conntrack
+// deletions into gone and unreachable.
 func (f *Feature) client(id string, sb *cnm.Sandbox, own []*cnm.Endpoint, departed *sys.Departed) *client {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	c := f.clients[id]
 	switch {
 	case sb == nil || sb.NamespacePath() == "":
-		delete(f.clients, id) // it was woken while it went, or before it had a namespace
+		delete(f.clients, id) // the sandbox was deleted, or has no namespace yet
 		return nil
 	case c == nil && !slices.ContainsFunc(own, func(ep *cnm.Endpoint) bool { return f.networks[ep.NetworkID] }):
 		return nil
@@ -139,8 +141,8 @@ func (f *Feature) groupsOf(own []*cnm.Endpoint) (out []*group) {
 	return slices.DeleteFunc(out, func(g *group) bool { return g == nil })
 }
 
-// describe returns a sandbox's balancers. Where a service has affinity, the client stays with the backend that it has, also from an
-// earlier process.
+// describe returns a sandbox's load-balancing table. For a service with session affinity the client keeps its current
+// backend, even one chosen by an earlier process.
 func (f *Feature) describe(ctx context.Context, sb *cnm.Sandbox, own []*cnm.Endpoint, c *client) (out netstate.Balancers, err error) {
 	var observed map[netip.Addr]netip.Addr
 	groups := f.groupsOf(own)

@@ -11,10 +11,10 @@ import (
 )
 
 const (
-	// drainLook is the time between two looks at the connections of a member that is drained.
+	// drainLook is the interval at which a draining backend's connections are counted.
 	drainLook = 50 * time.Millisecond
-	// quietHere is how long a member has no connections before it counts as drained, after all containers of this host know that it
-	// gets no new ones; quietElsewhere is the same for networks of several hosts, which learn it later.
+	// quietHere is how long a backend must have no connections to count as drained, once all local clients have stopped
+	// using it. quietElsewhere is the same for cluster networks, where other hosts learn of the drain later.
 	quietHere, quietElsewhere = 100 * time.Millisecond, time.Second
 )
 
@@ -30,8 +30,8 @@ func (f *Feature) followDrain(was, is *cnm.Endpoint) {
 	}
 }
 
-// drain waits until a member has no open connections, or until its time is over, and ends what is open then. It gives up if the
-// record is another one meanwhile, as when the member is enabled again.
+// drain waits until a backend has no open connections or its deadline passes, and then resets any that remain. It gives
+// up if the drain is cancelled or replaced, as when the backend is enabled again.
 func (f *Feature) drain(ctx context.Context, drained *cnm.Endpoint) {
 	quiet := time.Time{} // since when there were no connections
 	for time.Now().Before(drained.DrainUntil) {
@@ -60,7 +60,7 @@ func (f *Feature) drain(ctx context.Context, drained *cnm.Endpoint) {
 		f.Core.Learn(&cnm.Change{Drained: []*cnm.Endpoint{ep}})
 	}
 	if ep := f.still(drained); ep != nil {
-		f.reset(ctx, ep) // those of clients that had not heard of the drain yet
+		f.reset(ctx, ep) // again, for clients that had not learned of the drain yet
 	}
 }
 
@@ -115,7 +115,7 @@ func (f *Feature) quietTime(networkID string) time.Duration {
 	return quietHere
 }
 
-// told reports whether all containers of this host know the services of a network as they are.
+// told reports whether all of this host's containers have the current VIP rules of a network.
 func (f *Feature) told(networkID string) (all bool) {
 	f.with(networkID, func(c *catalog) {
 		all = c == nil || !slices.ContainsFunc(slices.Collect(maps.Keys(c.sandboxes)), func(id string) bool { return f.Core.Queue.Busy(kindClient, id) })

@@ -11,8 +11,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// groupCount is how many groups a network's VIPs are divided into. A change of a service copies one group, and compares pointers to
-// the rest: 100 of each is the least for 10,000 services.
+// groupCount is the number of groups that a network's VIPs are divided into. Changing a service copies one group and
+// compares pointers to the rest; for 10,000 services, that is cheapest with about 100 groups.
 const groupCount = 128
 
 func groupOf(vip netip.Addr) int {
@@ -20,14 +20,14 @@ func groupOf(vip netip.Addr) int {
 	return int(address[15]^address[14]) % groupCount
 }
 
-// behind is where connections to a VIP go.
+// behind holds the backends of one VIP.
 type behind struct {
-	// members are sorted.
+	// members are the backends' addresses, sorted.
 	members  []netip.Addr
 	affinity bool
 }
 
-// group has some VIPs of a network. Once a client has seen it, a copy takes its place for each change.
+// group holds a subset of a network's VIPs. Once a client has seen it, it is copied on write.
 type group struct {
 	behind map[netip.Addr]behind
 	// shared has the services without affinity, which are the same for all clients.
@@ -63,7 +63,8 @@ func (g *group) set(vip netip.Addr, is behind) {
 // sticky reports whether the group has services with affinity.
 func (g *group) sticky() bool { return len(g.behind) > len(g.shared.Slots) }
 
-// of returns the group as a client with these endpoints has it.
+// of returns the group's slots for a client with the endpoints own, with a backend chosen for each service with
+// affinity.
 func (g *group) of(own []*cnm.Endpoint, before func(vip netip.Addr) netip.Addr) *netstate.BalancerGroup {
 	out := &netstate.BalancerGroup{Slots: maps.Clone(g.shared.Slots)}
 	for vip, b := range g.behind {
@@ -74,9 +75,9 @@ func (g *group) of(own []*cnm.Endpoint, before func(vip netip.Addr) netip.Addr) 
 	return out
 }
 
-// choose returns a client's backend under session affinity: its current one, while that exists. Clients without one divide
-// themselves among the members: the one whose address gives the highest hash with the client's name is chosen (Thaler and Ravishankar,
-// "Using name-based mappings to increase hit rates", 1998).
+// choose returns a client's backend under session affinity: its current one, as long as that exists. Otherwise it uses
+// rendezvous hashing of the client's endpoint IDs and the backend addresses (Thaler and Ravishankar, "Using name-based
+// mappings to increase hit rates", 1998).
 func choose(own []*cnm.Endpoint, members []netip.Addr, before netip.Addr) (best netip.Addr) {
 	if slices.Contains(members, before) {
 		return before

@@ -71,7 +71,8 @@ func (f *Feature) settle(ctx context.Context, networkID, name string) error {
 	return cnm.Wrap(fmt.Sprintf("service %q", name), err)
 }
 
-// settleAll settles this host's implied services in a network, and the services that its backends name.
+// settleAll creates the implied services that this host's backends name in a network, and deletes its implied services
+// that have no backends.
 func (f *Feature) settleAll(ctx context.Context, networkID string) (err error) {
 	there, wanted := make(map[string]bool), make(map[string]bool)
 	all := f.Core.View().EndpointsOf(networkID)

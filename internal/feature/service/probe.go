@@ -44,7 +44,7 @@ func (f *Feature) ask(ctx context.Context, n *cnm.Network, namespace string, add
 	if _, err := fmt.Fprintf(conn, "GET %s HTTP/1.0\r\nHost: %s\r\nConnection: close\r\n\r\n", check.Path, addresses[0]); err != nil {
 		return err
 	}
-	const longest = 128 // of a status line that is any good
+	const longest = 128 // enough for any valid HTTP status line
 	line, err := bufio.NewReaderSize(conn, longest).ReadSlice('\n')
 	if err != nil && !errors.Is(err, bufio.ErrBufferFull) && len(line) == 0 {
 		return err

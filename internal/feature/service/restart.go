@@ -5,7 +5,8 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/sys"
 )
 
-// Load notes the networks that have services, before a repair deletes any. An earlier process has left VIPs in their containers.
+// Load records which networks have services, since their containers may still have VIP rules from a previous process.
+// Call it before a repair deletes any service.
 func (f *Feature) Load(v *cnm.View) {
 	f.catalogMu.Lock()
 	defer f.catalogMu.Unlock()
@@ -17,8 +18,8 @@ func (f *Feature) Load(v *cnm.View) {
 	}
 }
 
-// rewriteInherited queues the containers of such a network once, even if it has no service or no backend left. The caller holds
-// catalogMu, and the network's catalog is up to date.
+// rewriteInherited queues a one-time rewrite of the VIP rules in the containers of a network recorded by Load, even if
+// it has no service or backend left. The caller holds catalogMu, and the network's catalog is up to date.
 func (f *Feature) rewriteInherited(networkID string) {
 	if !f.inherited[networkID] {
 		return

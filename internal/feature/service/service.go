@@ -36,7 +36,7 @@ type Options struct {
 type Feature struct {
 	Options
 	settling keylock.Mutex // held while an implied service is created or deleted
-	writers  chan struct{} // has one value for each sandbox whose VIPs are being written
+	writers  chan struct{} // semaphore that limits concurrent writes of VIP rules
 	group    sync.WaitGroup
 
 	catalogMu sync.Mutex // guards catalogs, their contents and inherited
@@ -56,7 +56,7 @@ type Feature struct {
 	running context.Context
 }
 
-// Kinds of scope in the core's queue: two for a network, and one for a sandbox.
+// Queue kinds. kindCatalog and kindImplied are per network, and kindClient is per sandbox.
 const (
 	kindCatalog = "the services of a network"
 	kindImplied = "the services that backends name"
@@ -118,7 +118,7 @@ func checkService(after *cnm.View, p cnm.Pair[cnm.Endpoint]) error {
 	return notContainers(after, service.NetworkID, added...)
 }
 
-// notContainers returns an error if one of the names of a service is that of a container.
+// notContainers returns an error if a container's endpoint in the network has one of the given service names.
 func notContainers(v *cnm.View, networkID string, names ...string) error {
 	if len(names) == 0 {
 		return nil
@@ -136,7 +136,8 @@ func isService(v *cnm.View, networkID, name string) bool {
 	return exists
 }
 
-// Parts implements cnm.Feature. A container can stall its own nftables, so its VIPs are in no commit: see tell.
+// Parts implements cnm.Feature. It returns nothing: a container can stall its own nftables, so VIP rules are written
+// outside commits, by tell.
 func (f *Feature) Parts(*cnm.View, *cnm.Change) ([]netstate.Part, error) { return nil, nil }
 
 // Follow implements cnm.Feature.
@@ -170,7 +171,7 @@ func (f *Feature) Follow(_ context.Context, _ *cnm.View, c *cnm.Change) {
 			}
 			f.note(ep)
 		}
-		if c.Here && p.Is == nil && p.Was.Balanced { // another host has it now, under the same id
+		if c.Here && p.Is == nil && p.Was.Balanced { // the service moved to another host, with the same ID
 			f.changed(p.Was.NetworkID)
 		}
 		f.followDrain(p.Was, p.Is)
@@ -196,7 +197,7 @@ func (f *Feature) followSandboxes(c *cnm.Change) map[string]bool {
 			f.mu.Lock()
 			delete(f.clients, p.Was.ID)
 			f.mu.Unlock()
-		case p.Was != nil && p.Was.NamespacePath() != p.Is.NamespacePath(): // a runtime has handed it in
+		case p.Was != nil && p.Was.NamespacePath() != p.Is.NamespacePath(): // the runtime has reported the namespace
 			stale[p.Is.ID] = true
 		}
 	}

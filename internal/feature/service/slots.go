@@ -8,11 +8,11 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// slots divides a number of slots, which is a power of two, among members: as evenly as they can be, and so that few
-// change their member when one comes or goes. Which ones each gets follows from the addresses alone, so that all hosts agree.
+// slots assigns count slots, a power of two, to backends as evenly as possible, and so that few slots move when a
+// backend is added or removed. The result depends only on the addresses, so all hosts agree.
 //
-// The method is that of the paper on Maglev (Eisenbud and others, NSDI 2016, section 3.4): each member has its own
-// order of all slots, and they take turns to take the next one that is free.
+// It uses Maglev hashing (Eisenbud et al., NSDI 2016, section 3.4): each backend has its own permutation of the slots,
+// and the backends take turns claiming their next free slot.
 func slots(members []netip.Addr, count int) []netip.Addr {
 	out := make([]netip.Addr, count)
 	if len(members) == 0 {
@@ -40,11 +40,11 @@ func slots(members []netip.Addr, count int) []netip.Addr {
 	}
 }
 
-// perMember is how many slots each of several members has at least, if there can be as many: the busiest of three has a fifth more
-// than the others then.
+// perMember is the minimum number of slots per backend, if a large enough table exists. With three backends, the
+// busiest then gets a fifth more than the others.
 const perMember = 5
 
-// enough returns the smallest number of slots that does for so many members, or the largest that there is.
+// enough returns the smallest slot table size that gives each backend perMember slots, or the largest size available.
 func enough(members int) int {
 	numbers := netstate.ServiceSlots()
 	if members < 2 {

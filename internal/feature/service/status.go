@@ -14,7 +14,7 @@ import (
 // Status is the current state of a service.
 type Status struct {
 	cnm.Named
-	// Members are sorted by name.
+	// Members are the service's backends, sorted by name.
 	Members []Member
 }
 
@@ -25,7 +25,7 @@ type Member struct {
 	Reason string
 	// Connections counts its open connections. It is known only for this host's backends, whose Host is empty.
 	Connections int
-	// Until is the end of its drain; zero without one.
+	// Until is the deadline of the backend's drain; zero if it is not draining.
 	Until time.Time
 }
 
@@ -75,7 +75,7 @@ func (f *Feature) Services(ctx context.Context, networkID, id string) (out []Sta
 		}
 		for name, ids := range c.services {
 			for service := range ids {
-				if one := c.named[service]; one.Names[0] == name { // it has an entry for each of its names
+				if one := c.named[service]; one.Names[0] == name { // add it only once, although it is indexed under each of its names
 					add(one)
 				}
 			}
@@ -101,7 +101,7 @@ func (f *Feature) count(ctx context.Context, services []Status) {
 		if ep := v.Endpoint(ids[i]); ep != nil {
 			m := known[ids[i]]
 			m.Until = ep.DrainUntil
-			m.Connections, _ = f.connections(ctx, ep) // a member that is just ending has none
+			m.Connections, _ = f.connections(ctx, ep) // an exiting backend counts as having none
 		}
 	})
 	for _, s := range services {
@@ -109,7 +109,7 @@ func (f *Feature) count(ctx context.Context, services []Status) {
 			m := &s.Members[i]
 			if m.Host == "" {
 				m.Until, m.Connections = known[m.ID].Until, known[m.ID].Connections
-				if ep := v.Endpoint(m.ID); ep != nil { // a check may have another reason than when it failed first
+				if ep := v.Endpoint(m.ID); ep != nil { // refresh the reason, which may have changed since the first failure
 					m.Named, _ = cnm.NamesOf(v, ep)
 				}
 			}
@@ -118,14 +118,14 @@ func (f *Feature) count(ctx context.Context, services []Status) {
 	}
 }
 
-// Member returns one of this host's endpoints as a member: Reason is empty unless it is disabled.
+// Member returns the backend state of one of this host's endpoints. Reason is empty unless it is disabled.
 func (f *Feature) Member(ctx context.Context, ep *cnm.Endpoint) Member {
 	out := Member{Until: ep.DrainUntil}
 	out.Named, _ = cnm.NamesOf(f.Core.View(), ep)
 	if ep.Disabled {
 		out.Reason = cnm.DisabledState(ep.Membership)
 	}
-	out.Connections, _ = f.connections(ctx, ep) // one that is just ending has none
+	out.Connections, _ = f.connections(ctx, ep) // an exiting backend counts as having none
 	return out
 }
 
