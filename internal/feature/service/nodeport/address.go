@@ -32,7 +32,8 @@ func floatingAddress(b cnm.PortBinding) netip.Addr {
 	return netip.Addr{}
 }
 
-// Serves reports whether the port is published at an address of the host, for one of its own processes or for others.
+// Serves reports whether the port accepts connections at the given host address. fromHost is true for the host's own
+// processes.
 func (a Answer) Serves(address netip.Addr, fromHost bool) bool {
 	byProxy := fromHost && address.Is4() && slices.ContainsFunc(a.Addresses, netip.Addr.IsLoopback)
 	return !a.Closed && (!a.NoLoopback || !address.IsLoopback()) && (len(a.Addresses) == 0 || slices.Contains(a.Addresses, address) || byProxy)

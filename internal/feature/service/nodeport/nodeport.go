@@ -1,7 +1,7 @@
-// Package nodeport is the feature that publishes ports of services on all hosts of a cluster, on those too that have no
-// member. A host that is asked hands the packets over to one with a member, which sees the client's address.
+// Package nodeport is the feature that publishes service ports on all hosts of a cluster, including those without a
+// backend. The host that receives a connection forwards it to a host with a backend, which sees the client's address.
 //
-// Nothing of this is recorded: which member takes a connection follows from the endpoints that all hosts know.
+// None of this is stored: the backend for a connection is derived from the endpoints that all hosts know.
 package nodeport
 
 import (
@@ -24,18 +24,18 @@ import (
 	"github.com/docker/libnetwork/internal/util/undo"
 )
 
-// Options are what the feature works with.
+// Options holds the feature's dependencies and settings.
 type Options struct {
 	Core *core.Core
-	// Rootless says that nothing from outside would reach a published service.
+	// Rootless is true for a rootless daemon, whose published services external traffic could not reach.
 	Rootless bool
 	Drivers  *providers.Set
 	Ports    *portmap.Mapper
-	// Sockets tells who has a port of the host.
+	// Sockets reports which process has bound a host port.
 	Sockets portmap.Sockets
 	// Underlay knows the address of the host's outbound packets.
 	Underlay *underlay.Underlay
-	// Mask has the bits of connections' marks that this may use.
+	// Mask selects the connection mark bits that this feature may use.
 	Mask uint32
 	Log  *slog.Logger
 }
@@ -47,17 +47,17 @@ type Feature struct {
 	mu sync.Mutex // guards what follows
 	// due are the ids of networks whose services have changed.
 	due map[string]bool
-	// services are those with published ports, by network, and published is what is behind each port.
+	// services holds the services with published ports, by network ID. published maps each host port to its service.
 	services  map[string][]service
 	published map[portKey]publication
 
-	// held are the ports of this host that are reserved; only refresh uses them, and what follows.
+	// held holds this host's port reservations. Only refresh uses it and open.
 	held map[portKey]*heldPort
-	// open says that this process has published ports, and not closed them.
+	// open is true while the firewall may have ports that this process published.
 	open bool
 }
 
-// Kind is that of the feature's one scope in the core's queue.
+// Kind is the queue kind for refreshing the published service ports.
 const Kind = "the published ports of services"
 
 // New returns the feature, and registers it with the core's queue.
@@ -83,7 +83,8 @@ func (f *Feature) Reserve(_ context.Context, _ *undo.Stack, v *cnm.View, c *cnm.
 	return nil
 }
 
-// Parts implements cnm.Feature. The table follows from other hosts too, and is in no commit: see refresh.
+// Parts implements cnm.Feature. It returns nothing: the forwarding table also depends on other hosts, so refresh writes
+// it outside commits.
 func (f *Feature) Parts(*cnm.View, *cnm.Change) ([]netstate.Part, error) { return nil, nil }
 
 // Follow implements cnm.Feature.
@@ -123,15 +124,15 @@ func (f *Feature) followNetworks(c *cnm.Change) {
 		if p.Is == nil && f.publishes(p.Was.ID) {
 			f.changed(p.Was.ID)
 		}
-		// The tunnels come with the first overlay network, and go with the last.
+		// The ingress tunnels are created with the first overlay network, and deleted with the last.
 		if (p.Was == nil || p.Is == nil) && needsTunnel(cmp.Or(p.Was, p.Is)) {
 			c.Later(f.Await)
 		}
 	}
 }
 
-// followBackends looks again at the services of a change's containers, and reports whether there are any. A backend's other networks
-// decide which address the port is forwarded to, and its labels which policies apply.
+// followBackends queues a refresh for the published services of a change's containers, and reports whether there are
+// any. A backend's other networks determine the address that the port forwards to, and its labels which policies apply.
 func (f *Feature) followBackends(v *cnm.View, c *cnm.Change) (found bool) {
 	for _, id := range c.SandboxIDs() {
 		for _, ep := range v.Members(id) {
@@ -160,7 +161,7 @@ func (f *Feature) publishes(networkID string) bool {
 	return len(f.services[networkID]) > 0
 }
 
-// Published returns the ports of a network's service.
+// Published returns the published ports of the named service in a network.
 func (f *Feature) Published(networkID, name string) []cnm.PortBinding {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -172,19 +173,19 @@ func (f *Feature) Published(networkID, name string) []cnm.PortBinding {
 	return nil
 }
 
-// Answer is what this host does with connections to a port of its own that is published for a service.
+// Answer describes how this host handles connections to a published service port.
 type Answer struct {
 	Network *cnm.Network
 	Service string
-	// Port is the port of the members.
+	// Port is the port on the backends.
 	Port uint16
-	// Ready counts the members that can take them, by the ids of their hosts' engines; that of this host is empty.
+	// Ready counts the ready backends by their host's engine ID. The key for this host is "".
 	Ready map[string]int
-	// Own are the addresses of this host's members, with their port.
+	// Own lists the addresses and ports of this host's ready backends.
 	Own []netip.AddrPort
 	// Closed says that another program has the port here.
 	Closed bool
-	// Addresses are the only ones at which it is published; none means all.
+	// Addresses limits the host addresses on which the port is published. Empty means all.
 	Addresses []netip.Addr
 	// NoLoopback is true in a range that is too long for the userland proxy.
 	NoLoopback bool
@@ -242,29 +243,29 @@ func (f *Feature) changed(networkID string) {
 	f.Core.Queue.Add(Kind, "")
 }
 
-// Stop releases the ports, when the queue has ended. What the packet filter does goes on.
+// Stop releases the port reservations. Call it after the queue has stopped. The firewall rules stay in place.
 func (f *Feature) Stop() {
 	for _, reservation := range f.held {
 		reservation.Release()
 	}
 }
 
-// refresh makes true what follows from the services and hosts that there are now.
+// refresh updates the ingress tunnels, port reservations and forwarding table from the current services and hosts.
 func (f *Feature) refresh(ctx context.Context) error {
 	all, complete := f.look()
 	if len(all) == 0 && !f.open && !complete {
-		return nil // what an earlier process has published goes on until the services of other hosts are known
+		return nil // keep an earlier process's ports until other hosts' services are known
 	}
 	tunnels, err := f.tunnels(all, cmp.Or(f.Core.View().Cluster(), &cnm.Cluster{}).Nodes)
 	if err == nil {
 		err = f.commitTunnels(ctx, tunnels)
 	}
-	if err != nil { // backends and policies must still follow their changes
+	if err != nil { // continue with the old tunnels: backends and policies must still be updated
 		tunnels = f.currentTunnels()
 	}
 	ports, doubled := published(all)
 	taken := errors.Join(err, doubled, f.reserve(ctx, ports))
-	for _, s := range all { // such a host may have joined since
+	for _, s := range all { // a host of an earlier release may have joined since
 		taken = errors.Join(taken, checkHosts(f.Core.View(), s.network, s.ports, nil))
 	}
 	f.mu.Lock()
@@ -284,8 +285,8 @@ func (f *Feature) refresh(ctx context.Context) error {
 	return errors.Join(taken, err)
 }
 
-// look reads the services of those networks that have changed, and returns all, in an order that is the same on all hosts.
-// They are not complete while the endpoints of a network are unknown.
+// look rereads the services of the changed networks, and returns all services in an order that is the same on every
+// host. complete is false while any network's remote endpoints are unknown.
 func (f *Feature) look() (all []service, complete bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -15,10 +15,12 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// needsTunnel reports whether a network's hosts hand over packets and probe each other. Those of a swarm do neither.
+// needsTunnel reports whether a network needs an ingress tunnel, over which its hosts forward connections and probe
+// each other. Swarm networks do not.
 func needsTunnel(n *cnm.Network) bool { return n.TunnelID != 0 && !n.Dynamic }
 
-// tunnels returns those by which this host hands packets over, or gets some. One that no published service needs is there for probes.
+// tunnels returns the ingress tunnels that this host needs. A tunnel that no published service uses is kept for
+// liveness probes.
 func (f *Feature) tunnels(all []service, others []cnm.Node) ([]cnm.IngressTunnel, error) {
 	var out []cnm.IngressTunnel
 	numbers, networks := f.numbers(), f.Core.View().Networks()
@@ -34,7 +36,7 @@ func (f *Feature) tunnels(all []service, others []cnm.Node) ([]cnm.IngressTunnel
 			continue
 		}
 		if others == nil {
-			return f.currentTunnels(), nil // they come
+			return f.currentTunnels(), nil // the other hosts are not known yet
 		}
 		for _, o := range others {
 			host, takes := ingressPeer(o, encrypted)
@@ -56,25 +58,26 @@ func (f *Feature) tunnels(all []service, others []cnm.Node) ([]cnm.IngressTunnel
 	return out, nil
 }
 
-// ingressPeer returns a host as the end of a tunnel, if it takes frames.
+// ingressPeer returns the tunnel end of host o, and whether that host can receive on the tunnel.
 func ingressPeer(o cnm.Node, encrypted bool) (host cnm.IngressPeer, takes bool) {
 	host = cnm.IngressPeer{ID: o.ID, Address: o.Address, Sources: []netip.Addr{o.Address}}
 	if encrypted {
 		host.Address, host.Sources = netip.Addr{}, o.Sources()
 		if len(host.Sources) > 0 {
-			host.Address = host.Sources[0] // by which it sends
+			host.Address = host.Sources[0] // the address of its sending key
 		}
 	}
 	return host, host.Address.IsValid()
 }
 
-// end is the other end of a tunnel.
+// end identifies another host's end of an ingress tunnel.
 type end struct {
 	encrypted bool
 	host      string
 }
 
-// numbers are those of ends, which keep theirs: connections are marked with them.
+// numbers assigns each tunnel end a number for connection marks. A number never changes, because open connections carry
+// it.
 type numbers struct {
 	known map[end]int
 	taken map[int]bool
@@ -109,7 +112,7 @@ func (k portKey) compare(o portKey) int {
 	return cmp.Or(k.floating.Compare(o.floating), cmp.Compare(k.port, o.port), cmp.Compare(k.protocol, o.protocol))
 }
 
-// plan says what the firewall does.
+// plan returns the firewall's forwarding table for the wanted ports.
 func (f *Feature) plan(v *cnm.View, wanted map[portKey]publication, tunnels []cnm.IngressTunnel) netstate.Ingress {
 	if len(wanted) == 0 {
 		return netstate.Ingress{}
@@ -145,7 +148,7 @@ func (f *Feature) plan(v *cnm.View, wanted map[portKey]publication, tunnels []cn
 	return out
 }
 
-// backends returns where the port's flows may go.
+// backends returns the backends that may keep the port's existing flows, including withheld ones.
 func (p publication) backends(number func(host string) int) (out []netstate.IngressBackend) {
 	for _, m := range slices.Concat(p.members, p.withheld) {
 		for family, reached := range m.reached {
@@ -157,9 +160,9 @@ func (p publication) backends(number func(host string) int) (out []netstate.Ingr
 	return out
 }
 
-// slots divides those of a port among the members that a family reaches. Each member has a weight for each slot, and the
-// heaviest takes it: so all hosts agree without asking each other, and when a member goes, only its slots change. This host
-// does the same among its own members for what others hand over.
+// slots assigns a port's slots to the backends that are reachable in an address family, by rendezvous hashing. All
+// hosts therefore agree without coordination, and removing a backend changes only its own slots. Each slot also gets a
+// local backend, chosen the same way, for connections that other hosts forward here.
 func slots(members []member, family int, port uint16, number func(host string) int) []netstate.IngressSlot {
 	out := make([]netstate.IngressSlot, netstate.IngressSlots)
 	weights, own := make([]uint64, len(out)), make([]uint64, len(out))
@@ -190,8 +193,8 @@ func slots(members []member, family int, port uint16, number func(host string) i
 	return out
 }
 
-// mix has each bit of the number change half of the others: it is the last step of splitmix64 (Steele, Lea and Flood, OOPSLA
-// 2014).
+// mix scrambles x so that each input bit affects half of the output bits. It is the finalizer of splitmix64 (Steele,
+// Lea and Flood, OOPSLA 2014).
 func mix(x uint64) uint64 {
 	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9
 	x = (x ^ x>>27) * 0x94d049bb133111eb

@@ -15,14 +15,15 @@ import (
 	"github.com/docker/libnetwork/internal/portmap"
 )
 
-// heldPort is a port of this host that is reserved for the addresses of a publication.
+// heldPort is a reservation of a host port, with the addresses that it was requested for.
 type heldPort struct {
 	*portmap.Reservation
 	addresses []netip.Addr
 	count     int
 }
 
-// reserve takes this host's ports, and notes which it cannot have, so that no program of the host waits for connections there that it never gets.
+// reserve binds the published ports on this host, so that no host process listens there for connections that it would
+// never get. Ports that cannot be bound are marked as closed.
 func (f *Feature) reserve(ctx context.Context, wanted map[portKey]publication) (err error) {
 	for key, held := range f.held {
 		if p, still := wanted[key]; !still || !isNamed(p.hosts) || p.count != held.count || !slices.Equal(p.addresses, held.addresses) {
@@ -50,7 +51,7 @@ func (f *Feature) reserve(ctx context.Context, wanted map[portKey]publication) (
 	return err
 }
 
-// isNamed reports whether this host is among those that are to publish something; none stands for all.
+// isNamed reports whether this host's name is in hosts. An empty list means all hosts.
 func isNamed(hosts []string) bool {
 	name, err := os.Hostname()
 	return len(hosts) == 0 || err == nil && slices.Contains(hosts, name)
@@ -84,8 +85,8 @@ func (f *Feature) hold(ctx context.Context, holder portmap.Holder, ports cnm.Por
 	return reservation, nil
 }
 
-// loopbackBinding needs a port that is free on all addresses, and keeps other programs from binding it. The userland proxy serves
-// 127.0.0.1, because a backend on another host cannot reply to a loopback source.
+// loopbackBinding returns the binding that keeps other programs from using the port, which must be free on all
+// addresses. The userland proxy serves 127.0.0.1, because a backend on another host cannot reply to a loopback source.
 func (f *Feature) loopbackBinding(ctx context.Context, binding cnm.PortBinding) (cnm.PortBinding, error) {
 	protocol := netstate.Protocol(binding.Protocol)
 	binding.HostIP = netip.IPv4Unspecified()
@@ -115,7 +116,8 @@ func (f *Feature) publisherOf(key portKey) string {
 	return ""
 }
 
-// has reports whether the host has an address. In doubt it has, so that the reservation reports the error.
+// has reports whether the host has an address. If that is unclear it returns true, so that the reservation reports the
+// error.
 func (f *Feature) has(ctx context.Context, address netip.Addr) bool {
 	socket, err := f.Sockets.Bind(ctx, netstate.UDP, netip.AddrPortFrom(address, 0), false)
 	if err == nil {

@@ -10,12 +10,12 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// service is one with published ports.
+// service is a service that has published ports, with its backends.
 type service struct {
 	network *cnm.Network
 	name    string
 	ports   []cnm.PortBinding
-	// hosts are the names of those that publish the ports; none stands for all.
+	// hosts names the hosts that publish the ports. Empty means all.
 	hosts   []string
 	members []member
 	// withheld are backends that get no new connections, and keep those that they have.
@@ -28,19 +28,20 @@ func (s service) compare(o service) int {
 	return cmp.Or(cmp.Compare(s.network.ID, o.network.ID), cmp.Compare(s.name, o.name))
 }
 
-// member is one that is ready.
+// member is one backend of a published service.
 type member struct {
 	id string
-	// host is the id of the other host's engine that has it; empty for this one.
+	// host is the engine ID of the backend's host; empty for this host.
 	host string
-	// reached says which families reach it from outside. On this host it is by these addresses.
+	// reached says in which address families external traffic can reach the backend. For a local backend, targets holds
+	// the addresses to forward to.
 	reached [2]bool
 	targets [2]netip.Addr
-	// endpoint is that of a backend on this host.
+	// endpoint is the record of a local backend; nil for a remote one.
 	endpoint *cnm.Endpoint
 }
 
-// Places of the two families in what has both.
+// Indexes of IPv4 and IPv6 in per-family arrays.
 const four, six = 0, 1
 
 // publishedPorts returns the ports that services and their backends publish, by the name of the service.
@@ -70,7 +71,8 @@ func publishedPorts(endpoints []*cnm.Endpoint, places map[string]*cnm.Remote) ma
 	return ports
 }
 
-// read returns a network's services with published ports, unless endpoints of other hosts are not known yet.
+// read returns a network's services that have published ports. known is false while the other hosts' endpoints are
+// unknown.
 func (f *Feature) read(v *cnm.View, n *cnm.Network) (out []service, known bool) {
 	if n.Ingress {
 		return f.readSwarm(v, n)
@@ -130,7 +132,7 @@ func (f *Feature) readSwarm(v *cnm.View, n *cnm.Network) (out []service, known b
 	return out, true
 }
 
-// member returns who is a member, on this host or at a place of another one.
+// member describes a backend. elsewhere is its remote record, or nil if it is on this host.
 func (f *Feature) member(v *cnm.View, one cnm.Named, elsewhere *cnm.Remote) member {
 	m := member{id: one.ID, host: one.Host}
 	if elsewhere != nil {
@@ -173,13 +175,13 @@ func published(all []service) (out map[portKey]publication, doubled error) {
 	return out, doubled
 }
 
-// publication is what is behind a port: a port of a service's members.
+// publication is the target of a published host port: a service, and the port on its backends.
 type publication struct {
 	*service
 	port uint16
 	// count is the length of a range, and 1 for a single port.
 	count int
-	// addresses are the only ones at which it is published; none means all.
+	// addresses limits the host addresses on which the port is published. Empty means all.
 	addresses []netip.Addr
 	// closed says that this host does not publish it: another program has the port, or the service names other hosts.
 	closed bool
