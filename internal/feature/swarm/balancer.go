@@ -12,20 +12,21 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// This file is the host's load balancer for published ports: a sandbox in the ingress network, to which the host leads these
-// ports. Tasks on Docker's hosts answer by that network only to its addresses, so connections get the sandbox's.
+// This file implements the host's load balancer for a swarm's published ports: a sandbox in the ingress network to
+// which the host forwards those ports. Tasks on Docker's hosts reply through that network only to its own addresses, so
+// connections are masqueraded to the sandbox's address.
 
-// Names of its sandbox and endpoint, as `docker network inspect ingress` shows them.
+// Names of the load balancer's sandbox and endpoint, as `docker network inspect ingress` shows them.
 const (
 	balancerContainer = "ingress-sbox"
 	BalancerEndpoint  = "ingress-endpoint"
 )
 
-// balancer is what the load balancer of an ingress network is made of.
+// balancer is the state of an ingress network's load balancer.
 type balancer struct {
 	// sandboxID is empty until the swarm publishes its first port.
 	sandboxID string
-	// tasks are those of all hosts, sorted by address.
+	// tasks lists the tasks on all hosts, sorted by address.
 	tasks []task
 }
 
@@ -49,7 +50,8 @@ func (b balancer) record(networkID string) *cnm.RoutingMesh {
 	return out
 }
 
-// DeleteIngress deletes an ingress network with its load balancer. A network with tasks is refused, and keeps it.
+// DeleteIngress deletes an ingress network and its load balancer. It fails, and keeps the load balancer, if the network
+// has tasks.
 func (f *Feature) DeleteIngress(ctx context.Context, n *cnm.Network) error {
 	f.balancing.Lock()
 	defer f.balancing.Unlock()
@@ -63,7 +65,7 @@ func (f *Feature) DeleteIngress(ctx context.Context, n *cnm.Network) error {
 	return f.Core.DeleteNetwork(ctx, n.ID, false)
 }
 
-// forget has a network's load balancer written anew, if there is such a network.
+// forget drops the cached state of a network's load balancer, and queues it to be written again.
 func (f *Feature) forget(networkID string) {
 	f.mu.Lock()
 	delete(f.balancers, networkID)
@@ -81,7 +83,7 @@ func balancerOf(v *cnm.View, n *cnm.Network) (*cnm.Sandbox, *cnm.Endpoint) {
 	return nil, nil
 }
 
-// balance makes the load balancer of an ingress network lead to the tasks that there are now.
+// balance updates an ingress network's load balancer to forward to the current tasks.
 func (f *Feature) balance(ctx context.Context, n *cnm.Network, places map[string]*cnm.Remote) error {
 	f.balancing.Lock()
 	defer f.balancing.Unlock()
@@ -92,7 +94,7 @@ func (f *Feature) balance(ctx context.Context, n *cnm.Network, places map[string
 	is := balancer{tasks: tasksOf(v, n, places)}
 	sb, ep := balancerOf(v, n)
 	if sb == nil && len(is.tasks) > 0 {
-		return f.create(ctx, v, n) // its endpoint makes the network due again
+		return f.create(ctx, v, n) // the new endpoint queues this network again
 	}
 	if sb != nil {
 		is.sandboxID = sb.ID
@@ -119,7 +121,8 @@ func (f *Feature) balance(ctx context.Context, n *cnm.Network, places map[string
 	return nil
 }
 
-// create makes the load balancer's sandbox, in place of what is left of one that a user has disconnected.
+// create creates the load balancer's sandbox and endpoint. It first removes the remains of one that a user
+// disconnected.
 func (f *Feature) create(ctx context.Context, v *cnm.View, n *cnm.Network) error {
 	for _, sb := range v.Sandboxes() {
 		if sb.Ingress && len(v.Members(sb.ID)) == 0 {
@@ -156,7 +159,7 @@ func tasksOf(v *cnm.View, n *cnm.Network, places map[string]*cnm.Remote) (out []
 		}
 	}
 	for _, p := range places {
-		// A task's record may come before the one that leads frames to it.
+		// A task's record may arrive before the one with its host's address.
 		if !p.Service && len(p.Addresses) > 0 {
 			out = append(out, task{p.Task, p.Addresses[0], len(p.Withheld) > 0 || !p.Host.IsValid()})
 		}

@@ -1,6 +1,6 @@
-// Package swarm is the feature that lets a host serve the services of a Docker Swarm as Docker Engines expect it. Tasks take
-// the connections that the load balancers of other hosts send, the host has a load balancer of its own for published ports,
-// and containers that name a service of the swarm become its tasks.
+// Package swarm is the feature that lets a host serve Docker Swarm services the way Docker Engines expect. Local tasks
+// accept connections from other hosts' load balancers, the host runs its own load balancer for published ports, and
+// containers that name a swarm service become its tasks.
 package swarm
 
 import (
@@ -21,7 +21,7 @@ import (
 	"github.com/docker/libnetwork/internal/util/undo"
 )
 
-// Options are what the feature works with.
+// Options holds the feature's dependencies.
 type Options struct {
 	Core      *core.Core
 	Drivers   *providers.Set
@@ -37,7 +37,7 @@ type Feature struct {
 	balancing sync.Mutex // held while a load balancer is made, changed or deleted
 
 	mu sync.Mutex // guards what follows
-	// balancers are as they were applied last, by the ids of ingress networks.
+	// balancers holds the last applied state of each load balancer, by ingress network ID.
 	balancers map[string]balancer
 }
 
@@ -81,12 +81,12 @@ func (f *Feature) Reserve(_ context.Context, u *undo.Stack, v *cnm.View, c *cnm.
 	return nil
 }
 
-// keep has the core keep a sandbox's rules, as a task or as a load balancer.
+// keep applies and maintains a sandbox's routing mesh rules, as a task or as a load balancer.
 func (f *Feature) keep(ctx context.Context, sb *cnm.Sandbox, rules netstate.Mesh) error {
 	return f.Core.Keep(ctx, core.Scope{Kind: kindRules, ID: sb.ID}, func(*cnm.View) (core.Kept, error) { return core.InSandbox(sb, rules), nil })
 }
 
-// ofTask returns what a sandbox translates as a task of services.
+// ofTask returns the routing mesh rules that a sandbox needs as a swarm task.
 func (f *Feature) ofTask(v *cnm.View, sandboxID string) (out netstate.Mesh) {
 	if sb := v.Sandbox(sandboxID); sb == nil || !sb.Namespace.Entered() {
 		return out
@@ -113,7 +113,7 @@ func (f *Feature) ofTask(v *cnm.View, sandboxID string) (out netstate.Mesh) {
 	return out
 }
 
-// Parts implements cnm.Feature: a load balancer forwards packets.
+// Parts implements cnm.Feature. It enables IP forwarding in the load balancer's sandbox.
 func (f *Feature) Parts(v *cnm.View, c *cnm.Change) (out []netstate.Part, _ error) {
 	for _, id := range c.SandboxIDs() {
 		if sb := v.Sandbox(id); sb != nil && sb.Ingress {
@@ -145,17 +145,17 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	}
 }
 
-// Kinds of scope in the core: that of a network, and that of a sandbox.
+// Scope kinds: kind is per network, and kindRules per sandbox.
 const (
 	kind      = "the swarm's services"
 	kindRules = "the routing mesh of a container"
 )
 
-// Start has the core's queue follow the tasks of all hosts. Networks do not wait for each other: a container can make changes of its
-// own packet filter take long.
+// Start registers the queue handler that follows the swarm's tasks. Networks are handled concurrently, because a
+// container can stall changes to its own firewall.
 func (f *Feature) Start() { f.Core.Queue.Handle(kind, f.reconcile) }
 
-// changed has the feature look at the tasks of a network again. It does not wait.
+// changed queues a reconciliation of a swarm network's tasks. It does not wait.
 func (f *Feature) changed(networkID string) {
 	if n := f.Core.View().Network(networkID); n != nil && n.Dynamic {
 		f.Core.Queue.Add(kind, networkID)
@@ -173,8 +173,8 @@ func (f *Feature) reconcile(ctx context.Context, networkID string) error {
 	return f.enlist(ctx, n, places)
 }
 
-// enlist makes tasks of this host's members of services that the swarm has, and plain members again when the swarm's own
-// tasks are gone: the managers may give the service's address away then.
+// enlist turns this host's backends of swarm services into tasks. It turns them back into plain backends when the
+// swarm's own tasks are gone, because the managers may then reassign the service's VIP.
 func (f *Feature) enlist(ctx context.Context, n *cnm.Network, places map[string]*cnm.Remote) error {
 	services := make(map[string]*cnm.Task)
 	for _, p := range places {
