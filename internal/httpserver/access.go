@@ -13,7 +13,7 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// accessRoutes are those of host access and WireGuard peers.
+// accessRoutes returns the routes for host access and WireGuard peers.
 func accessRoutes() []route {
 	return []route{
 		{method: "POST", path: "/networks/{network}/update", summary: "change a network on all hosts", in: body[httpapi.NetworkUpdate], status: 200, handle: (*Server).updateNetwork},
@@ -79,7 +79,8 @@ func (s *Server) deletePeer(r *request) (any, error) {
 	return nil, cnm.Wrap("remove "+quote("peer", name), s.engine.Access.RemovePeer(r.Context(), name))
 }
 
-// checkContainer refuses to change the networks of an access sandbox, which the daemon would change back.
+// checkContainer returns a Forbidden error for an access sandbox. The daemon manages such a sandbox's networks, and
+// would undo any change.
 func (s *Server) checkContainer(sandboxID string) error {
 	sb := s.engine.View().Sandbox(sandboxID)
 	switch {

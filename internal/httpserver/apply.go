@@ -40,7 +40,7 @@ func (s *Server) apply(r *request) (any, error) {
 	return s.applyConfirmed(r.Context(), in)
 }
 
-// applyMode says what is done with a declaration.
+// applyMode selects whether a declaration is applied, previewed, or applied as a rollback.
 type applyMode int
 
 const (
@@ -120,7 +120,8 @@ func (s *Server) needsUnknownNetwork(in *httpapi.Apply) bool {
 	})
 }
 
-// ownLabels refuses labels that say who the owner is: that is not the declaration's to choose.
+// ownLabels rejects labels with the reserved prefix "dnet.", except the allowed ones. They record the owner, which a
+// declaration must not choose.
 func ownLabels(labels map[string]string, allowed ...string) error {
 	for key := range labels {
 		if strings.HasPrefix(key, "dnet.") && !slices.Contains(allowed, key) {
@@ -244,7 +245,8 @@ func (s *Server) getDeclaration(r *request) (any, error) {
 	return out, nil
 }
 
-// declarationOf returns what an owner has declared, or all if the owner is empty, but for what the engine makes by itself.
+// declarationOf builds a declaration of the objects that owner has declared, or of all objects if owner is empty. It
+// omits those that the engine creates by itself.
 func declarationOf(v *engine.View, owner string) httpapi.Declaration {
 	out := httpapi.Declaration{Networks: make(map[string]httpapi.DeclaredNetwork), Services: make(map[string]httpapi.DeclaredService), Containers: make(map[string]httpapi.DeclaredContainer)}
 	names := make(map[string]string)
@@ -342,7 +344,7 @@ func declarationOfNetwork(n *engine.Network, owner string) httpapi.DeclaredNetwo
 	return out
 }
 
-// usersLabels leaves out the daemon's own.
+// usersLabels returns a copy of labels without the daemon's own "dnet." labels, except the allowed ones.
 func usersLabels(labels map[string]string, allowed ...string) map[string]string {
 	out := maps.Clone(labels)
 	maps.DeleteFunc(out, func(key, _ string) bool { return strings.HasPrefix(key, "dnet.") && !slices.Contains(allowed, key) })

@@ -16,7 +16,7 @@ import (
 	"github.com/docker/libnetwork/internal/util/spelling"
 )
 
-// balancedRoutes are those of services with several containers behind them, and of these.
+// balancedRoutes returns the routes for load-balanced services and their backends.
 func balancedRoutes() []route {
 	const of, member = "/balanced-services", "/endpoints/{endpoint}"
 	return []route{
@@ -67,7 +67,7 @@ func (s *Server) listBalanced(r *request) (any, error) {
 	return out, err
 }
 
-// balanced finds a service by its id or name, which may have the network's behind it.
+// balanced finds a load-balanced service by ID, NAME or NAME.NETWORK.
 func (s *Server) balanced(ctx context.Context, key string) (*engine.Network, engine.ServiceStatus, error) {
 	type found struct {
 		network *engine.Network
@@ -117,7 +117,8 @@ func (s *Server) deleteBalanced(r *request) (any, error) {
 	return nil, s.deleteAnywhere(r.Context(), n, one.ID, one.Names[0])
 }
 
-// deleteAnywhere deletes a service, whichever host keeps its record. One of an earlier release has to be asked.
+// deleteAnywhere deletes a service, whichever host owns it. If the owner runs an earlier release, it asks that host to
+// do so.
 func (s *Server) deleteAnywhere(ctx context.Context, n *engine.Network, id, name string) error {
 	ep, err := s.engine.OwnService(ctx, n, id)
 	if there := s.engine.Places(n.ID)[id]; there != nil && errors.Is(err, cnm.Unsupported) {
@@ -161,7 +162,7 @@ func (s *Server) createBalanced(r *request) (any, error) {
 	return ep.ID, nil
 }
 
-// checkHosts refuses names that no host has.
+// checkHosts returns a NotFound error for a name that is not a known host's.
 func (s *Server) checkHosts(names []string) error {
 	if len(names) == 0 {
 		return nil

@@ -21,7 +21,7 @@ func (s *Server) updateBalanced(r *request) (any, error) {
 	return nil, cnm.Wrap("update "+quote("service", one.Names[0]+"."+n.Name), err)
 }
 
-// serviceEdit checks an update, and returns what makes it.
+// serviceEdit validates an update, and returns a function that applies it to the service's record.
 func (s *Server) serviceEdit(in *httpapi.BalancedServiceUpdate) (func(*engine.Endpoint) error, error) {
 	if *in == (httpapi.BalancedServiceUpdate{}) {
 		return nil, invalid("the request changes nothing; name a field")
@@ -61,7 +61,7 @@ func given[T any](field *T) (value T) {
 	return value
 }
 
-// replace sets a value if the request has the field that it comes from.
+// replace sets *to to value if the request's optional field is present.
 func replace[T, F any](to *T, field *F, value T) {
 	if field != nil {
 		*to = value

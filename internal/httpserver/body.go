@@ -16,7 +16,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// decodeBody reads one JSON value. Fields that are not known are ignored, as ever, but in declarations.
+// decodeBody decodes a request body of one JSON value. It ignores unknown fields, except in declarations.
 func decodeBody(w http.ResponseWriter, req *http.Request, into any, optional bool) error {
 	if content := req.Header.Get("Content-Type"); content != "" {
 		if kind, _, err := mime.ParseMediaType(content); err != nil || kind != "application/json" {
@@ -24,7 +24,7 @@ func decodeBody(w http.ResponseWriter, req *http.Request, into any, optional boo
 		}
 	}
 	if p, ok := w.(*pieces); ok {
-		w = p.ResponseWriter // which closes the connection if the body is too large
+		w = p.ResponseWriter // so that MaxBytesReader can close the connection
 	}
 	text, err := io.ReadAll(http.MaxBytesReader(w, req.Body, maxBody))
 	if err != nil {
@@ -36,7 +36,7 @@ func decodeBody(w http.ResponseWriter, req *http.Request, into any, optional boo
 	}
 	decoder := json.NewDecoder(bytes.NewReader(text))
 	if _, whole := into.(*httpapi.Apply); whole {
-		decoder.DisallowUnknownFields() // what is not understood would be deleted
+		decoder.DisallowUnknownFields() // ignoring a field would delete the objects that it declares
 	}
 	switch err := decoder.Decode(into); {
 	case errors.Is(err, io.EOF) && optional:
@@ -52,9 +52,8 @@ func decodeBody(w http.ResponseWriter, req *http.Request, into any, optional boo
 	return nil
 }
 
-// misfit names the field that a body cannot be decoded for. Values with a text form of
-// their own, such as addresses, do not tell it, so it is looked for: the first field that
-// cannot be decoded alone.
+// misfit returns a decoding error that names the offending field. Errors from text unmarshalers, such as for addresses,
+// lack the name, so misfit looks for the first field that fails to decode on its own.
 func misfit(text []byte, into any, err error) error {
 	var wrongType *json.UnmarshalTypeError
 	var fields map[string]json.RawMessage
@@ -72,7 +71,7 @@ func misfit(text []byte, into any, err error) error {
 	return invalid("body: %w", err)
 }
 
-// expected is what JSON calls a type of Go.
+// expected describes the JSON value that a Go type needs, for error messages.
 func expected(t reflect.Type) string {
 	switch t.Kind() {
 	case reflect.Pointer:

@@ -13,22 +13,22 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Membership is the host's part in a cluster whose store the daemons run themselves.
+// Membership manages the host's membership of a cluster with the built-in etcd.
 type Membership interface {
 	Create(ctx context.Context, asked httpapi.ClusterCreate) (httpapi.ClusterInvitation, error)
 	Join(ctx context.Context, asked httpapi.ClusterJoin) (httpapi.ClusterJoined, error)
-	// Invite makes a token; zero means the usual time.
+	// Invite creates a join token. A zero life selects the default lifetime.
 	Invite(ctx context.Context, life time.Duration, worker bool) (httpapi.ClusterInvitation, error)
 	// Recover makes this host the only etcd member of a cluster without quorum.
 	Recover(ctx context.Context) (httpapi.ClusterRecovered, error)
-	// Revoke makes all tokens worthless.
+	// Revoke invalidates all join tokens.
 	Revoke() error
 	Leave(ctx context.Context, force bool) (httpapi.ClusterLeft, error)
-	// Backup writes what a cluster can begin with again.
+	// Backup writes a backup from which the cluster can be restored.
 	Backup(ctx context.Context, to io.Writer) error
-	// Expel takes the cluster's data from the host at that address, and has it removed.
+	// Expel removes the etcd member at the address host, if there is one, and calls remove to remove the host itself.
 	Expel(ctx context.Context, host netip.Addr, remove func(context.Context) error) error
-	// Keepers returns the addresses of the hosts that keep the cluster's data; none outside of one.
+	// Members returns the addresses of the etcd members, or nil outside a cluster.
 	Members() []netip.Addr
 }
 
@@ -79,7 +79,8 @@ func (s *Server) membership() (Membership, error) {
 	return s.Membership, nil
 }
 
-// newMembership is membership for a host that is to come into a cluster.
+// newMembership is like membership, for creating or joining a cluster. It fails if the host is in a managed cluster
+// such as a swarm.
 func (s *Server) newMembership() (Membership, error) {
 	if s.engine.Cluster().Managed() {
 		return nil, cnm.E("", cnm.Forbidden, errors.New("this host is in a managed cluster, such as a Docker Swarm; leave that first: dnet-swarm leave"))
@@ -143,14 +144,14 @@ func (s *Server) backupCluster(r *request) error {
 	out := &begun{w: r.w}
 	if err := m.Backup(r.Context(), out); err != nil && out.any {
 		s.Log.Error("write a backup", "error", err)
-		panic(http.ErrAbortHandler) // the client must not take it for a whole one
+		panic(http.ErrAbortHandler) // so that the client notices the backup is incomplete
 	} else if err != nil {
 		return err
 	}
 	return nil
 }
 
-// begun is an answer that remembers whether there is any of it.
+// begun is a response writer that records whether anything has been written.
 type begun struct {
 	w   http.ResponseWriter
 	any bool
@@ -177,7 +178,7 @@ func (s *Server) leaveCluster(r *request) (any, error) {
 	return reply(m.Leave(r.Context(), force))
 }
 
-// reply makes an answer of what a function has returned.
+// reply converts a typed result and error to a handler's return values.
 func reply[T any](out T, err error) (any, error) {
 	if err != nil {
 		return nil, err

@@ -12,10 +12,11 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// keyConfirm starts the keys of declarations that are to be confirmed, each with its owner.
+// keyConfirm is the key prefix of pending confirmations. The owner's name follows.
 const keyConfirm = "confirm/"
 
-// confirmation says what an owner had declared before a declaration that is taken back unless it is confirmed.
+// confirmation records an applied declaration that is rolled back at Until unless it is confirmed. Before is the
+// owner's previous declaration.
 type confirmation struct {
 	Schema int           `json:"schema"`
 	Until  time.Time     `json:"until"`
@@ -25,7 +26,8 @@ type confirmation struct {
 // longestConfirm is how long a declaration may wait to be confirmed.
 const longestConfirm = 7 * 24 * time.Hour
 
-// applyConfirmed makes a declaration true, for a time if it asks for that. One that does not confirms those before it.
+// applyConfirmed applies a declaration. With ConfirmSeconds, it is rolled back unless confirmed in time. Without, it
+// also confirms the owner's earlier declarations.
 func (s *Server) applyConfirmed(ctx context.Context, in *httpapi.Apply) (report httpapi.ApplyReport, err error) {
 	if !(in.ConfirmSeconds >= 0 && in.ConfirmSeconds <= longestConfirm.Seconds()) {
 		return report, invalid("confirm_seconds %g: want 0 to %g", in.ConfirmSeconds, longestConfirm.Seconds())
@@ -48,9 +50,9 @@ func (s *Server) applyConfirmed(ctx context.Context, in *httpapi.Apply) (report 
 	}
 	is := &confirmation{Schema: cnm.SchemaVersion, Until: time.Now().Add(time.Duration(in.ConfirmSeconds * float64(time.Second))).UTC()}
 	if is.Before = (httpapi.Apply{Owner: in.Owner, Source: in.Source, Declaration: declarationOf(s.engine.View(), in.Owner)}); was != nil {
-		is.Before = was.Before // which was the last that was confirmed
+		is.Before = was.Before // roll back to the last confirmed declaration
 	}
-	// It is kept first: to go back to what there is does nothing, if the process is killed between the two.
+	// Store the confirmation first. If the process dies before applying, the rollback is a harmless no-op.
 	if err := s.keepConfirmation(ctx, in.Owner, is); err != nil {
 		return report, err
 	}
@@ -78,7 +80,7 @@ func (s *Server) confirm(r *request) (any, error) {
 	return nil, s.keepConfirmation(r.Context(), owner, nil)
 }
 
-// confirmations returns those of owners whose names begin so.
+// confirmations returns the pending confirmations of the owners whose names start with begin, by owner.
 func (s *Server) confirmations(ctx context.Context, begin string) (map[string]*confirmation, error) {
 	out := make(map[string]*confirmation)
 	err := s.engine.Store.View(ctx, func(tx cnm.Tx) error {
@@ -112,15 +114,16 @@ func (s *Server) keepConfirmation(ctx context.Context, owner string, c *confirma
 	})
 	select {
 	case s.confirming <- struct{}{}:
-	default: // a look is due already
+	default: // a wake-up is already pending
 	}
 	return err
 }
 
-// goBackAgain is when it is tried again to take a declaration back, if that failed.
+// goBackAgain is the pause before a failed rollback is retried.
 const goBackAgain = 10 * time.Second
 
-// GoBack takes declarations back that are not confirmed in time, until ctx is done. Those of earlier processes are among them.
+// GoBack rolls back declarations that are not confirmed in time, including those applied by earlier processes, until
+// ctx is done.
 func (s *Server) GoBack(ctx context.Context) {
 	for {
 		next := time.Now().Add(time.Hour)
@@ -155,7 +158,7 @@ func (s *Server) GoBack(ctx context.Context) {
 	}
 }
 
-// goBack makes true what an owner had declared before, as far as its containers are still there.
+// goBack restores an owner's previous declaration, leaving out containers that no longer exist.
 func (s *Server) goBack(ctx context.Context, owner string) error {
 	release, err := s.declaring.Acquire(ctx, quote("owner", owner))
 	if err != nil {

@@ -14,13 +14,14 @@ func WithConnection(ctx context.Context, conn net.Conn) context.Context {
 	return context.WithValue(ctx, connectionKey{}, conn)
 }
 
-// Connection returns that of a request's context.
+// Connection returns the connection that WithConnection stored in a request's context.
 func Connection(ctx context.Context) (conn net.Conn, known bool) {
 	conn, known = ctx.Value(connectionKey{}).(net.Conn)
 	return conn, known
 }
 
-// abandoned reports whether a request's client has disconnected. The context alone says so only when another goroutine has noticed.
+// abandoned reports whether a request's client has disconnected. It also checks the socket, since ctx is cancelled only
+// once another goroutine notices.
 func abandoned(ctx context.Context) bool {
 	conn, known := Connection(ctx)
 	return ctx.Err() != nil || known && hangup.Seen(conn)

@@ -11,7 +11,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// This file makes drafts of the bodies of requests. What the engine checks is not checked here.
+// This file converts request bodies to engine drafts. It does not repeat the engine's validation.
 
 func networkDraft(in *httpapi.NetworkCreate) (engine.Network, error) {
 	draft := engine.Network{
@@ -71,7 +71,7 @@ func endpointDraft(n *engine.Network, in *httpapi.EndpointCreate) (draft engine.
 	return draft, err
 }
 
-// parseAliases reads aliases of the form container:alias, and returns the containers' names by them.
+// parseAliases parses aliases of the form container:alias, and returns a map from alias to container name.
 func parseAliases(aliases []string) (map[string]string, error) {
 	out := make(map[string]string, len(aliases))
 	for _, text := range aliases {
@@ -84,16 +84,17 @@ func parseAliases(aliases []string) (map[string]string, error) {
 	return out, nil
 }
 
-// mostPorts is how many ports a request may publish: all that a protocol has. Ranges make
-// more of them from few bytes, and each needs memory and, on the host, a socket.
+// mostPorts limits how many ports one request may publish, to the number that a protocol has. A short range can expand
+// to many ports, each of which needs memory and a socket on the host.
 const mostPorts = 1<<16 - 1
 
-// bindings makes records of mappings. Ports of a range that leaves the host's to us get any free one each.
+// bindings converts port mappings to engine port bindings. In a range without host ports, each port gets any free host
+// port.
 func bindings(ports []httpapi.PortMapping) ([]engine.PortBinding, error) {
 	var out []engine.PortBinding
 	count := 0
 	for _, m := range ports {
-		// What is written in JSON is held to what can be written as text.
+		// Validate the JSON form by parsing its text form, so that both accept the same mappings.
 		if m.Protocol == "" {
 			m.Protocol = "tcp"
 		}
@@ -116,7 +117,7 @@ func bindings(ports []httpapi.PortMapping) ([]engine.PortBinding, error) {
 	return out, nil
 }
 
-// protocolOf returns the number of a protocol that ParsePortMapping has let pass.
+// protocolOf returns the IP protocol number of a mapping that ParsePortMapping has accepted.
 func protocolOf(m httpapi.PortMapping) uint8 {
 	for _, protocol := range []netstate.Protocol{netstate.UDP, netstate.SCTP} {
 		if m.Protocol == protocol.String() {
@@ -191,7 +192,7 @@ func sandboxDraft(in *httpapi.SandboxCreate) (draft engine.Sandbox, err error) {
 	return draft, nil
 }
 
-// oldBinding reads the form of 2017.
+// oldBinding converts a port binding in the 2017 API's format.
 func oldBinding(in httpapi.PortBinding) (engine.PortBinding, error) {
 	out := engine.PortBinding{Protocol: in.Proto, Port: in.Port, HostPort: in.HostPort, HostPortEnd: in.HostPortEnd}
 	for _, address := range []struct {
@@ -210,7 +211,7 @@ func oldBinding(in httpapi.PortBinding) (engine.PortBinding, error) {
 	return out, nil
 }
 
-// defaultNetwork fills in an empty name of a network.
+// defaultNetwork returns name, or the default network's name if name is empty.
 func (s *Server) defaultNetwork(name string) (string, error) {
 	if name != "" {
 		return name, nil

@@ -20,14 +20,14 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// This file is about endpoints that other hosts have in networks of all hosts. Each host is the master of its own: what is
-// done to one is asked of its host, by the store that the hosts share.
+// This file handles endpoints that other hosts have in cluster networks. Each host owns its endpoints, so an operation
+// on one is sent to its host through the cluster store.
 
-// service is an endpoint of this host, or a place on another one.
+// service is an endpoint on this host (here) or on another host (there).
 type service struct {
 	id, name, networkID string
 	here                *engine.Endpoint
-	there               *cluster.Place // nil for one that is here
+	there               *cluster.Place // nil for a local endpoint
 }
 
 func (s *Server) servicesHere(networkID string) (out []service) {
@@ -37,7 +37,7 @@ func (s *Server) servicesHere(networkID string) (out []service) {
 	return out
 }
 
-// services returns those of all hosts in a network, or with an empty network's id in all, sorted by name.
+// services returns the endpoints of all hosts in a network, or in all networks if networkID is empty, sorted by name.
 func (s *Server) services(networkID string) []service {
 	out := s.servicesHere(networkID)
 	v := s.engine.View()
@@ -46,7 +46,7 @@ func (s *Server) services(networkID string) []service {
 			continue
 		}
 		for id, p := range s.engine.Places(n.ID) {
-			if v.Endpoint(id) == nil { // what has come here is known to be there for a moment
+			if v.Endpoint(id) == nil { // an endpoint that has just moved here is briefly also listed as remote
 				out = append(out, service{id: id, name: p.Name, networkID: n.ID, there: p})
 			}
 		}
@@ -61,7 +61,7 @@ func (s *Server) serviceOfPath(r *request) (service, error) {
 	return findInCluster(r.Context(), s, key, func() (service, error) { return s.findService("", key, s.services) })
 }
 
-// listServices lists the endpoints of all networks, and of all hosts as far as these share the network.
+// listServices lists this host's endpoints in all networks, and other hosts' endpoints in cluster networks.
 func (s *Server) listServices(r *request) (any, error) {
 	out := []httpapi.Endpoint{}
 	selected, none, err := s.selects(r)
@@ -91,7 +91,7 @@ func (s *Server) getService(r *request) (any, error) {
 	return s.placeView(x), nil
 }
 
-// placeView is what this host knows of an endpoint of another one.
+// placeView converts another host's endpoint to its API form.
 func (s *Server) placeView(x service) httpapi.Endpoint {
 	out := httpapi.Endpoint{
 		EndpointSummary: httpapi.EndpointSummary{Name: x.name, ID: x.id, Network: s.networkName(x.networkID)},
@@ -123,7 +123,7 @@ func (s *Server) placeView(x service) httpapi.Endpoint {
 	return out
 }
 
-// hostName returns the name of another host, or its id if it has not said it.
+// hostName returns another host's name, or its short ID if the name is unknown.
 func (s *Server) hostName(node string) string {
 	if s.engine.Shared != nil {
 		for _, h := range s.engine.Shared.Others() {
@@ -135,7 +135,7 @@ func (s *Server) hostName(node string) string {
 	return cluster.ShortNode(printable(node))
 }
 
-// printable returns text of another host without what would steer a terminal.
+// printable removes control characters from text sent by another host, so that it is safe to show on a terminal.
 func printable(text string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsPrint(r) {
@@ -145,18 +145,20 @@ func printable(text string) string {
 	}, text)
 }
 
-// Actions on a service that its host is asked for.
+// Actions that a host can request from an endpoint's owner.
 const (
 	actionDelete   = "delete"
 	actionLeave    = "leave"
 	actionBackends = "backends"
-	// actionGive deletes an endpoint that is in no sandbox, and answers with its record: the host that asks takes it over.
+	// actionGive deletes an endpoint that is in no sandbox and returns its record, so that the requesting host can take
+	// it over.
 	actionGive = "give"
-	// actionTaken says that the host that has asked has it now.
+	// actionTaken confirms that the requesting host has created the endpoint.
 	actionTaken = "taken"
 )
 
-// hostRequest is what a daemon asks of another one. Other questions between hosts have none of these fields.
+// hostRequest is a request from one daemon's API server to another's. Other kinds of requests between hosts use none of
+// these field names.
 type hostRequest struct {
 	Service *serviceRequest `json:"service,omitempty"`
 	Why     *whyRequest     `json:"why,omitempty"`
@@ -210,7 +212,7 @@ func (s *Server) serveHost(ctx context.Context, asked *serviceRequest) (*service
 		return reply, nil
 	}
 	ep := v.Endpoint(asked.ID)
-	// Others have no business with networks of this host alone.
+	// Other hosts may not see or change endpoints of local networks.
 	if ep == nil || v.Network(ep.NetworkID) == nil || v.Network(ep.NetworkID).Scope != cnm.Global {
 		return nil, cnm.E(quote("endpoint", asked.ID), cnm.NotFound, errors.New("its host no longer has it"))
 	}
@@ -235,10 +237,10 @@ func (s *Server) serveHost(ctx context.Context, asked *serviceRequest) (*service
 	return nil, cnm.E("", cnm.Unsupported, fmt.Errorf("%q: its host runs an earlier version, which does not support that", asked.Action))
 }
 
-// hostTime is how long a host may take for an answer.
+// hostTime is how long to wait for another host's answer.
 const hostTime = 10 * time.Second
 
-// askHost has the host of a service do something to it.
+// askHost sends a request about an endpoint to the host that owns it, and returns the reply.
 func (s *Server) askHost(ctx context.Context, x service, asked serviceRequest) (*serviceReply, error) {
 	host, op := s.hostName(x.there.Node), fmt.Sprintf("service %q", x.name)
 	if s.engine.Shared == nil {
@@ -273,7 +275,7 @@ func errorOfHost(host string, failure httpapi.Error) error {
 	return cnm.E(quote("host", host), failure.Kind, errors.New(printable(failure.Message)))
 }
 
-// takeOver puts an endpoint of another host, where it is in no sandbox, into one here. It is this host's from then on.
+// takeOver moves another host's endpoint, which must not be in a sandbox, to this host, and joins it to sb.
 func (s *Server) takeOver(ctx context.Context, x service, sb *engine.Sandbox, in *httpapi.EndpointJoin, aliases map[string]string) error {
 	if x.there.Container != "" {
 		host := s.hostName(x.there.Node)
@@ -290,7 +292,7 @@ func (s *Server) takeOver(ctx context.Context, x service, sb *engine.Sandbox, in
 	if reply.Endpoint == nil {
 		return cnm.E(fmt.Sprintf("service %q", x.name), cnm.Internal, errors.New("its host released it without returning its record"))
 	}
-	// From here on it is in no other place: it must come to be here, whatever becomes of the client.
+	// The other host has deleted the endpoint, so finish even if the client disconnects.
 	ctx = context.WithoutCancel(ctx)
 	record := *reply.Endpoint
 	record.ID, record.Name, record.NetworkID = x.id, x.name, x.networkID
@@ -313,7 +315,7 @@ func (s *Server) takeOver(ctx context.Context, x service, sb *engine.Sandbox, in
 	if err = s.engine.WhileTaken(ctx, join); err != nil {
 		kept := s.engine.WhileTaken(ctx, func() error { return s.engine.KeepEndpoint(ctx, ep) })
 		if err = errors.Join(err, kept); kept != nil {
-			return err // its host makes it again
+			return err // the former host recreates it
 		}
 	}
 	if _, unheard := s.askHost(ctx, x, serviceRequest{Action: actionTaken}); unheard != nil {

@@ -9,10 +9,11 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// selection is what a query wants of endpoints: empty ids mean any network, or any sandbox.
+// selection is an endpoint filter from a query. An empty ID matches any network or sandbox.
 type selection struct{ networkID, sandboxID string }
 
-// selects finds what the query names. There is no endpoint in what does not exist.
+// selects resolves the query's network and container filters. none is true if either does not exist, so that nothing
+// matches.
 func (s *Server) selects(r *request) (wanted selection, none bool, err error) {
 	if key := r.query.Get("network"); key != "" {
 		n, err := s.knownNetwork(key)
@@ -42,7 +43,7 @@ func (w selection) has(ep *engine.Endpoint) bool {
 	return (w.networkID == "" || w.networkID == ep.NetworkID) && (w.sandboxID == "" || w.sandboxID == ep.SandboxID)
 }
 
-// listEndpoints lists those of the network in the path, or of all.
+// listEndpoints lists the endpoints of the network in the path, or of all networks.
 func (s *Server) listEndpoints(r *request) (any, error) {
 	networkID, err := s.networkOfPath(r)
 	if err != nil {
@@ -74,7 +75,7 @@ func (s *Server) networkOfPath(r *request) (string, error) {
 	return n.ID, nil
 }
 
-// endpointOfPath finds the endpoint that the path names, as one of a network or of all.
+// endpointOfPath finds the endpoint named in the path, within the path's network if it has one.
 func (s *Server) endpointOfPath(r *request) (*engine.Endpoint, error) {
 	networkID, err := s.networkOfPath(r)
 	if err != nil {

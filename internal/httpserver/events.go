@@ -12,15 +12,15 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 )
 
-// heartbeat is how often a stream of events without events says that it lives: less than
-// what proxies take for dead, which is a minute as a rule.
+// heartbeat is the interval of keep-alive comments on an idle event stream. It is well below the usual proxy timeout of
+// one minute.
 const heartbeat = 15 * time.Second
 
-// closeTime is how long a client may take for what is on its way when the server closes:
-// a small part of the time that a daemon has to end.
+// closeTime is how long a pending write may take once the server closes. It is a small part of the daemon's shutdown
+// time.
 const closeTime = time.Second
 
-// events streams as the HTML standard's section on server-sent events says.
+// events streams the engine's events as server-sent events (see the HTML standard).
 func (s *Server) events(r *request) error {
 	after, err := r.after()
 	if err != nil {
@@ -30,14 +30,14 @@ func (s *Server) events(r *request) error {
 	r.w.Header().Set("Content-Type", "text/event-stream")
 	r.w.Header().Set("Cache-Control", "no-store")
 	send := func(text string) bool {
-		// A client that takes nothing is cut off, and may come back for what it missed.
+		// A client that stops reading is disconnected, and can reconnect to get the events it missed.
 		_, err := r.w.Write([]byte(text))
 		return err == nil && control.Flush() == nil
 	}
 	if p, ok := r.w.(*pieces); ok {
 		p.ending = s.ctx
 	}
-	// What is being written to a client that takes nothing would outlast Close.
+	// Without a deadline, a write to a stalled client would outlast Close.
 	defer context.AfterFunc(s.ctx, func() { _ = control.SetWriteDeadline(time.Now().Add(closeTime)) })()
 	if !send(": events\n\n") {
 		return nil
@@ -45,7 +45,7 @@ func (s *Server) events(r *request) error {
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	defer context.AfterFunc(s.ctx, cancel)()
-	// What is read in another goroutine is waited for at the end.
+	// Read events in a goroutine, and wait for it before returning.
 	read := make(chan engine.Event)
 	go func() {
 		defer close(read)
@@ -78,8 +78,8 @@ func (s *Server) events(r *request) error {
 	}
 }
 
-// after returns the number of the last event that the client has seen: without one,
-// those to come are meant.
+// after returns the sequence number of the last event that the client has seen. If the request gives none, it returns
+// the maximum, which selects only future events.
 func (r *request) after() (uint64, error) {
 	text := r.Header.Get("Last-Event-ID")
 	if text == "" {
@@ -108,7 +108,7 @@ func eventText(e engine.Event) string {
 		Sequence: e.Sequence, Time: e.Time, Type: string(e.Type), Action: string(e.Action), ID: e.ID, Name: e.Name,
 		Network: e.Network, NetworkID: e.NetworkID, Container: e.Container, SandboxID: e.SandboxID, Detail: e.Detail,
 	})
-	if err != nil { // there is nothing in it that can fail
+	if err != nil { // cannot happen for this type
 		return ": " + err.Error() + "\n\n"
 	}
 	return fmt.Sprintf("id: %d\nevent: %s.%s\ndata: %s\n\n", e.Sequence, e.Type, e.Action, text)

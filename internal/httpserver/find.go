@@ -13,14 +13,14 @@ import (
 	"github.com/docker/libnetwork/internal/util/spelling"
 )
 
-// This file finds records by what people call them.
+// This file finds records by name, ID or ID prefix.
 
-// shortestPrefix is how much of an id stands for it at least. A shorter key is more likely
-// the name of something that has gone, and must not hit another thing.
+// shortestPrefix is the minimum length of an ID prefix. A shorter key is more likely the name of a deleted object, and
+// must not match another one.
 const shortestPrefix = 6
 
-// find returns the one whose id or, if there is none, one of whose names is the key, or else
-// the one whose id begins with it.
+// find returns the record whose ID equals key, else the one with that name, else the one whose ID starts with key.
+// Several matches are an Invalid error.
 func find[R any](what, key string, all []R, id func(R) string, names func(R) []string) (found R, err error) {
 	if key == "" {
 		return found, invalid("%s: no name or id is given", what)
@@ -54,7 +54,7 @@ func find[R any](what, key string, all []R, id func(R) string, names func(R) []s
 	return found, cnm.E(quote(what, key), cnm.Invalid, fmt.Errorf("is ambiguous; name one of %s", strings.Join(ids, ", ")))
 }
 
-// notFound lists the names that exist instead; with those of networks if the key has a dot.
+// notFound returns an error that suggests existing names. They include the network's name if key has a dot.
 func notFound[R any](key string, all []R, id func(R) string, names func(R) []string) error {
 	var known []string
 	for _, r := range all {
@@ -91,7 +91,7 @@ func (s *Server) knownNetwork(key string) (*engine.Network, error) {
 	return find("network", key, s.engine.View().Networks(), func(n *engine.Network) string { return n.ID }, func(n *engine.Network) []string { return []string{n.Name} })
 }
 
-// sandbox finds one by its id, by that of its container, or else by the container's name in Docker or podman.
+// sandbox finds a sandbox by its ID, its container's ID, or else its container's name in Docker or podman.
 func (s *Server) sandbox(key string) (*engine.Sandbox, error) {
 	v, id := s.engine.View(), func(sb *engine.Sandbox) string { return sb.ID }
 	all := v.Sandboxes()
@@ -104,14 +104,14 @@ func (s *Server) sandbox(key string) (*engine.Sandbox, error) {
 	})
 }
 
-// endpoint finds one of a network, or with an empty network's id one of all; then its name or
-// id may have the network's behind it, as in web.frontend.
+// endpoint finds a local endpoint in a network. If networkID is empty it searches all networks, and key may be
+// qualified with one, as in web.frontend.
 func (s *Server) endpoint(networkID, key string) (*engine.Endpoint, error) {
 	found, err := s.findService(networkID, key, s.servicesHere)
 	return found.here, err
 }
 
-// findService is endpoint among those that a function returns for a network, or for all.
+// findService is like endpoint, but searches the candidates that among returns for networkID.
 func (s *Server) findService(networkID, key string, among func(networkID string) []service) (service, error) {
 	if ep := s.engine.View().Endpoint(key); ep != nil && (networkID == "" || networkID == ep.NetworkID) {
 		return service{id: ep.ID, name: ep.Name, networkID: ep.NetworkID, here: ep}, nil
@@ -127,7 +127,7 @@ func (s *Server) findService(networkID, key string, among func(networkID string)
 	return found, err
 }
 
-// endpoints returns those of a network, or with an empty network's id all, sorted by name.
+// endpoints returns the local endpoints of a network, or of all networks if networkID is empty, sorted by name.
 func (s *Server) endpoints(networkID string) []*engine.Endpoint {
 	if networkID != "" {
 		return s.engine.View().EndpointsOf(networkID)
@@ -137,7 +137,7 @@ func (s *Server) endpoints(networkID string) []*engine.Endpoint {
 	})
 }
 
-// networkName returns an empty name for a network that has gone.
+// networkName returns a network's name, or "" if it has been deleted.
 func (s *Server) networkName(id string) string {
 	if n := s.engine.View().Network(id); n != nil {
 		return n.Name

@@ -35,7 +35,7 @@ func flowRoutes() []route {
 	}
 }
 
-// flowRequest is what each host is asked: one of Record, Stop and List.
+// flowRequest is a request to a host about its flows. One of Record, Stop and List is set.
 type flowRequest struct {
 	Record *httpapi.FlowRecording `json:"record,omitempty"`
 	Stop   string                 `json:"stop,omitempty"`
@@ -58,7 +58,7 @@ type flowQuery struct {
 type flowReply struct {
 	httpapi.FlowHost
 	Flows []httpapi.Flow `json:"flows,omitempty"`
-	// Sequence is that of the last flow, and More says that others follow it.
+	// Sequence is the sequence number of the last flow returned. More is true if further flows follow.
 	Sequence uint64 `json:"sequence,omitempty"`
 	More     bool   `json:"more,omitempty"`
 }
@@ -119,7 +119,7 @@ func (s *Server) listFlows(r *request) (any, error) {
 	return out, nil
 }
 
-// cursorKey keeps the cursor of a large cluster short.
+// cursorKey shortens a host ID for use in a cursor, which lists every host.
 func cursorKey(hostID string) string { return hostID[:min(len(hostID), 12)] }
 
 func checkRecording(in httpapi.FlowRecording) error {
@@ -160,7 +160,8 @@ func (s *Server) tellFlows(r *request, asked flowRequest) (any, error) {
 	return out, nil
 }
 
-// serveFlows does this host's part. Another host may be a worker, so it learns only of containers in cluster networks.
+// serveFlows handles a flow request on this host. A remote requester may be a worker, so it sees only containers in
+// cluster networks.
 func (s *Server) serveFlows(ctx context.Context, asked flowRequest, remote bool) (reply flowReply) {
 	feature := s.engine.Flows
 	// Other hosts' recordings have names of their own, so that they cannot replace or stop those of this one.

@@ -8,7 +8,7 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 )
 
-// flowTime is how long another host may take for its flows.
+// flowTime is how long to wait for other hosts to answer a flow request.
 const flowTime = 3 * time.Second
 
 // flowHosts returns the hosts that a request is for, this one first. Those that cannot be asked have an Error.
@@ -32,7 +32,7 @@ func (s *Server) flowHosts(r *request) ([]httpapi.FlowHost, error) {
 	return out, nil
 }
 
-// flowHostName returns that of any host of the cluster; empty outside one.
+// flowHostName returns the name of any cluster host, including this one, or "" outside a cluster.
 func (s *Server) flowHostName(id string) string {
 	switch {
 	case s.engine.Shared == nil:

@@ -11,7 +11,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// longestFlowAnswer is what a host tells another at a time, in bytes. The cluster store carries 256 KiB.
+// longestFlowAnswer is the maximum size of one page of flows sent to another host, in bytes. Answers through the
+// cluster store are limited to 256 KiB.
 const longestFlowAnswer = 200 << 10
 
 // flowPage returns the next flows of this host.
@@ -28,7 +29,7 @@ func (s *Server) flowPage(q flowQuery, remote bool) (reply flowReply) {
 	for _, f := range found {
 		view := views.flow(f)
 		if remote {
-			text, _ := json.Marshal(view) // it has nothing that can fail
+			text, _ := json.Marshal(view) // cannot fail for this type
 			if size += len(text); size > longestFlowAnswer && len(reply.Flows) > 0 {
 				more = true
 				break
@@ -59,7 +60,7 @@ func (v flowViews) flow(f flows.Flow) httpapi.Flow {
 		out.Protocol = "icmp"
 	default:
 	}
-	// The hosts of both ends find the same ID.
+	// Derive the ID from the flow, so that the hosts at both ends compute the same one.
 	sum := sha256.Sum256(fmt.Appendf(nil, "%s %s %s %d %s", f.From.Identity(), f.To.Identity(), out.Protocol+f.RecordType, f.Port, f.Verdict))
 	out.ID = fmt.Sprintf("%x", sum[:8])
 	return out

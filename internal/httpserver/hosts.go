@@ -33,7 +33,7 @@ func (s *Server) clusterReach(r *request) (any, error) {
 	if s.Reach == nil {
 		return nil, missing("reach")
 	}
-	// All hosts work for an answer: clients that ask at the same time share one.
+	// A measurement involves all hosts, so concurrent clients share one.
 	s.reach.Lock()
 	defer s.reach.Unlock()
 	if time.Since(s.reach.at) > reachFor {
@@ -46,17 +46,18 @@ func (s *Server) clusterReach(r *request) (any, error) {
 	return s.reach.last, nil
 }
 
-// reachFor is how long what hosts have measured is the answer to all clients.
+// reachFor is how long a reachability result is cached.
 const reachFor = 500 * time.Millisecond
 
-// reached is what hosts have measured last.
+// reached caches the latest reachability result.
 type reached struct {
 	sync.Mutex
 	last httpapi.ClusterReach
 	at   time.Time
 }
 
-// readHosts returns the hosts in the store. With lastView, those of this host's last view stand in while the store does not answer.
+// readHosts returns the hosts in the store. If lastView is true and the store is unreachable, it returns the hosts from
+// the cached view, with stale = true.
 func (s *Server) readHosts(ctx context.Context, lastView bool) (hosts []engine.ClusterHost, stale bool, err error) {
 	if shared := s.engine.Shared; !lastView || shared == nil || !shared.Offline() {
 		if hosts, err = s.engine.Cluster().Hosts(ctx); !lastView || !errors.Is(err, cnm.Unavailable) {
@@ -117,7 +118,7 @@ func (s *Server) reachHosts(r *request, lastView bool) ([]httpapi.ReachHost, err
 	return out, nil
 }
 
-// addPaths says how this host reaches each of the others.
+// addPaths fills in the path and path MTU from this host to each other host.
 func (s *Server) addPaths(out []httpapi.ReachHost, hosts []engine.ClusterHost) {
 	var paths map[string]cluster.Path
 	if site := s.engine.Config.Site; site != nil {
@@ -145,7 +146,8 @@ func (s *Server) addPaths(out []httpapi.ReachHost, hosts []engine.ClusterHost) {
 	}
 }
 
-// formatOf returns the highest version of shared records that a host reads. Those of the first release have no record.
+// formatOf returns the highest version of shared records that a host reads. Hosts of the first release have no host
+// record.
 func formatOf(h engine.ClusterHost) int {
 	if h.Schema == 0 && h.Reads == 0 {
 		return cluster.FirstVersion

@@ -7,20 +7,20 @@ import (
 	"strings"
 )
 
-// Inside answers requests of the program that it is in, which has the records for itself. Bodies and
-// answers are the values that clients send and get as JSON.
+// Inside serves API requests in-process, for a program that has exclusive use of the records. Bodies and responses are
+// the Go values that HTTP clients send and receive as JSON.
 type Inside struct{ server *Server }
 
-// NewInside returns what answers with the routes of New.
+// NewInside returns an Inside that serves the same routes as New.
 func NewInside(o Options) Inside {
 	return Inside{&Server{Options: o, engine: o.Engine.Inside(), repairs: o.Engine.Repair, private: true}}
 }
 
-// Answer does what the route says. In points to the body, if the route has one; the answer is of the
-// type that the route names, or nil.
+// Answer calls the route for method and path. in points to the body, if the route has one. The result has the route's
+// response type, or is nil.
 func (i Inside) Answer(ctx context.Context, method string, path []string, query url.Values, in any) (any, error) {
 	asked := &request{Request: (&http.Request{Method: method}).WithContext(ctx), query: query, body: in}
-	// A table is enough for a few requests: an http.ServeMux takes longer to make.
+	// Search linearly: for a few requests, that is faster than building an http.ServeMux.
 	for _, group := range groups() {
 		for _, r := range group() {
 			if r.method != method || r.handle == nil || !asked.match(r.path, path) {
@@ -35,7 +35,7 @@ func (i Inside) Answer(ctx context.Context, method string, path []string, query 
 	return nil, invalid("%s /%s: no such route", method, strings.Join(path, "/"))
 }
 
-// match compares a path with that of a route, and sets what stands for the route's parameters.
+// match reports whether path matches a route's pattern, and sets the request's path values.
 func (r *request) match(route string, path []string) bool {
 	if strings.Count(route, "/") != len(path) {
 		return false
@@ -43,7 +43,7 @@ func (r *request) match(route string, path []string) bool {
 	i := 0
 	for element := range strings.SplitSeq(route[1:], "/") {
 		if name, parameter := strings.CutPrefix(element, "{"); parameter {
-			r.SetPathValue(strings.TrimSuffix(name, "}"), path[i]) // routes that begin alike name it alike
+			r.SetPathValue(strings.TrimSuffix(name, "}"), path[i]) // routes with a common prefix use the same parameter names
 		} else if element != path[i] {
 			return false
 		}

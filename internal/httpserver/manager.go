@@ -11,7 +11,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// This file is about clusters with a manager, whose networks another program finds.
+// This file finds networks in managed clusters, such as a swarm, where the manager may know networks that this host
+// does not.
 
 func (s *Server) setManager(r *request) (any, error) {
 	in := r.body.(*httpapi.ClusterManager)
@@ -35,12 +36,12 @@ func (s *Server) endManager(r *request) (any, error) {
 	return nil, s.engine.Cluster().EndManaged(r.Context(), force)
 }
 
-// findNetwork is network for callers to whom a network is as good that only the manager of this host's cluster knows: the host gets to
-// know it, too.
+// findNetwork is like network, but also finds a network that only the cluster's manager knows, and creates this host's
+// copy of it.
 func (s *Server) findNetwork(ctx context.Context, key string) (*engine.Network, error) {
 	n, err := s.network(ctx, key)
 	if err == nil && s.mayBeStale(n, key) {
-		// The copy stays, and is the answer, if no manager can be asked.
+		// If no manager can be reached, the local copy stays and is returned.
 		if current, err := s.engine.Cluster().ManagedNetwork(ctx, key); s.engine.View().Network(n.ID) == nil {
 			return current, cnm.Wrap(quote("network", key), err)
 		}

@@ -45,8 +45,7 @@ func (s *Server) createNetwork(r *request) (any, error) {
 	return n.ID, nil
 }
 
-// deleteNetwork needs force for networks that others rely on: the default network, and those of
-// container engines.
+// deleteNetwork deletes a network. The default network and those of container engines need force.
 func (s *Server) deleteNetwork(r *request) (any, error) {
 	force, err := r.flag("force")
 	if err != nil {
@@ -64,7 +63,7 @@ func (s *Server) deleteNetwork(r *request) (any, error) {
 	return nil, s.engine.DeleteNetwork(r.Context(), n)
 }
 
-// checkUnneeded refuses a network that containers or a container engine will ask for.
+// checkUnneeded returns an error for the default network and for networks that belong to a container engine.
 func (s *Server) checkUnneeded(n *engine.Network) error {
 	if n.Name == s.DefaultNetwork {
 		return errors.New("is the default network, which containers get if no other is named; to delete it anyway, use --force")
@@ -99,7 +98,7 @@ func (s *Server) pruneNetworks(r *request) (any, error) {
 	return report, nil
 }
 
-// connect makes an endpoint that joins the container's sandbox, or neither.
+// connect creates an endpoint and joins it to a container's sandbox. On failure it leaves neither behind.
 func (s *Server) connect(r *request) (_ any, err error) {
 	in := r.body.(*httpapi.NetworkConnect)
 	n, err := s.findNetwork(r.Context(), r.PathValue("network"))
@@ -118,7 +117,7 @@ func (s *Server) connect(r *request) (_ any, err error) {
 	if in.Sandbox != nil {
 		container = in.Sandbox.ContainerID
 	}
-	// A client that was killed may be followed by one that wants the same, before all is taken back.
+	// Serialize by container: a killed client may be followed by a retry before its request has been rolled back.
 	release, err := s.connecting.Acquire(r.Context(), quote("container", container))
 	if err != nil {
 		return nil, err
@@ -132,7 +131,7 @@ func (s *Server) connect(r *request) (_ any, err error) {
 	}
 	draft.Name = cmp.Or(draft.Name, sb.ContainerID)
 	draft.MyAliases = withHostname(&draft, sb.Hostname)
-	// What is not recorded yet is so with the join, in one commit.
+	// A new sandbox is stored in the same commit as the join.
 	isNew := in.Sandbox != nil && s.engine.View().Sandbox(sb.ID) == nil
 	if s.Describe != nil {
 		if err := s.Describe(r.Context(), n, sb, isNew, &draft); err != nil {
@@ -155,7 +154,7 @@ func (s *Server) connect(r *request) (_ any, err error) {
 		return nil, err
 	}
 	if abandoned(r.Context()) {
-		// A client that was killed is followed by one that deletes what there is, maybe before this.
+		// Roll back, since the cleanup that follows a killed client may already have run.
 		return nil, cnm.E("connect", cnm.Timeout, errors.New("the client has disconnected"))
 	}
 	return s.endpointView(made), nil
@@ -170,7 +169,7 @@ func hasLabels(n *engine.Network, wanted map[string]string) error {
 	return nil
 }
 
-// sandboxToConnect returns the one that is there, or makes it.
+// sandboxToConnect returns the request's existing sandbox, or creates the one that the request describes.
 func (s *Server) sandboxToConnect(r *request, u *undo.Stack) (*engine.Sandbox, error) {
 	in := r.body.(*httpapi.NetworkConnect)
 	if in.Sandbox == nil {
@@ -185,14 +184,14 @@ func (s *Server) sandboxToConnect(r *request, u *undo.Stack) (*engine.Sandbox, e
 	}
 	u.Push("delete the sandbox", func(ctx context.Context) error {
 		if v := s.engine.View(); v.Sandbox(sb.ID) == nil || len(v.Members(sb.ID)) > 0 {
-			return nil // it was not recorded, or another program has come to rely on it
+			return nil // never stored, or another request has joined it to a network
 		}
 		return s.engine.DeleteSandbox(ctx, sb)
 	})
 	return sb, nil
 }
 
-// disconnect makes the container's endpoints in the network leave, and deletes them.
+// disconnect detaches and deletes a container's endpoints in a network.
 func (s *Server) disconnect(r *request) (any, error) {
 	in := r.body.(*httpapi.NetworkDisconnect)
 	n, err := s.network(r.Context(), r.PathValue("network"))

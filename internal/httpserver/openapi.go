@@ -12,8 +12,8 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 )
 
-// Document returns the OpenAPI 3.1 description of the interface, which is made of the table
-// of routes and of the types that they take and return.
+// Document returns the OpenAPI 3.1 description of the API, generated from the route table and the request and response
+// types.
 func Document(version string) map[string]any {
 	schemas := &schemas{made: make(map[string]any), asked: askedTypes()}
 	paths := make(map[string]map[string]any)
@@ -35,14 +35,14 @@ func Document(version string) map[string]any {
 	}
 }
 
-// schemas are those of named types, by name.
+// schemas collects the JSON schemas of named types, by name.
 type schemas struct {
 	made map[string]any
-	// asked are the names of the types that are in bodies.
+	// asked has the names of the types used in request bodies.
 	asked map[string]any
 }
 
-// askedTypes returns the types that are in bodies, by name.
+// askedTypes returns the types used in request bodies, by name.
 func askedTypes() map[string]any {
 	s := &schemas{made: make(map[string]any)}
 	for _, r := range routes() {
@@ -118,7 +118,7 @@ func content(kind string, schema any) map[string]any {
 	return map[string]any{kind: map[string]any{"schema": schema}}
 }
 
-// operationID is the method with the words of the path.
+// operationID returns a route's OpenAPI operation ID: its method and the words of its path.
 func operationID(r route) string {
 	words := strings.FieldsFunc(r.path, func(c rune) bool { return strings.ContainsRune("/{}.", c) })
 	return strings.ToLower(r.method) + "-" + strings.Join(words, "-")
@@ -155,13 +155,13 @@ func (s *schemas) of(t reflect.Type) map[string]any {
 		return map[string]any{"type": "integer", "minimum": 0, "maximum": 1<<t.Bits() - 1}
 	case reflect.Uint64:
 		return map[string]any{"type": "integer", "minimum": 0}
-	default: // what is left are numbers
+	default: // only integer kinds remain
 		return map[string]any{"type": "integer"}
 	}
 }
 
-// object returns the schema of a struct. A field that is never left out is required of
-// answers; of bodies nothing is, since what is missing is zero.
+// object returns the schema of a struct. In a response type, fields that are never omitted are required. In a request
+// type none is, since missing fields default to zero.
 func (s *schemas) object(t reflect.Type) map[string]any {
 	properties := make(map[string]any)
 	required := s.fields(t, properties)
@@ -193,7 +193,7 @@ func (s *schemas) fields(t reflect.Type, into map[string]any) (always []string) 
 	return always
 }
 
-// textType is what has a text form of its own, such as an address.
+// textType returns the type encoding.TextMarshaler.
 func textType() reflect.Type { return reflect.TypeFor[encoding.TextMarshaler]() }
 
 func fieldsOf(t reflect.Type) func(func(reflect.StructField) bool) {

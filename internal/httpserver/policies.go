@@ -17,8 +17,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/spelling"
 )
 
-// policyRoutes are those of who may reach whom. Egress policies are listed and created at a path of their own, because clients and daemons
-// of earlier releases would take them for ingress policies.
+// policyRoutes returns the routes for network policies. Egress policies are listed and created at a separate path,
+// because clients and daemons of earlier releases would take them for ingress policies.
 func policyRoutes() []route {
 	const of, egress = "/policies", "/egress-policies"
 	return []route{
@@ -53,8 +53,8 @@ func (s *Server) policiesOf(r *request, egress bool) ([]httpapi.Policy, error) {
 	return out, err
 }
 
-// policy finds one by its name, which may have the network's behind it. No part of a name is enough: what is deleted by mistake lets
-// others in.
+// policy finds a policy by NAME or NAME.NETWORK. It accepts no prefixes, because deleting the wrong policy would let
+// traffic in.
 func (s *Server) policy(ctx context.Context, key string) (found *engine.Network, policy *engine.Policy, err error) {
 	found, err = findInCluster(ctx, s, "", func() (n *engine.Network, err error) {
 		n, policy, err = s.knownPolicy(key)
@@ -96,7 +96,7 @@ func (s *Server) getPolicy(r *request) (any, error) {
 	return view, nil
 }
 
-// laggingTime bounds the look at what other hosts have acknowledged.
+// laggingTime is the timeout for reading other hosts' policy acknowledgements.
 const laggingTime = 2 * time.Second
 
 // lagging warns of the hosts that do not enforce a network's current policies yet.
@@ -225,7 +225,7 @@ func declaredPolicies(in map[string]httpapi.DeclaredPolicy) (out []engine.Policy
 	return out, nil
 }
 
-// declarationOfPolicies returns what an owner has declared, or all if the owner is empty.
+// declarationOfPolicies returns a network's policies that owner has declared, or all of them if owner is empty.
 func declarationOfPolicies(n *engine.Network, owner string) map[string]httpapi.DeclaredPolicy {
 	out := make(map[string]httpapi.DeclaredPolicy)
 	for i := range n.Policies {

@@ -17,16 +17,15 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// maxBody is the size of a request's body at most, in bytes: a hundred times that of the
-// largest that makes sense.
+// maxBody is the maximum size of a request body in bytes, about a hundred times the largest reasonable one.
 const maxBody = 1 << 20
 
-// pieces gives a client some time for each piece of an answer, however long it takes to
-// make the answer.
+// pieces is a ResponseWriter that sets a new write deadline for each write, so that slow clients time out but slow
+// handlers do not.
 type pieces struct {
 	http.ResponseWriter
 	limit time.Duration
-	// ending, if it is not nil, is done when the client shall have no more than closeTime.
+	// ending is optional. Once it is done, writes get only closeTime.
 	ending context.Context
 }
 
@@ -35,8 +34,9 @@ func (p *pieces) Unwrap() http.ResponseWriter { return p.ResponseWriter }
 
 func (p *pieces) begin() {
 	control := http.NewResponseController(p.ResponseWriter)
-	_ = control.SetWriteDeadline(time.Now().Add(p.limit)) // some writers have none
-	// Looked at after that: whoever ends it sets the deadline too, before or after this.
+	_ = control.SetWriteDeadline(time.Now().Add(p.limit)) // some writers do not support deadlines
+	// Check after setting the deadline: the code that cancels ending sets one too, and the line above may have
+	// overwritten it.
 	if p.ending != nil && p.ending.Err() != nil {
 		_ = control.SetWriteDeadline(time.Now().Add(closeTime))
 	}
@@ -54,7 +54,7 @@ func (p *pieces) Write(text []byte) (int, error) {
 	return p.ResponseWriter.Write(text)
 }
 
-// request is one, decoded as far as its route says.
+// request is an HTTP request with its query and body decoded.
 type request struct {
 	*http.Request
 	w     http.ResponseWriter
@@ -63,7 +63,7 @@ type request struct {
 	body any
 }
 
-// serve decodes a request, has it handled, and answers.
+// serve decodes a request, calls the route's handler, and writes the response.
 func (s *Server) serve(w http.ResponseWriter, req *http.Request, r route) {
 	decoded := &request{Request: req, w: w, query: req.URL.Query()}
 	if err := r.checkQuery(decoded.query); err != nil {
@@ -77,8 +77,8 @@ func (s *Server) serve(w http.ResponseWriter, req *http.Request, r route) {
 			return
 		}
 	}
-	// The body has been read: from now on the client has all the time it wants.
-	_ = http.NewResponseController(w).SetReadDeadline(time.Time{}) // some writers have none
+	// The body has been read, so clear the read deadline.
+	_ = http.NewResponseController(w).SetReadDeadline(time.Time{}) // some writers do not support deadlines
 	if r.stream != nil {
 		if err := r.stream(s, decoded); err != nil {
 			s.fail(w, req, err)
@@ -113,7 +113,7 @@ func (s *Server) answer(w http.ResponseWriter, status int, out any) {
 	_, _ = w.Write(append(text, '\n')) // the client may have gone
 }
 
-// statusError is an error whose status is not that of its kind.
+// statusError is an error with an HTTP status that overrides the default for its kind.
 type statusError struct {
 	error
 	status int
@@ -131,7 +131,7 @@ func invalid(format string, args ...any) error {
 
 func quote(what, name string) string { return fmt.Sprintf("%s %q", what, name) }
 
-// fail answers with an error: as text, or as JSON for who accepts that.
+// fail writes an error response, as JSON if the client accepts that and otherwise as text.
 func (s *Server) fail(w http.ResponseWriter, req *http.Request, err error) {
 	kind := cnm.KindOf(err)
 	code := httpapi.Status(kind)
@@ -163,7 +163,8 @@ func accepts(req *http.Request, wanted string) bool {
 	return false
 }
 
-// unversioned takes away a leading element that is not itself the beginning of a route.
+// unversioned strips a version prefix such as /v1 from the request's path. Any first element counts as one if it starts
+// no route and the second does.
 func (s *Server) unversioned(req *http.Request) *http.Request {
 	first, rest, found := strings.Cut(strings.TrimPrefix(req.URL.Path, "/"), "/")
 	second, _, _ := strings.Cut(rest, "/")
@@ -196,8 +197,7 @@ func (r *request) flag(name string) (bool, error) {
 	return value, nil
 }
 
-// matchLabels reports whether labels hold what each query parameter "label" asks for: a key,
-// or a key=value.
+// matchLabels reports whether labels match every "label" query parameter, each of which is a key or key=value.
 func (r *request) matchLabels(labels map[string]string) bool {
 	return !slices.ContainsFunc(r.query["label"], func(wanted string) bool {
 		key, value, exact := strings.Cut(wanted, "=")
@@ -206,8 +206,8 @@ func (r *request) matchLabels(labels map[string]string) bool {
 	})
 }
 
-// matchName reports whether the query parameters name, which is looked at first, and
-// partial-id want the object. Without them all are wanted.
+// matchName reports whether an object matches the query parameter "name" or, without that, "partial-id". Without
+// either, every object matches.
 func (r *request) matchName(name, id string) bool {
 	if wanted := r.query.Get("name"); wanted != "" {
 		return name == wanted

@@ -10,40 +10,39 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 )
 
-// route is one of the interface's.
+// route describes one method and path of the API.
 type route struct {
 	method string
-	// path is as http.ServeMux takes it.
+	// path is an http.ServeMux pattern.
 	path string
-	// summary says in a few words what it does.
+	// summary describes the route in a few words, for the OpenAPI document.
 	summary string
-	// query are the names of the parameters that it knows.
+	// query has the names of the accepted query parameters.
 	query []string
-	// in returns a pointer for the body to be decoded to; nil means that there is none.
+	// in returns a pointer to decode the request body into. It is nil if the route takes no body.
 	in func() any
 	// optional says that the body may be missing.
 	optional bool
-	// out is a value of the type of the answer; nil means that it has no body.
+	// out is a value of the response type, or nil if the response has no body.
 	out any
-	// status is that of success.
+	// status is the HTTP status on success.
 	status int
-	// handle makes the answer, or stream writes it. With both, stream is for clients and handle for
-	// Inside.
+	// handle returns the response, or stream writes it. If both are set, HTTP clients get stream and Inside uses
+	// handle.
 	handle func(*Server, *request) (any, error)
 	stream func(*Server, *request) error
-	// content is the type of what stream writes.
+	// content is the media type that stream writes.
 	content string
-	// lines is a value of the type of each line, for clients that accept
-	// application/x-ndjson; nil means that there are none.
+	// lines is a value of the type of each line sent to clients that accept application/x-ndjson, or nil if the route
+	// does not support that.
 	lines any
-	// unwell is a value of the type of the answer with the status 503, if that is not
-	// an error.
+	// unwell is a value of the response type for status 503, if that response is not an error.
 	unwell any
 }
 
 func body[T any]() any { return new(T) }
 
-// routes is the table of all routes. Those of 2017 come first.
+// routes returns all routes, starting with those of the 2017 API.
 func routes() []route {
 	var out []route
 	for _, group := range groups() {
@@ -199,8 +198,7 @@ func debugRoutes() []route {
 	}
 }
 
-// checkQuery refuses parameters that the route does not know: a filter with a slip of the
-// pen must not delete everything.
+// checkQuery rejects unknown query parameters, so that a misspelled filter cannot delete everything.
 func (r route) checkQuery(query url.Values) error {
 	for name := range query {
 		if !slices.Contains(r.query, name) {
@@ -210,7 +208,7 @@ func (r route) checkQuery(query url.Values) error {
 	return nil
 }
 
-// firstElements are those that paths of routes begin with.
+// firstElements returns the distinct first path elements of all routes.
 func firstElements() []string {
 	var out []string
 	for _, r := range routes() {
@@ -222,7 +220,7 @@ func firstElements() []string {
 	return out
 }
 
-// allowedMethods are those of the routes that have the path.
+// allowedMethods returns the methods of the routes that match path.
 func allowedMethods(path string) []string {
 	var out []string
 	for _, r := range routes() {
@@ -237,5 +235,5 @@ func allowedMethods(path string) []string {
 	return out
 }
 
-// parameters finds those of a route's path.
+// parameters returns a regular expression that matches a {parameter} in a route's path.
 func parameters() *regexp.Regexp { return regexp.MustCompile(`\{(\w+)\}`) }

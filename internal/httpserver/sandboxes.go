@@ -50,8 +50,8 @@ func (s *Server) createSandbox(r *request) (any, error) {
 	return sb.ID, nil
 }
 
-// makeSandbox records the owner with the sandbox, so that it is known also if the daemon
-// ends before it has answered. A sandbox that joins at once is recorded with that.
+// makeSandbox creates a sandbox, and stores its owner process with it in case the daemon exits before responding. If
+// joins is true, the sandbox is only drafted, and is stored by the join.
 func (s *Server) makeSandbox(ctx context.Context, in *httpapi.SandboxCreate, joins bool) (*engine.Sandbox, error) {
 	draft, err := sandboxDraft(in)
 	if err != nil {
@@ -96,7 +96,7 @@ func (s *Server) makeSandbox(ctx context.Context, in *httpapi.SandboxCreate, joi
 	return sb, nil
 }
 
-// deleteSandbox needs force for the sandbox of a running container.
+// deleteSandbox deletes a sandbox. One with a running container needs force.
 func (s *Server) deleteSandbox(r *request) (any, error) {
 	force, err := r.flag("force")
 	if err != nil {
@@ -142,7 +142,7 @@ func (s *Server) userOf(ctx context.Context, rec *cnm.Sandbox) string {
 	}
 	defer p.Close() //nolint:errcheck // nothing was written
 	if p.Start != owner.Start {
-		return "" // the number is that of another process by now
+		return "" // the PID has been reused
 	}
 	return fmt.Sprintf("process %d (%s) depends on it", p.PID, process.Name(p.PID))
 }
@@ -166,7 +166,7 @@ func (s *Server) sandboxStatistics(r *request) (any, error) {
 	return s.statisticsView(r.Context(), sb)
 }
 
-// allStatistics leaves out sandboxes that go meanwhile.
+// allStatistics returns the interface counters of all sandboxes, skipping any that are deleted meanwhile.
 func (s *Server) allStatistics(r *request) (any, error) {
 	out := []httpapi.SandboxStatistics{}
 	for _, sb := range s.engine.View().Sandboxes() {

@@ -15,52 +15,49 @@ import (
 	"github.com/docker/libnetwork/internal/util/keylock"
 )
 
-// Options say what is behind the interface. Functions that are nil are answered as
-// unsupported.
+// Options are the server's dependencies. A route whose function is nil responds with an Unsupported error.
 type Options struct {
-	// Engine does what is asked for; it is required.
+	// Engine carries out the requests. It is required.
 	Engine *engine.Engine
-	// Labels returns those of the daemon, for GET /info.
+	// Labels returns the daemon's labels, for GET /info.
 	Labels func() []string
-	// Version is the program's, and Started when it began. Kernel is the release of the
-	// running kernel.
+	// Version is the program's version, Kernel the running kernel's release, and Started the program's start time.
 	Version string
 	Kernel  string
 	Started time.Time
-	// DefaultNetwork is the name of the network that an empty one means; it is not pruned.
+	// DefaultNetwork is the network used when a request names none. It is never pruned.
 	DefaultNetwork string
 	// Lifetimes ties sandboxes to processes.
 	Lifetimes Lifetimes
 	// Describe adds what a container's runtime knows to the drafts of an endpoint and, if isNew, its sandbox. It may be nil.
 	Describe func(_ context.Context, _ *engine.Network, _ *engine.Sandbox, isNew bool, _ *engine.Endpoint) error
-	// Membership is the host's in a cluster; nil if the program runs no store.
+	// Membership manages the host's cluster membership. It is nil if the program has no built-in etcd.
 	Membership            Membership
 	Doctor, CheckFirewall func(context.Context) ([]httpapi.Finding, error)
 	Explain               func(ctx context.Context, from, to string, port int, protocol string) (httpapi.Explanation, error)
-	// Reach asks hosts whom they reach, and completes what is known of them.
+	// Reach measures connectivity between the given hosts, and adds the results to their descriptions.
 	Reach func(context.Context, []httpapi.ReachHost) (httpapi.ClusterReach, error)
-	// Dump writes a support bundle, and State returns what is dumped as JSON.
+	// Dump writes a support bundle. State returns the daemon's internal state, to be encoded as JSON.
 	Dump    func(context.Context, io.Writer) error
 	State   func() any
 	Metrics http.Handler
 	Health  func(context.Context) httpapi.Health
-	// Log takes what clients cannot be told; nil drops it.
+	// Log receives errors that cannot be reported to clients. Nil disables logging.
 	Log *slog.Logger
 }
 
 // Lifetimes deletes sandboxes whose owner, a process, has ended.
 type Lifetimes interface {
-	// Owner tells the process that makes a request, by the request's context, or if pid is
-	// not zero, the one with that number; one that has ended is NotFound. It is Unsupported
-	// where the connection does not tell who asks: a number is one of this machine.
+	// Owner returns the process with the given pid or, if pid is zero, the process that made the request in ctx. It
+	// returns NotFound if that process has exited, and Unsupported if the connection does not identify a local peer,
+	// since PIDs only make sense on this machine.
 	Owner(ctx context.Context, pid int) (Owner, error)
 	// Follow deletes the sandbox when the process has ended, however it ends. A process
 	// that has ended already is no error.
 	Follow(sandboxID string, owner Owner) error
 }
 
-// Owner is a process. Its number and start together name it for as long as the machine
-// runs.
+// Owner identifies a process. PID and Start together are unique until the machine reboots.
 type Owner struct {
 	PID int
 	// Start is when it started, in clock ticks since boot.
@@ -74,14 +71,15 @@ const (
 	LabelOwnerStart = "dnet.owner.start"
 )
 
-// Server is the handler. Close it to end the streams of events.
+// Server is the API's http.Handler. Close it to end the event streams.
 type Server struct {
 	Options
 	engine engine.Inside
 	reach  reached
-	// connecting has the containers that requests connect.
+	// connecting serializes connect requests for each container.
 	connecting keylock.Locks
-	// declaring has the owners of declarations that are made true, and confirming has room for one: a confirmation that has changed.
+	// declaring serializes declarations for each owner. confirming, with a buffer of one, signals that a pending
+	// confirmation has changed.
 	declaring  keylock.Locks
 	confirming chan struct{}
 	// repairs is the engine's Repair.
@@ -90,12 +88,12 @@ type Server struct {
 	mux    *http.ServeMux
 	ctx    context.Context
 	cancel context.CancelFunc
-	// first are what paths of routes begin with.
+	// first has the first path elements of all routes.
 	first []string
-	// writeTime is how long a client may take for a piece of an answer.
+	// writeTime is the timeout for each write of a response.
 	writeTime time.Duration
-	// private says that the program has the records for itself: its networks may have names that
-	// stand for something else on command lines, such as "container:web".
+	// private is true if the program has exclusive use of the records. Its networks may then have names that are
+	// reserved on command lines, such as "container:web".
 	private bool
 }
 
@@ -118,7 +116,7 @@ func New(o Options) *Server {
 	return s
 }
 
-// Close ends the streams that go on until the client ends them; other requests go on.
+// Close ends the event streams. Other requests continue.
 func (s *Server) Close() error {
 	s.cancel()
 	return nil
@@ -127,7 +125,7 @@ func (s *Server) Close() error {
 // ServeHTTP implements http.Handler.
 func (s *Server) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	defer func() {
-		// The log of net/http is for debugging, as clients can fill it.
+		// Log panics here, since net/http's error log is at debug level to keep clients from flooding it.
 		if cause := recover(); cause != nil {
 			if cause != http.ErrAbortHandler { //nolint:errorlint // net/http compares it so
 				s.Log.Error("a request handler panicked; please report this bug", "path", req.URL.Path, "panic", cause, "stack", string(debug.Stack()))
@@ -135,8 +133,8 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 			panic(http.ErrAbortHandler)
 		}
 	}()
-	// A connection keeps the deadline of the request before.
-	_ = http.NewResponseController(w).SetWriteDeadline(time.Time{}) // some writers have none
+	// Clear the deadline left on the connection by the previous request.
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Time{}) // some writers do not support deadlines
 	w = &pieces{ResponseWriter: w, limit: s.writeTime}
 	if err := sameSite(req); err != nil {
 		s.fail(w, req, err)

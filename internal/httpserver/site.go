@@ -13,8 +13,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// sameSite refuses what a browser sends for a web page of another program: browsers tell
-// where a page is from, other clients do not (Fetch Metadata, RFC 6454 section 7).
+// sameSite rejects cross-origin requests from browsers. It relies on the Origin and Sec-Fetch-Site headers, which other
+// clients do not send (Fetch Metadata; RFC 6454 section 7).
 func sameSite(req *http.Request) error {
 	if origin := req.Header.Get("Origin"); origin != "" {
 		from, err := url.Parse(origin)
@@ -30,12 +30,12 @@ func sameSite(req *http.Request) error {
 	}
 }
 
-// RequireToken refuses requests that do not bear the token of the moment, as the header
-// "Authorization: Bearer TOKEN" (RFC 6750, section 2.1).
+// RequireToken rejects requests without the header "Authorization: Bearer TOKEN" (RFC 6750, section 2.1). It calls
+// token for each request, so the token may change.
 func RequireToken(next http.Handler, token func() string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		scheme, given, _ := strings.Cut(req.Header.Get("Authorization"), " ")
-		// Sums are compared, so that the time tells nothing, not even of the length.
+		// Compare hashes, so that timing reveals nothing, not even the token's length.
 		got, want := sha256.Sum256([]byte(strings.TrimSpace(given))), sha256.Sum256([]byte(token()))
 		if !strings.EqualFold(scheme, "Bearer") || subtle.ConstantTimeCompare(got[:], want[:]) != 1 {
 			w.Header().Set("WWW-Authenticate", "Bearer")
@@ -46,9 +46,8 @@ func RequireToken(next http.Handler, token func() string) http.Handler {
 	})
 }
 
-// Guard refuses requests by TCP whose Host is neither a name of the loopback nor one of
-// hosts, so that a web page cannot reach the interface by a name that it has made an alias
-// of this machine. An address of the machine is as good as its name.
+// Guard protects a TCP listener against DNS rebinding. It rejects requests whose Host header is not an IP address,
+// "localhost" or one of hosts.
 func Guard(next http.Handler, hosts ...string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		host := req.Host

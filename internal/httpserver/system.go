@@ -101,7 +101,7 @@ func (s *Server) repairOptions(r *request) (options engine.RepairOptions, err er
 	return options, nil
 }
 
-// repair answers with a report.
+// repair runs a repair and returns its report.
 func (s *Server) repair(r *request) (any, error) {
 	options, err := s.repairOptions(r)
 	if err != nil {
@@ -110,8 +110,8 @@ func (s *Server) repair(r *request) (any, error) {
 	return s.runRepair(r, options)
 }
 
-// streamRepair answers with a report, and with a line of progress for each object before it if the
-// client wants that.
+// streamRepair runs a repair and writes its report. A client that accepts application/x-ndjson first gets a progress
+// line for each object.
 func (s *Server) streamRepair(r *request) error {
 	if !accepts(r.Request, "application/x-ndjson") {
 		report, err := s.repair(r)
@@ -133,8 +133,7 @@ func (s *Server) streamRepair(r *request) error {
 	}()
 	func() {
 		defer func() { close(lines); <-written }()
-		// The controller's locks are held meanwhile, so nothing waits for the client: one
-		// that is slow gets fewer lines.
+		// Progress runs with the engine's locks held, so it must not wait for the client. A slow client misses lines.
 		options.Progress = func(done, total int, subject string) {
 			last = httpapi.RepairProgress{Done: done, Total: total, Subject: subject}
 			select {
@@ -153,7 +152,7 @@ func (s *Server) streamRepair(r *request) error {
 	return nil
 }
 
-// writeLines writes what comes as lines of JSON, until the client takes no more.
+// writeLines writes each value from lines as a line of JSON. After a write error it discards the rest.
 func writeLines(w http.ResponseWriter, lines <-chan httpapi.RepairProgress) {
 	control, encoder, gone := http.NewResponseController(w), json.NewEncoder(w), false
 	for line := range lines {
@@ -163,8 +162,8 @@ func writeLines(w http.ResponseWriter, lines <-chan httpapi.RepairProgress) {
 	}
 }
 
-// runRepair returns an error only if nothing could be tried: what could not be repaired is in the
-// report, beside what was. A client that goes away does not end a repair that has begun.
+// runRepair runs a repair. It returns an error only if nothing could be attempted; individual failures are in the
+// report. A repair continues even if the client disconnects.
 func (s *Server) runRepair(r *request, options engine.RepairOptions) (httpapi.RepairReport, error) {
 	ctx := r.Context()
 	if !options.DryRun {
@@ -201,13 +200,13 @@ func (s *Server) state(*request) (any, error) {
 
 func (s *Server) goroutines(r *request) error {
 	r.w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-	// 2 is the form of a panic, which says how long each has been waiting.
+	// Debug level 2 prints stacks as a panic does, with each goroutine's wait time.
 	_ = pprof.Lookup("goroutine").WriteTo(r.w, 2) // the client may have gone
 	return nil
 }
 
-// bundle streams, since a bundle may be large: an error in the middle cuts it short, which
-// gzip notices.
+// bundle streams a support bundle, which may be large. An error midway aborts the response, and the client sees a
+// truncated gzip stream.
 func (s *Server) bundle(r *request) error {
 	if s.Dump == nil {
 		return missing("bundle")

@@ -17,7 +17,7 @@ func (s *Server) summary(ep *engine.Endpoint) httpapi.EndpointSummary {
 	return httpapi.EndpointSummary{Name: ep.Name, ID: ep.ID, Network: s.networkName(ep.NetworkID)}
 }
 
-// networkView returns a network, with who holds its addresses if holders is true.
+// networkView converts a network to its API form. If holders is true, it lists the holder of each address in use.
 func (s *Server) networkView(n *engine.Network, holders bool) httpapi.Network {
 	out := httpapi.Network{
 		Name: n.Name, ID: n.ID, Type: n.Driver, Endpoints: []httpapi.EndpointSummary{},
@@ -47,8 +47,8 @@ func (s *Server) networkView(n *engine.Network, holders bool) httpapi.Network {
 	return out
 }
 
-// encryptionOf says who can read and forge what the hosts of a network send each other; nothing for networks
-// without tunnels.
+// encryptionOf returns whether a network's traffic between hosts is encrypted, as an API value. It returns "" for a
+// network without tunnels.
 func encryptionOf(plan cnm.Plan) string {
 	switch {
 	case plan.Encrypted, plan.Channeled:
@@ -59,7 +59,7 @@ func encryptionOf(plan cnm.Plan) string {
 	return ""
 }
 
-// mtuInside is that of the link in the container; zero means that the parent of the link decides.
+// mtuInside returns the MTU of the container's interface, or zero if it is inherited from the parent link.
 func mtuInside(parts []netstate.Part) int {
 	for _, part := range parts {
 		for _, link := range part.Links {
@@ -73,7 +73,7 @@ func mtuInside(parts []netstate.Part) int {
 	return 0
 }
 
-// hostLinks are the names of what the parts have on the host.
+// hostLinks returns the names of the parts' links in the host's namespace.
 func hostLinks(parts []netstate.Part) []string {
 	var out []string
 	for _, part := range parts {
@@ -125,7 +125,7 @@ func (s *Server) endpointView(e *engine.Endpoint) httpapi.Endpoint {
 		out.Routes = append(out.Routes, httpapi.Route(route))
 	}
 	ports := e.Published
-	// The endpoint with the default route lists what is published for an overlay endpoint.
+	// An overlay endpoint's published ports are listed on the endpoint with the default route instead.
 	if n := v.Network(e.NetworkID); ports == nil && (e.SandboxID == "" || n == nil || n.Driver != "overlay") {
 		ports = e.PortBindings
 	}
@@ -149,7 +149,8 @@ func (s *Server) endpointView(e *engine.Endpoint) httpapi.Endpoint {
 	return out
 }
 
-// runtimePorts returns the ports that Docker publishes for a container, if the endpoint is its first. They belong to no endpoint of ours.
+// runtimePorts returns the ports that Docker itself publishes for a container. They belong to no endpoint, so they are
+// shown on the container's first.
 func runtimePorts(v *cnm.View, e *engine.Endpoint) []httpapi.PortMapping {
 	sb := v.Sandbox(e.SandboxID)
 	if sb == nil || len(sb.Runtime.Published) == 0 || slices.IndexFunc(v.Members(sb.ID), func(ep *engine.Endpoint) bool { return ep.ID == e.ID }) != 0 {
@@ -158,7 +159,7 @@ func runtimePorts(v *cnm.View, e *engine.Endpoint) []httpapi.PortMapping {
 	return mappings(sb.Runtime.Published)
 }
 
-// sandboxView returns a sandbox; its endpoints are in the order of default routes.
+// sandboxView converts a sandbox to its API form. Its endpoints are ordered by default route priority.
 func (s *Server) sandboxView(sb *engine.Sandbox) httpapi.Sandbox {
 	kind := sb.Namespace.Kind
 	out := httpapi.Sandbox{
@@ -203,8 +204,8 @@ func OwnerOf(labels map[string]any) (Owner, bool) {
 	return Owner{PID: number, Start: ticks}, pidErr == nil && startErr == nil
 }
 
-// ownerLabels are what OwnerOf reads. They are text, since numbers that have been JSON are
-// not exact.
+// ownerLabels returns the labels that OwnerOf reads. The values are strings, because numbers lose precision in a JSON
+// round trip.
 func ownerLabels(o Owner) map[string]any {
 	return map[string]any{
 		LabelLifetime: httpapi.LifetimeProcess, LabelOwnerPID: strconv.Itoa(o.PID), LabelOwnerStart: strconv.FormatUint(o.Start, 10),

@@ -20,7 +20,7 @@ import (
 // whyTime is how long another host may take to explain a packet. It sends pings, and asks the receiver's host in turn.
 const whyTime = 2 * hostTime
 
-// Ends of a packet's way that are no containers.
+// Names for a packet's source or destination that is not a container.
 const (
 	whyHost    = "host"
 	whyOutside = "outside"
@@ -84,7 +84,8 @@ func printableExplanation(e httpapi.Explanation) httpapi.Explanation {
 	return e
 }
 
-// explainForHost answers another host. That may be a worker, so the networks of this host alone are not open to questions.
+// explainForHost answers another host's request to explain a packet. That host may be a worker, so it may not ask about
+// this host's local networks.
 func (s *Server) explainForHost(ctx context.Context, asked whyRequest) *whyReply {
 	ctx, cancel := context.WithTimeout(ctx, whyTime)
 	defer cancel()
@@ -98,7 +99,7 @@ func (s *Server) explainForHost(ctx context.Context, asked whyRequest) *whyReply
 		err = notShared(asked.To)
 	default:
 		if out, err = s.Explain(ctx, from, asked.To, asked.Port, asked.Protocol); errors.Is(err, cnm.NotFound) {
-			// The daemon's own advice would list this host's containers.
+			// Replace the error, whose suggestions would list this host's containers.
 			err = cnm.E(quote("container", asked.To), cnm.NotFound, errors.New("not on this host; give its address"))
 		}
 	}
