@@ -8,26 +8,26 @@ import (
 // Verb says what a change does to its object.
 type Verb string
 
-// Verbs, with the objects they apply to. Each is idempotent as described, so that
-// a list of changes that stopped half way can be applied again or taken back.
+// Verbs, and the objects they apply to. Each is idempotent, so a partially applied list of changes can be reapplied or
+// reversed.
 const (
-	// Create makes a Link with all its settings, but down, and marks it with the owner. The
-	// other end of a Veth is created with it, without a mark. A link of that name that bears
-	// the same owner's mark is updated to the Link's settings; any other is an error, except
-	// with Adopt.
+	// Create creates a Link with all its settings, leaves it down, and marks it with the owner. A Veth's peer is
+	// created with it, unmarked. An existing link of that name with the same owner's mark is updated instead; any other
+	// is an error, unless Adopt is set.
 	Create Verb = "create"
-	// Update sets MAC, MTU and Master of a Link, marks it with the owner, and
-	// leaves unset fields as they are. Of a FastPath it sets TCPOnly and Direct.
+	// Update sets the MAC, MTU and Master of a Link and marks it with the owner; unset fields are left unchanged. For a
+	// FastPath it sets TCPOnly and Direct.
 	Update Verb = "update"
-	// Raise brings a Link up, a VLAN with its Parent, after checking that it can carry the
-	// load in Carries.
+	// Raise brings a Link up (for a VLAN, also its Parent), after checking that it can be the parent that Carries
+	// requires.
 	Raise Verb = "raise"
-	// Delete removes a Link that bears the owner's mark. It is no error if the link is gone;
-	// a link that is not ours stays as it is.
+	// Delete removes a Link that has the owner's mark. A missing link is not an error, and a link without the mark is
+	// left alone.
 	Delete Verb = "delete"
 	// Add puts an Addr, Route, Neighbor, Forward, Channel, Limit, FastPath or Intent in place, replacing what differs.
 	Add Verb = "add"
-	// Remove takes an Addr, Route, Neighbor, Forward, Channel, Limit, FastPath or Intent of ours away; gone is no error.
+	// Remove deletes an Addr, Route, Neighbor, Forward, Channel, Limit, FastPath or Intent that we installed. A missing
+	// one is not an error.
 	Remove Verb = "remove"
 	// Write sets a Sysctl.
 	Write Verb = "write"
@@ -48,16 +48,17 @@ func (Forward) object()  {}
 func (Limit) object()    {}
 func (Sysctl) object()   {}
 
-// Change is one step.
+// Change is one operation on a kernel object in a namespace.
 type Change struct {
 	Verb      Verb
 	Owner     string
-	Namespace string // empty is the host
+	Namespace string // empty means the host
 	Object    Object
-	// NoWait has the deletion of a link go on when its change is done: nothing will miss the link, or
-	// need its name.
+	// NoWait lets a link's deletion finish in the background. It is set when nothing depends on the link being gone or
+	// needs its name.
 	NoWait bool
-	// Cause says what had changed: the attributes for an Update, the value for a Write. It is empty if that is not known.
+	// Cause describes the drift that made the change necessary: the attributes for an Update, the value for a Write. It
+	// is empty if unknown.
 	Cause string
 	// Was is the Table that an Add replaces; nil if that is not known.
 	Was Table
@@ -76,7 +77,7 @@ func (c Change) String() string {
 // Changes is an ordered list of steps.
 type Changes []Change
 
-// String returns one change a line.
+// String returns one change per line.
 func (cs Changes) String() string {
 	var b strings.Builder
 	for _, c := range cs {
@@ -211,7 +212,8 @@ func (l Limit) String() string {
 // String returns the setting as "sysctl KEY = VALUE".
 func (s Sysctl) String() string { return fmt.Sprintf("sysctl %s = %s", s.Key, s.Value) }
 
-// LinkOf returns the name of the link that an object is, or is on; empty for channels, settings and intents.
+// LinkOf returns the name of a Link, or of the link that an object is attached to. It returns "" for channels, sysctls
+// and intents.
 func LinkOf(object Object) string {
 	switch o := object.(type) {
 	case Link:

@@ -7,46 +7,47 @@ import (
 	"strings"
 )
 
-// ChannelOwner owns all channels: the kernel keeps no text beside them, and networks have them in common. No link can be called
-// like that.
+// ChannelOwner is the owner of all IPsec channels, because the kernel stores no owner with them and networks share
+// them. It cannot collide with a parent link, whose name cannot contain a colon.
 const ChannelOwner = "parent/:channels"
 
-// Channel encrypts the frames that tunnels carry between this host and another one: ESP in transport mode (RFC 4303), with
-// AES-GCM (RFC 4106). It is for tunnels with Tunnel.Channel; all others between the same hosts are left as they are.
+// Channel is the IPsec state that encrypts VXLAN traffic between this host and another: ESP in transport mode (RFC
+// 4303) with AES-GCM (RFC 4106). It applies only to tunnels with Tunnel.Channel set; other traffic between the hosts is
+// unaffected.
 type Channel struct {
-	// Local is this host's address, and Remote the other's. Both are of IPv4.
+	// Local is this host's IPv4 address, and Remote the other host's.
 	Local  netip.Addr `json:"local"`
 	Remote netip.Addr `json:"remote"`
-	// Port is that of UDP at which hosts take frames.
+	// Port is the VXLAN UDP port.
 	Port uint16 `json:"port"`
-	// Sends is what this host encrypts with, and Takes, sorted by SPI, what it can read.
+	// Sends is the outbound security association, and Takes are the inbound ones, sorted by SPI.
 	Sends Association   `json:"sends"`
 	Takes []Association `json:"takes"`
 }
 
-// Association is what both ends of a channel must have in common for one direction.
+// Association is an IPsec security association (SA) for one direction of a Channel.
 type Association struct {
-	// SPI is the number by which the receiver finds the key: the security parameters index (RFC 4303 section 2.1).
+	// SPI is the security parameters index, by which the receiver finds the key (RFC 4303 section 2.1).
 	SPI uint32 `json:"spi"`
-	// Key is that of AES, and 4 bytes of salt behind it (RFC 4106 section 8.1).
+	// Key is the AES key followed by 4 bytes of salt (RFC 4106 section 8.1).
 	Key Secret `json:"-"`
 }
 
-// Secret is bytes that no message shows.
+// Secret holds key material that must not appear in logs or errors.
 type Secret string
 
-// String says that there is a secret, and not which one.
+// String returns only the secret's length.
 func (s Secret) String() string { return fmt.Sprintf("%d secret bytes", len(s)) }
 
-// hidden reports whether the kernel keeps the bytes to itself, as it does when it is locked down (kernel_lockdown(7)).
+// hidden reports whether the kernel redacted the key to zeros, as it does in lockdown mode (kernel_lockdown(7)).
 func (s Secret) hidden() bool { return strings.Trim(string(s), "\x00") == "" && s != "" }
 
-// Same reports whether two associations are one, as far as the kernel tells.
+// Same reports whether two associations are equal. A key that the kernel redacted matches any key of the same length.
 func (a Association) Same(b Association) bool {
 	return a.SPI == b.SPI && (a.Key == b.Key || len(a.Key) == len(b.Key) && (a.Key.hidden() || b.Key.hidden()))
 }
 
-// same reports whether there is nothing to change from one to the other.
+// same reports whether c and o are equivalent, so that no kernel change is needed.
 func (c Channel) same(o Channel) bool {
 	return c.Local == o.Local && c.Remote == o.Remote && c.Port == o.Port && c.Sends.Same(o.Sends) && slices.EqualFunc(c.Takes, o.Takes, Association.Same)
 }

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// Count is the kind of intent that charges the connections which MAC opens through the bridge Link to Account. The host drops new
-// connections of an account that is at its [ConnectionLimit].
+// Count is an intent that charges the connections opened by MAC through the bridge Link to Account. The host drops new
+// connections of an account that has reached its [ConnectionLimit].
 const Count IntentKind = "count"
 
 // AccountOf returns the Account that all interfaces of a sandbox share. It is never zero.
@@ -20,13 +20,13 @@ func AccountOf(sandboxID string) uint32 {
 type ConnectionLimit struct {
 	// Limit is how many connections an account can have open; zero if there is no limit.
 	Limit int
-	// Drops has the accounts that have met the limit within the last week.
+	// Drops holds the drop counters of the accounts that hit the limit within the last week.
 	Drops map[uint32]LimitDrops
 }
 
 // LimitDrops counts the first packets of connections that the limit has dropped.
 type LimitDrops struct {
 	Packets uint64
-	// Ago is the time since the last one.
+	// Ago is the time since the last drop.
 	Ago time.Duration
 }

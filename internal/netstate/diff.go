@@ -6,30 +6,31 @@ import (
 	"strings"
 )
 
-// Diff returns the changes that lead from one list of parts to another. From is
-// either what was wanted before or what has been observed; To is the desired state.
+// Diff returns the ordered changes that turn the state from into the state to. from is either the previous desired
+// state or the observed state; to is the new desired state.
 //
-// The order is exact. First sysctls that go back, since the packet filter may guard what
-// they allow, fast paths that go, and deleted ports that have policies. Then the packet filter, what goes and then what comes, so that nothing is
-// reachable before its filter stands and nothing is sent to what is gone.
-// Then what goes: in each container's namespace and then on
-// the host, routes, neighbours, addresses and limits; then links, ports before their
-// bridges, and what hangs on a parent before the parent. Then what comes: links,
-// bridges and parents first; sysctls, which must hold before
-// a link is up; then for the host and for each container's namespace updates of
-// links, limits, fast paths, links brought up, addresses, neighbours, and routes, direct ones before
-// those that need a gateway, and last where tunnels lead. Channels come before that, and go
-// after all else, so that no frame leaves in clear.
+// The order is fixed:
 //
-// Deleting a link takes its addresses, routes, neighbours and limits with it, so these
-// are not removed one by one, but from a link with Adopt, which may stay. A link is
-// deleted and made anew only if its kind, its peer, its parent, or how it hangs on that
-// differs. Removing an IPv4 address can take other addresses of its
-// subnet and routes of its link with it: those that shall stay are added again,
-// which does nothing where they stand.
+//  1. Restore sysctls, because the firewall may guard what they allow. Remove fast paths, and delete bridge ports that
+//     have policies.
+//  2. Remove and then add firewall intents, so that nothing is reachable before it is filtered, and nothing is
+//     forwarded to a deleted target.
+//  3. Remove routes, neighbours, addresses and limits, first in each container and then on the host. Then delete links:
+//     ports before their bridges, and children before their parents.
+//  4. Create links, bridges and parents first, and write sysctls, which must be set before a link is up.
+//  5. For the host and then each container: update links, add limits and fast paths, bring links up, and add addresses,
+//     neighbours, routes (on-link ones first) and finally VXLAN forwarding entries.
 //
-// What has no owner is never deleted or removed. Only where the desired state needs its place,
-// as with a route to the same destination, is it replaced.
+// IPsec channels are added before the last step and removed after everything else, so that no frame is sent
+// unencrypted.
+//
+// Deleting a link also deletes its addresses, routes, neighbours and limits, so they are removed individually only from
+// a link with Adopt, which may survive. A link is re-created only if its kind, peer, parent or attachment to that
+// parent differs. Removing an IPv4 address can also remove other addresses of its subnet and routes of its link, so
+// those that should remain are added again; that is a no-op if they still exist.
+//
+// Objects without an owner are never deleted. They are replaced only where the desired state conflicts with them, such
+// as a route to the same destination.
 func Diff(from, to []Part) Changes {
 	d := &differ{
 		from:  newIndex(from),
@@ -56,12 +57,11 @@ func Diff(from, to []Part) Changes {
 
 type differ struct {
 	from, to *index
-	// gone holds links of from that do not survive, even if another link takes their
-	// name; deletes are those of them that need a change of their own.
+	// gone holds the links in from that do not survive, even if a new link takes their name. deletes lists those that
+	// need their own Delete change.
 	gone    map[linkKey]bool
 	deletes []owned[Link]
-	// fresh holds links of to that are not there before; born ones among them come
-	// with their creator.
+	// fresh holds the links in to that do not exist yet. A veth peer among them is created together with its other end.
 	fresh map[linkKey]bool
 	out   Changes
 }
@@ -107,8 +107,8 @@ func (d *differ) classify() {
 	}
 }
 
-// refreshHanging marks links on a fresh parent as fresh: they were deleted with the old
-// one. Parents may hang on others.
+// refreshHanging marks the children of a new parent link as new too, because they were deleted with the old parent. It
+// repeats, since parents can have parents.
 func (d *differ) refreshHanging() {
 	for range d.to.links.keys {
 		before := len(d.fresh)
@@ -123,8 +123,7 @@ func (d *differ) refreshHanging() {
 	}
 }
 
-// survives reports whether the wanted link is there already, as it is or to be
-// updated.
+// survives reports whether the wanted link already exists and can be kept, possibly after an update.
 func (d *differ) survives(key linkKey) bool {
 	want := d.to.links.rows[key].object
 	have, ok := d.from.links.get(key)
@@ -140,12 +139,12 @@ func (d *differ) survives(key linkKey) bool {
 	}
 }
 
-// rooted returns the properties that a link cannot change.
+// rooted returns a copy of l with only the attributes that cannot change without re-creating the link.
 func rooted(l Link) Link {
 	return Link{Kind: l.Kind, Peer: l.Peer, Parent: l.Parent, Mode: l.Mode, Flag: l.Flag, VLANID: l.VLANID, Tunnel: l.Tunnel, Source: l.Source}
 }
 
-// takeBackSysctls writes the values that sysctls get when their owner is deleted.
+// takeBackSysctls writes the After value of each sysctl that is no longer wanted.
 func (d *differ) takeBackSysctls() {
 	for _, key := range d.from.sysctls.keys {
 		row := d.from.sysctls.rows[key]
@@ -157,7 +156,8 @@ func (d *differ) takeBackSysctls() {
 	}
 }
 
-// removeAll takes away what is no longer wanted on links that stay.
+// removeAll removes the routes, neighbours, forwarding entries, addresses and limits that are no longer wanted from
+// links that survive.
 func (d *differ) removeAll() {
 	for _, namespace := range hostLast(d.from.namespaces()) {
 		d.removeRoutes(namespace)
@@ -188,15 +188,15 @@ func (d *differ) removeAll() {
 	}
 }
 
-// removeRoutes leaves a route whose place another takes: adding replaces it, and
-// the destination is never without a route.
+// removeRoutes removes unwanted routes in a namespace. It skips a route that a new one replaces, so that the
+// destination is never without a route.
 func (d *differ) removeRoutes(namespace string) {
 	var rows []owned[Route]
 	for _, key := range d.from.routes.near(namespace) {
 		row := d.from.routes.rows[key]
 		link := linkKey{row.namespace, row.object.Link}
 		_, wanted := d.to.routes.get(key)
-		// What keeps packets from other routes does not go with the link.
+		// An Only route leaves an entry that blocks other routes, and that entry outlives the link.
 		stays := row.object.Only && row.owner != "" && row.namespace == namespace
 		if !wanted && (stays || d.removable(row.owner, row.namespace, namespace, link)) {
 			rows = append(rows, row)
@@ -208,9 +208,8 @@ func (d *differ) removeRoutes(namespace string) {
 	}
 }
 
-// removable reports whether something of ours on a link is in the namespace and needs
-// to be removed by itself. What is on a link that is deleted goes with it, unless the
-// link may turn out to be adopted, and stay.
+// removable reports whether an owned object on a link in namespace needs its own Remove change. Objects on a deleted
+// link disappear with it, unless the link may turn out to be adopted and survive.
 func (d *differ) removable(owner, itsNamespace, namespace string, link linkKey) bool {
 	return owner != "" && itsNamespace == namespace && (!d.gone[link] || d.from.links.rows[link].object.Adopt)
 }
@@ -222,7 +221,7 @@ func (d *differ) deleteLinks() {
 	}
 }
 
-// createLinks makes what is fresh; the born end of a pair comes with its creator.
+// createLinks creates the new links. A veth peer is created together with its other end.
 func (d *differ) createLinks() {
 	var rows []owned[Link]
 	for _, key := range d.to.links.keys {
@@ -254,7 +253,7 @@ func (d *differ) removeChannels() {
 	}
 }
 
-// writeSysctls writes what differs, and what belongs on a fresh link.
+// writeSysctls writes the sysctls that differ or that belong to a newly created link.
 func (d *differ) writeSysctls() {
 	for _, key := range d.to.sysctls.keys {
 		row := d.to.sysctls.rows[key]
@@ -269,8 +268,8 @@ func (d *differ) writeSysctls() {
 	}
 }
 
-// namesFreshLink reports whether a component of the key is a fresh link's name,
-// as in net/ipv4/conf/eth0/forwarding. No link's name holds a slash.
+// namesFreshLink reports whether a component of the sysctl key is the name of a new link, as in
+// net/ipv4/conf/eth0/forwarding. Link names never contain a slash.
 func (d *differ) namesFreshLink(key sysctlKey) bool {
 	for component := range strings.SplitSeq(key.key, "/") {
 		if d.fresh[linkKey{key.namespace, component}] {
@@ -280,9 +279,8 @@ func (d *differ) namesFreshLink(key sysctlKey) bool {
 	return false
 }
 
-// completeAll does what remains, one namespace after the other, so that each
-// needs one exchange with the kernel. The host comes first: its end of a pair must
-// be up for the other to have a carrier.
+// completeAll configures the links of one namespace after another, so that each needs only one netlink batch. The host
+// comes first, because its end of a veth pair must be up for the other end to have carrier.
 func (d *differ) completeAll() {
 	for _, namespace := range d.to.namespaces() {
 		d.updateLinks(namespace)
@@ -298,7 +296,7 @@ func (d *differ) completeAll() {
 			}
 		}
 		d.addRoutes(namespace)
-		// Frames leave when it is certain which way.
+		// Add forwarding entries last, so that no frame is sent before its route is in place.
 		for _, key := range d.to.forwards.near(namespace) {
 			row := d.to.forwards.rows[key]
 			have, ok := d.from.forwards.get(key)
@@ -309,11 +307,10 @@ func (d *differ) completeAll() {
 	}
 }
 
-// lost reports whether addresses and routes that were on the link before are gone.
+// lost reports whether the link is deleted or re-created, and so loses its addresses and routes.
 func (d *differ) lost(link linkKey) bool { return d.gone[link] || d.fresh[link] }
 
-// macChanged reports whether the link gets another MAC address, with which the kernel
-// forgets its neighbours.
+// macChanged reports whether the link's MAC address changes, which makes the kernel flush its neighbours.
 func (d *differ) macChanged(link linkKey) bool {
 	have, ok := d.from.links.get(link)
 	want, wanted := d.to.links.get(link)
@@ -418,8 +415,8 @@ func hostLast(namespaces []string) []string {
 // basesFirst puts links that others need, bridges and parents, first.
 func basesFirst(a, b owned[Link]) int { return cmp.Compare(height(a.object), height(b.object)) }
 
-// height says how many links a link may be built on: a port on its bridge, a VLAN on a
-// port.
+// height returns a link's depth in the stack of links, for ordering: bridges before their ports, and VLANs before the
+// links on them.
 func height(l Link) int {
 	switch l.Kind {
 	case Bridge, Dummy, WireGuard:

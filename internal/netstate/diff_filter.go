@@ -2,8 +2,8 @@ package netstate
 
 import "slices"
 
-// deleteRestricted deletes the bridge ports that have policies or an Isolate, and go away. It comes before the change of the firewall, which would
-// leave their containers open to every source until then.
+// deleteRestricted deletes the departing bridge ports that have policies or an Isolate intent. It runs before the
+// firewall changes, which would otherwise leave their containers open to every source until the ports are deleted.
 func (d *differ) deleteRestricted() {
 	restricted := make(map[string]bool)
 	for _, key := range d.from.intents.keys {
@@ -20,8 +20,7 @@ func (d *differ) deleteRestricted() {
 	})
 }
 
-// changeIntents lists the changes of the packet filter side by side: a back end makes
-// them at once.
+// changeIntents emits all firewall changes consecutively, so that a backend can apply them atomically.
 func (d *differ) changeIntents() {
 	for _, key := range d.from.intents.keys {
 		elsewhere := key.intent.Kind == Admit || key.intent.Kind == Permit && key.intent.Source.IsValid() || key.intent.Kind == Reach && key.intent.Target.IsValid()

@@ -19,7 +19,7 @@ func (d *differ) regainsIPv6(key linkKey) bool {
 	return ok && !d.fresh[key] && mtu(have.object) < LeastIPv6MTU && mtu(d.to.links.rows[key].object) >= LeastIPv6MTU
 }
 
-// restoreIPv6 does the updates that must precede the sysctls.
+// restoreIPv6 raises the MTU of links that regain IPv6, before their IPv6 sysctls are written.
 func (d *differ) restoreIPv6() {
 	for _, key := range d.to.links.keys {
 		if d.regainsIPv6(key) {
@@ -64,7 +64,7 @@ func (d *differ) changedAttributes(from, to owned[Link]) string {
 	note("mtu", mtuDiffers(want, have))
 	note("addrgenmode", want.NoIPv6 != have.NoIPv6 && mtu(want) >= LeastIPv6MTU)
 	note("alias", to.owner != from.owner)
-	// The operator may put a link that is no bridge port of ours into a VRF.
+	// Compare the master only for our bridge ports: the operator may put other links into a VRF.
 	if want.Master != "" || want.Kind == Veth {
 		note("master", want.Master != have.Master || d.lost(linkKey{to.namespace, want.Master}))
 		note("isolated", want.Isolated != have.Isolated)
@@ -83,8 +83,8 @@ func (d *differ) rejoins(link linkKey) bool {
 
 func mtu(l Link) int { return cmp.Or(l.MTU, DefaultMTU) }
 
-// mtuDiffers reports whether a link is to get another MTU. A link on a parent follows
-// the parent's MTU by itself, unless it wants less.
+// mtuDiffers reports whether a link's MTU must change. A link on a parent follows the parent's MTU automatically,
+// unless it asks for its own.
 func mtuDiffers(want, have Link) bool {
 	return mtu(want) != mtu(have) && (want.MTU != 0 || want.Parent == "")
 }

@@ -1,8 +1,7 @@
-// Package netstate is the vocabulary for what a network namespace holds: links,
-// addresses, routes, neighbours and sysctls, as plain comparable values.
+// Package netstate describes the contents of a network namespace (links, addresses, routes, neighbours, sysctls and
+// firewall intents) as plain values.
 //
-// A [Part] is what one owner (a network, an endpoint, a sandbox) contributes to
-// one namespace. A list of parts is a whole desired state. [Diff] turns two such lists
-// into [Changes], an ordered list of steps; package kernel carries them out.
-// Nothing here makes a system call, and nothing here knows what a network is for.
+// A [Part] is what one owner (a network, an endpoint or a sandbox) contributes to one namespace, and a list of parts is
+// a complete desired state. [Diff] turns two such lists into [Changes], an ordered list of steps that package kernel
+// applies. This package makes no system calls and knows nothing about the container network model.
 package netstate

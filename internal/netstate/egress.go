@@ -9,28 +9,31 @@ import (
 
 // Kinds of intent for egress policies.
 const (
-	// Egress lets the port Link of a bridge begin only the connections that one of its policies allows, or a Grant. Place and
-	// PolicyNumber are as for Restrict. The policy at place 0 must be an Enforce, an Audit or the PendingPolicy.
+	// Egress lets the bridge port Link open only the connections that one of its policies or a Grant allows. Place and
+	// PolicyNumber are as for Restrict. The policy at place 0 must have an Enforce or Audit intent, or be
+	// PendingPolicy.
 	Egress IntentKind = "egress"
-	// Enforce drops what the ports with this policy at place 0 may not send, and Audit only logs it.
+	// Enforce drops disallowed traffic from the ports that have this policy at place 0. Audit only logs it.
 	Enforce IntentKind = "enforce"
 	Audit   IntentKind = "audit"
-	// Reach is a destination of a policy: the container Target, or Prefix. Its ports are as for PermitPorts. Those of one protocol
-	// must not overlap.
+	// Reach allows a destination in an egress policy: the container at Target, or Prefix. Its ports are given as for
+	// PermitPorts, and ranges of one protocol must not overlap.
 	Reach IntentKind = "reach"
-	// Resolve lets the port Link query the DNS server Target from the address Source, by which that server knows it.
+	// Resolve lets the bridge port Link query the DNS server Target from the address Source, which identifies the
+	// container to that server.
 	Resolve IntentKind = "resolve"
 )
 
 // PendingPolicy is the number of a policy that is enforced and allows nothing.
 const PendingPolicy = 0xfffd << 16
 
-// IsEgress reports whether the intent is about egress policies. The kernel's nftables carries these out, whatever filters the rest.
+// IsEgress reports whether the intent belongs to an egress policy. These are always implemented in nftables, whichever
+// firewall backend is in use.
 func (i Intent) IsEgress() bool {
 	return i.Kind == Egress || i.Kind == Enforce || i.Kind == Audit || i.Kind == Reach || i.Kind == Resolve
 }
 
-// egress is String for these intents.
+// egress formats an egress intent for String.
 func (i Intent) egress() string {
 	switch {
 	case i.Kind == Egress:
@@ -45,7 +48,7 @@ func (i Intent) egress() string {
 	return fmt.Sprintf("%s by %08x", i.Kind, i.PolicyNumber)
 }
 
-// egress reads what Intent.egress wrote.
+// egress parses the output of Intent.egress.
 func (p *intentParser) egress(i *Intent) {
 	switch i.Kind {
 	case Resolve:
@@ -67,14 +70,14 @@ func (p *intentParser) egress(i *Intent) {
 // GrantIdleTime is how long a Grant stays open after the last packet that it allowed, even if its Life is over.
 const GrantIdleTime = 5 * time.Minute
 
-// Grant lets a port with an Egress reach one address for a while. Grants follow from DNS answers, not from records, so they are in
-// no Part. A grant never opens an address of the host.
+// Grant temporarily lets a bridge port with an Egress intent reach one address. Grants come from DNS answers instead of
+// records, so they are not in any Part. A grant never opens an address of the host.
 type Grant struct {
 	Link    string
 	Address netip.Addr
 	// Open are the ports to add, and Close those to remove. Other ports stay as they are, and remain after the grant has expired.
 	Open, Close []GrantPort
-	// Names are the DNS names that have the address. The firewall keeps those that fit with each port of Open.
+	// Names are the DNS names that resolved to the address. The firewall stores as many as fit with each port in Open.
 	Names []string
 	// Life is how long all ports of the address stay open from now. Zero revokes the grant, whose ports must be in Close.
 	Life time.Duration
@@ -86,9 +89,9 @@ type GrantPort struct {
 	Port     uint16
 }
 
-// Hold drops what comes from the new ports of another program's bridge, until it is known which containers are behind them.
+// Hold drops traffic from new ports of another program's bridge, until the containers behind them are identified.
 type Hold struct {
 	Bridge string
-	// Known are exempt, beside the ports that the bridge had when the hold began.
+	// Known lists ports that are exempt, in addition to those that the bridge had when the hold began.
 	Known []string
 }

@@ -18,10 +18,11 @@ import (
 // else an owner has, and an owner with an intent that it does not know gets none.
 type FastPath struct {
 	Link string `json:"link"`
-	// Bridge is the one that Link is a port of; empty for the bridge itself.
+	// Bridge is the bridge that Link is a port of; empty for the bridge itself.
 	Bridge string `json:"bridge,omitempty"`
-	// MAC and Addresses, sorted, are those of the container behind a port. A bridge has the unspecified address of each family that
-	// may take the fast path. A tunnel has neither: it leads to the MAC addresses of its Forwards.
+	// MAC and Addresses (sorted) identify the container behind a port. For a bridge, Addresses holds the unspecified
+	// address of each family that may take the fast path. A tunnel has neither; it serves the MAC addresses of its
+	// Forwards.
 	MAC       MAC          `json:"mac,omitzero"`
 	Addresses []netip.Addr `json:"addresses,omitempty"`
 	// TCPOnly leaves UDP to the full path.
@@ -29,9 +30,10 @@ type FastPath struct {
 	// Direct lets frames skip the port's queue. The kernel layer drops it for a port that has a qdisc, and before Linux 6.7,
 	// where the container's counters would miss them.
 	Direct bool `json:"direct,omitempty"`
-	// Damaged, only in observed parts, says that something of it is missing or left over.
+	// Damaged, set only in observed parts, means that some of the link's fast path state is missing or stale.
 	Damaged bool `json:"damaged,omitempty"`
-	// Blocked, only in observed parts, says that another program's qdisc has its place. The link takes the full path.
+	// Blocked, set only in observed parts, means that another program's qdisc is in the way. The link then takes the
+	// full path.
 	Blocked bool `json:"blocked,omitempty"`
 	// Aging, only in observed parts, says that the bridge has no static FDB entry for MAC. Frames on the fast path do not refresh a
 	// learned entry, and once that expires the bridge floods the container's other frames to all ports.
@@ -58,18 +60,19 @@ func (f FastPath) String() string {
 	return strings.Join(words, " ")
 }
 
-// Clearance says what an owner's intents leave to the fast path.
+// Clearance says which of an owner's traffic may take the fast path.
 type Clearance int
 
-// Clearances, from the widest on.
+// Values of Clearance, from the most to the least permissive.
 const (
 	ClearAll Clearance = iota
 	ClearTCP
 	ClearNothing
 )
 
-// Clearance is the allow-list of the fast path. An intent is on it if it has nothing to say about frames between two ports after
-// the start of a connection. Whatever is not listed, be it a new kind or a new field, sends its owner by the full path.
+// Clearance returns which traffic the intent allows on the fast path. It is an allow-list: an intent qualifies if it
+// does not affect frames between two bridge ports once a connection has started. Anything unlisted, including a new
+// kind or field, forces its owner onto the full path.
 func (i Intent) Clearance() Clearance {
 	known := Intent{
 		Kind: i.Kind, Link: i.Link, From: i.From, IPv6: i.IPv6, Policy: i.Policy, Prefix: i.Prefix, Source: i.Source, MAC: i.MAC,
@@ -80,15 +83,15 @@ func (i Intent) Clearance() Clearance {
 		return ClearNothing
 	}
 	switch i.Kind {
-	case Inbound, Confine, Allow, Loopback, Hairpin, Masquerade, Publish, Open, FilterClients, AllowClients: // about what is routed
+	case Inbound, Confine, Allow, Loopback, Hairpin, Masquerade, Publish, Open, FilterClients, AllowClients: // these affect only routed traffic
 		return ClearAll
 	case Guard, Bound, Sender: // the fast path checks sources itself
 		return ClearAll
-	case Tunneled, Admit, Relay: // about the outer packet, and frames that return to their tunnel
+	case Tunneled, Admit, Relay: // these affect only outer packets, and frames sent back into their tunnel
 		return ClearAll
 	case Permit, PermitPorts, Enforce, Audit, Reach: // without effect until a port has a Restrict or an Egress
 		return ClearAll
-	case Trace, Count: // about first packets, which take the full path
+	case Trace, Count: // these affect only first packets, which take the full path
 		return ClearAll
 	case Restrict: // judges TCP by its first segment, but needs to see all UDP
 		return ClearTCP
@@ -109,8 +112,8 @@ func Clearances(parts []Part) map[string]Clearance {
 	return out
 }
 
-// FastPaths returns a part for each part of the host whose links may take the fast path. The function clearance must account for
-// all intents of an owner.
+// FastPaths derives the fast path parts for the host links in parts that are eligible. clearance must account for all
+// intents of an owner.
 func FastPaths(parts []Part, clearance func(owner string) Clearance) (out []Part) {
 	for _, p := range parts {
 		if p.Namespace != "" || len(p.Links) == 0 {
@@ -133,10 +136,11 @@ func FastPaths(parts []Part, clearance func(owner string) Clearance) (out []Part
 	return out
 }
 
-// bridgeFastPaths returns those of a bridge whose containers may talk to each other, and of its tunnel.
+// bridgeFastPaths returns the fast path entries for a bridge whose containers may talk to each other, and for its
+// tunnel.
 //
-// With br_netfilter a container can reach a neighbour by DNAT, and the replies must pass conntrack. A family is therefore
-// included only if Hairpin makes such replies go to the host, or nothing is forwarded at all.
+// With br_netfilter a container can reach a neighbour by DNAT, and the replies must pass conntrack. A family is
+// therefore included only if Hairpin makes such replies go to the host, or nothing is forwarded at all.
 func (p Part) bridgeFastPaths(bridge string) []FastPath {
 	if !slices.Contains(p.Intents, Intent{Kind: Allow, From: bridge, Link: bridge}) || !slices.Contains(p.Intents, Intent{Kind: Guard, Link: bridge}) {
 		return nil
@@ -161,8 +165,8 @@ func (p Part) bridgeFastPaths(bridge string) []FastPath {
 	return out
 }
 
-// portFastPaths returns that of a port whose sources are checked. With a limit on what the port sends, the fast path ends in the
-// port's queue.
+// portFastPaths returns the fast path entry for a bridge port whose source addresses are checked. If the port has a
+// rate limit on sending, the fast path delivers to the port's queue.
 func (p Part) portFastPaths(l Link, c Clearance) []FastPath {
 	if !slices.Contains(p.Intents, Intent{Kind: Bound, Link: l.Name}) || slices.ContainsFunc(p.Limits, func(l Limit) bool { return l.Through != "" }) {
 		return nil
@@ -185,7 +189,7 @@ func (p Part) portFastPaths(l Link, c Clearance) []FastPath {
 	return []FastPath{own}
 }
 
-// keepsFastPath reports whether the link has the wanted FastPath, but for TCPOnly, Direct and Aging.
+// keepsFastPath reports whether the link already has the wanted FastPath, ignoring TCPOnly, Direct and Aging.
 func (d *differ) keepsFastPath(link string) bool {
 	from, there := d.from.fastPaths.get(link)
 	to, wanted := d.to.fastPaths.get(link)
@@ -194,8 +198,8 @@ func (d *differ) keepsFastPath(link string) bool {
 		!have.Damaged && have.Bridge == want.Bridge && have.MAC == want.MAC && slices.Equal(have.Addresses, want.Addresses))
 }
 
-// removeFastPaths comes before the firewall changes, so that no frame passes by a new rule. It includes links that are
-// deleted, whose entries would outlive them.
+// removeFastPaths removes outdated fast path entries. It runs before the firewall changes, so that no frame bypasses a
+// new rule. It includes deleted links, whose entries would otherwise outlive them.
 func (d *differ) removeFastPaths() {
 	for _, link := range d.from.fastPaths.keys {
 		if row := d.from.fastPaths.rows[link]; !row.object.Blocked && !d.keepsFastPath(link) {
@@ -204,7 +208,8 @@ func (d *differ) removeFastPaths() {
 	}
 }
 
-// addFastPaths comes before links are raised: the kernel pauses a link that is up to give it a qdisc.
+// addFastPaths adds or updates fast path entries. It runs before links are brought up, because the kernel pauses a
+// running link to attach a qdisc.
 func (d *differ) addFastPaths(namespace string) {
 	if namespace != "" {
 		return

@@ -35,7 +35,8 @@ func (t *table[K, T]) put(key K, row owned[T]) {
 	t.rows[key], t.byNamespace = row, nil
 }
 
-// near returns keys, in order, that include all of a namespace. A small table returns all of its keys, which is cheaper than an index.
+// near returns, in order, a superset of the keys in a namespace. A small table returns all of its keys, which is
+// cheaper than an index.
 func (t *table[K, T]) near(namespace string) []K {
 	const small = 8
 	if len(t.keys) <= small {
@@ -56,7 +57,7 @@ func (t *table[K, T]) get(key K) (owned[T], bool) {
 	return row, ok
 }
 
-// linkKey also keys the two ends of a pair, so it is a Peer.
+// linkKey identifies a link by namespace and name. It is an alias of Peer, so that a veth's peer can be used as a key.
 type linkKey = Peer
 
 type addrKey struct {
@@ -80,7 +81,7 @@ type neighborKey struct {
 type forwardKey struct {
 	link linkKey
 	mac  MAC
-	host netip.Addr // with the zero MAC only
+	host netip.Addr // set only for flood entries, which have the zero MAC
 }
 
 func keyOfForward(namespace string, f Forward) forwardKey {
@@ -93,7 +94,7 @@ func keyOfForward(namespace string, f Forward) forwardKey {
 
 type channelKey struct{ local, remote netip.Addr }
 
-// limitKey: a link has one limit for what it sends and one for what it receives.
+// limitKey identifies a rate limit. A link has at most one for sending and one for receiving.
 type limitKey struct {
 	link     linkKey
 	receives bool
@@ -101,14 +102,14 @@ type limitKey struct {
 
 type sysctlKey struct{ namespace, key string }
 
-// intentKey is the intent as a whole, with its owner: none is ever changed.
+// intentKey identifies an intent by its whole value and its owner, because intents are added and removed but never
+// updated.
 type intentKey struct {
 	namespace, owner string
 	intent           Intent
 }
 
-// index holds parts by what identifies each object. Of two objects with the same key
-// the later counts.
+// index holds the objects of a list of parts, keyed by identity. If two objects have the same key, the later one wins.
 type index struct {
 	links     table[linkKey, Link]
 	addrs     table[addrKey, Addr]
@@ -121,7 +122,7 @@ type index struct {
 	intents   table[intentKey, Intent]
 	tables    table[tableKey, Table]
 	fastPaths table[string, FastPath]
-	// creator maps the born end of each veth pair to the end that creates it.
+	// creator maps the peer of each veth pair to the end that creates the pair.
 	creator map[linkKey]linkKey
 	// keeps has the owners of parts with KeepForwards.
 	keeps map[string]bool

@@ -2,8 +2,8 @@ package netstate
 
 import "net/netip"
 
-// IngressSlots is how many slots a published port has. The sender's address and port choose the slot, and with it who
-// takes a connection: a constant number, so that all hosts choose the same.
+// IngressSlots is the number of load-balancing slots of a published port. A hash of the client's address and port
+// selects the slot, and so the backend. The number is constant so that all hosts choose alike.
 const IngressSlots = 256
 
 // ServiceMark is the bit of the packet mark that forwarded packets carry, in both directions, if this host has translated their
@@ -13,36 +13,36 @@ const (
 	ServiceMarkText = "0x8000000/0x8000000"
 )
 
-// Ingress says what a host does with packets to ports that all hosts of a cluster publish for services. Whoever gets one
-// hands it over to a host with a member, as it is: that one translates it, and answers go back by the host that was asked.
-// Without ports it stands for no table.
+// Ingress is a host's forwarding table for service ports published on all hosts of a cluster. The host that receives a
+// packet forwards it unchanged to a host with a backend, which applies DNAT; replies return through the first host. An
+// Ingress without ports means no table.
 type Ingress struct {
-	// Links are the tunnels by which hosts hand packets over.
+	// Links are the tunnels over which hosts forward packets to each other.
 	Links []string
-	// Hosts are the others.
+	// Hosts are the other hosts of the cluster.
 	Hosts []IngressHost
 	Ports []IngressPort
 	// Disconnected are the addresses of this host's backends that have left since the last table, together with their port.
 	Disconnected []netip.Addr
 	// Filters are the FilterClients and AllowClients of this host's backends.
 	Filters []Intent
-	// MTU is how long packets are that fit into a tunnel, in bytes: connections that lead through one agree on segments of
-	// that length.
+	// MTU is the size in bytes of the largest packet that fits into a tunnel. The TCP MSS of forwarded connections is
+	// clamped to it.
 	MTU int
-	// Mask has the bits of a connection's mark that say who has handed it over, or whom it is handed to. They are
-	// neighbours, and two at least.
+	// Mask selects the connection mark bits that identify the host a connection was forwarded from or to. They must be
+	// contiguous, and at least two.
 	Mask uint32
 	// IPv4Only says that no tunnel carries IPv6, and no port has IPv6 slots.
 	IPv4Only bool
 }
 
-// IngressHost is one that packets are handed to, or come from.
+// IngressHost is another host that packets are forwarded to or received from.
 type IngressHost struct {
-	// Number is unique among the host's others, from 1 on.
+	// Number identifies the host in this host's connection marks, starting at 1.
 	Number int
-	// MAC is that of the host's end of the tunnel.
+	// MAC is the address of the host's end of the tunnel.
 	MAC MAC
-	// IPv4 and IPv6 are addresses that are routed there, and that no packet bears outside of this host.
+	// IPv4 and IPv6 are placeholder addresses that route to the host. They never appear in a packet outside this host.
 	IPv4, IPv6 netip.Addr
 }
 
@@ -54,7 +54,8 @@ type IngressPort struct {
 	PortEnd uint16
 	// Floating is set for a port at a floating address. It overrides a port of the same number without one.
 	Floating netip.Addr
-	// Closed says that this host takes what others hand over, and nothing else: another program has the port here.
+	// Closed is true if another program has bound the port on this host. The host then accepts only connections
+	// forwarded by other hosts.
 	Closed bool
 	// Addresses are the only ones at which it is published; none means all. With 127.0.0.1, the host's own processes reach
 	// it at any address, because the userland proxy is one of them.
@@ -67,17 +68,18 @@ type IngressPort struct {
 // Last returns the last port of the range, or the only port.
 func (p IngressPort) Last() uint16 { return max(p.Port, p.PortEnd) }
 
-// IngressBackend is where flows of one family go: another host by its number, or a Target on this one.
+// IngressBackend is a destination for flows of one address family: another host, by its number, or a Target on this
+// host.
 type IngressBackend struct {
 	IPv6   bool
 	Host   int
 	Target netip.AddrPort
 }
 
-// IngressSlot says who takes the connections of a slot.
+// IngressSlot is the destination of the connections that hash to one slot.
 type IngressSlot struct {
-	// Host is the number of the one that they are handed to; zero is this host.
+	// Host is the number of the host to forward to; zero means this host.
 	Host int
-	// Target is the member of this host that takes them if they get here; the zero AddrPort if it has none.
+	// Target is the local backend for connections that are handled on this host; zero if there is none.
 	Target netip.AddrPort
 }

@@ -7,35 +7,32 @@ import (
 	"strconv"
 )
 
-// Intent is what the packet filter shall do, independent of the rules: each back end
-// translates it into its own. Kind says which fields count; the others are zero, so that
-// equal intents are equal values.
+// Intent describes a firewall behaviour independently of the backend, which translates it into its own rules. Kind
+// determines which fields are used; the others are zero, so that equal intents compare equal.
 //
-// Nothing that an intent does not name is touched: packets that neither come from nor
-// go to a link of ours pass as if there were no filter.
+// Only the traffic that an intent names is affected: packets that neither come from nor go to one of our links pass as
+// if there were no firewall.
 type Intent struct {
 	Kind IntentKind `json:"kind"`
-	// Link is the bridge of a network, for Bound and Sender a port of one; Masquerade,
-	// Publish and Open have none.
+	// Link is a network's bridge or, for Bound and Sender, a bridge port. Masquerade, Publish and Open have none.
 	Link string `json:"link,omitempty"`
-	// From, of Allow, is the link that packets come from.
+	// From, for Allow, is the link that packets come from.
 	From string `json:"from,omitempty"`
-	// IPv6 says which family Inbound and Confine are about; false is IPv4. All others
-	// have an address, which shows it.
+	// IPv6 selects the address family of Inbound and Confine; false means IPv4. Other kinds take their family from
+	// their address.
 	IPv6 bool `json:"ipv6,omitempty"`
-	// Policy, of Inbound, says what is let in.
+	// Policy, for Inbound, says which traffic is accepted.
 	Policy Policy `json:"policy,omitempty"`
 	// Prefix is the subnet of Hairpin and Masquerade.
 	Prefix netip.Prefix `json:"prefix,omitzero"`
-	// Source, of Masquerade, is the address that packets get; zero means that of the
-	// link they leave by. Of Sender it is an address that Link may send from.
+	// Source, for Masquerade, is the SNAT address; zero means the address of the outgoing interface. For Sender, it is
+	// an address that Link may send from.
 	Source netip.Addr `json:"source,omitzero"`
-	// MAC, of Sender, is the Ethernet address that goes with Source.
+	// MAC, for Sender, is the MAC address that belongs with Source.
 	MAC MAC `json:"mac,omitzero"`
 	// Protocol is the transport of Publish and Open: TCP, UDP or SCTP.
 	Protocol Protocol `json:"protocol,omitempty"`
-	// Host, of Publish, is the host's address; unspecified (0.0.0.0 or ::) means any of
-	// that family.
+	// Host, for Publish, is the host address; unspecified (0.0.0.0 or ::) means any address of that family.
 	Host netip.Addr `json:"host,omitzero"`
 	// Port and PortEnd, inclusive, are the host's ports for Publish, and the container's
 	// for Open. Both are set, also for a single port.
@@ -43,85 +40,81 @@ type Intent struct {
 	PortEnd uint16 `json:"portEnd,omitempty"`
 	// Target is the container's address for Publish and Open.
 	Target netip.Addr `json:"target,omitzero"`
-	// TargetPort, of Publish, is the container's port for the host's Port. A range is
-	// mapped one to one: then it equals Port.
+	// TargetPort, for Publish, is the container port that the host's Port maps to. A range is mapped one to one, and
+	// TargetPort then equals Port.
 	TargetPort uint16 `json:"targetPort,omitempty"`
-	// TunnelID, of Tunneled and Admit, is a VXLAN network identifier.
+	// TunnelID, for Tunneled and Admit, is a VXLAN network identifier.
 	TunnelID int `json:"tunnelID,omitempty"`
-	// Encrypted, of Tunneled, says that frames come and leave by links that are Encrypting only.
+	// Encrypted, for Tunneled, restricts the network's VXLAN traffic to links with an Encrypting intent.
 	Encrypted bool `json:"encrypted,omitempty"`
-	// Channeled, of Tunneled, says that frames come and leave by a Channel only.
+	// Channeled, for Tunneled, restricts the network's VXLAN traffic to an IPsec Channel.
 	Channeled bool `json:"channeled,omitempty"`
-	// PolicyNumber, of Restrict, Permit and PermitPorts, is that of a user's policy.
+	// PolicyNumber, for Restrict, Permit and PermitPorts, identifies a network policy.
 	PolicyNumber uint32 `json:"policyNumber,omitempty"`
-	// Place, of Restrict, numbers the policies of Link, from 0 to MostPolicies - 1 without a gap.
+	// Place, for Restrict, is the policy's position among those of Link, from 0 to MostPolicies - 1 without gaps.
 	Place int `json:"place,omitempty"`
-	// Account, of Count, identifies the container; see [AccountOf].
+	// Account, for Count, identifies the container; see [AccountOf].
 	Account uint32 `json:"account,omitempty"`
 }
 
-// IntentKind is what an Intent is about.
+// IntentKind is the type of an Intent.
 type IntentKind string
 
 // Kinds of intent.
 const (
 	// Inbound says which packets of a family may be forwarded to Link.
 	Inbound IntentKind = "inbound"
-	// Confine forwards nothing of a family that comes from Link, but where Allow does.
+	// Confine drops all forwarded packets of a family that come from Link, unless an Allow accepts them.
 	Confine IntentKind = "confine"
-	// Allow accepts what is forwarded from From to Link, whatever Inbound says. From and
-	// Link may be the same: then containers on the bridge may talk to each other.
+	// Allow accepts traffic forwarded from the link From to Link, overriding Inbound. If both are the same bridge, its
+	// containers may talk to each other.
 	Allow IntentKind = "allow"
-	// Separate forwards nothing from Link back to Link, published ports neither: what is
-	// behind it is kept apart. The link has no Allow to itself then.
+	// Separate drops packets forwarded from Link back to Link, even to published ports, which isolates its containers
+	// from each other. Such a link has no Allow to itself.
 	Separate IntentKind = "separate"
-	// Loopback lets the host reach published ports by its IPv4 loopback addresses: packets
-	// from there get the address of Link. For that, packets from Link to 127.0.0.0/8 are
-	// dropped.
+	// Loopback lets the host reach published ports at its IPv4 loopback addresses, by masquerading such packets to the
+	// address of Link. To keep that safe, packets from Link to 127.0.0.0/8 are dropped.
 	Loopback IntentKind = "loopback"
-	// Hairpin lets what is in Prefix, behind Link, reach ports that are published by a
-	// neighbour: such packets get the address of Link. Of what is in Prefix and stays on
-	// Link nothing is masqueraded.
+	// Hairpin lets containers in Prefix behind Link reach a neighbour's published ports, by masquerading such packets
+	// to the address of Link. Other traffic from Prefix that stays on Link is not masqueraded.
 	Hairpin IntentKind = "hairpin"
-	// Masquerade gives packets from Prefix an address of the host.
+	// Masquerade applies source NAT to packets from Prefix.
 	Masquerade IntentKind = "masquerade"
-	// Publish sends what comes for ports of the host to Target.
+	// Publish forwards host ports to Target with DNAT.
 	Publish IntentKind = "publish"
-	// Open lets ports of Target be reached where Inbound is Opened, and after DNAT on bridges of other programs.
+	// Open accepts traffic to ports of Target where the Inbound policy is Opened, and after DNAT on other programs'
+	// bridges.
 	Open IntentKind = "open"
-	// Guard keeps what comes from Link from using an address of the host as its source.
-	// Answers of published ports are routed by the address that was asked, as those of the
-	// host's own servers are: so a host with two uplinks answers by the one that the
-	// request came in by.
+	// Guard drops packets from Link that spoof a host address as their source. It also routes replies from published
+	// ports by the address that the client connected to, as for the host's own servers, so a host with two uplinks
+	// replies on the one that the request arrived on.
 	Guard IntentKind = "guard"
-	// Bound drops what the port Link sends from other addresses than those of its Senders:
-	// IPv4, ARP, IPv6 and neighbour discovery. Router advertisements, redirects, answers of
-	// DHCP servers and other protocols are dropped too.
+	// Bound is anti-spoofing for the bridge port Link: it drops IPv4, ARP, IPv6 and neighbour discovery packets whose
+	// source matches none of its Senders. It also drops router advertisements, redirects, DHCP server replies and all
+	// other protocols.
 	Bound IntentKind = "bound"
-	// Sender is a pair of addresses, MAC and Source, that a Link which is Bound may use.
+	// Sender allows a Bound Link to send from the address pair MAC and Source.
 	Sender IntentKind = "sender"
-	// Tunneled drops frames of the network TunnelID that come in UDP to Port, unless Admit names the host that
-	// sends them.
+	// Tunneled drops VXLAN packets for the VNI TunnelID on UDP port Port, unless an Admit names the sending host.
 	Tunneled IntentKind = "tunneled"
-	// Admit lets in frames of the network TunnelID from the host Source.
+	// Admit accepts VXLAN packets for the VNI TunnelID from the host Source.
 	Admit IntentKind = "admit"
-	// Encrypting says that Link encrypts what leaves by it. Only frames of networks come in by it.
+	// Encrypting marks Link as an encrypted tunnel. Only the networks' VXLAN packets are accepted from it.
 	Encrypting IntentKind = "encrypting"
-	// Relay lets the port Link of a bridge have back what came from it, once: IP packets to single hosts, with
-	// their time to live cut short, so that two hosts that lead to each other send nothing around for ever.
-	// The port must be one with Link.Hairpin.
+	// Relay lets unicast IP packets that arrived on the bridge port Link be sent back out of it once. Their TTL is
+	// reduced, so that two hosts that forward to each other cannot loop them. The port must have Link.Hairpin set.
 	Relay IntentKind = "relay"
 	// Isolate drops frames between the port Link of a bridge and other such ports. Unlike Link.Isolated, it passes what
 	// was sent to the host and returned to the bridge by DNAT, which br_netfilter does without routing.
 	Isolate IntentKind = "isolate"
-	// Restrict lets the port Link of a bridge have only what one of its policies permits, and answers to what came from
-	// it. Without it the port has all that gets to the bridge.
+	// Restrict lets the bridge port Link receive only what one of its policies permits, and replies to its own traffic.
+	// Without it, the port receives everything that reaches the bridge.
 	Restrict IntentKind = "restrict"
-	// Permit names who may send by a policy: the neighbour Source on the same bridge, or whoever has an address in
-	// Prefix, wherever it comes from.
+	// Permit allows a source in a policy: the container Source on the same bridge, or any address in Prefix, from any
+	// interface.
 	Permit IntentKind = "permit"
-	// PermitPorts names what may be sent by a policy: to Port up to PortEnd of Protocol, or all of ICMP; with a
-	// Protocol of zero everything.
+	// PermitPorts allows ports in a policy: Port to PortEnd of Protocol, or all of ICMP. A zero Protocol allows
+	// everything.
 	PermitPorts IntentKind = "ports"
 	// FilterClients drops new connections that DNAT forwards from the host's Port up to PortEnd of Protocol to Target,
 	// unless an AllowClients matches.
@@ -130,11 +123,11 @@ const (
 	AllowClients IntentKind = "clients"
 )
 
-// MostPolicies is how many policies a port of a bridge can have.
+// MostPolicies is the maximum number of policies on one bridge port.
 const MostPolicies = 16
 
-// Guards reports whether the intent is about the sources of packets. The kernel's nftables
-// carries these out, whatever filters the rest.
+// Guards reports whether the intent checks or accounts for packet sources. These are always implemented in nftables,
+// whichever firewall backend is in use.
 func (i Intent) Guards() bool {
 	switch i.Kind {
 	case Trace, Guard, Bound, Sender, Count, Tunneled, Admit, Encrypting, Relay, Isolate:
@@ -143,24 +136,24 @@ func (i Intent) Guards() bool {
 	return false
 }
 
-// Restricts reports whether the intent is about users' policies. The kernel's nftables carries these out, whatever
-// filters the rest.
+// Restricts reports whether the intent belongs to an ingress policy. These are always implemented in nftables,
+// whichever firewall backend is in use.
 func (i Intent) Restricts() bool {
 	return i.Kind == Restrict || i.Kind == Permit || i.Kind == PermitPorts || i.Kind == FilterClients || i.Kind == AllowClients
 }
 
-// Policy is what Inbound lets in, besides answers and what Allow accepts.
+// Policy selects what an Inbound intent accepts, in addition to replies and to what Allow accepts.
 type Policy string
 
-// Policies.
+// Values of Policy.
 const (
-	// Published lets in what came for a published port.
+	// Published accepts packets that were forwarded from a published port.
 	Published Policy = "published"
-	// Opened lets in pings and what Open names.
+	// Opened accepts pings, and the ports named by Open intents.
 	Opened Policy = "opened"
-	// Everything lets in all.
+	// Everything accepts all packets.
 	Everything Policy = "everything"
-	// Nothing lets in nothing, no answers either.
+	// Nothing accepts no packets, not even replies.
 	Nothing Policy = "nothing"
 )
 
@@ -196,11 +189,10 @@ type PortRange struct{ First, Last uint16 }
 // Contains reports whether the port is in the range.
 func (r PortRange) Contains(port uint16) bool { return r.First <= port && port <= r.Last }
 
-// PortUse is a socket that has a port of the host.
+// PortUse describes a socket that is bound to a host port.
 type PortUse struct {
 	Address netip.AddrPort
-	// Holder is the process, as in `process "nginx" (pid 7)`. It is empty if it was not
-	// looked for.
+	// Holder describes the owning process, as in `process "nginx" (pid 7)`. It is empty if it was not looked up.
 	Holder string
 }
 
@@ -262,7 +254,7 @@ func (i Intent) String() string {
 	return i.restriction()
 }
 
-// restriction is String for the intents of policies.
+// restriction formats a policy intent for String.
 func (i Intent) restriction() string {
 	switch i.Kind {
 	case AllowClients:
@@ -280,7 +272,7 @@ func (i Intent) restriction() string {
 	return string(i.Kind)
 }
 
-// permitted returns what PermitPorts lets in: "all", "icmp", "tcp:80" or "tcp:80-90".
+// permitted formats the ports of a PermitPorts intent: "all", "icmp", "tcp:80" or "tcp:80-90".
 func (i Intent) permitted() string {
 	switch {
 	case i.Protocol == 0:

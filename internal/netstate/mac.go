@@ -5,8 +5,7 @@ import (
 	"net"
 )
 
-// MAC is an Ethernet hardware address as a comparable value. The zero MAC means
-// that none is asked for.
+// MAC is an Ethernet hardware address as a comparable value. The zero MAC means unspecified.
 type MAC [6]byte
 
 // ParseMAC reads an address such as 02:42:ac:11:00:02.
@@ -31,7 +30,7 @@ func MACFrom(hw net.HardwareAddr) (MAC, error) {
 	return m, nil
 }
 
-// IsZero reports whether no address is asked for.
+// IsZero reports whether m is the zero MAC.
 func (m MAC) IsZero() bool { return m == MAC{} }
 
 // HardwareAddr returns a copy in the form of package net; nil for the zero MAC.

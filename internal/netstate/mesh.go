@@ -2,18 +2,18 @@ package netstate
 
 import "net/netip"
 
-// Mesh says how a namespace translates the connections that load balancers of a Docker Swarm send to it. All addresses are
-// of IPv4, as in a swarm. The zero Mesh translates nothing.
+// Mesh is a namespace's NAT table for connections from Docker Swarm's load balancers. All addresses are IPv4, as in a
+// swarm. The zero Mesh translates nothing.
 type Mesh struct {
-	// Link is the namespace's interface in the swarm's ingress network; empty if it has none. A task takes connections to
-	// Ports by this link, and no others.
+	// Link is the namespace's interface in the swarm's ingress network; empty if it has none. On this link, a task
+	// accepts only connections to Ports.
 	Link string
-	// Balancer says that the namespace is the host's load balancer. It takes connections to Ports by its other links, and
-	// sends them on by Link, from its own address.
+	// Balancer is true if the namespace is the host's load balancer. It accepts connections to Ports on its other
+	// links, and forwards them through Link with SNAT.
 	Balancer bool
 	Ports    []MeshPort
-	// Direct maps virtual addresses of services to the namespace's own: in networks with direct server return, a load
-	// balancer sends packets on without translating them.
+	// Direct maps service VIPs to the namespace's own addresses. It is used with direct server return, where load
+	// balancers forward packets without NAT.
 	Direct map[netip.Addr]netip.Addr
 }
 
@@ -24,6 +24,6 @@ func (m Mesh) IsZero() bool { return m.Link == "" && len(m.Direct) == 0 }
 type MeshPort struct {
 	Protocol Protocol
 	Port     uint16
-	// Targets take new connections in turns. Without targets these are dropped.
+	// Targets receive new connections in round-robin order. Without targets, connections are dropped.
 	Targets []netip.AddrPort
 }

@@ -21,7 +21,8 @@ const (
 	ShimPrefix           = "ms-"
 )
 
-// ProbeAddress is on each host's end of the ingress tunnels, and is the target of liveness probes. No IP packet has it.
+// ProbeAddress returns the target address of liveness probes, which every host has on its end of the ingress tunnels.
+// It never appears in an IP packet.
 func ProbeAddress() netip.Addr { return netip.AddrFrom4([4]byte{247, 90, 0, 1}) }
 
 // TunnelPriority marks packets of the host's own processes that may enter a tunnel, until they are encapsulated: probes, and
@@ -57,8 +58,8 @@ func LinkNames() []LinkName {
 // LinkPatterns are link names, or prefixes followed by "*".
 type LinkPatterns []string
 
-// FirewallLinks returns what a host firewall must accept at a hook, "forward" or "input".
-// Bridges are the bridges in use, which users may have named.
+// FirewallLinks returns the link name patterns that a host firewall must accept at a hook, "forward" or "input".
+// bridges lists the bridges in use, which may have user-chosen names.
 func FirewallLinks(hook string, bridges ...string) (out LinkPatterns) {
 	for _, n := range LinkNames() {
 		switch {
@@ -92,7 +93,7 @@ func (p LinkPatterns) NFTRules(keys ...string) (rules []string) {
 		if strings.Contains(link, `"`) {
 			continue // nft has no way to write such a name
 		}
-		// A log escapes quotes, so only names that may be keywords of nft get them.
+		// Logs escape quotes, so quote only the names that could be nft keywords.
 		if !slices.Contains(FirewallLinks("input"), link) {
 			link = `"` + link + `"`
 		}

@@ -2,17 +2,18 @@ package netstate
 
 import "net/netip"
 
-// Trace is the kind of intent that logs the first packet of each connection from and to the port Link of a bridge. It ends with the
-// process that added it.
+// Trace is an intent that logs the first packet of each connection from or to the bridge port Link. It is removed when
+// the process that added it exits.
 const Trace IntentKind = "trace"
 
-// OtherPorts is the Link of a Trace of all ports that have none. Only what they send to the host or through it is logged.
+// OtherPorts is the Link of a Trace that covers all ports without their own Trace. Only their traffic to or through the
+// host is logged.
 const OtherPorts = "*"
 
 // LogReason says why the firewall logged a packet. It is the log prefix in the kernel.
 type LogReason string
 
-// Reasons.
+// Values of LogReason.
 const (
 	// LogInboundDrop is a packet to a container that no policy allows.
 	LogInboundDrop LogReason = "inbound-drop"
@@ -32,23 +33,24 @@ const (
 // LoggedPacket is a packet that the firewall logged.
 type LoggedPacket struct {
 	Reason LogReason
-	// In and Out are the bridge ports by which it came and was to leave. They are empty for the host, and for what it routes.
+	// In and Out are the bridge ports on which the packet arrived and was to leave. They are empty for the host itself
+	// and for routed packets.
 	In, Out string
-	// Protocol is ICMP for both versions.
+	// Protocol is the packet's protocol. ICMPv6 is reported as ICMP.
 	Protocol Protocol
-	// From and To have no ports if the protocol has none.
+	// From and To are the source and destination. Their ports are zero if the protocol has none.
 	From, To netip.AddrPort
 }
 
 // VerdictCounters are what the firewall has counted since its policy tables were created.
 type VerdictCounters struct {
-	// Packets are those that policies dropped or audited, logged or not.
+	// Packets counts the packets that policies dropped or audited, whether or not they were logged.
 	Packets map[PolicyVerdict]uint64
 	// Unlogged is how many packets exceeded the rate limit of the log.
 	Unlogged uint64
 }
 
-// PolicyVerdict is a policy's number, and what it did.
+// PolicyVerdict is the key of a verdict counter: a policy's number and its verdict.
 type PolicyVerdict struct {
 	Number uint32
 	Reason LogReason

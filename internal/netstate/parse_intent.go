@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// ParseIntent reads what Intent.String wrote: back ends keep it beside what they made
-// of the intent, and so can recognise it. Anything else is an error.
+// ParseIntent parses the output of Intent.String, and rejects any other text. Backends store that text with an intent's
+// rules so that they can recognize them later.
 func ParseIntent(text string) (Intent, error) {
 	fields := strings.Fields(text)
 	if len(fields) == 0 {
@@ -28,7 +28,7 @@ func ParseIntent(text string) (Intent, error) {
 	return intent, nil
 }
 
-// intentParser takes word by word and keeps the first error.
+// intentParser consumes an intent's text word by word, and keeps the first error.
 type intentParser struct {
 	fields []string
 	err    error
@@ -98,7 +98,7 @@ func (p *intentParser) intent(kind IntentKind) Intent {
 	return i
 }
 
-// restriction reads the kinds that are about users' policies.
+// restriction parses the intent kinds that belong to policies.
 func (p *intentParser) restriction(i *Intent) {
 	switch i.Kind {
 	case Enforce, Audit:
@@ -169,7 +169,7 @@ func (p *intentParser) next() string {
 	return word
 }
 
-// flag reports whether the word comes next, and takes it then.
+// flag consumes word if it comes next, and reports whether it did.
 func (p *intentParser) flag(word string) bool {
 	if len(p.fields) == 0 || p.fields[0] != word {
 		return false
@@ -247,7 +247,7 @@ func (p *intentParser) mac() MAC {
 	return mac
 }
 
-// ports reads an address with a port, or with a first and a last one.
+// ports parses an address followed by a port or a port range.
 func (p *intentParser) ports() (address netip.Addr, first, last uint16) {
 	text, end := p.next(), ""
 	if i := strings.LastIndexByte(text, '-'); i >= 0 {

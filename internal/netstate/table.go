@@ -15,19 +15,19 @@ type Table interface {
 	table()
 }
 
-// Balancers send the connections to VIPs that a namespace opens or forwards on to backends.
+// Balancers is the table that load-balances a namespace's own and forwarded connections from VIPs to backends.
 type Balancers struct {
-	// Groups never change, so that a change of one service among thousands is found by comparing pointers.
+	// Groups are immutable, so that one changed service among thousands is found by comparing pointers.
 	Groups []*BalancerGroup
 }
 
-// BalancerGroup has some services.
+// BalancerGroup holds the slot tables of a subset of the services.
 type BalancerGroup struct {
-	// Slots has the backend of each slot, by VIP. Their number is one of ServiceSlots.
+	// Slots maps each VIP to the backend address of each of its slots. The number of slots is one of ServiceSlots.
 	Slots map[netip.Addr][]netip.Addr
 }
 
-// Except returns the slots of the services that o lacks, or has otherwise.
+// Except returns the slots of the services in b that are missing from o or differ there.
 func (b Balancers) Except(o Balancers) map[netip.Addr][]netip.Addr {
 	out := slotsOutside(b.Groups, o.Groups)
 	for vip, slots := range slotsOutside(o.Groups, b.Groups) {
@@ -55,7 +55,7 @@ func slotsOutside(groups, others []*BalancerGroup) map[netip.Addr][]netip.Addr {
 
 // Redirect sends a namespace's DNS queries to the ports that its server listens on.
 type Redirect struct {
-	// Address is where the queries are sent, on the IPv4 loopback.
+	// Address is the IPv4 loopback address and port that clients send queries to.
 	Address  netip.AddrPort
 	UDP, TCP uint16
 	// Mode is zero unless a container engine has its own DNS server at Address.
@@ -67,15 +67,16 @@ type RedirectMode int
 
 // Modes of a Redirect.
 const (
-	// RedirectAhead takes the queries while our sockets are open, and otherwise leaves them to the engine.
+	// RedirectAhead redirects the queries while our sockets are open, and otherwise leaves them to the container
+	// engine's DNS server.
 	RedirectAhead RedirectMode = iota + 1
-	// RedirectExclusive makes the engine's server unreachable.
+	// RedirectExclusive makes the container engine's DNS server unreachable.
 	RedirectExclusive
-	// RedirectOff leaves all queries to the engine, at the latest when our sockets are closed.
+	// RedirectOff leaves all queries to the container engine's DNS server, at the latest once our sockets are closed.
 	RedirectOff
 )
 
-// RedirectTo returns the redirect to the addresses of two sockets.
+// RedirectTo returns a Redirect from address to the ports of the given UDP and TCP socket addresses.
 func RedirectTo(address netip.AddrPort, udp, tcp fmt.Stringer) Redirect {
 	port := func(socket fmt.Stringer) uint16 {
 		at, _ := netip.ParseAddrPort(socket.String()) // a socket's address is valid
@@ -118,8 +119,8 @@ func (e Encryption) String() string { return "WireGuard peers of " + e.Link }
 
 type tableKey struct{ namespace, name string }
 
-// changeTables comes after the links, which tables name. An Encryption is always added: WireGuard changes peers by itself, so only
-// the kernel can compare them.
+// changeTables emits the tables that changed. It runs after the links that they refer to exist. An Encryption is always
+// emitted, because WireGuard updates peers by itself and only the kernel layer can compare them.
 func (d *differ) changeTables() {
 	for _, key := range d.to.tables.keys {
 		row, have := d.to.tables.rows[key], d.from.tables.rows[key]

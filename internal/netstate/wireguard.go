@@ -8,25 +8,25 @@ import (
 	"net/netip"
 )
 
-// keyBytes is the length of keys (RFC 7748 section 5).
+// keyBytes is the length of a WireGuard key in bytes (RFC 7748 section 5).
 const keyBytes = 32
 
-// EncryptedHosts has the addresses by which hosts reach each other encrypted: a unique local prefix (RFC 4193)
-// whose number was drawn by lot. It must never change, since all hosts of a cluster have it in common.
+// EncryptedHosts returns the prefix of the hosts' addresses inside the WireGuard tunnel, a randomly chosen ULA prefix
+// (RFC 4193). It must never change, because all hosts of a cluster share it.
 func EncryptedHosts() netip.Prefix { return netip.MustParsePrefix("fd48:abaf:7437::/48") }
 
-// PublicKey is what others encrypt for a host with.
+// PublicKey is a WireGuard public key.
 type PublicKey [keyBytes]byte
 
-// Address returns the address that the key's owner has for others. It follows from the key, so that nobody can
-// claim another one's.
+// Address returns the tunnel address of the key's owner. It is derived from the key, so that no host can claim
+// another's address.
 func (k PublicKey) Address() netip.Addr {
 	address, sum := EncryptedHosts().Addr().As16(), sha256.Sum256(k[:])
 	copy(address[EncryptedHosts().Bits()/8:], sum[:])
 	return netip.AddrFrom16(address)
 }
 
-// MarshalText implements encoding.TextMarshaler, in the form that tools for WireGuard have.
+// MarshalText implements encoding.TextMarshaler, in base64 like the WireGuard tools.
 func (k PublicKey) MarshalText() ([]byte, error) { return []byte(k.String()), nil }
 
 // String returns the key in base64.
@@ -42,50 +42,52 @@ func (k *PublicKey) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// linkDigits of the part of a key's address that is its own name the link.
+// linkDigits is the number of hexadecimal digits from a key's tunnel address that form its link name.
 const linkDigits = 12
 
-// Link returns the name of the link that the key's owner has for it.
+// Link returns the name of the WireGuard link that uses this key.
 func (k PublicKey) Link() string {
 	address := k.Address().As16()
 	return WireGuardPrefix + hex.EncodeToString(address[EncryptedHosts().Bits()/8:])[:linkDigits]
 }
 
-// Encryption is the configuration of a link of kind WireGuard. It goes with the link.
+// Encryption is the configuration of a WireGuard link. It is deleted with the link.
 type Encryption struct {
 	Link string
-	// Key is the private one.
+	// Key is the link's private key.
 	Key Secret
 	// Port is the link's UDP port.
 	Port  uint16
 	Peers []WireGuardPeer
 }
 
-// WireGuardPeer is another host, one of two while it changes its key, or a client.
+// WireGuardPeer is a peer entry of a WireGuard link: another host or a client. A host has two entries while it rotates
+// its key.
 type WireGuardPeer struct {
-	// Name is what messages call it.
+	// Name identifies the peer in messages.
 	Name string
 	Key  PublicKey
-	// Endpoint is zero for a client, which calls first.
+	// Endpoint is the peer's UDP address. It is zero for a client, which initiates the handshake.
 	Endpoint netip.AddrPort
-	// Sources are the addresses that it may send from.
+	// Sources are the addresses that the peer may send from (its allowed IPs).
 	Sources []netip.Addr
-	// Greet sends it keepalives at once and often, so that a new key is proved before anything depends on it.
+	// Greet sends the peer immediate and frequent keepalives, so that a new key is confirmed before traffic depends on
+	// it.
 	Greet bool
-	// Steered says that Endpoint is only a first guess, which a Course replaces.
+	// Steered is true if Endpoint is only an initial guess, which NAT traversal replaces through a Course.
 	Steered bool
-	// Down says that it answers no probes.
+	// Down is true if the peer does not answer liveness probes.
 	Down bool
 }
 
 // Session is the state of a WireGuard peer.
 type Session struct {
 	Endpoint netip.AddrPort
-	// Met says that there has been a handshake.
+	// Met is true once a handshake has completed.
 	Met bool
 }
 
-// Course is what to change of a WireGuard peer. The zero Course is nothing.
+// Course is an update to a WireGuard peer from NAT traversal. The zero Course changes nothing.
 type Course struct {
 	Endpoint netip.AddrPort
 	// Restart begins a handshake at once. WireGuard would wait 5 s after one that was sent to a wrong endpoint.
