@@ -1,12 +1,10 @@
-// Package firewall decides what the packet filter shall do for a network and for its
-// published ports. It is pure: policy in, intents out; package kernel renders them.
+// Package firewall derives the firewall intents for a network and its published ports. It is pure: settings in, intents
+// out. Package kernel turns the intents into rules.
 //
-// The policy is deny by default. A container receives answers to what it sent, packets to
-// its published ports, and packets of its neighbours on the same bridge, unless these are
-// isolated from each other. Everything else that would be forwarded to it is dropped:
-// packets routed straight to its address, packets from other networks, and what was sent
-// to a port that is published on the loopback only but arrives from outside. See
-// docs/guides/firewall.md.
+// The default is to deny. A container receives replies to its own traffic, packets to its published ports, and packets
+// from other containers on the same bridge unless they are isolated. All other forwarded traffic to it is dropped:
+// packets routed directly to its address, packets from other networks, and external packets to a port that is published
+// only on loopback. See docs/guides/firewall.md.
 package firewall
 
 import (
@@ -15,10 +13,10 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Mode is how packets of one family go in and out of a network.
+// Mode is a network's gateway mode for one address family.
 type Mode string
 
-// Modes. The zero Mode is NAT.
+// Gateway modes. The zero Mode means NAT.
 const (
 	// NAT hides containers behind the host: published ports are translated.
 	NAT Mode = "nat"
@@ -32,44 +30,44 @@ const (
 	Isolated Mode = "isolated"
 )
 
-// Translates reports whether published ports are ports of the host.
+// Translates reports whether the mode publishes ports on the host with DNAT.
 func (m Mode) Translates() bool { return m == "" || m == NAT || m == Unprotected }
 
-// Family is the policy of a network for IPv4 or for IPv6.
+// Family holds a network's firewall settings for IPv4 or IPv6.
 type Family struct {
-	// Off leaves the family to another program: nothing of it is filtered.
+	// Off disables all filtering for the family, leaving it to another program.
 	Off  bool
 	Mode Mode
-	// Subnets are those of the network. Without one nothing of the family comes in or goes
-	// out: containers may use addresses that were not allocated to them.
+	// Subnets are the network's subnets. If there are none, all traffic of the family is blocked in both directions,
+	// because containers could use addresses that were never allocated.
 	Subnets []netip.Prefix
-	// Masquerade gives what leaves the network an address of the host, where the mode
-	// translates.
+	// Masquerade applies source NAT to traffic that leaves the network, in modes that use NAT.
 	Masquerade bool
-	// Source is that address; zero means the one of the link by which packets leave.
+	// Source is the SNAT address; zero means the address of the outgoing interface.
 	Source netip.Addr
 }
 
-// Network is the policy of a network on a bridge.
+// Network holds the firewall settings of a bridge network.
 type Network struct {
 	Bridge     string
 	IPv4, IPv6 Family
-	// Internal networks have no way in or out.
+	// Internal networks have no external connectivity in either direction.
 	Internal bool
 	// InterContainer lets the containers of the network talk to each other.
 	InterContainer bool
-	// Hairpin lets them reach each other's published ports without InterContainer, if [Network.IsolatesByRule].
+	// Hairpin lets containers reach each other's published ports even without InterContainer, if
+	// [Network.IsolatesByRule].
 	Hairpin bool
-	// Trusted are links of the host from which all is let in.
+	// Trusted lists host interfaces from which all traffic is accepted.
 	Trusted []string
 	// Loopback lets the host reach published ports by its IPv4 loopback addresses.
 	Loopback bool
-	// Guarded keeps containers from using the host's addresses as their own, and has answers
-	// of published ports leave by the uplink that the questions came in by.
+	// Guarded stops containers from spoofing the host's addresses, and routes replies from published ports through the
+	// uplink that the request arrived on.
 	Guarded bool
 }
 
-// Intents returns what the network needs, whatever is published.
+// Intents returns the network's own intents, without those of published ports.
 func (n Network) Intents() []netstate.Intent {
 	var out []netstate.Intent
 	for _, ipv6 := range []bool{false, true} {
@@ -108,13 +106,11 @@ func (n Network) IsolatesByRule() bool {
 
 func (f Family) onlyPublished() bool { return !f.Off && (f.Mode == "" || f.Mode == NAT) }
 
-// ReachedByLoopback reports whether packets with an IPv4 loopback address go over the
-// bridge, for which the kernel must route them (route_localnet). It routes none with that
-// of IPv6.
+// ReachedByLoopback reports whether packets with an IPv4 loopback address cross the bridge, which requires
+// route_localnet. The kernel never routes the IPv6 loopback address.
 func (n Network) ReachedByLoopback() bool { return n.Loopback && !n.Internal && n.IPv4.publishes() }
 
-// TurnsRound reports whether packets of a container may come back to it through its own
-// published port.
+// TurnsRound reports whether a container can reach itself through its own published port, which needs hairpin mode.
 func (n Network) TurnsRound() bool { return !n.Internal && (n.IPv4.publishes() || n.IPv6.publishes()) }
 
 func (f Family) publishes() bool { return !f.Off && len(f.Subnets) > 0 && f.Mode.Translates() }
@@ -161,7 +157,7 @@ type Port struct {
 	Addresses []netip.Addr
 }
 
-// Intents returns what prevents the container from sending with the addresses of others.
+// Intents returns the anti-spoofing intents that restrict the container to its own addresses.
 func (p Port) Intents() []netstate.Intent {
 	out := []netstate.Intent{{Kind: netstate.Bound, Link: p.Link}}
 	for _, address := range p.Addresses {
@@ -170,21 +166,20 @@ func (p Port) Intents() []netstate.Intent {
 	return out
 }
 
-// Publication is a port of a container, or several in a row, with the ports of the host
-// they are published at.
+// Publication maps a container port, or a range of them, to host ports.
 type Publication struct {
 	Protocol netstate.Protocol
-	// Host is unspecified for any address; it does not count where the mode is Routed.
+	// Host is the host address; unspecified means any. It is ignored in Routed mode.
 	Host     netip.Addr
 	HostPort uint16
 	Target   netip.Addr
 	Port     uint16
-	// Count is how many ports there are in a row, at least 1.
+	// Count is the number of consecutive ports, at least 1.
 	Count int
 }
 
-// Publish returns what a publication on the network needs. Ports mapped one to one are one
-// intent, however many there are.
+// Publish returns the intents for a publication on the network. A range with equal host and container ports needs only
+// one intent.
 func (n Network) Publish(p Publication) []netstate.Intent {
 	f := n.IPv4
 	if p.Target.Is6() {
