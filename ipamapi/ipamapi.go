@@ -1,8 +1,8 @@
-// Package ipamapi holds the names, abilities and errors of address managers in the
-// form of the 2017 API and the plugin protocol.
+// Package ipamapi defines the IPAM driver interfaces, capabilities and errors of the legacy API and the plugin
+// protocol.
 //
-// The address managers of this library fulfil cnm.IPAM instead; the interfaces
-// here are for code that was written against them.
+// This library's own IPAM drivers implement cnm.IPAM instead; these interfaces exist for code that was written against
+// them.
 package ipamapi
 
 import (
@@ -13,32 +13,31 @@ import (
 )
 
 const (
-	// DefaultIPAM names the address manager that is used unless another is named.
+	// DefaultIPAM is the name of the default IPAM driver.
 	DefaultIPAM = "default"
-	// NullIPAM names the address manager that gives no addresses.
+	// NullIPAM is the name of the IPAM driver that allocates no addresses.
 	NullIPAM = "null"
-	// PluginEndpointType is what a plugin that is an address manager says it
-	// implements.
+	// PluginEndpointType is the interface name that an IPAM plugin announces.
 	PluginEndpointType = "IpamDriver"
 	// RequestAddressType is the option that says what an address is for; its value
 	// netlabel.Gateway means the network's gateway.
 	RequestAddressType = "RequestAddressType"
-	// Prefix starts the labels of options for address managers.
+	// Prefix is the prefix of IPAM option labels.
 	Prefix = "com.docker.network"
 	// AllocSerialPrefix is the option that asks for an address which was not used lately, if its value is "true".
 	AllocSerialPrefix = Prefix + ".ipam.serial"
 )
 
-// Capability says what an address manager needs.
+// Capability describes an IPAM driver's requirements.
 type Capability struct {
 	// RequiresMACAddress asks for the MAC address, under netlabel.MacAddress, with
 	// each request for an address.
 	RequiresMACAddress bool
-	// RequiresRequestReplay asks for all requests again after a restart.
+	// RequiresRequestReplay asks for all requests to be replayed after a restart.
 	RequiresRequestReplay bool
 }
 
-// Callback is where address managers make themselves known.
+// Callback is the interface through which IPAM drivers register themselves.
 type Callback interface {
 	// GetPluginGetter returns nil if there are no plugins.
 	GetPluginGetter() config.PluginGetter
@@ -52,12 +51,12 @@ type Ipam interface {
 
 	// GetDefaultAddressSpaces returns the spaces of local and of global networks.
 	GetDefaultAddressSpaces() (string, string, error)
-	// RequestPool returns a pool's id, the pool, and what the manager adds. Empty
-	// pool and subPool leave the choice to it, v6 says of which family.
+	// RequestPool allocates a pool and returns its ID, its subnet and driver-specific data. If pool and subPool are
+	// empty, the driver chooses a subnet of the family that v6 selects.
 	RequestPool(addressSpace, pool, subPool string, options map[string]string, v6 bool) (string, *net.IPNet, map[string]string, error)
 	ReleasePool(poolID string) error
-	// RequestAddress returns an address with the pool's mask, and what the manager
-	// adds. Arguments: pool id, the address wanted or nil, options.
+	// RequestAddress allocates an address and returns it with the pool's mask and driver-specific data. Arguments: pool
+	// ID, the wanted address or nil, options.
 	RequestAddress(string, net.IP, map[string]string) (*net.IPNet, map[string]string, error)
 	// ReleaseAddress gives an address back. Arguments: pool id, address.
 	ReleaseAddress(string, net.IP) error
