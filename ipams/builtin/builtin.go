@@ -1,5 +1,5 @@
-// Package builtin lets programs of 2017 to 2021, such as managers of clusters, use the default address manager by
-// itself. A controller has one of its own.
+// Package builtin lets users of the legacy libnetwork API, such as cluster managers, use the default IPAM driver on its
+// own. A controller has its own instance.
 package builtin
 
 import (
@@ -22,8 +22,8 @@ var defaults struct {
 	pools []*ipamutils.NetworkToSplit
 }
 
-// SetDefaultIPAddressPool says where the subnets of networks on one host come from when nobody names one, for the
-// next Init; nil means what package ipamutils has.
+// SetDefaultIPAddressPool sets the ranges from which the next Init allocates subnets for local networks. Nil means the
+// defaults of package ipamutils.
 func SetDefaultIPAddressPool(addressPool []*ipamutils.NetworkToSplit) {
 	defaults.Lock()
 	defer defaults.Unlock()
@@ -60,7 +60,8 @@ func Init(ic ipamapi.Callback, l, g interface{}) error {
 	return ic.RegisterIpamDriver(ipamapi.DefaultIPAM, driver{adapter.IPAM{Manager: both}, both})
 }
 
-// supplies joins subnets that follow each other: the manager looks through all supplies for a free one.
+// supplies converts subnets into pool ranges and merges adjacent ones, because the allocator scans every range for a
+// free subnet.
 func supplies(subnets []*net.IPNet) []builtin.PoolBase {
 	var out []builtin.PoolBase
 	for _, subnet := range subnets {

@@ -15,7 +15,7 @@ import (
 	"github.com/docker/libnetwork/internal/ipams/builtin"
 )
 
-// ledgerVersion is that of the stored format. Any other is refused.
+// ledgerVersion is the version of the stored ledger format. Any other version is rejected.
 const ledgerVersion = 1
 
 // ledger lists what is allocated in one address space.
@@ -47,7 +47,7 @@ type space struct {
 	revision uint64
 }
 
-// refresh rebuilds the manager if the stored ledger is not the one that it has.
+// refresh rebuilds the in-memory allocator if the stored ledger has changed.
 func (s *space) refresh() error {
 	stored := &record{space: s}
 	if s.store != nil {
@@ -65,7 +65,7 @@ func (s *space) refresh() error {
 	fresh := ledger{Version: ledgerVersion, Pools: map[string]allocated{}}
 	if stored.Exists() {
 		if fresh, err = s.replay(manager, stored.value); err != nil {
-			// Not wrapped: its kind would read as the answer to the caller's request.
+			// Do not wrap the error: callers would mistake its kind for the result of their own request.
 			return fmt.Errorf("load address space %s: %s", s.name, err.Error())
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/docker/libnetwork/ipams/internal/adapter"
 )
 
-// driver is what Init registers.
+// driver is the IPAM driver that Init registers.
 type driver struct {
 	adapter.IPAM
 	spaces spaces
@@ -21,7 +21,7 @@ func (d driver) DumpDatabase() string { return d.spaces.local.dump() + d.spaces.
 // spaces implements cnm.IPAM over the two address spaces.
 type spaces struct{ local, global *space }
 
-// of returns the space for a name or pool ID. The local one refuses those that are unknown.
+// of returns the address space for a space name or pool ID. Unknown names go to the local space, which rejects them.
 func (m spaces) of(id string) *space {
 	if name, _, _ := strings.Cut(id, "/"); name == m.global.name {
 		return m.global
