@@ -1,4 +1,4 @@
-// Package adapter makes address managers of the library usable as those of package ipamapi.
+// Package adapter exposes the library's IPAM drivers through the legacy ipamapi.Ipam interface.
 package adapter
 
 import (
@@ -14,8 +14,8 @@ import (
 	"github.com/docker/libnetwork/types"
 )
 
-// IPAM implements ipamapi.Ipam with an address manager that is built in. Errors are those of package ipamapi
-// themselves, as programs compare them with ==.
+// IPAM implements ipamapi.Ipam with a built-in IPAM driver. It returns the errors of package ipamapi unwrapped, because
+// callers compare them with ==.
 type IPAM struct{ Manager cnm.IPAM }
 
 // GetDefaultAddressSpaces implements ipamapi.Ipam.
@@ -105,7 +105,8 @@ func (a IPAM) RequestAddress(poolID string, ip net.IP, options map[string]string
 	got, err := a.Manager.RequestAddress(context.Background(), request)
 	switch {
 	case err == nil && request.Gateway && got.Prefix.IsValid() && got.Prefix.IsSingleIP():
-		// The gateway would have the subnet for itself. Managers of clusters find out here that it is too small.
+		// The gateway would be the subnet's only address. Cluster managers rely on this error to detect a subnet that
+		// is too small.
 		if err = a.Manager.ReleaseAddress(context.Background(), poolID, got.Prefix.Addr()); err == nil {
 			err = ipamapi.ErrNoAvailableIPs
 		}
@@ -137,7 +138,7 @@ func (a IPAM) ReleaseAddress(poolID string, ip net.IP) error {
 // IsBuiltIn implements ipamapi.Ipam.
 func (IPAM) IsBuiltIn() bool { return true }
 
-// DiscoverNew implements discoverapi.Discover: other nodes do not matter to it.
+// DiscoverNew implements discoverapi.Discover. It ignores the event.
 func (IPAM) DiscoverNew(discoverapi.DiscoveryType, interface{}) error { return nil }
 
 // DiscoverDelete implements discoverapi.Discover.
