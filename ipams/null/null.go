@@ -1,4 +1,5 @@
-// Package null lets programs of 2017 to 2021 use the address manager that gives no addresses.
+// Package null registers the IPAM driver that allocates no addresses. It exists for compatibility with the legacy
+// libnetwork API.
 package null
 
 import (
@@ -7,7 +8,7 @@ import (
 	"github.com/docker/libnetwork/ipams/internal/adapter"
 )
 
-// Init registers it as ipamapi.NullIPAM. It has nothing to keep, so the stores l and g are not used.
+// Init registers the driver as ipamapi.NullIPAM. It has no state, so the stores l and g are ignored.
 func Init(ic ipamapi.Callback, l, g interface{}) error {
 	return ic.RegisterIpamDriver(ipamapi.NullIPAM, adapter.IPAM{Manager: null.New()})
 }
