@@ -1,5 +1,5 @@
-// Package remote lets programs of 2017 to 2021 use plugins as address managers: it makes those that a plugin getter
-// finds known to a registry. A controller finds its plugins itself.
+// Package remote registers the IPAM plugins found by a plugin getter as drivers in a registry. It exists for
+// compatibility with the legacy libnetwork API; a controller discovers its plugins itself.
 package remote
 
 import (
@@ -19,13 +19,12 @@ import (
 type PluginResponse interface {
 	// IsSuccess reports whether the call succeeded.
 	IsSuccess() bool
-	// GetError says what went wrong.
+	// GetError returns the error message of the response.
 	GetError() string
 }
 
-// Init registers each plugin for addresses that the plugin getter of ic has or will find. Without a plugin getter
-// there are none. One that cannot be registered is logged. Plugins keep their own accounts, so the stores l and g are
-// not used.
+// Init registers every current and future IPAM plugin of ic's plugin getter, if it has one. Registration failures are
+// logged. Plugins keep their own state, so the stores l and g are ignored.
 func Init(ic ipamapi.Callback, l, g interface{}) error {
 	getter := ic.GetPluginGetter()
 	if getter == nil {
@@ -38,7 +37,8 @@ func Init(ic ipamapi.Callback, l, g interface{}) error {
 	}
 	getter.Handle(ipamapi.PluginEndpointType, add)
 	var found []config.Plugin
-	// An engine lists those that run by this method. The other one waits for each that has a socket and does not answer.
+	// Prefer Docker's list of managed plugins: GetAllByCap waits for every plugin that has a socket but does not
+	// answer.
 	if engine, ok := getter.(interface {
 		GetAllManagedPluginsByCap(capability string) []config.Plugin
 	}); ok {
@@ -54,7 +54,7 @@ func Init(ic ipamapi.Callback, l, g interface{}) error {
 	return nil
 }
 
-// caller is config.PluginClient.
+// caller has the methods of config.PluginClient.
 type caller interface {
 	Call(method string, args, ret interface{}) error
 }
@@ -63,14 +63,14 @@ func register(ic ipamapi.Callback, name string, client caller) error {
 	m := &manager{name, client}
 	var answer api.GetCapabilityResponse
 	if err := m.call("GetCapabilities", nil, &answer); err != nil {
-		// Plugins may lack the method, which clients of plugins do not tell from other errors.
+		// GetCapabilities is optional, and plugin clients cannot tell a missing method from other errors.
 		slog.Info("the plugin does not say what it needs, so nothing is assumed", "plugin", name, "error", err)
 		return ic.RegisterIpamDriver(name, m)
 	}
 	return ic.RegisterIpamDriverWithCapabilities(name, m, answer.ToCapability())
 }
 
-// manager implements ipamapi.Ipam by the methods of a plugin.
+// manager implements ipamapi.Ipam by calling an IPAM plugin.
 type manager struct {
 	name   string
 	client caller
@@ -94,7 +94,7 @@ func (m *manager) GetDefaultAddressSpaces() (local, global string, err error) {
 	return answer.LocalDefaultAddressSpace, answer.GlobalDefaultAddressSpace, err
 }
 
-// RequestPool implements ipamapi.Ipam. A subnet that makes no sense is released again.
+// RequestPool implements ipamapi.Ipam. If the plugin returns an invalid subnet, the pool is released again.
 func (m *manager) RequestPool(addressSpace, pool, subPool string, options map[string]string, v6 bool) (string, *net.IPNet, map[string]string, error) {
 	var answer api.RequestPoolResponse
 	request := &api.RequestPoolRequest{AddressSpace: addressSpace, Pool: pool, SubPool: subPool, Options: options, V6: v6}
@@ -113,8 +113,8 @@ func (m *manager) ReleasePool(poolID string) error {
 	return m.call("ReleasePool", &api.ReleasePoolRequest{PoolID: poolID}, &api.ReleasePoolResponse{})
 }
 
-// RequestAddress implements ipamapi.Ipam. The address is nil if the plugin gives none. One that makes no sense stays
-// allocated: it cannot be named.
+// RequestAddress implements ipamapi.Ipam. The address is nil if the plugin returns none. An unparsable address stays
+// allocated, because it cannot be passed to ReleaseAddress.
 func (m *manager) RequestAddress(poolID string, ip net.IP, options map[string]string) (*net.IPNet, map[string]string, error) {
 	request := &api.RequestAddressRequest{PoolID: poolID, Options: options}
 	if ip != nil {
