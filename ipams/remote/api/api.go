@@ -1,13 +1,13 @@
-// Package api has the messages between container engines and plugins that manage addresses, for plugins written in
-// Go. Each is a JSON object of the fields' names. A call is an HTTP POST to /IpamDriver.METHOD; the types are named
-// after the methods.
+// Package api defines the messages between container engines and IPAM plugins, for plugins written in Go. Each message
+// is a JSON object keyed by field name. A call is an HTTP POST to /IpamDriver.METHOD, and the types are named after the
+// methods.
 //
-// Subnets are text in CIDR form; empty text stands for none.
+// Subnets are in CIDR form; an empty string means none.
 package api
 
 import "github.com/docker/libnetwork/ipamapi"
 
-// Response is part of each answer.
+// Response is embedded in every plugin response.
 type Response struct {
 	// Error says what went wrong; empty means that the call succeeded.
 	Error string
@@ -19,8 +19,8 @@ func (r *Response) IsSuccess() bool { return r.Error == "" }
 // GetError returns Error.
 func (r *Response) GetError() string { return r.Error }
 
-// GetCapabilityResponse answers GetCapabilities, whose request is empty. A plugin that lacks the method needs
-// neither.
+// GetCapabilityResponse is the response of GetCapabilities, whose request is empty. If a plugin lacks the method, both
+// fields are taken to be false.
 type GetCapabilityResponse struct {
 	Response
 	// RequiresMACAddress asks for the MAC address, under netlabel.MacAddress, with each request for an address.
@@ -29,7 +29,7 @@ type GetCapabilityResponse struct {
 	RequiresRequestReplay bool
 }
 
-// ToCapability returns the same in the form of package ipamapi.
+// ToCapability converts the response to an ipamapi.Capability.
 func (capRes GetCapabilityResponse) ToCapability() *ipamapi.Capability {
 	return &ipamapi.Capability{RequiresMACAddress: capRes.RequiresMACAddress, RequiresRequestReplay: capRes.RequiresRequestReplay}
 }
@@ -51,14 +51,14 @@ type RequestPoolRequest struct {
 	// SubPool is the part of Pool that addresses are to come from; empty means all of it.
 	SubPool string
 	Options map[string]string
-	// V6 says of which version of IP, if Pool does not.
+	// V6 requests an IPv6 subnet if Pool is empty.
 	V6 bool
 }
 
 // RequestPoolResponse answers RequestPoolRequest.
 type RequestPoolResponse struct {
 	Response
-	// PoolID is what the engine calls the subnet from now on.
+	// PoolID identifies the pool in later requests.
 	PoolID string
 	Pool   string
 	// Data may have the gateway, in CIDR form, under netlabel.Gateway.
@@ -74,16 +74,16 @@ type ReleasePoolResponse struct{ Response }
 // RequestAddressRequest asks for an address of a subnet.
 type RequestAddressRequest struct {
 	PoolID string
-	// Address is the one wanted, without a length; empty leaves the choice to the plugin.
+	// Address is the wanted address, without a prefix length. If it is empty, the plugin chooses.
 	Address string
-	// Options say under ipamapi.RequestAddressType if the address is for the gateway.
+	// Options marks a request for the gateway's address with the key ipamapi.RequestAddressType.
 	Options map[string]string
 }
 
 // RequestAddressResponse answers RequestAddressRequest.
 type RequestAddressResponse struct {
 	Response
-	// Address has the length of the subnet.
+	// Address is the allocated address in CIDR form, with the subnet's prefix length.
 	Address string
 	Data    map[string]string
 }
