@@ -13,7 +13,7 @@ import (
 
 // Options configure New.
 type Options struct {
-	// Node names this host, which holds what it allocates. It is required.
+	// Node identifies this host as the owner of its allocations. It is required.
 	Node string
 	// Log may be nil.
 	Log *slog.Logger
@@ -23,7 +23,7 @@ type allocator interface {
 	cnm.IPAM
 	// ReleaseNode releases all that a node holds.
 	ReleaseNode(ctx context.Context, node string) error
-	// Sweep releases what this node claimed before it started and has not requested since.
+	// Sweep releases the claims that this node made before it started and has not requested again since.
 	Sweep(ctx context.Context) error
 }
 
