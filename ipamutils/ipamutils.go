@@ -1,6 +1,5 @@
-// Package ipamutils has the subnets that networks get when nobody names one: those of networks on
-// one host, and those of networks that several hosts share. It is for programs that were written
-// for the library of 2017 to 2021; a controller gets its own by config.OptionDefaultAddressPools.
+// Package ipamutils holds the default subnets for local and global networks that specify none. It exists for
+// compatibility with the legacy libnetwork API; configure a controller with config.OptionDefaultAddressPools instead.
 package ipamutils
 
 import (
@@ -13,11 +12,11 @@ import (
 	"github.com/docker/libnetwork/types"
 )
 
-// NetworkToSplit is a supply of subnets of one size.
+// NetworkToSplit is an address range that is divided into subnets of equal size.
 type NetworkToSplit struct {
-	// Base is what the subnets are cut from, in CIDR form, such as "10.10.0.0/16".
+	// Base is the address range in CIDR form, such as "10.10.0.0/16".
 	Base string `json:"base"`
-	// Size is the length of each subnet's prefix in bits, such as 24: not less than that of Base.
+	// Size is the prefix length of each subnet, such as 24. It must not be shorter than Base's.
 	Size int `json:"size"`
 }
 
@@ -30,24 +29,25 @@ var predefinedLocal = mustSplit([]*NetworkToSplit{
 	{"192.168.0.0/16", 20},
 })
 
-// PredefinedBroadNetworks is what PredefinedLocalScopeDefaultNetworks was called in 2017.
+// PredefinedBroadNetworks is the former name of PredefinedLocalScopeDefaultNetworks.
 var PredefinedBroadNetworks = PredefinedLocalScopeDefaultNetworks
 
-// predefinedGlobal makes the subnets for networks that several hosts share when they are first asked for: there
-// are 65,536, which would cost each start of each program some milliseconds and 4 MiB.
+// predefinedGlobal builds the default global subnets on first use. There are 65,536 of them, which would otherwise add
+// milliseconds and 4 MiB to every program's start.
 var predefinedGlobal = sync.OnceValue(func() []*net.IPNet { return mustSplit([]*NetworkToSplit{{"10.0.0.0/8", 24}}) })
 
-// chosenGlobal is nil for the default. mu guards it and PredefinedLocalScopeDefaultNetworks.
+// chosenGlobal holds the configured global subnets; nil means the default. mu guards it and
+// PredefinedLocalScopeDefaultNetworks.
 var (
 	mu           sync.RWMutex
 	chosenGlobal []*net.IPNet
 )
 
-// InitNetworks does nothing: the subnets are there from the start. Programs of 2017 call it.
+// InitNetworks does nothing, because the subnets need no initialization. It exists for legacy callers.
 func InitNetworks() {}
 
-// GetLocalScopeDefaultNetworks returns the subnets for networks on one host, in the order in which they
-// are given out. The slice is the caller's; the subnets in it are not to be changed.
+// GetLocalScopeDefaultNetworks returns the default subnets for local networks, in allocation order. The caller may
+// modify the slice, but not the subnets in it.
 func GetLocalScopeDefaultNetworks() []*net.IPNet {
 	mu.RLock()
 	defer mu.RUnlock()
@@ -65,8 +65,8 @@ func GetGlobalScopeDefaultNetworks() []*net.IPNet {
 	return slices.Clone(predefinedGlobal())
 }
 
-// ConfigLocalScopeDefaultNetworks replaces the subnets for networks on one host; an empty list brings the first
-// ones back. A supply that cannot be cut is a types.BadRequestError, and changes nothing.
+// ConfigLocalScopeDefaultNetworks replaces the default subnets for local networks; an empty list restores the built-in
+// ones. An invalid range returns a types.BadRequestError and changes nothing.
 func ConfigLocalScopeDefaultNetworks(defaultAddressPool []*NetworkToSplit) error {
 	return configure(&PredefinedLocalScopeDefaultNetworks, predefinedLocal, defaultAddressPool)
 }
@@ -89,10 +89,11 @@ func configure(chosen *[]*net.IPNet, fallback []*net.IPNet, supplies []*NetworkT
 	return nil
 }
 
-// mostSubnets bounds what a list of supplies may be cut into: a subnet takes some 60 bytes here.
+// mostSubnets limits the number of subnets that a list of ranges may be split into. Each takes about 60 bytes of
+// memory.
 const mostSubnets = 1 << 20
 
-// split cuts the supplies, in their order.
+// split divides the address ranges into subnets, in order.
 func split(supplies []*NetworkToSplit) ([]*net.IPNet, error) {
 	var out []*net.IPNet
 	for _, supply := range supplies {
@@ -116,7 +117,8 @@ func split(supplies []*NetworkToSplit) ([]*net.IPNet, error) {
 	return out, nil
 }
 
-// cut returns the subnets of one supply. They share their memory, as there are 65,536 of the global ones.
+// cut divides base into subnets of prefix length size. They share backing arrays, because there are 65,536 global
+// subnets.
 func cut(base netip.Prefix, size int) []*net.IPNet {
 	count, width := 1<<(size-base.Bits()), base.Addr().BitLen()/8
 	out, subnets, addresses := make([]*net.IPNet, count), make([]net.IPNet, count), make([]byte, 0, count*width)
@@ -131,7 +133,7 @@ func cut(base netip.Prefix, size int) []*net.IPNet {
 	return out
 }
 
-// step makes an address that of the next subnet of a size.
+// step advances address in place to the next subnet of prefix length size.
 func step(address []byte, size int) {
 	if size == 0 {
 		return
