@@ -7,7 +7,7 @@ import (
 	"strconv"
 )
 
-// ChainInfo is a chain for the rules of containers.
+// ChainInfo identifies an iptables chain for container rules.
 type ChainInfo struct {
 	Name  string
 	Table Table
@@ -16,7 +16,7 @@ type ChainInfo struct {
 	IPTable     IPTable
 }
 
-// NewChain returns a chain, which is made if there is none. An empty table is Filter.
+// NewChain returns the named chain, creating it if it does not exist. An empty table means Filter.
 func (iptable IPTable) NewChain(name string, table Table, hairpinMode bool) (*ChainInfo, error) {
 	c := &ChainInfo{Name: name, Table: orFilter(table), HairpinMode: hairpinMode, IPTable: iptable}
 	if name == "" {
@@ -30,14 +30,14 @@ func (iptable IPTable) NewChain(name string, table Table, hairpinMode bool) (*Ch
 	return c, nil
 }
 
-// jump is a rule that leads to a chain.
+// jump is a rule, in the given chain, that jumps to another chain.
 type jump struct {
 	chain string
 	rule  []string
 }
 
-// jumps returns those that lead to a chain, which depend on its table: what is for an address of the host, or what is
-// for a bridge.
+// jumps returns the rules that jump to c. In the nat table they match packets for the host's addresses, and in the
+// filter table packets for the bridge.
 func (c *ChainInfo) jumps(bridgeName string, hairpinMode bool) []jump {
 	if c.Table == Nat {
 		local := []string{"-m", "addrtype", "--dst-type", "LOCAL", "-j", c.Name}
@@ -53,8 +53,8 @@ func (c *ChainInfo) jumps(bridgeName string, hairpinMode bool) []jump {
 	}
 }
 
-// ProgramChain has packets for the containers of a bridge go through a chain of table Nat or Filter, or no more
-// unless enable.
+// ProgramChain adds or, if enable is false, removes the rules that send a bridge's container traffic through a chain in
+// the Nat or Filter table.
 func (iptable IPTable) ProgramChain(c *ChainInfo, bridgeName string, hairpinMode, enable bool) error {
 	if c.Name == "" {
 		return errors.New("program chain: it has no name")
@@ -101,8 +101,8 @@ func (c *ChainInfo) Remove() error {
 	return nil
 }
 
-// Forward adds or deletes the rules by which a port of the host leads to a container: in table Nat and in Filter, in
-// chains of this name. An unspecified ip means all addresses of the host.
+// Forward adds or deletes the rules that forward a host port to a container, in the chains with c's name in the Nat and
+// Filter tables. An unspecified ip means all host addresses.
 func (c *ChainInfo) Forward(action Action, ip net.IP, port int, proto, destAddr string, destPort int, bridgeName string) error {
 	host := ip.String()
 	if len(ip) == 0 || ip.IsUnspecified() {
@@ -122,7 +122,7 @@ func (c *ChainInfo) Forward(action Action, ip net.IP, port int, proto, destAddr 
 	}{
 		{Nat, jump{c.Name, translate}},
 		{Filter, jump{c.Name, []string{"!", "-i", bridgeName, "-o", bridgeName, "-p", proto, "-d", destAddr, "--dport", to, "-j", "ACCEPT"}}},
-		// A container that reaches itself by the host's address must see another one as the sender.
+		// Hairpin NAT: masquerade a container that connects to itself through the host's address.
 		{Nat, jump{"POSTROUTING", []string{"-p", proto, "-s", destAddr, "-d", destAddr, "--dport", to, "-j", "MASQUERADE"}}},
 	} {
 		if err := c.IPTable.ProgramRule(r.table, r.chain, action, r.rule); err != nil {
@@ -132,8 +132,7 @@ func (c *ChainInfo) Forward(action Action, ip net.IP, port int, proto, destAddr 
 	return nil
 }
 
-// Link adds or deletes the rules by which a container reaches a port of another one on the same bridge: ip1 that of
-// ip2.
+// Link adds or deletes the rules that let the container at ip1 reach a port of the container at ip2 on the same bridge.
 func (c *ChainInfo) Link(action Action, ip1, ip2 net.IP, port int, proto string, bridgeName string) error {
 	for _, way := range []struct {
 		from, to net.IP

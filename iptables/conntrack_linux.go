@@ -9,17 +9,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ErrConntrackNotConfigurable is the error if the kernel's list of connections cannot be changed.
+// ErrConntrackNotConfigurable is returned if the kernel's conntrack table cannot be modified.
 var ErrConntrackNotConfigurable = errors.New("conntrack is not available")
 
-// IsConntrackProgrammable reports whether the kernel's list of connections can be changed by these sockets, which
-// must be for NETLINK_NETFILTER.
+// IsConntrackProgrammable reports whether nlh can modify the conntrack table, which requires a NETLINK_NETFILTER
+// socket.
 func IsConntrackProgrammable(nlh *netlink.Handle) bool {
 	return nlh != nil && nlh.SupportsNetlinkFamily(unix.NETLINK_NETFILTER)
 }
 
-// DeleteConntrackEntries has the kernel forget the connections of some addresses, which are on either side and may be
-// translated. It returns how many there were, of IPv4 and of IPv6.
+// DeleteConntrackEntries deletes the conntrack entries that have one of the addresses as source or destination, before
+// or after NAT. It returns the number of IPv4 and IPv6 entries deleted.
 func DeleteConntrackEntries(nlh *netlink.Handle, ipv4List []net.IP, ipv6List []net.IP) (uint, uint, error) {
 	if !IsConntrackProgrammable(nlh) {
 		return 0, 0, ErrConntrackNotConfigurable
@@ -43,7 +43,7 @@ func forget(nlh *netlink.Handle, family netlink.InetFamily, addresses []net.IP) 
 	return count, nil
 }
 
-// touches finds the connections of an address.
+// touches is a conntrack filter that matches the entries involving an address.
 type touches struct{ address net.IP }
 
 // MatchConntrackFlow implements netlink.CustomConntrackFilter.

@@ -9,28 +9,28 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/firewalld"
 )
 
-// IPV names a program by the words of firewalld.
+// IPV is firewalld's name for a rule family, which selects iptables, ip6tables or ebtables.
 type IPV string
 
-// Programs.
+// Rule families.
 const (
-	// Iptables is the one for IPv4.
+	// Iptables selects iptables, for IPv4.
 	Iptables IPV = "ipv4"
-	// IP6Tables is the one for IPv6.
+	// IP6Tables selects ip6tables, for IPv6.
 	IP6Tables IPV = "ipv6"
-	// Ebtables is the one for Ethernet.
+	// Ebtables selects ebtables, for Ethernet.
 	Ebtables IPV = "eb"
 )
 
-// daemon is firewalld, once FirewalldInit has found it.
+// daemon holds the firewalld client, set by FirewalldInit, and the OnReloaded callbacks.
 var daemon struct {
 	sync.Mutex
 	client    *firewalld.Client
 	callbacks []func()
 }
 
-// FirewalldInit looks for firewalld, and follows it for OnReloaded; it is no error if there is none. A firewalld that
-// does not answer, or refuses, is one.
+// FirewalldInit connects to firewalld and watches it for OnReloaded. It is not an error if firewalld is not running,
+// but it is if firewalld does not answer or refuses the connection.
 func FirewalldInit() error {
 	daemon.Lock()
 	defer daemon.Unlock()
@@ -55,15 +55,15 @@ func FirewalldInit() error {
 	return nil
 }
 
-// OnReloaded has a function called each time after firewalld has started or read its configuration anew: it may have
-// removed rules that are not its own. It needs FirewalldInit.
+// OnReloaded registers a callback to run whenever firewalld starts or reloads, which may flush other programs' rules.
+// It requires FirewalldInit.
 func OnReloaded(callback func()) {
 	daemon.Lock()
 	defer daemon.Unlock()
 	daemon.callbacks = append(daemon.callbacks, callback)
 }
 
-// zone calls a function of firewalld; without FirewalldInit there is nothing to do.
+// zone calls do with the firewalld client. It does nothing before FirewalldInit.
 func zone(do func(*firewalld.Client) error) error {
 	daemon.Lock()
 	client := daemon.client
@@ -74,18 +74,18 @@ func zone(do func(*firewalld.Client) error) error {
 	return do(client)
 }
 
-// AddInterfaceFirewalld has firewalld let pass what goes to and from a bridge. Without firewalld there is nothing to
-// do.
+// AddInterfaceFirewalld tells firewalld to allow traffic to and from a bridge. It does nothing without firewalld.
 func AddInterfaceFirewalld(intf string) error {
 	return zone(func(c *firewalld.Client) error { return c.Add(context.Background(), intf) })
 }
 
-// DelInterfaceFirewalld takes that back.
+// DelInterfaceFirewalld undoes AddInterfaceFirewalld.
 func DelInterfaceFirewalld(intf string) error {
 	return zone(func(c *firewalld.Client) error { return c.Remove(context.Background(), intf) })
 }
 
-// Passthrough runs a program as IPTable.Raw does. firewalld does not do it, as it did in 2017: it has given that up.
+// Passthrough runs iptables or ip6tables directly, like IPTable.Raw. Unlike the legacy library it does not go through
+// firewalld, which has deprecated that interface.
 func Passthrough(ipv IPV, args ...string) ([]byte, error) {
 	switch ipv {
 	case Iptables:

@@ -8,40 +8,40 @@ import (
 	"strings"
 )
 
-// Action is what is done with a rule.
+// Action is the iptables flag that adds or deletes a rule.
 type Action string
 
 // Actions.
 const (
 	// Append adds a rule at the end of its chain.
 	Append Action = "-A"
-	// Delete removes it.
+	// Delete removes a rule from its chain.
 	Delete Action = "-D"
-	// Insert adds it at the beginning.
+	// Insert adds a rule at the start of its chain.
 	Insert Action = "-I"
 )
 
-// Policy is what happens to packets that no rule of a chain decides about.
+// Policy is a chain's default verdict, for packets that match no rule.
 type Policy string
 
 // Policies.
 const (
-	// Drop discards them.
+	// Drop discards the packet.
 	Drop Policy = "DROP"
-	// Accept lets them pass.
+	// Accept lets the packet pass.
 	Accept Policy = "ACCEPT"
 )
 
-// Table is a table of the packet filter.
+// Table is the name of an iptables table.
 type Table string
 
-// Tables.
+// Names of the iptables tables.
 const (
-	// Nat translates addresses.
+	// Nat is the table for address translation.
 	Nat Table = "nat"
-	// Filter lets packets pass or not.
+	// Filter is the table that accepts or drops packets.
 	Filter Table = "filter"
-	// Mangle changes packets.
+	// Mangle is the table that modifies packets.
 	Mangle Table = "mangle"
 )
 
@@ -50,19 +50,19 @@ type IPVersion string
 
 // Versions of IP.
 const (
-	// IPv4 is that of the program iptables.
+	// IPv4 selects iptables.
 	IPv4 IPVersion = "IPV4"
-	// IPv6 is that of the program ip6tables.
+	// IPv6 selects ip6tables.
 	IPv6 IPVersion = "IPV6"
 )
 
-// ErrIptablesNotFound is the error if the program is not installed.
+// ErrIptablesNotFound is returned if the iptables executable is not installed.
 var ErrIptablesNotFound = errors.New("iptables not found: install it")
 
 // ChainError is the error for a chain that cannot be changed.
 type ChainError struct {
 	Chain string
-	// Output is what the program said.
+	// Output is the output of the failed iptables command.
 	Output []byte
 }
 
@@ -71,10 +71,10 @@ func (e ChainError) Error() string {
 	return fmt.Sprintf("chain %s: %s", e.Chain, strings.TrimSpace(string(e.Output)))
 }
 
-// IPTable runs the program for a version of IP; the zero value is for IPv4.
+// IPTable runs iptables or ip6tables, depending on Version. The zero value is for IPv4.
 type IPTable struct{ Version IPVersion }
 
-// GetIptable returns the one for a version of IP.
+// GetIptable returns the IPTable for an IP version.
 func GetIptable(version IPVersion) *IPTable { return &IPTable{Version: version} }
 
 func (iptable IPTable) program() string {
@@ -92,7 +92,7 @@ func (iptable IPTable) LoopbackByVersion() string {
 	return "127.0.0.0/8"
 }
 
-// Raw runs the program and returns what it says. It waits while another program changes the filter.
+// Raw runs iptables with args and returns its combined output. It waits for the xtables lock.
 func (iptable IPTable) Raw(args ...string) ([]byte, error) {
 	path, err := exec.LookPath(iptable.program())
 	if err != nil {
@@ -105,7 +105,7 @@ func (iptable IPTable) Raw(args ...string) ([]byte, error) {
 	return output, nil
 }
 
-// RawCombinedOutput is Raw where the program is to say nothing: it is an error if it does.
+// RawCombinedOutput is like Raw, but treats any output as an error.
 func (iptable IPTable) RawCombinedOutput(args ...string) error {
 	output, err := iptable.Raw(args...)
 	if err == nil && len(output) > 0 {
@@ -114,7 +114,7 @@ func (iptable IPTable) RawCombinedOutput(args ...string) error {
 	return err
 }
 
-// RawCombinedOutputNative is RawCombinedOutput: firewalld is not asked in any case.
+// RawCombinedOutputNative is the same as RawCombinedOutput, because neither goes through firewalld.
 func (iptable IPTable) RawCombinedOutputNative(args ...string) error {
 	return iptable.RawCombinedOutput(args...)
 }
@@ -125,7 +125,7 @@ func (iptable IPTable) Exists(table Table, chain string, rule ...string) bool {
 	return err == nil
 }
 
-// ExistsNative is Exists: firewalld is not asked in any case.
+// ExistsNative is the same as Exists, because neither goes through firewalld.
 func (iptable IPTable) ExistsNative(table Table, chain string, rule ...string) bool {
 	return iptable.Exists(table, chain, rule...)
 }
@@ -143,7 +143,8 @@ func (iptable IPTable) ExistChain(chain string, table Table) bool {
 	return err == nil
 }
 
-// ProgramRule adds a rule unless the chain has it, and deletes it if the chain has it.
+// ProgramRule applies action to a rule idempotently: it adds the rule only if it is missing, and deletes it only if it
+// exists.
 func (iptable IPTable) ProgramRule(table Table, chain string, action Action, args []string) error {
 	if iptable.Exists(table, chain, args...) != (action == Delete) {
 		return nil
@@ -151,12 +152,12 @@ func (iptable IPTable) ProgramRule(table Table, chain string, action Action, arg
 	return iptable.RawCombinedOutput(slices.Concat([]string{"-t", string(orFilter(table)), string(action), chain}, args)...)
 }
 
-// SetDefaultPolicy sets the policy of a chain that the kernel has by itself, such as FORWARD.
+// SetDefaultPolicy sets the policy of a built-in chain, such as FORWARD.
 func (iptable IPTable) SetDefaultPolicy(table Table, chain string, policy Policy) error {
 	return iptable.RawCombinedOutput("-t", string(orFilter(table)), "-P", chain, string(policy))
 }
 
-// AddReturnRule ends a chain of table Filter with a rule that returns to the one before, if it has none.
+// AddReturnRule appends a RETURN rule to a chain in the Filter table, unless it already has one.
 func (iptable IPTable) AddReturnRule(chain string) error {
 	return iptable.ProgramRule(Filter, chain, Append, []string{"-j", "RETURN"})
 }
@@ -170,7 +171,7 @@ func (iptable IPTable) EnsureJumpRule(fromChain, toChain string) error {
 	return iptable.ProgramRule(Filter, fromChain, Insert, jump)
 }
 
-// The functions of 2017, which are for IPv4.
+// The remaining functions are the legacy IPv4 shorthands.
 
 // Raw is IPTable.Raw for IPv4.
 func Raw(args ...string) ([]byte, error) { return IPTable{}.Raw(args...) }
@@ -204,7 +205,7 @@ func SetDefaultPolicy(table Table, chain string, policy Policy) error {
 	return IPTable{}.SetDefaultPolicy(table, chain, policy)
 }
 
-// GetVersion returns the version of the program iptables, as 1, 8 and 9.
+// GetVersion returns the version of the iptables executable, such as 1, 8, 9 for v1.8.9.
 func GetVersion() (major, minor, micro int, err error) {
 	output, err := Raw("--version")
 	if err != nil {
