@@ -1,3 +1,3 @@
-// Package ipvs is github.com/moby/ipvs, which was here until 2020: the kernel's load balancer for Linux. New programs
-// import it from there.
+// Package ipvs re-exports github.com/moby/ipvs, the client for Linux's IP Virtual Server, which lived at this import
+// path until 2020. New programs should import it directly.
 package ipvs

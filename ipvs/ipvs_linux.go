@@ -2,15 +2,15 @@ package ipvs
 
 import "github.com/moby/ipvs"
 
-// The types of the module, which also has more of each.
+// Aliases of the types in github.com/moby/ipvs.
 type (
 	// Handle talks to the load balancer of one network namespace.
 	Handle = ipvs.Handle
-	// Service is an address and port, or a mark of packets, that clients use.
+	// Service is a virtual service, identified by an address and port or by a firewall mark.
 	Service = ipvs.Service
 	// Destination is one of the servers behind a Service.
 	Destination = ipvs.Destination
-	// SvcStats counts what a Service or Destination has carried.
+	// SvcStats holds the traffic counters of a Service or Destination.
 	SvcStats = ipvs.SvcStats
 	// DstStats is SvcStats for a Destination.
 	DstStats = ipvs.DstStats
@@ -18,17 +18,17 @@ type (
 	Config = ipvs.Config
 )
 
-// How packets reach a server: values of Destination.ConnectionFlags.
+// Forwarding methods: values of Destination.ConnectionFlags.
 const (
-	// ConnectionFlagFwdMask has the bits of all of them.
+	// ConnectionFlagFwdMask masks the forwarding method bits.
 	ConnectionFlagFwdMask = ipvs.ConnectionFlagFwdMask
-	// ConnectionFlagMasq translates addresses.
+	// ConnectionFlagMasq forwards with NAT.
 	ConnectionFlagMasq = ipvs.ConnectionFlagMasq
 	// ConnectionFlagLocalNode is for a server on the same machine.
 	ConnectionFlagLocalNode = ipvs.ConnectionFlagLocalNode
-	// ConnectionFlagTunnel sends them in a tunnel of IP in IP.
+	// ConnectionFlagTunnel forwards through an IP-in-IP tunnel.
 	ConnectionFlagTunnel = ipvs.ConnectionFlagTunnel
-	// ConnectionFlagDirectRoute sends them to the server's MAC address as they are.
+	// ConnectionFlagDirectRoute forwards packets unchanged to the server's MAC address.
 	ConnectionFlagDirectRoute = ipvs.ConnectionFlagDirectRoute
 )
 
@@ -48,15 +48,15 @@ const (
 	ConnFwdBypass = ipvs.ConnFwdBypass
 )
 
-// How servers are chosen: values of Service.SchedName.
+// Scheduling algorithms: values of Service.SchedName.
 const (
-	// RoundRobin takes one after the other.
+	// RoundRobin picks the servers in turn.
 	RoundRobin = ipvs.RoundRobin
-	// LeastConnection takes the one with the fewest connections.
+	// LeastConnection picks the server with the fewest connections.
 	LeastConnection = ipvs.LeastConnection
-	// DestinationHashing takes always the same for an address that packets go to.
+	// DestinationHashing picks the server by a hash of the destination address.
 	DestinationHashing = ipvs.DestinationHashing
-	// SourceHashing takes always the same for a client's address.
+	// SourceHashing picks the server by a hash of the client's address.
 	SourceHashing = ipvs.SourceHashing
 	// WeightedRoundRobin is RoundRobin in proportion to Destination.Weight.
 	WeightedRoundRobin = ipvs.WeightedRoundRobin
