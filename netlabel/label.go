@@ -1,8 +1,8 @@
-// Package netlabel names the labels under which options of networks, endpoints and
-// sandboxes travel, between callers, the library and plugins.
+// Package netlabel defines the labels that identify options of networks, endpoints and sandboxes between callers, the
+// library and plugins.
 //
-// A constant says what its value is. The same names serve as keys of a map, with
-// values of Go types, and in text of the form "key=value".
+// Each constant's comment describes its value. Labels are used both as map keys, with values of Go types, and in text
+// of the form "key=value".
 package netlabel
 
 import "strings"
@@ -18,7 +18,7 @@ const (
 	DriverPrivatePrefix = DriverPrefix + ".private"
 )
 
-// Labels known since 2017.
+// Labels of the original 2017 API.
 const (
 	// GenericData holds a driver's own options: a map by name, or the driver's struct.
 	GenericData = Prefix + ".generic"
@@ -45,10 +45,9 @@ const (
 	// Gateway holds a gateway's address; it is also what the value of
 	// ipamapi.RequestAddressType says.
 	Gateway = Prefix + ".gateway"
-	// Internal says whether a network has no way out; a bool, false if absent.
+	// Internal says whether a network has no external connectivity; a bool, false if absent.
 	Internal = Prefix + ".internal"
-	// ContainerIfacePrefix holds the start of interface names in sandboxes; absent
-	// means "eth".
+	// ContainerIfacePrefix holds the prefix of interface names in sandboxes; absent means "eth".
 	ContainerIfacePrefix = Prefix + ".container_iface_prefix"
 )
 
@@ -56,33 +55,31 @@ const (
 const (
 	// EnableIPv4 says whether a network has IPv4; a bool, true if absent.
 	EnableIPv4 = Prefix + ".enable_ipv4"
-	// EndpointName holds an endpoint's name, for address managers.
+	// EndpointName holds an endpoint's name, for IPAM drivers.
 	EndpointName = Prefix + ".endpoint.name"
 	// Ifname holds the exact name of the interface in the sandbox.
 	Ifname = Prefix + ".endpoint.ifname"
 	// EndpointSysctls holds settings of the interface, as in
 	// "net.ipv4.conf.IFNAME.log_martians=1,net.ipv6.conf.IFNAME.mtu=1400".
 	EndpointSysctls = Prefix + ".endpoint.sysctls"
-	// EndpointIngress holds how fast a container may receive by an endpoint, in bits per
-	// second with k, M or G behind them, as in "10M"; absent means as fast as it can.
+	// EndpointIngress limits the rate at which a container receives through an endpoint, in bits per second with an
+	// optional suffix k, M or G, as in "10M". Absent means no limit.
 	EndpointIngress = Prefix + ".endpoint.bandwidth.ingress"
-	// EndpointIngressBurst holds how many bits may come at once; absent means what comes
-	// in 10 ms, and at least 128 kibibits.
+	// EndpointIngressBurst holds the burst size of EndpointIngress in bits. Absent means 10 ms of traffic, and at least
+	// 128 kibibits.
 	EndpointIngressBurst = EndpointIngress + ".burst"
-	// EndpointEgress is EndpointIngress for what the container sends.
+	// EndpointEgress is like EndpointIngress, for traffic that the container sends.
 	EndpointEgress = Prefix + ".endpoint.bandwidth.egress"
-	// EndpointEgressBurst is EndpointIngressBurst for what the container sends.
+	// EndpointEgressBurst is like EndpointIngressBurst, for traffic that the container sends.
 	EndpointEgressBurst = EndpointEgress + ".burst"
 	// AdvertiseAddrNMsgs holds how many unsolicited ARP and neighbour messages announce
 	// a new address: 0 to 3; absent means 3.
 	AdvertiseAddrNMsgs = Prefix + ".advertise_addr_nmsgs"
-	// AdvertiseAddrIntervalMs holds the milliseconds between them: 100 to 2000;
-	// absent means 1000.
+	// AdvertiseAddrIntervalMs holds the milliseconds between address announcements: 100 to 2000; absent means 1000.
 	AdvertiseAddrIntervalMs = Prefix + ".advertise_addr_ms"
-	// HostIPv4 holds the source address of outgoing traffic; absent leaves the
-	// choice to the host.
+	// HostIPv4 holds the source address of outgoing traffic. If it is absent, the host chooses one.
 	HostIPv4 = Prefix + ".host_ipv4"
-	// HostIP is what HostIPv4 was called in 2021.
+	// HostIP is the former name of HostIPv4.
 	HostIP = HostIPv4
 	// HostIPv6 is HostIPv4 for IPv6.
 	HostIPv6 = Prefix + ".host_ipv6"
@@ -95,8 +92,7 @@ const (
 const (
 	// BridgePrefix starts the labels of the bridge driver.
 	BridgePrefix = Prefix + ".bridge"
-	// BridgeName holds the bridge's interface name; absent means "br-" and the
-	// start of the network's id.
+	// BridgeName holds the bridge's interface name. The default is "br-" followed by the start of the network's ID.
 	BridgeName = BridgePrefix + ".name"
 	// BridgeEnableIPMasquerade says whether outgoing traffic gets the host's
 	// address; a bool, true if absent.
@@ -122,12 +118,12 @@ const (
 	BridgeTrustedHostInterfaces = BridgePrefix + ".trusted_host_interfaces"
 )
 
-// MacvlanHostShim says that the host gets a link and an address of its own in a macvlan
-// network, so that it and the containers can talk; a bool, false if absent.
+// MacvlanHostShim gives the host its own interface and address in a macvlan network, so that the host and the
+// containers can reach each other; a bool, false if absent.
 const MacvlanHostShim = Prefix + ".macvlan.host_shim"
 
-// Labels of the store of each scope. They are variables for the sake of callers of
-// 2017; they must not be changed.
+// Labels for the store settings of each scope. They are variables only for compatibility with legacy callers; do not
+// change them.
 var (
 	GlobalKVProvider       = MakeKVProvider("global")
 	GlobalKVProviderURL    = MakeKVProviderURL("global")
@@ -153,13 +149,13 @@ func MakeKVProviderConfig(scope string) string {
 // MakeKVClient returns the label for an open client of a scope's store.
 func MakeKVClient(scope string) string { return DriverPrivatePrefix + scope + "kv.client" }
 
-// Key returns what stands before the first '=' of label, or all of it.
+// Key returns the part of label before the first '=', or all of it.
 func Key(label string) (key string) {
 	key, _ = KeyValue(label)
 	return key
 }
 
-// Value returns what stands behind the first '=' of label, or "".
+// Value returns the part of label after the first '=', or "".
 func Value(label string) (value string) {
 	_, value = KeyValue(label)
 	return value
