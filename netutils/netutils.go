@@ -1,5 +1,5 @@
-// Package netutils has small functions about addresses, names and the host's networks, for programs that were written
-// for the library of 2017 to 2021.
+// Package netutils provides helpers for addresses, interface names and the host's networks. It exists for compatibility
+// with the legacy libnetwork API.
 package netutils
 
 import (
@@ -20,15 +20,15 @@ import (
 )
 
 var (
-	// ErrNetworkOverlapsWithNameservers is the error for a subnet that a name server of the host is in.
+	// ErrNetworkOverlapsWithNameservers is returned for a subnet that contains one of the host's DNS servers.
 	ErrNetworkOverlapsWithNameservers = errors.New("requested network overlaps with nameserver")
-	// ErrNetworkOverlaps is the error for a subnet that the host reaches by one of its links.
+	// ErrNetworkOverlaps is returned for a subnet that overlaps one of the host's routes.
 	ErrNetworkOverlaps = errors.New("requested network overlaps with existing network")
-	// ErrNoDefaultRoute is the error of programs that look for a default route.
+	// ErrNoDefaultRoute reports a missing default route. It exists for legacy callers.
 	ErrNoDefaultRoute = errors.New("no default route")
 )
 
-// prefix reads a subnet; a nil one, or one whose mask has gaps, is not valid.
+// prefix converts a subnet to a netip.Prefix. The result is invalid for nil or a non-contiguous mask.
 func prefix(subnet *net.IPNet) netip.Prefix {
 	if subnet == nil {
 		return netip.Prefix{}
@@ -44,13 +44,13 @@ func prefix(subnet *net.IPNet) netip.Prefix {
 	return netip.PrefixFrom(address, ones).Masked()
 }
 
-// NetworkOverlaps reports whether two subnets have an address in common. What is no subnet overlaps none.
+// NetworkOverlaps reports whether two subnets have an address in common. An invalid subnet overlaps nothing.
 func NetworkOverlaps(netX *net.IPNet, netY *net.IPNet) bool {
 	return prefix(netX).Overlaps(prefix(netY))
 }
 
-// NetworkRange returns the lowest and the highest address of a subnet, which are the network's and the broadcast
-// address in IPv4. Both are nil for what is no subnet.
+// NetworkRange returns the first and last address of a subnet: for IPv4, the network and broadcast addresses. Both are
+// nil for an invalid subnet.
 func NetworkRange(network *net.IPNet) (net.IP, net.IP) {
 	p := prefix(network)
 	if !p.IsValid() {
@@ -63,8 +63,8 @@ func NetworkRange(network *net.IPNet) (net.IP, net.IP) {
 	return first, last
 }
 
-// CheckNameserverOverlaps returns ErrNetworkOverlapsWithNameservers if a name server is in the subnet. They are in
-// the form of resolvconf.GetNameserversAsCIDR.
+// CheckNameserverOverlaps returns ErrNetworkOverlapsWithNameservers if toCheck contains one of the name servers, given
+// in the form that resolvconf.GetNameserversAsCIDR returns.
 func CheckNameserverOverlaps(nameservers []string, toCheck *net.IPNet) error {
 	for _, text := range nameservers {
 		_, server, err := net.ParseCIDR(text)
@@ -79,7 +79,7 @@ func CheckNameserverOverlaps(nameservers []string, toCheck *net.IPNet) error {
 }
 
 // CheckRouteOverlaps returns ErrNetworkOverlaps if the host has a route into the subnet, other than a default route.
-// Systems other than Linux are not asked for theirs.
+// Routes are checked only on Linux.
 func CheckRouteOverlaps(toCheck *net.IPNet) error {
 	destinations, err := destinations()
 	if err != nil {
@@ -93,8 +93,7 @@ func CheckRouteOverlaps(toCheck *net.IPNet) error {
 	return nil
 }
 
-// FindAvailableNetwork returns the first of the subnets that neither a name server of the host is in nor a route
-// leads to.
+// FindAvailableNetwork returns the first subnet in list that overlaps neither the host's DNS servers nor its routes.
 func FindAvailableNetwork(list []*net.IPNet) (*net.IPNet, error) {
 	var servers []string
 	if file, err := resolvconf.Get(); err == nil { // without the file there are no name servers
@@ -114,7 +113,7 @@ func FindAvailableNetwork(list []*net.IPNet) (*net.IPNet, error) {
 	return nil, fmt.Errorf("no available network: the host uses all of %d subnets; configure others", len(list))
 }
 
-// addresses returns those of an interface, by version of IP.
+// addresses returns the IPv4 and IPv6 addresses of the named interface.
 func addresses(name string) (v4, v6 []*net.IPNet, err error) {
 	link, err := net.InterfaceByName(name)
 	if err != nil {
@@ -137,9 +136,9 @@ func addresses(name string) (v4, v6 []*net.IPNet, err error) {
 	return v4, v6, nil
 }
 
-// ElectInterfaceAddresses returns the addresses of an interface with the lengths of their subnets, those of IPv4
-// first. If there is no such interface, or it has no IPv4 address, a subnet that the host does not use takes the
-// place of these: the first such one of ipamutils.GetLocalScopeDefaultNetworks.
+// ElectInterfaceAddresses returns an interface's IPv4 and IPv6 addresses with their prefix lengths. If the interface
+// does not exist or has no IPv4 address, the IPv4 result is the first subnet of ipamutils.GetLocalScopeDefaultNetworks
+// that the host does not use.
 func ElectInterfaceAddresses(name string) ([]*net.IPNet, []*net.IPNet, error) {
 	v4, v6, err := addresses(name)
 	if err != nil && !isMissing(name) {
@@ -155,7 +154,7 @@ func ElectInterfaceAddresses(name string) ([]*net.IPNet, []*net.IPNet, error) {
 	return v4, v6, nil
 }
 
-// isMissing reports whether no interface has that name. The error of package net does not say it.
+// isMissing reports whether no interface has the given name. Package net has no distinct error for that.
 func isMissing(name string) bool {
 	all, err := net.Interfaces()
 	for _, one := range all {
@@ -166,7 +165,8 @@ func isMissing(name string) bool {
 	return err == nil
 }
 
-// GetIfaceAddr returns the first IPv4 address of an interface, and all of IPv6. Without one of IPv4 it is an error.
+// GetIfaceAddr returns the first IPv4 address and all IPv6 addresses of an interface. It fails if there is no IPv4
+// address.
 func GetIfaceAddr(name string) (net.Addr, []net.Addr, error) {
 	v4, v6, err := addresses(name)
 	if err != nil {
@@ -182,14 +182,13 @@ func GetIfaceAddr(name string) (net.Addr, []net.Addr, error) {
 	return v4[0], out, nil
 }
 
-// macPrefix starts the MAC addresses of containers: it is none of a manufacturer, nor of a group.
+// macPrefix is the prefix of containers' MAC addresses. It is locally administered and unicast.
 var macPrefix = [2]byte{0x02, 0x42}
 
 // GenerateRandomMAC returns a MAC address for a container.
 func GenerateRandomMAC() net.HardwareAddr { return GenerateMACFromIP(nil) }
 
-// GenerateMACFromIP returns the MAC address that belongs to an IPv4 address, or to the last four bytes of one of
-// IPv6. No address gives a random one.
+// GenerateMACFromIP returns a MAC address derived from the last four bytes of ip, or a random one if ip is nil.
 func GenerateMACFromIP(ip net.IP) net.HardwareAddr {
 	mac := make(net.HardwareAddr, 6)
 	copy(mac, macPrefix[:])
@@ -201,7 +200,7 @@ func GenerateMACFromIP(ip net.IP) net.HardwareAddr {
 	return mac
 }
 
-// GenerateRandomName returns the prefix with random hexadecimal digits behind it, as many as size says: 64 at most.
+// GenerateRandomName returns prefix followed by size random hexadecimal digits. size must be at most 64.
 func GenerateRandomName(prefix string, size int) (string, error) {
 	var id [32]byte
 	if size < 0 || size > 2*len(id) {
@@ -213,8 +212,8 @@ func GenerateRandomName(prefix string, size int) (string, error) {
 	return prefix + hex.EncodeToString(id[:])[:size], nil
 }
 
-// GenerateIfaceName is GenerateRandomName for an interface: no other has the name in the namespace of nlh. Nil stands
-// for the namespace of the calling thread. There it works on Linux only.
+// GenerateIfaceName is like GenerateRandomName, but returns a name that no interface in nlh's namespace has. A nil nlh
+// means the calling thread's namespace. It works only on Linux.
 func GenerateIfaceName(nlh *netlink.Handle, prefix string, len int) (string, error) {
 	find := netlink.LinkByName
 	if nlh != nil {
@@ -236,8 +235,8 @@ func GenerateIfaceName(nlh *netlink.Handle, prefix string, len int) (string, err
 	return "", types.InternalErrorf("interface %s...: %d digits are not enough to find a free name", prefix, len)
 }
 
-// ReverseIP returns an address as its name in in-addr.arpa or ip6.arpa begins: the bytes of IPv4, or the digits of
-// IPv6, from the last to the first, with dots between. Text that is no address gives an empty one.
+// ReverseIP returns the reverse DNS form of an address, without the in-addr.arpa or ip6.arpa suffix: its IPv4 bytes or
+// IPv6 nibbles in reverse order, separated by dots. It returns "" for an invalid address.
 func ReverseIP(IP string) string {
 	address, err := netip.ParseAddr(IP)
 	if err != nil {

@@ -6,7 +6,7 @@ import (
 	"github.com/vishvananda/netlink"
 )
 
-// destinations returns where the host's routes lead to, without default routes.
+// destinations returns the destinations of the host's routes, except default routes.
 func destinations() (out []*net.IPNet, err error) {
 	routes, err := netlink.RouteList(nil, netlink.FAMILY_ALL)
 	if err != nil {
