@@ -30,7 +30,7 @@ var NetDbPaths2Func = map[string]diagnostic.HTTPHandlerFunc{ //nolint:revive // 
 
 type details = diagnostic.StringInterface
 
-// call is one request, with its parameters.
+// call is one HTTP request, with its parameters.
 type call struct {
 	url.Values
 	ctx context.Context
@@ -59,7 +59,7 @@ func query(parameters string, run func(call) (details, error)) diagnostic.HTTPHa
 		} else {
 			result = diagnostic.CommandSucceed(payload)
 		}
-		_, _ = diagnostic.HTTPReply(w, result, format) // the client has gone
+		_, _ = diagnostic.HTTPReply(w, result, format) // fails only if the client has disconnected
 	}
 }
 

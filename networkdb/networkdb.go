@@ -14,7 +14,7 @@ const (
 )
 
 type (
-	// NetworkDB is one node. It is safe for concurrent use.
+	// NetworkDB is one node of the gossip database. It is safe for concurrent use.
 	NetworkDB = networkdb.NetworkDB
 	// Config configures a node. Only NodeID is required. Without Keys, traffic is neither encrypted nor authenticated.
 	Config = networkdb.Config
