@@ -1,3 +1,3 @@
-// Package ns holds the network namespace that the program started in, on Linux, for programs that were written for
-// the library of 2017 to 2021 and switch namespaces themselves. A controller does not need it.
+// Package ns remembers the Linux network namespace that the process started in. It exists for users of the legacy
+// libnetwork API that switch namespaces themselves; a controller does not need it.
 package ns

@@ -14,10 +14,11 @@ import (
 	"github.com/docker/libnetwork/internal/legacy/testns"
 )
 
-// NetlinkSocketsTimeout is how long the sockets of NlHandle wait for the kernel. It counts if it is set before Init.
+// NetlinkSocketsTimeout is the timeout of NlHandle's sockets. Set it before calling Init.
 var NetlinkSocketsTimeout = 3 * time.Second
 
-// initial is the namespace, and sockets in it. What could not be opened is nil.
+// initial holds the process's initial network namespace and a netlink handle in it. A field is nil if it could not be
+// opened.
 type initial struct {
 	namespace *os.File
 	handle    *netlink.Handle
@@ -32,7 +33,7 @@ func start() initial {
 }
 
 var program = sync.OnceValue(func() initial {
-	runtime.LockOSThread() // both are to be of one namespace
+	runtime.LockOSThread() // open the file and the handle in the same namespace
 	defer runtime.UnlockOSThread()
 	namespace, err := os.Open("/proc/thread-self/ns/net")
 	if err != nil {
@@ -50,15 +51,15 @@ var program = sync.OnceValue(func() initial {
 	return initial{namespace, handle}
 })
 
-// Init takes the namespace of the calling thread for the one that the program started in. It is called once, before
-// any thread has switched; the other functions call it if the program has not. Errors are logged.
+// Init records the calling thread's network namespace as the initial one. Call it once, before any thread switches
+// namespaces; the other functions call it if necessary. Errors are logged.
 func Init() { start() }
 
-// NlHandle returns sockets in the namespace, with the functions of their library; nil if Init failed.
+// NlHandle returns a netlink handle in the initial namespace, or nil if Init failed.
 func NlHandle() *netlink.Handle { return start().handle }
 
-// SetNamespace has the calling thread enter the namespace again. The goroutine must be locked to it
-// (runtime.LockOSThread).
+// SetNamespace moves the calling thread back into the initial namespace. The goroutine must be locked to its thread
+// with runtime.LockOSThread.
 func SetNamespace() error {
 	namespace := start().namespace
 	if namespace == nil {
