@@ -15,14 +15,13 @@ type Generic map[string]interface{}
 // NewGeneric returns an empty Generic.
 func NewGeneric() Generic { return make(Generic) }
 
-// GenerateFromModel makes a struct of the model's type and sets its fields from
-// the options of the same names, which are case-sensitive. The model is a struct
-// or a pointer to one, and only its type matters: the result is a new struct for the
-// former and a pointer to one for the latter. Fields without an option are zero.
+// GenerateFromModel creates a struct of the model's type and sets its fields from the options with the same,
+// case-sensitive names. The model is a struct or a pointer to one; only its type matters, and the result has that type.
+// Fields without an option are zero.
 //
-// An option without a field is a NoSuchFieldError, one whose field is not exported
-// a CannotSetFieldError, and a value not assignable to its field, or a model that
-// is no struct, a TypeMismatchError. Of several the first by name is returned.
+// It returns NoSuchFieldError for an option without a field, CannotSetFieldError for an unexported field, and
+// TypeMismatchError for an unassignable value or a model that is not a struct. If several options are invalid, the
+// first by name is reported.
 func GenerateFromModel(options Generic, model interface{}) (interface{}, error) {
 	modelType := reflect.TypeOf(model)
 	pointer := modelType != nil && modelType.Kind() == reflect.Pointer
@@ -50,7 +49,7 @@ func setField(target reflect.Value, name string, value any) error {
 	if !ok {
 		return NoSuchFieldError{Field: name, Type: owner}
 	}
-	// A field of an embedded nil pointer has no place yet.
+	// This fails for a field of an embedded nil pointer.
 	field, err := target.FieldByIndexErr(description.Index)
 	if err != nil || !field.CanSet() {
 		return CannotSetFieldError{Field: name, Type: owner}
@@ -96,7 +95,7 @@ func (e NoSuchFieldError) Error() string {
 // Unwrap makes errors.Is(err, cnm.Invalid) true.
 func (e NoSuchFieldError) Unwrap() error { return cnm.Invalid }
 
-// CannotSetFieldError is the error for an option whose field is out of reach.
+// CannotSetFieldError is returned for an option whose field is unexported or otherwise cannot be set.
 type CannotSetFieldError struct {
 	Field string
 	Type  string
