@@ -32,7 +32,7 @@ func withLink(name string, fn func(netlink.Link) error) error {
 	return fn(device)
 }
 
-// withAdded is withLink for the name that an interface had on the host.
+// withAdded calls fn with the added link whose name on the host was srcName.
 func (s *sandbox) withAdded(srcName string, fn func(netlink.Link) error) error {
 	for _, l := range s.links {
 		if l.src == srcName {
@@ -185,7 +185,7 @@ func (s *sandbox) Interfaces() (out []Interface) {
 	return out
 }
 
-// do refuses a removed interface, whose name may belong to another by now.
+// do calls fn with the link, inside the sandbox. It fails for a removed interface, whose name may have been reused.
 func (l *link) do(operation string, fn func(netlink.Link) error) error {
 	return l.sandbox.inside(operation+" "+l.dst, func() error {
 		if !slices.Contains(l.sandbox.links, l) {

@@ -51,13 +51,14 @@ type Sandbox interface {
 	Info() Info
 	// Destroy unmounts the namespace.
 	Destroy() error
-	// Restore tells a reopened sandbox what it holds, and changes nothing in the kernel. The keys are "srcName+dstPrefix".
+	// Restore records a reopened sandbox's existing interfaces, routes and gateways, without changing the kernel. The
+	// map keys are "srcName+dstPrefix".
 	Restore(interfaces map[string][]IfaceOption, routes []*types.StaticRoute, gw, gw6 net.IP) error
 	// ApplyOSTweaks sets sysctls in the namespace, and logs failures.
 	ApplyOSTweaks([]SandboxType)
 }
 
-// Info returns what was configured through a Sandbox.
+// Info returns the configuration that was applied through the Sandbox.
 type Info interface {
 	Interfaces() []Interface
 	Gateway() net.IP
@@ -67,7 +68,7 @@ type Info interface {
 
 // Interface is a link that was added to a sandbox.
 type Interface interface {
-	// SrcName is the name on the host, and DstName that in the sandbox.
+	// SrcName returns the interface's name on the host, and DstName its name in the sandbox.
 	SrcName() string
 	DstName() string
 	Address() *net.IPNet

@@ -24,7 +24,7 @@ func linkTo(ip net.IP) (int, error) {
 	return routes[0].LinkIndex, nil
 }
 
-// deleteRoute accepts a route that went away with its interface.
+// deleteRoute deletes a route. It is not an error if the route already disappeared with its interface.
 func deleteRoute(route *netlink.Route) error {
 	if err := netlink.RouteDel(route); !errors.Is(err, unix.ESRCH) {
 		return err
