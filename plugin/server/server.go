@@ -34,7 +34,7 @@ type Options struct {
 	// Controller or Inspector must come from libnetwork.New.
 	Controller libnetwork.NetworkController
 	Inspector  libnetwork.Inspector
-	// Leases nil means that the plugin is no IPAM driver.
+	// Leases stores the plugin's IPAM allocations. If it is nil, the plugin is not an IPAM driver.
 	Leases *lease.Book
 	// HostNamespace, if set, must be the controller's.
 	HostNamespace string
