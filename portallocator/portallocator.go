@@ -1,6 +1,6 @@
-// Package portallocator keeps account of ports, so that parts of one program do not take the same one. It is for
-// programs that were written for the library of 2017 to 2021. A controller does not look here: it takes each port of
-// the host from the kernel, and so sees what any program has.
+// Package portallocator tracks allocated ports, so that different parts of one program do not pick the same port. It
+// exists for compatibility with the legacy libnetwork API. A controller does not use it: it binds each host port in the
+// kernel, and so detects conflicts with any process.
 package portallocator
 
 import (
@@ -11,12 +11,12 @@ import (
 	"sync"
 )
 
-// The ports that are given out where the host does not say which ones programs may take for themselves: those that
-// IANA leaves for private use (RFC 6335 section 6).
+// The default allocation range, used if the host's ephemeral port range is unknown: IANA's dynamic ports (RFC 6335
+// section 6).
 const (
-	// DefaultPortRangeStart is the first of them, 49152 being left out since the first release.
+	// DefaultPortRangeStart is the first port of the default range. Port 49152 has always been excluded.
 	DefaultPortRangeStart = 49153
-	// DefaultPortRangeEnd is the last one.
+	// DefaultPortRangeEnd is the last port of the default range.
 	DefaultPortRangeEnd = 65535
 )
 
@@ -29,19 +29,19 @@ var (
 	ErrUnknownProtocol = errors.New("unknown protocol: choose tcp, udp or sctp")
 )
 
-// ErrPortAlreadyAllocated is the error for a port that somebody has asked for before.
+// ErrPortAlreadyAllocated is returned when the requested port is already allocated.
 type ErrPortAlreadyAllocated struct {
 	ip   string
 	port int
 }
 
-// IP returns the address that the port was asked for.
+// IP returns the address on which the port was requested.
 func (e ErrPortAlreadyAllocated) IP() string { return e.ip }
 
 // Port returns the port.
 func (e ErrPortAlreadyAllocated) Port() int { return e.port }
 
-// IPPort returns both, as "127.0.0.1:80".
+// IPPort returns the address and port, as in "127.0.0.1:80".
 func (e ErrPortAlreadyAllocated) IPPort() string {
 	return net.JoinHostPort(e.ip, fmt.Sprint(e.port))
 }
@@ -51,11 +51,10 @@ func (e ErrPortAlreadyAllocated) Error() string {
 	return fmt.Sprintf("%s: port is already allocated; choose another one", e.IPPort())
 }
 
-// PortAllocator knows which ports are allocated, for each address and protocol. Ports of different addresses have
-// nothing to do with each other, be one of them 0.0.0.0. It is safe for concurrent use. Get returns the one of this
-// process.
+// PortAllocator tracks allocated ports by address and protocol. Different addresses are independent, even if one is
+// 0.0.0.0. It is safe for concurrent use. Get returns the process-wide instance.
 type PortAllocator struct {
-	// Begin and End are the first and the last port of those that are given to who leaves the choice.
+	// Begin and End are the first and last port of the range used for automatic allocation.
 	Begin, End int
 
 	mu   sync.Mutex // guards used and next
@@ -73,8 +72,8 @@ type choice struct {
 
 var shared = sync.OnceValue(func() *PortAllocator { return newAllocator(os.ReadFile) })
 
-// Get returns the allocator of this process. Its range is that from which the host's kernel gives ports to programs,
-// on Linux net.ipv4.ip_local_port_range.
+// Get returns the process-wide allocator. Its range is the kernel's ephemeral port range, which is
+// net.ipv4.ip_local_port_range on Linux.
 func Get() *PortAllocator { return shared() }
 
 func newAllocator(read func(string) ([]byte, error)) *PortAllocator {
@@ -93,10 +92,9 @@ func (p *PortAllocator) RequestPort(ip net.IP, proto string, port int) (int, err
 	return p.RequestPortInRange(ip, proto, port, port)
 }
 
-// RequestPortInRange allocates a port from portStart to portEnd, or one of the allocator's range if both are 0, and
-// returns it. No address means 0.0.0.0. If the range is a single port that is allocated, the error is an
-// ErrPortAlreadyAllocated, and ErrAllPortsAllocated if there are several. What was released comes last, so that
-// clients do not find another program.
+// RequestPortInRange allocates and returns a port between portStart and portEnd, or from the allocator's range if both
+// are 0. A nil ip means 0.0.0.0. If nothing is free, it returns ErrPortAlreadyAllocated for a single port and
+// ErrAllPortsAllocated for a range. Released ports are reused last, so that old clients do not reach another program.
 func (p *PortAllocator) RequestPortInRange(ip net.IP, proto string, portStart, portEnd int) (int, error) {
 	at, err := spaceOf(ip, proto)
 	if err != nil {
@@ -132,7 +130,7 @@ func (p *PortAllocator) RequestPortInRange(ip net.IP, proto string, portStart, p
 	return 0, ErrAllPortsAllocated
 }
 
-// take needs the lock.
+// take marks a port as allocated. The caller holds mu.
 func (p *PortAllocator) take(at space, port int) {
 	if p.used == nil {
 		p.used = make(map[space]map[int]bool)
