@@ -1,4 +1,4 @@
-// Package portmapper publishes ports of containers on Linux, one by one, with the rules of package iptables and a
-// relay in this process. It is for programs that were written for the library of 2017 to 2021. A controller publishes
-// the ports of its containers by itself (libnetwork.CreateOptionPortMapping).
+// Package portmapper publishes individual container ports on Linux, with rules from package iptables and an in-process
+// proxy. It exists for compatibility with the legacy libnetwork API. A controller publishes its containers' ports
+// itself; see libnetwork.CreateOptionPortMapping.
 package portmapper

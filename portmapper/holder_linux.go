@@ -12,8 +12,8 @@ import (
 	"github.com/docker/libnetwork/internal/portmap/proxy"
 )
 
-// hold takes a port of the host from other programs. With relay, it also serves the port. For SCTP there is nothing
-// to hold.
+// hold binds a host port so that no other process can take it. With relay, it also proxies the port to the container.
+// SCTP ports are not bound.
 func hold(host, container endpoint, relay bool) (io.Closer, error) {
 	if host.proto == "sctp" {
 		if relay {
@@ -42,7 +42,7 @@ func hold(host, container endpoint, relay bool) (io.Closer, error) {
 	return proxy.Start(l, netip.AddrPortFrom(address.Unmap(), uint16(container.port)), proxy.Options{Log: slog.Default()}), nil
 }
 
-// bound is a socket that nobody listens on, so that the kernel refuses connections.
+// bound is a socket that is bound but not listening, so the kernel refuses connections to it.
 type bound int
 
 // Close implements io.Closer.

@@ -14,12 +14,12 @@ import (
 )
 
 var (
-	// ErrUnknownBackendAddressType is the error for a container's address that is no *net.TCPAddr, *net.UDPAddr or
+	// ErrUnknownBackendAddressType is returned for a container address that is not a *net.TCPAddr, *net.UDPAddr or
 	// *types.SCTPAddr.
 	ErrUnknownBackendAddressType = errors.New("unknown container address type not supported")
-	// ErrPortMappedForIP is the error for a port of the host that leads to a container already.
+	// ErrPortMappedForIP is returned for a host port that is already mapped to a container.
 	ErrPortMappedForIP = errors.New("port is already mapped to ip")
-	// ErrPortNotMapped is the error for a port of the host that leads nowhere.
+	// ErrPortNotMapped is returned for a host port that is not mapped.
 	ErrPortNotMapped = errors.New("port is not mapped")
 	// ErrSCTPAddrNoIP is the error for an SCTP address without an IP address.
 	ErrSCTPAddrNoIP = errors.New("sctp address does not contain any IP address")
@@ -36,7 +36,7 @@ func (e endpoint) String() string {
 	return net.JoinHostPort(e.ip.String(), fmt.Sprint(e.port)) + "/" + e.proto
 }
 
-// addr returns what MapRange returned for the endpoint.
+// addr returns the endpoint as the net.Addr type of its protocol.
 func (e endpoint) addr() net.Addr {
 	switch e.proto {
 	case "tcp":
@@ -65,11 +65,11 @@ func read(address net.Addr) (endpoint, error) {
 // mapping is a published port.
 type mapping struct {
 	host, container endpoint
-	// holder keeps the port of the host, and may relay it; nil for SCTP, for which there are no sockets here.
+	// holder is the socket or proxy that holds the host port; nil for SCTP.
 	holder io.Closer
 }
 
-// PortMapper knows the published ports. It is safe for concurrent use. New makes one.
+// PortMapper manages published ports. It is safe for concurrent use. Create one with New.
 type PortMapper struct {
 	// Allocator chooses the ports of the host.
 	Allocator *portallocator.PortAllocator
@@ -80,8 +80,7 @@ type PortMapper struct {
 	bridge   string
 }
 
-// New returns one that shares the ports of portallocator.Get. The path was that of a program which relayed ports;
-// that is done in this process, so the path is not used.
+// New returns a PortMapper that uses portallocator.Get. proxyPath is ignored, because the proxy runs in this process.
 func New(proxyPath string) *PortMapper {
 	return NewWithPortAllocator(portallocator.Get(), proxyPath)
 }
@@ -91,7 +90,8 @@ func NewWithPortAllocator(allocator *portallocator.PortAllocator, proxyPath stri
 	return &PortMapper{Allocator: allocator, mappings: make(map[string]mapping)}
 }
 
-// SetIptablesChain says which chain gets the rules, and the containers' bridge. Without a chain there are no rules.
+// SetIptablesChain sets the chain that receives the rules, and the containers' bridge. Without a chain, no rules are
+// added.
 func (pm *PortMapper) SetIptablesChain(c *iptables.ChainInfo, bridgeName string) {
 	pm.mu.Lock()
 	defer pm.mu.Unlock()
@@ -103,8 +103,8 @@ func (pm *PortMapper) Map(container net.Addr, hostIP net.IP, hostPort int, usePr
 	return pm.MapRange(container, hostIP, hostPort, hostPort, useProxy)
 }
 
-// MapRange leads a port of the host, from hostPortStart to hostPortEnd, to that of a container, and returns it with
-// the address. With useProxy, connections are also relayed which the packet filter does not translate, such as those
+// MapRange forwards a free host port between hostPortStart and hostPortEnd to the container's address, and returns the
+// host address and port. With useProxy, a userland proxy also relays the connections that DNAT misses, such as those
 // from the host itself.
 func (pm *PortMapper) MapRange(container net.Addr, hostIP net.IP, hostPortStart, hostPortEnd int, useProxy bool) (net.Addr, error) {
 	target, err := read(container)
@@ -128,7 +128,7 @@ func (pm *PortMapper) MapRange(container net.Addr, hostIP net.IP, hostPortStart,
 	return m.host.addr(), nil
 }
 
-// publish needs the lock.
+// publish binds the host port of m and adds its rules. The caller holds mu.
 func (pm *PortMapper) publish(m *mapping, useProxy bool) error {
 	if _, exists := pm.mappings[m.host.String()]; exists {
 		return ErrPortMappedForIP
@@ -138,7 +138,7 @@ func (pm *PortMapper) publish(m *mapping, useProxy bool) error {
 		return err
 	}
 	if err := pm.forward(iptables.Append, *m); err != nil {
-		// Some of the rules may be there.
+		// Remove any rules that were added before the failure.
 		err = errors.Join(err, pm.forward(iptables.Delete, *m))
 		if holder != nil {
 			err = errors.Join(err, holder.Close())
@@ -149,7 +149,8 @@ func (pm *PortMapper) publish(m *mapping, useProxy bool) error {
 	return nil
 }
 
-// forward needs the lock. A chain is for one version of IP, and what it cannot translate is for the relay.
+// forward adds or deletes the rules of m. It skips mappings that are not entirely in the chain's IP family, which are
+// left to the proxy. The caller holds mu.
 func (pm *PortMapper) forward(action iptables.Action, m mapping) error {
 	if pm.chain == nil {
 		return nil
@@ -161,7 +162,7 @@ func (pm *PortMapper) forward(action iptables.Action, m mapping) error {
 	return pm.chain.Forward(action, m.host.ip, m.host.port, m.host.proto, m.container.ip.String(), m.container.port, pm.bridge)
 }
 
-// Unmap takes a port back that Map or MapRange returned.
+// Unmap removes a mapping, given the host address that Map or MapRange returned.
 func (pm *PortMapper) Unmap(host net.Addr) error {
 	e, err := read(host)
 	if err != nil {
@@ -181,7 +182,7 @@ func (pm *PortMapper) Unmap(host net.Addr) error {
 	return errors.Join(err, pm.Allocator.ReleasePort(m.host.ip, m.host.proto, m.host.port))
 }
 
-// ReMapAll adds the rules that are missing, for instance since another program has removed all. Errors are logged.
+// ReMapAll restores missing rules, for example after another program flushed the firewall. Errors are logged.
 func (pm *PortMapper) ReMapAll() {
 	pm.mu.Lock()
 	defer pm.mu.Unlock()
@@ -197,7 +198,7 @@ func (pm *PortMapper) AppendForwardingTableEntry(proto string, sourceIP net.IP, 
 	return pm.entry(iptables.Append, proto, sourceIP, sourcePort, containerIP, containerPort)
 }
 
-// DeleteForwardingTableEntry takes that back.
+// DeleteForwardingTableEntry undoes AppendForwardingTableEntry.
 func (pm *PortMapper) DeleteForwardingTableEntry(proto string, sourceIP net.IP, sourcePort int, containerIP string, containerPort int) error {
 	return pm.entry(iptables.Delete, proto, sourceIP, sourcePort, containerIP, containerPort)
 }
