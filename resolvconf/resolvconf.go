@@ -1,8 +1,7 @@
-// Package resolvconf reads the resolv.conf of a host (resolv.conf(5)), and writes that of a container. It is for
-// programs that were written for the library of 2017 to 2021: a controller makes the files of its containers without
-// it.
+// Package resolvconf reads a host's resolv.conf (resolv.conf(5)) and writes a container's. It exists for compatibility
+// with the legacy libnetwork API; a controller writes its containers' files itself.
 //
-// Where libc and these programs differ, comments may stand behind values, and blanks before a keyword.
+// Unlike libc, and like the legacy library, it accepts comments after values and whitespace before a keyword.
 package resolvconf
 
 import (
@@ -24,7 +23,7 @@ import (
 
 const (
 	defaultPath = "/etc/resolv.conf"
-	// alternatePath has the name servers behind that of systemd-resolved(8), which listens on stubAddress.
+	// alternatePath lists the upstream servers of systemd-resolved(8), whose stub listens on stubAddress.
 	alternatePath = resolvconf.ResolvedPath
 	stubAddress   = "127.0.0.53"
 )
@@ -51,14 +50,14 @@ func newFile(content []byte) *File {
 	return f
 }
 
-// lastModified is what GetIfChanged has returned last.
+// lastModified holds the file that GetIfChanged last returned.
 var lastModified struct {
 	sync.Mutex
 	file File
 }
 
-// Path returns the path of the host's file with name servers that containers can reach: /etc/resolv.conf, or, if that
-// names only the one of systemd-resolved, which listens on the host's loopback, the file of those that it asks.
+// Path returns the path of the host's resolv.conf whose servers containers can reach. That is /etc/resolv.conf, unless
+// it lists only systemd-resolved's loopback stub; then it is the file with systemd-resolved's upstream servers.
 func Path() string { return path(defaultPath, alternatePath) }
 
 func path(usual, alternate string) string {
@@ -75,10 +74,10 @@ func path(usual, alternate string) string {
 	return alternate
 }
 
-// Get reads the file at Path. An error is that of package os: os.IsNotExist can be asked.
+// Get reads the file at Path. Errors come unwrapped from package os, so os.IsNotExist works.
 func Get() (*File, error) { return GetSpecific(Path()) }
 
-// GetSpecific reads the file at a path. An error is that of package os.
+// GetSpecific reads the file at path. Errors come unwrapped from package os.
 func GetSpecific(path string) (*File, error) {
 	content, err := os.ReadFile(path)
 	if err != nil {
@@ -87,7 +86,7 @@ func GetSpecific(path string) (*File, error) {
 	return newFile(content), nil
 }
 
-// GetIfChanged is Get if the file is another than at the last call, or at the first; otherwise it returns nil.
+// GetIfChanged is like Get, but returns nil if the file is unchanged since the previous call.
 func GetIfChanged() (*File, error) { return ifChanged(Path()) }
 
 func ifChanged(path string) (*File, error) {
@@ -110,9 +109,8 @@ func GetLastModified() *File {
 
 func (f *File) copy() *File { return &File{Content: bytes.Clone(f.Content), Hash: f.Hash} }
 
-// FilterResolvDNS leaves out the name servers that a container cannot reach: those on the loopback and, without IPv6,
-// those with IPv6 addresses. If none is left, the public ones of Google take their place. The rest of the text stays
-// as it is.
+// FilterResolvDNS removes the name servers that a container cannot reach: loopback addresses and, unless ipv6Enabled,
+// IPv6 addresses. If none remain, it adds Google's public servers. The rest of the text is unchanged.
 func FilterResolvDNS(resolvConf []byte, ipv6Enabled bool) (*File, error) {
 	var out []byte
 	left := 0
@@ -126,7 +124,7 @@ func FilterResolvDNS(resolvConf []byte, ipv6Enabled bool) (*File, error) {
 		out = append(out, line...)
 	}
 	if left == 0 {
-		// The line end comes first as the text before it may have none.
+		// Start with a newline, because the preceding text may not end in one.
 		for _, server := range resolvconf.PublicServers(ipv6Enabled) {
 			out = append(out, "\nnameserver "+server.String()...)
 		}
@@ -138,7 +136,8 @@ func here(server netip.Addr) bool {
 	return server.IsLoopback() || dns.IsLocalhost(server.Unmap().String())
 }
 
-// values returns the words behind a keyword, without a comment; nil if the line has another one.
+// values returns the words that follow keyword on a line, without any comment, or nil if the line starts with another
+// keyword.
 func values(line, keyword string) []string {
 	if i := strings.IndexAny(line, "#;"); i >= 0 {
 		line = line[:i]
@@ -150,7 +149,7 @@ func values(line, keyword string) []string {
 	return words[1:]
 }
 
-// isBlank is unicode.IsSpace for ASCII: libc knows no other blanks.
+// isBlank reports whether r is ASCII whitespace, the only kind that libc recognizes.
 func isBlank(r rune) bool { return r < unicode.MaxASCII && unicode.IsSpace(r) }
 
 func nameserver(line string) (netip.Addr, bool) {
@@ -203,10 +202,9 @@ func last(resolvConf []byte, keyword string) []string {
 	return out
 }
 
-// Build writes a file with search domains, name servers and options, in this order, and returns it. Of each kind
-// there may be none; a single search domain "." stands for none, too. A file that exists is written in place, as it
-// may be mounted into a container. A value that holds a line break is a types.BadRequestError, and nothing is
-// written.
+// Build writes and returns a resolv.conf with search domains, name servers and options, in this order. Each list may be
+// empty; the single search domain "." also means none. An existing file is written in place, because it may be
+// bind-mounted into a container. A value with a line break returns a types.BadRequestError, and nothing is written.
 func Build(path string, dns, dnsSearch, dnsOptions []string) (*File, error) {
 	for _, value := range slices.Concat(dns, dnsSearch, dnsOptions) {
 		if strings.ContainsFunc(value, func(r rune) bool { return unicode.IsControl(r) && r != '\t' }) {
