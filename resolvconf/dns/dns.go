@@ -1,14 +1,13 @@
-// Package dns tells which addresses are those of the machine itself, in the text of a resolv.conf.
+// Package dns recognizes loopback addresses in the text of a resolv.conf.
 package dns
 
 import "regexp"
 
-// Patterns of package regexp for addresses on the loopback. They are for larger patterns; for one address there is
-// IsLocalhost.
+// Regular expressions for loopback addresses, for use in larger patterns. To test a single address, use IsLocalhost.
 const (
 	// IPv4Localhost matches an IPv4 address of 127.0.0.0/8 anywhere in a text.
 	IPv4Localhost = `(127\.([0-9]{1,3}\.){2}[0-9]{1,3})`
-	// IPLocalhost matches one, or the IPv6 address ::1 at the end of a text.
+	// IPLocalhost matches an address in 127.0.0.0/8 anywhere, or ::1 at the end of a text.
 	IPLocalhost = `((127\.([0-9]{1,3}\.){2}[0-9]{1,3})|(::1)$)`
 )
 
