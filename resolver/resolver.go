@@ -58,7 +58,7 @@ type ForwarderOptions struct {
 type Options struct {
 	// View is called for each query and must not block.
 	View func() *View
-	// TTL is that of answers from the view. Zero means one second, and a negative value zero.
+	// TTL is the TTL of answers from the view. Zero means one second, and a negative value means a TTL of zero.
 	TTL time.Duration
 	// Upstreams is called like View. Without upstreams or a Forwarder, unknown names get SERVFAIL.
 	Upstreams func() []Upstream
