@@ -1,5 +1,4 @@
-// Package consul lets a program use Consul as the common store of several hosts.
-// Importing it is enough.
+// Package consul registers Consul as a store that several hosts can share. Import it for its side effect:
 //
 //	import _ "github.com/docker/libnetwork/stores/consul"
 package consul
