@@ -1,5 +1,4 @@
-// Package etcd lets a program use etcd as the common store of several hosts. Importing
-// it is enough.
+// Package etcd registers etcd as a store that several hosts can share. Import it for its side effect:
 //
 //	import _ "github.com/docker/libnetwork/stores/etcd"
 package etcd
