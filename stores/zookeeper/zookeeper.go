@@ -1,5 +1,4 @@
-// Package zookeeper lets a program use ZooKeeper as the common store of several hosts.
-// Importing it is enough.
+// Package zookeeper registers ZooKeeper as a store that several hosts can share. Import it for its side effect:
 //
 //	import _ "github.com/docker/libnetwork/stores/zookeeper"
 package zookeeper
