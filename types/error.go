@@ -10,106 +10,104 @@ import (
 // MaskableError marks an error that a caller may ignore, because what it asked for
 // does not apply.
 type MaskableError interface {
-	// Maskable does nothing; it is the mark.
+	// Maskable is a marker method; it does nothing.
 	Maskable()
 }
 
 // RetryError marks an error after which the same request may succeed if repeated.
 type RetryError interface {
-	// Retry does nothing; it is the mark.
+	// Retry is a marker method; it does nothing.
 	Retry()
 }
 
 // BadRequestError marks an error about a malformed request.
 type BadRequestError interface {
-	// BadRequest does nothing; it is the mark.
+	// BadRequest is a marker method; it does nothing.
 	BadRequest()
 }
 
 // NotFoundError marks an error about a thing that does not exist.
 type NotFoundError interface {
-	// NotFound does nothing; it is the mark.
+	// NotFound is a marker method; it does nothing.
 	NotFound()
 }
 
-// ForbiddenError marks an error about a request that the state of things does not
-// allow now.
+// ForbiddenError marks an error about a request that the current state does not allow.
 type ForbiddenError interface {
-	// Forbidden does nothing; it is the mark.
+	// Forbidden is a marker method; it does nothing.
 	Forbidden()
 }
 
 // NoServiceError marks an error about a service or resource that is not available.
 type NoServiceError interface {
-	// NoService does nothing; it is the mark.
+	// NoService is a marker method; it does nothing.
 	NoService()
 }
 
 // TimeoutError marks an error about an operation that took too long. It is not the
 // Timeout method of net.Error, which returns a bool.
 type TimeoutError interface {
-	// Timeout does nothing; it is the mark.
+	// Timeout is a marker method; it does nothing.
 	Timeout()
 }
 
-// NotImplementedError marks an error about an ability that is not there.
+// NotImplementedError marks an error about an unsupported operation.
 type NotImplementedError interface {
-	// NotImplemented does nothing; it is the mark.
+	// NotImplemented is a marker method; it does nothing.
 	NotImplemented()
 }
 
 // InternalError marks an error that the caller is not to blame for.
 type InternalError interface {
-	// Internal does nothing; it is the mark.
+	// Internal is a marker method; it does nothing.
 	Internal()
 }
 
-// BadRequestErrorf returns a BadRequestError that is cnm.Invalid to errors.Is. As
-// all constructors here it formats as fmt.Errorf does, %w included.
+// BadRequestErrorf returns a BadRequestError that matches cnm.Invalid with errors.Is. Like all constructors here, it
+// formats as fmt.Errorf does, including %w.
 func BadRequestErrorf(format string, params ...interface{}) error {
 	return badRequest{classify(fmt.Errorf(format, params...), cnm.Invalid)}
 }
 
-// NotFoundErrorf returns a NotFoundError that is cnm.NotFound to errors.Is.
+// NotFoundErrorf returns a NotFoundError that matches cnm.NotFound with errors.Is.
 func NotFoundErrorf(format string, params ...interface{}) error {
 	return notFound{classify(fmt.Errorf(format, params...), cnm.NotFound)}
 }
 
-// ForbiddenErrorf returns a ForbiddenError. To errors.Is it is cnm.Exists if it
-// wraps an error of that kind, cnm.Forbidden otherwise.
+// ForbiddenErrorf returns a ForbiddenError. With errors.Is it matches cnm.Exists if it wraps such an error, and
+// cnm.Forbidden otherwise.
 func ForbiddenErrorf(format string, params ...interface{}) error {
 	return forbidden{classify(fmt.Errorf(format, params...), cnm.Forbidden, cnm.Exists)}
 }
 
-// NoServiceErrorf returns a NoServiceError. To errors.Is it is cnm.Exhausted if it
-// wraps an error of that kind, cnm.Unavailable otherwise.
+// NoServiceErrorf returns a NoServiceError. With errors.Is it matches cnm.Exhausted if it wraps such an error, and
+// cnm.Unavailable otherwise.
 func NoServiceErrorf(format string, params ...interface{}) error {
 	return noService{classify(fmt.Errorf(format, params...), cnm.Unavailable, cnm.Exhausted)}
 }
 
-// NotImplementedErrorf returns a NotImplementedError that is cnm.Unsupported to
-// errors.Is.
+// NotImplementedErrorf returns a NotImplementedError that matches cnm.Unsupported with errors.Is.
 func NotImplementedErrorf(format string, params ...interface{}) error {
 	return notImplemented{classify(fmt.Errorf(format, params...), cnm.Unsupported)}
 }
 
-// TimeoutErrorf returns a TimeoutError that is cnm.Timeout to errors.Is.
+// TimeoutErrorf returns a TimeoutError that matches cnm.Timeout with errors.Is.
 func TimeoutErrorf(format string, params ...interface{}) error {
 	return timeout{classify(fmt.Errorf(format, params...), cnm.Timeout)}
 }
 
-// InternalErrorf returns an InternalError that is cnm.Internal to errors.Is.
+// InternalErrorf returns an InternalError that matches cnm.Internal with errors.Is.
 func InternalErrorf(format string, params ...interface{}) error {
 	return internal{classify(fmt.Errorf(format, params...), cnm.Internal)}
 }
 
-// InternalMaskableErrorf returns an error that is both an InternalError and a
-// MaskableError, and cnm.Internal to errors.Is.
+// InternalMaskableErrorf returns an error that is both an InternalError and a MaskableError, and matches cnm.Internal
+// with errors.Is.
 func InternalMaskableErrorf(format string, params ...interface{}) error {
 	return internalMaskable{classify(fmt.Errorf(format, params...), cnm.Internal)}
 }
 
-// RetryErrorf returns a RetryError that is cnm.Conflict to errors.Is.
+// RetryErrorf returns a RetryError that matches cnm.Conflict with errors.Is.
 func RetryErrorf(format string, params ...interface{}) error {
 	return retry{classify(fmt.Errorf(format, params...), cnm.Conflict)}
 }
@@ -117,10 +115,10 @@ func RetryErrorf(format string, params ...interface{}) error {
 // classified is the common part of all marked errors.
 type classified struct{ error }
 
-// Unwrap leads to the kind and to whatever the error wraps.
+// Unwrap returns the wrapped error, which carries the kind and the cause.
 func (c classified) Unwrap() error { return c.error }
 
-// classify gives err a kind: its own if that is among kinds, else the first.
+// classify assigns err a kind: its existing kind if that is among kinds, and otherwise kinds[0].
 func classify(err error, kinds ...cnm.Kind) classified {
 	kind := kinds[0]
 	if own := cnm.KindOf(err); slices.Contains(kinds, own) {
@@ -129,8 +127,7 @@ func classify(err error, kinds ...cnm.Kind) classified {
 	return classified{cnm.E("", kind, err)}
 }
 
-// The types below differ in their only exported methods, so that an error answers to
-// its own marker and to no other.
+// Each of these types has only its own marker methods, so that an error matches no other marker interface.
 type (
 	badRequest       struct{ classified }
 	notFound         struct{ classified }

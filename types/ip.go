@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// Address families, as callers of 2017 number them.
+// Address families, with the values of the legacy API.
 const (
 	// IP means either family.
 	IP = iota
@@ -16,13 +16,13 @@ const (
 	IPv6
 )
 
-// GetIPCopy returns a copy; that of nil is nil.
+// GetIPCopy returns a copy of from, or nil if from is nil.
 func GetIPCopy(from net.IP) net.IP { return slices.Clone(from) }
 
-// GetMacCopy returns a copy; that of nil is nil.
+// GetMacCopy returns a copy of from, or nil if from is nil.
 func GetMacCopy(from net.HardwareAddr) net.HardwareAddr { return slices.Clone(from) }
 
-// GetIPNetCopy returns a copy; that of nil is nil.
+// GetIPNetCopy returns a deep copy of from, or nil if from is nil.
 func GetIPNetCopy(from *net.IPNet) *net.IPNet {
 	if from == nil {
 		return nil
@@ -30,9 +30,8 @@ func GetIPNetCopy(from *net.IPNet) *net.IPNet {
 	return &net.IPNet{IP: GetIPCopy(from.IP), Mask: slices.Clone(from.Mask)}
 }
 
-// GetIPNetCanonical returns the network that nw is in: a copy without the bits
-// beyond the mask. That of nil is nil; that of an address and a mask which do not
-// fit has a nil IP.
+// GetIPNetCanonical returns a copy of nw with the host bits cleared, or nil if nw is nil. If the address and mask
+// lengths do not match, the result's IP is nil.
 func GetIPNetCanonical(nw *net.IPNet) *net.IPNet {
 	if nw == nil {
 		return nil
@@ -85,14 +84,14 @@ func IsIPNetValid(nw *net.IPNet) bool {
 	return bits == 8*len(ip)
 }
 
-// GetHostPartIP returns the bits of ip beyond the mask, in as few bytes as the
-// family has. An address and a mask that do not fit are a BadRequestError.
+// GetHostPartIP returns the host bits of ip, in 4 bytes for IPv4. An address and mask of different families return a
+// BadRequestError.
 func GetHostPartIP(ip net.IP, mask net.IPMask) (net.IP, error) {
 	return combine("host part", ip, mask, func(address, mask byte) byte { return address &^ mask })
 }
 
-// GetBroadcastIP returns ip with all bits beyond the mask set, in as few bytes as
-// the family has. An address and a mask that do not fit are a BadRequestError.
+// GetBroadcastIP returns ip with all host bits set, in 4 bytes for IPv4. An address and mask of different families
+// return a BadRequestError.
 func GetBroadcastIP(ip net.IP, mask net.IPMask) (net.IP, error) {
 	return combine("broadcast address", ip, mask, func(address, mask byte) byte { return address | ^mask })
 }
@@ -124,8 +123,8 @@ func combine(what string, ip net.IP, mask net.IPMask, f func(address, mask byte)
 	return out, nil
 }
 
-// minimal brings address and mask to the same length, 4 bytes for IPv4. Neither
-// family has IPv4 in IPv6 form with a mask that ends before the IPv4 part.
+// minimal returns ip and mask with equal lengths, 4 bytes for IPv4. It reports false if they do not match, as for an
+// IPv4-mapped address with a prefix shorter than 96 bits.
 func minimal(ip net.IP, mask net.IPMask) (net.IP, net.IPMask, bool) {
 	if four := ip.To4(); four != nil {
 		switch {

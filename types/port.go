@@ -20,7 +20,7 @@ func (t *TransportPort) Equal(o *TransportPort) bool {
 	return *t == *o
 }
 
-// GetCopy returns a copy; that of nil is the zero value.
+// GetCopy returns a copy of t, or the zero value if t is nil.
 func (t *TransportPort) GetCopy() TransportPort {
 	if t == nil {
 		return TransportPort{}
@@ -66,8 +66,8 @@ type PortBinding struct {
 	HostIP net.IP
 	// HostPort is the host's port; 0 means any free one.
 	HostPort uint16
-	// HostPortEnd ends the range that starts at HostPort, of which one free port is
-	// taken. 0 means the same as HostPort: that port alone.
+	// HostPortEnd is the end of a range, starting at HostPort, from which one free port is chosen. Zero means HostPort
+	// alone.
 	HostPortEnd uint16
 }
 
@@ -75,7 +75,7 @@ type PortBinding struct {
 // protocol without ports is an ErrInvalidProtocolBinding.
 func (p PortBinding) HostAddr() (net.Addr, error) { return address(p.Proto, p.HostIP, p.HostPort) }
 
-// ContainerAddr returns the container's side, as HostAddr does the host's.
+// ContainerAddr is like HostAddr, for the container's address and port.
 func (p PortBinding) ContainerAddr() (net.Addr, error) { return address(p.Proto, p.IP, p.Port) }
 
 func address(proto Protocol, ip net.IP, port uint16) (net.Addr, error) {
@@ -92,7 +92,7 @@ func address(proto Protocol, ip net.IP, port uint16) (net.Addr, error) {
 	}
 }
 
-// GetCopy returns a copy that shares no memory; that of nil is the zero value.
+// GetCopy returns a deep copy of p, or the zero value if p is nil.
 func (p *PortBinding) GetCopy() PortBinding {
 	if p == nil {
 		return PortBinding{}

@@ -67,7 +67,7 @@ func parseProtocol(s string) (Protocol, error) {
 
 // SCTPAddr is the address of an SCTP end point; package net has none.
 type SCTPAddr struct {
-	// IP nil means any address.
+	// IP is the address; nil means any.
 	IP   net.IP
 	Port int
 }

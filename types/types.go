@@ -5,7 +5,7 @@ import (
 	"net"
 )
 
-// UUID is an identity in text form.
+// UUID is a unique identifier in text form.
 type UUID string
 
 // QosPolicy limits what an endpoint may use of the network.
@@ -14,7 +14,7 @@ type QosPolicy struct {
 	MaxEgressBandwidth uint64
 }
 
-// Route types, as callers of 2017 and plugins number them.
+// Route types, with the values of the legacy API and the plugin protocol.
 const (
 	// NEXTHOP means that the route goes through a next hop.
 	NEXTHOP = iota
@@ -31,7 +31,7 @@ type StaticRoute struct {
 	NextHop net.IP
 }
 
-// GetCopy returns a copy that shares no memory; that of nil is nil.
+// GetCopy returns a deep copy of r, or nil if r is nil.
 func (r *StaticRoute) GetCopy() *StaticRoute {
 	if r == nil {
 		return nil
@@ -64,7 +64,7 @@ func (is *InterfaceStatistics) String() string {
 		is.RxBytes, is.RxPackets, is.RxErrors, is.RxDropped, is.TxBytes, is.TxPackets, is.TxErrors, is.TxDropped)
 }
 
-// EncryptionKey is a common key of the nodes of a cluster.
+// EncryptionKey is a key shared by the nodes of a cluster.
 type EncryptionKey struct {
 	// Subsystem says what the key is for, for instance "networking:gossip".
 	Subsystem string
