@@ -12,16 +12,16 @@ import (
 	"github.com/docker/libnetwork/internal/util/apiconn"
 )
 
-// reported converts an error response from the daemon into an error.
-func reported(answer *http.Response) error {
+// responseError converts an error response from the daemon into an error.
+func responseError(answer *http.Response) error {
 	text, err := io.ReadAll(io.LimitReader(answer.Body, errorLimit))
 	return apiconn.Answer{
 		Status: answer.Status, Code: answer.StatusCode, Type: answer.Header.Get("Content-Type"), Text: text, Err: err,
 	}.Error()
 }
 
-// garbled returns the error for a malformed answer.
-func (c *Client) garbled(ctx context.Context, r request, err error) error {
+// malformedResponse returns the error for a malformed answer.
+func (c *Client) malformedResponse(ctx context.Context, r request, err error) error {
 	if ctx.Err() != nil {
 		return c.place.Unreachable(ctx, err)
 	}

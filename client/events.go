@@ -122,7 +122,7 @@ func (c *Client) stream(ctx context.Context, after *uint64, options EventOptions
 		}
 		var event httpapi.Event
 		if err := json.Unmarshal([]byte(data), &event); err != nil {
-			return seen, c.garbled(ctx, r, err)
+			return seen, c.malformedResponse(ctx, r, err)
 		}
 		seen = true
 		if event.Sequence > 0 {

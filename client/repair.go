@@ -43,7 +43,7 @@ func (c *Client) Repair(ctx context.Context, options RepairOptions) (httpapi.Rep
 	if kind, _, _ := mime.ParseMediaType(answer.Header.Get("Content-Type")); kind == jsonType {
 		var report httpapi.RepairReport
 		if err := decoder.Decode(&report); err != nil {
-			return report, c.garbled(ctx, r, err)
+			return report, c.malformedResponse(ctx, r, err)
 		}
 		return report, nil
 	}
@@ -52,9 +52,9 @@ func (c *Client) Repair(ctx context.Context, options RepairOptions) (httpapi.Rep
 		err := decoder.Decode(&line)
 		switch {
 		case errors.Is(err, io.EOF):
-			return httpapi.RepairReport{}, c.garbled(ctx, r, io.ErrUnexpectedEOF)
+			return httpapi.RepairReport{}, c.malformedResponse(ctx, r, io.ErrUnexpectedEOF)
 		case err != nil:
-			return httpapi.RepairReport{}, c.garbled(ctx, r, err)
+			return httpapi.RepairReport{}, c.malformedResponse(ctx, r, err)
 		case line.Error != nil:
 			return httpapi.RepairReport{}, line.Error
 		case line.Report != nil:

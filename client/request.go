@@ -87,7 +87,7 @@ func (c *Client) send(ctx context.Context, r request, also ...int) (*http.Respon
 		}
 	}
 	defer answer.Body.Close() //nolint:errcheck // read only
-	return nil, reported(answer)
+	return nil, responseError(answer)
 }
 
 // ask sends a request and decodes the answer.
@@ -98,7 +98,7 @@ func ask[T any](ctx context.Context, c *Client, r request, also ...int) (out T, 
 	}
 	defer answer.Body.Close() //nolint:errcheck // read only
 	if err := json.NewDecoder(answer.Body).Decode(&out); err != nil {
-		return out, c.garbled(ctx, r, err)
+		return out, c.malformedResponse(ctx, r, err)
 	}
 	return out, nil
 }

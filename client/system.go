@@ -33,7 +33,7 @@ func (c *Client) Health(ctx context.Context) (httpapi.Health, error) {
 	defer answer.Body.Close() //nolint:errcheck // read only
 	var out httpapi.Health
 	if err := json.NewDecoder(answer.Body).Decode(&out); err != nil {
-		return out, c.garbled(ctx, get("health"), err)
+		return out, c.malformedResponse(ctx, get("health"), err)
 	}
 	return out, nil
 }
@@ -116,7 +116,7 @@ func (c *Client) copy(ctx context.Context, r request, to io.Writer) error {
 	body := &reader{from: answer.Body}
 	if _, err := io.Copy(to, body); err != nil {
 		if body.err != nil {
-			return c.garbled(ctx, r, err)
+			return c.malformedResponse(ctx, r, err)
 		}
 		return cnm.E("write the response", cnm.Internal, err)
 	}

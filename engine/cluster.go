@@ -84,13 +84,13 @@ func (e Cluster) RemoveHost(ctx context.Context, h ClusterHost, force bool) erro
 	return cnm.Wrap(fmt.Sprintf("remove host %q", cmp.Or(h.Name, ShortID(h.ID))), err)
 }
 
-// takeTime is how long to wait for this host to learn that another host has released a name or address.
-const takeTime = 5 * time.Second
+// releaseWait is how long to wait for this host to learn that another host has released a name or address.
+const releaseWait = 5 * time.Second
 
 // WhileTaken calls do, and retries for up to five seconds while it returns Exists. Use it for a name or address that
 // another host has just released.
 func (Inside) WhileTaken(ctx context.Context, do func() error) error {
-	for end := time.Now().Add(takeTime); ; time.Sleep(takeTime / 100) {
+	for end := time.Now().Add(releaseWait); ; time.Sleep(releaseWait / 100) {
 		if err := do(); !errors.Is(err, cnm.Exists) || ctx.Err() != nil || time.Now().After(end) {
 			return err
 		}

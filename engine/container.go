@@ -124,7 +124,7 @@ func (c *Container) Ports() []PortBinding {
 
 // Connect connects the container to one more network.
 func (c *Container) Connect(ctx context.Context, n *Network, options ...EndpointOption) error {
-	draft, err := newPlace(c.ID(), n, options)
+	draft, err := newEndpointDraft(c.ID(), n, options)
 	if err != nil {
 		return named(fmt.Sprintf("connect container %q", c.ID()), err)
 	}

@@ -40,8 +40,8 @@ func (e *Engine) EnsureNetwork(ctx context.Context, name string, options ...Netw
 	return found, nil
 }
 
-// beingMade is how long to wait for a network that another goroutine or host is creating.
-const beingMade = 10 * time.Second
+// creationWait is how long to wait for a network that another goroutine or host is creating.
+const creationWait = 10 * time.Second
 
 // awaitNetwork waits for the named network to appear if err says that its name is taken. It returns nil for other
 // errors and on timeout.
@@ -50,7 +50,7 @@ func (e *Engine) awaitNetwork(ctx context.Context, name string, err error) *Netw
 	if !errors.As(err, &inUse) {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, beingMade)
+	ctx, cancel := context.WithTimeout(ctx, creationWait)
 	defer cancel()
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()

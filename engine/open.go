@@ -155,7 +155,7 @@ func (e opening) start(ctx context.Context) {
 	}
 	if e.config.Machine == nil && defaultpath.ResolvConf != "" { // a fake kernel has no runtime hooks, and must not follow the real resolv.conf
 		names := dns.HostNames()
-		e.takeKeys()
+		e.serveSetKey()
 		e.background.run(func(ctx context.Context) { e.dns.FollowHost(ctx, names) })
 	}
 	if e.config.Store == nil && !e.portable() {
@@ -213,9 +213,9 @@ func (e opening) dropTemporary(ctx context.Context) {
 	}
 }
 
-// takeKeys serves the socket on which container runtime hooks pass namespaces to the sandboxes that await them. A
+// serveSetKey serves the socket on which container runtime hooks pass namespaces to the sandboxes that await them. A
 // failure is only logged, because nothing else depends on it.
-func (e opening) takeKeys() {
+func (e opening) serveSetKey() {
 	if e.portable() {
 		return
 	}

@@ -159,7 +159,7 @@ type ContainerOption func(draft *ContainerDraft) error
 // provides the default route.
 func WithNetwork(n *Network, options ...EndpointOption) ContainerOption {
 	return func(draft *ContainerDraft) error {
-		ep, err := newPlace(draft.Sandbox.ContainerID, n, options)
+		ep, err := newEndpointDraft(draft.Sandbox.ContainerID, n, options)
 		draft.Endpoints = append(draft.Endpoints, ep)
 		return err
 	}
@@ -171,8 +171,8 @@ func Replace() ContainerOption {
 	return func(draft *ContainerDraft) error { draft.Replace = true; return nil }
 }
 
-// newPlace returns the draft endpoint that attaches a container to n, with the options applied.
-func newPlace(containerID string, n *Network, options []EndpointOption) (Endpoint, error) {
+// newEndpointDraft returns the draft endpoint that attaches a container to n, with the options applied.
+func newEndpointDraft(containerID string, n *Network, options []EndpointOption) (Endpoint, error) {
 	if n == nil {
 		return Endpoint{}, invalid("network: is nil; create one with EnsureNetwork")
 	}

@@ -145,7 +145,7 @@ func (v *View) Remotes(networkID string) map[string]*Remote {
 // Forwarding returns a network's forwarding record, or nil until this process has reconciled the network's forwarding
 // entries with the kernel.
 func (v *View) Forwarding(networkID string) *Forwarding {
-	if f, ok := laidOver(v.changes, func(c *Change) []Pair[Forwarding] { return c.Forwarding }, func(f *Forwarding) bool { return f.NetworkID == networkID }); ok {
+	if f, ok := pendingRecord(v.changes, func(c *Change) []Pair[Forwarding] { return c.Forwarding }, func(f *Forwarding) bool { return f.NetworkID == networkID }); ok {
 		return f
 	}
 	v.records.mu.RLock()

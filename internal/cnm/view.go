@@ -134,9 +134,9 @@ func (v *View) With(c *Change) *View {
 	return &View{v.records, append(slices.Clone(v.changes), c), v.self}
 }
 
-// laidOver returns the latest version of a record in the uncommitted changes, and whether any of them touches it. A
+// pendingRecord returns the latest version of a record in the uncommitted changes, and whether any of them touches it. A
 // deleted record is nil.
-func laidOver[R any](changes []*Change, pairs func(*Change) []Pair[R], is func(*R) bool) (*R, bool) {
+func pendingRecord[R any](changes []*Change, pairs func(*Change) []Pair[R], is func(*R) bool) (*R, bool) {
 	for _, c := range slices.Backward(changes) {
 		for _, p := range slices.Backward(pairs(c)) {
 			if is(p.one()) {
@@ -149,7 +149,7 @@ func laidOver[R any](changes []*Change, pairs func(*Change) []Pair[R], is func(*
 
 // Network returns the record with the id, or nil.
 func (v *View) Network(id string) *Network {
-	if n, ok := laidOver(v.changes, func(c *Change) []Pair[Network] { return c.Networks }, func(n *Network) bool { return n.ID == id }); ok {
+	if n, ok := pendingRecord(v.changes, func(c *Change) []Pair[Network] { return c.Networks }, func(n *Network) bool { return n.ID == id }); ok {
 		return n
 	}
 	v.records.mu.RLock()
@@ -159,7 +159,7 @@ func (v *View) Network(id string) *Network {
 
 // Endpoint returns the record with the id, or nil.
 func (v *View) Endpoint(id string) *Endpoint {
-	if e, ok := laidOver(v.changes, func(c *Change) []Pair[Endpoint] { return c.Endpoints }, func(e *Endpoint) bool { return e.ID == id }); ok {
+	if e, ok := pendingRecord(v.changes, func(c *Change) []Pair[Endpoint] { return c.Endpoints }, func(e *Endpoint) bool { return e.ID == id }); ok {
 		return e
 	}
 	v.records.mu.RLock()
@@ -169,7 +169,7 @@ func (v *View) Endpoint(id string) *Endpoint {
 
 // Sandbox returns the record with the id, or nil.
 func (v *View) Sandbox(id string) *Sandbox {
-	if s, ok := laidOver(v.changes, func(c *Change) []Pair[Sandbox] { return c.Sandboxes }, func(s *Sandbox) bool { return s.ID == id }); ok {
+	if s, ok := pendingRecord(v.changes, func(c *Change) []Pair[Sandbox] { return c.Sandboxes }, func(s *Sandbox) bool { return s.ID == id }); ok {
 		return s
 	}
 	v.records.mu.RLock()
@@ -208,7 +208,7 @@ func (v *View) Sandboxes() []*Sandbox {
 
 // NetworkByName returns the network of the name, or nil.
 func (v *View) NetworkByName(name string) *Network {
-	if n, ok := laidOver(v.changes, func(c *Change) []Pair[Network] { return c.Networks }, func(n *Network) bool { return n.Name == name }); ok {
+	if n, ok := pendingRecord(v.changes, func(c *Change) []Pair[Network] { return c.Networks }, func(n *Network) bool { return n.Name == name }); ok {
 		return n
 	}
 	v.records.mu.RLock()

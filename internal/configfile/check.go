@@ -91,12 +91,12 @@ func (d *Daemon) Check() Problems {
 	return found
 }
 
-// leastRotation is the minimum key rotation interval. It is far longer than a key exchange takes.
-const leastRotation = time.Minute
+// minRotation is the minimum key rotation interval. It is far longer than a key exchange takes.
+const minRotation = time.Minute
 
 func (d *Daemon) checkRotation() error {
-	if d.RotateKeys != 0 && d.RotateKeys < leastRotation {
-		return fmt.Errorf("rotate keys: every %s is too often; want %s or more, or 0 for never", d.RotateKeys, leastRotation)
+	if d.RotateKeys != 0 && d.RotateKeys < minRotation {
+		return fmt.Errorf("rotate keys: every %s is too often; want %s or more, or 0 for never", d.RotateKeys, minRotation)
 	}
 	return nil
 }

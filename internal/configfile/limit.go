@@ -6,7 +6,7 @@ import (
 )
 
 // Bounds of a ConntrackLimit. A lower one would stop ordinary programs, and no conntrack table is larger.
-const leastConntrackLimit, mostConntrackLimit = 100, 1 << 30
+const minConntrackLimit, maxConntrackLimit = 100, 1 << 30
 
 // ConntrackLimit is the text of the limit on each container's tracked connections. A file may give it as a number or a string.
 type ConntrackLimit string
@@ -26,8 +26,8 @@ func (l ConntrackLimit) Parse() (int, error) {
 		return -1, nil
 	}
 	limit, err := strconv.Atoi(string(l))
-	if err != nil || limit < leastConntrackLimit || limit > mostConntrackLimit {
-		return 0, fmt.Errorf(`conntrack limit %q: want a number of connections from %d to %d, or "off"`, string(l), leastConntrackLimit, mostConntrackLimit)
+	if err != nil || limit < minConntrackLimit || limit > maxConntrackLimit {
+		return 0, fmt.Errorf(`conntrack limit %q: want a number of connections from %d to %d, or "off"`, string(l), minConntrackLimit, maxConntrackLimit)
 	}
 	return limit, nil
 }

@@ -150,7 +150,7 @@ func (c *Core) Commit(ctx context.Context, change *cnm.Change) (err error) {
 	done = c.underWay.add(change, wanted)
 	beside := make(chan error, 1)
 	go func() { beside <- change.DoBeside(ctx) }()
-	err = c.carryOut(ctx, &u, change, there, wanted)
+	err = c.storeAndApply(ctx, &u, change, there, wanted)
 	if besideErr := <-beside; err == nil {
 		err = besideErr
 	}
@@ -227,14 +227,14 @@ func (c *Core) featureParts(v *cnm.View, change *cnm.Change) ([]netstate.Part, e
 	return out, nil
 }
 
-// carryOut stores a change and applies the kernel changes that lead from from to to. If nothing is removed, both run
+// storeAndApply stores a change and applies the kernel changes that lead from from to to. If nothing is removed, both run
 // concurrently. A process killed meanwhile leaves either a record that a restart completes, or marked objects that a
 // restart removes. Both are rolled back if this or a later step fails.
-func (c *Core) carryOut(ctx context.Context, u *undo.Stack, change *cnm.Change, from, to []netstate.Part) error {
+func (c *Core) storeAndApply(ctx context.Context, u *undo.Stack, change *cnm.Change, from, to []netstate.Part) error {
 	gone := func(p netstate.Part) bool { return slices.Contains(change.Gone, p.Namespace) }
 	from, to = slices.DeleteFunc(from, gone), slices.DeleteFunc(to, gone)
 	change.Applied = netstate.Diff(from, to)
-	dropPairs(change)
+	markNoWait(change)
 	recordBack := func(ctx context.Context) error { return c.record(ctx, change, true) }
 	if c.RecordFirst || recordFirst(change) {
 		if err := c.record(ctx, change, false); err != nil {
@@ -253,9 +253,9 @@ func (c *Core) carryOut(ctx context.Context, u *undo.Stack, change *cnm.Change, 
 	return err
 }
 
-// dropPairs sets NoWait on the deletion of veth pairs whose peer namespace is being removed too, so that the caller
+// markNoWait sets NoWait on the deletion of veth pairs whose peer namespace is being removed too, so that the caller
 // does not wait for them.
-func dropPairs(change *cnm.Change) {
+func markNoWait(change *cnm.Change) {
 	leaves := make(map[string]bool)
 	for _, p := range change.Sandboxes {
 		if p.Is == nil && p.Was.Namespace.Pinned() {

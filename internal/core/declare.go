@@ -295,8 +295,8 @@ func (p *planner) refuseOthers(where string, step Step, labels map[string]string
 	p.refuse(where, cnm.Exists, step, "%s and is different, so it stays as it is (%s); declare it as it is, or choose another name", whose, list(differences))
 }
 
-// looked is a declared endpoint together with its existing records.
-type looked struct {
+// foundEndpoint is a declared endpoint together with its existing records.
+type foundEndpoint struct {
 	*DeclaredEndpoint
 	step    Step
 	network *cnm.Network
@@ -305,10 +305,10 @@ type looked struct {
 }
 
 // find looks for the declared endpoints among the records.
-func (p *planner) find() []looked {
-	out := make([]looked, 0, len(p.Endpoints))
+func (p *planner) find() []foundEndpoint {
+	out := make([]foundEndpoint, 0, len(p.Endpoints))
 	for i := range p.Endpoints {
-		f := looked{DeclaredEndpoint: &p.Endpoints[i]}
+		f := foundEndpoint{DeclaredEndpoint: &p.Endpoints[i]}
 		f.step = Step{Kind: kindService, Name: f.Name, Network: f.Network}
 		if !f.Balanced {
 			f.step.Kind, f.step.Name = kindContainer, f.Container
@@ -336,7 +336,7 @@ func (p *planner) find() []looked {
 	return out
 }
 
-func (f *looked) endpointName() string {
+func (f *foundEndpoint) endpointName() string {
 	if f.Name != "" {
 		return f.Name
 	}
@@ -403,7 +403,7 @@ func (p *planner) stepOf(ep *cnm.Endpoint) Step {
 }
 
 // endpoint plans the creation or update of a service, or of a container's attachment to a network.
-func (p *planner) endpoint(f looked) {
+func (p *planner) endpoint(f foundEndpoint) {
 	if f.sandbox != nil { // a container's ports are published together, so errors can name its sandbox
 		p.subject(f.sandbox.ID, f.Where, fmt.Sprintf("container %q", f.Container))
 	}

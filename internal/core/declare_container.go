@@ -18,7 +18,7 @@ type DeclaredContainer struct {
 }
 
 // containers plans the labels and ports of all containers that the declaration names, or has named before.
-func (p *planner) containers(attachments []looked) {
+func (p *planner) containers(attachments []foundEndpoint) {
 	declared := make(map[string]DeclaredContainer)
 	maps.Copy(declared, p.Containers)
 	for _, f := range attachments {

@@ -77,7 +77,7 @@ func (p *planner) checkNames(where string, step Step, what string, existing []st
 	}
 }
 
-func (p *planner) checkEndpointNames(f looked) {
+func (p *planner) checkEndpointNames(f foundEndpoint) {
 	var aliases []string
 	var links map[string]string
 	if f.was != nil {

@@ -103,7 +103,7 @@ func (m *meter) measure(ctx context.Context, all bool) measurement {
 	if time.Since(m.at) < measuredFor && (m.lastAll || !all) {
 		return m.last
 	}
-	ways := chosen(crossings(m.Engine))
+	ways := chosen(pingTests(m.Engine))
 	m.listen(ctx)
 	start := time.Now()
 	var others []cluster.Peer
@@ -139,12 +139,12 @@ func allOf(peers []cluster.Peer, is func(cluster.Peer) bool) bool {
 
 // probe sends a datagram to each WireGuard peer that no crossing in ways covers, and returns those peers. They drop the
 // datagram, but their WireGuard link counts it.
-func (m *meter) probe(ctx context.Context, ways []crossing) []cluster.Peer {
+func (m *meter) probe(ctx context.Context, ways []pingTest) []cluster.Peer {
 	var others []cluster.Peer
 	var addresses []netip.Addr
 	for address, p := range m.Engine.Inside().Shared.Peers() {
 		_, linked := m.received[p.Key]
-		if linked && !slices.ContainsFunc(ways, func(c crossing) bool { return c.node == p.Node }) {
+		if linked && !slices.ContainsFunc(ways, func(c pingTest) bool { return c.node == p.Node }) {
 			others, addresses = append(others, p), append(addresses, address)
 		}
 	}
@@ -172,7 +172,7 @@ func (m *meter) listen(ctx context.Context) {
 
 // hears reports whether packets from a host have arrived recently. While its pings go unanswered, packets from before
 // the first failure do not count.
-func (m *meter) hears(c crossing, start time.Time) bool {
+func (m *meter) hears(c pingTest, start time.Time) bool {
 	if c.trip != 0 {
 		delete(m.failing, c.key)
 		return c.key != cluster.PublicKey{}
@@ -185,11 +185,11 @@ func (m *meter) hears(c crossing, start time.Time) bool {
 
 // chosen reduces ways to one crossing per host and tunnel port, preferring the largest packet size. Above crossedAtMost
 // it takes a random sample.
-func chosen(ways []crossing) []crossing {
-	slices.SortStableFunc(ways, func(a, b crossing) int {
+func chosen(ways []pingTest) []pingTest {
+	slices.SortStableFunc(ways, func(a, b pingTest) int {
 		return cmp.Or(cmp.Compare(a.node, b.node), cmp.Compare(a.port, b.port), cmp.Compare(b.size, a.size))
 	})
-	ways = slices.CompactFunc(ways, func(a, b crossing) bool { return a.node == b.node && a.port == b.port })
+	ways = slices.CompactFunc(ways, func(a, b pingTest) bool { return a.node == b.node && a.port == b.port })
 	if len(ways) > crossedAtMost {
 		rand.Shuffle(len(ways), func(i, j int) { ways[i], ways[j] = ways[j], ways[i] })
 		ways = ways[:crossedAtMost]

@@ -107,7 +107,7 @@ func (x *examination) closedIn(c survey.Chain, uplink string) (closed []opening,
 		}
 	}
 	vxlan := opening{protocol: netstate.UDP, ports: netstate.PortRange{First: overlay.UDPPort, Last: overlay.UDPPort}}
-	if outer := (survey.Packet{In: uplink, IPv6: x.underlay.address.Is6()}); coversFamily(c.Family, x.underlay.address) && !x.cluster.paths.uncalled() {
+	if outer := (survey.Packet{In: uplink, IPv6: x.underlay.address.Is6()}); coversFamily(c.Family, x.underlay.address) && !x.cluster.paths.behindNAT() {
 		if x.etcd != nil || !x.cluster.member {
 			try(opening{protocol: netstate.TCP, ports: netstate.PortRange{First: membership.JoinPort, Last: membership.PeerPort}}, outer)
 		}

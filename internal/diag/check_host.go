@@ -59,9 +59,9 @@ func (x *examination) checkResolvConf() []complaint {
 // Thresholds for low disk space, in bytes and in files. A record takes a few KiB, and the store is rewritten page by
 // page.
 const (
-	littleRoom = 64 << 20
-	noRoom     = 4 << 20
-	littleFile = 256
+	lowDiskBytes      = 64 << 20
+	criticalDiskBytes = 4 << 20
+	littleFile        = 256
 )
 
 func (x *examination) checkDisk() []complaint {
@@ -70,9 +70,9 @@ func (x *examination) checkDisk() []complaint {
 		switch {
 		case f.ReadOnly:
 			out = append(out, wrong("remount its file system: mount -o remount,rw", "directory %q is on a read-only file system", f.Path))
-		case f.Available < noRoom:
+		case f.Available < criticalDiskBytes:
 			out = append(out, wrong("free up disk space", "directory %q has %d KiB left: writes will soon fail", f.Path, f.Available>>10))
-		case f.Available < littleRoom:
+		case f.Available < lowDiskBytes:
 			out = append(out, warn("free up disk space", "directory %q has %d MiB left", f.Path, f.Available>>20))
 		}
 		if f.Files > 0 && f.FilesAvailable < littleFile {

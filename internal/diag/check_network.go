@@ -245,7 +245,7 @@ func (x *examination) checkEphemeral() []complaint {
 	var out []complaint
 	check := func(b cnm.PortBinding, kind, name string) {
 		from, to := int(b.HostPort), int(b.HostPort)+b.Count()-1
-		if b.Count() <= wideRow || to < first || from > last || reserved(x.machine.Sysctls[keyReserved], max(from, first), min(to, last)) {
+		if b.Count() <= maxHeldRange || to < first || from > last || reserved(x.machine.Sysctls[keyReserved], max(from, first), min(to, last)) {
 			return
 		}
 		row := fmt.Sprintf("%d-%d", from, to)

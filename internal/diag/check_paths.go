@@ -24,8 +24,8 @@ func pathsOf(e engine.Inside) pathHealth {
 	return pathHealth{self: e.Self(), paths: site.Paths(), trouble: site.Trouble()}
 }
 
-// uncalled reports whether this host is behind NAT, where it needs no open port.
-func (h pathHealth) uncalled() bool { return h.self.Reach != nil && h.self.Reach.NAT }
+// behindNAT reports whether this host is behind NAT, where it needs no open port.
+func (h pathHealth) behindNAT() bool { return h.self.Reach != nil && h.self.Reach.NAT }
 
 // mayRelay reports whether this host offers to relay, in a cluster that may need it.
 func (h pathHealth) mayRelay() bool { return len(h.paths) > 0 && h.self.Reach.Relay }

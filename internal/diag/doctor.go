@@ -33,7 +33,7 @@ type examination struct {
 	// defaultNetwork is the name of the configured default network, or empty.
 	defaultNetwork string
 	features       []kernel.FeatureStatus
-	crossings      []crossing
+	crossings      []pingTest
 	// ingress is the error from publishing service ports, if any. handsOver is true if some connections are forwarded
 	// to other hosts.
 	ingress   error
@@ -162,7 +162,7 @@ func Doctor(ctx context.Context, o Options) ([]httpapi.Finding, error) {
 	x.placeInCluster(ctx, o)
 	x.cluster.findLagging(ctx, o.Engine.Inside())
 	x.dropped, x.diverted = x.droppedSources(ctx, o.Engine), x.divertedTunnel(ctx, o.Engine.Inside())
-	x.crossings, x.connectionUse = crossings(o.Engine), connectionUseOf(ctx, o.Engine.Inside())
+	x.crossings, x.connectionUse = pingTests(o.Engine), connectionUseOf(ctx, o.Engine.Inside())
 	x.detained = x.detainedContainers(ctx, o.Engine.Inside())
 	x.dnsAddress = o.Engine.Inside().Config.DNS.Unmap()
 	x.runtimes = append(x.runtimes, x.checkDNSAddress(o.Engine.Inside().Naming.OutsideError())...)
@@ -237,15 +237,15 @@ func (x *examination) checkFeatures() []complaint {
 	return out
 }
 
-// wideRow is the longest port range that package portmap reserves with sockets.
-const wideRow = 256
+// maxHeldRange is the longest port range that package portmap reserves with sockets.
+const maxHeldRange = 256
 
 // heldPorts returns the published host ports that the engine should be holding with a socket.
 func heldPorts(records engine.Records) []survey.Port {
 	var out []survey.Port
 	for _, ep := range records.Endpoints {
 		for _, b := range ep.Published {
-			if !b.HostIP.IsValid() || b.Held || b.Count() > wideRow || ep.SandboxID == "" {
+			if !b.HostIP.IsValid() || b.Held || b.Count() > maxHeldRange || ep.SandboxID == "" {
 				continue
 			}
 			for i := range b.Count() {

@@ -95,7 +95,7 @@ func (w *walk) outcome() string {
 	switch {
 	case w.unknown, w.undecided && w.arrived:
 		return httpapi.OutcomeUnknown
-	case w.unheard:
+	case w.noListener:
 		return httpapi.OutcomeUnheard
 	case w.arrived:
 		return httpapi.OutcomeArrives

@@ -60,7 +60,7 @@ func (w *walk) deliver() {
 		return
 	}
 	if !slices.ContainsFunc(w.machine.Sockets, w.takes) {
-		w.unheard = true
+		w.noListener = true
 		w.drop(placeHost, fmt.Sprintf("%s is a host address, but the port is not published and no process listens on it", at), "",
 			fmt.Sprintf("list the host's listening sockets: ss %s; or publish a container port on it: dnet run --publish %d:PORT", w.listenerFlags(), w.port))
 		return
@@ -108,7 +108,7 @@ func (w *walk) route() {
 			"use the service's name instead of its published port")
 		return
 	}
-	if ep != nil && w.parented(ep).Name != "" {
+	if ep != nil && w.macvlanLink(ep).Name != "" {
 		if why := w.blocked(ep, way.Link); why != "" {
 			w.drop(placeHost, why, "", asContainer(w.networkName(ep.NetworkID)))
 			return
@@ -190,7 +190,7 @@ func (w *walk) forward(out string) bool {
 	case allowed:
 		w.step(placeHost, "all traffic from the incoming interface is allowed", allow.String(), pass)
 	default:
-		w.drop(placeHost, w.refusal(inbound.Policy), inbound.String(), cmp.Or(w.publishedAs(), w.letIn(inbound.Policy), whoHas))
+		w.drop(placeHost, w.refusal(inbound.Policy), inbound.String(), cmp.Or(w.publishedAs(), w.accessAdvice(inbound.Policy), whoHas))
 		return false
 	}
 	return true
@@ -235,8 +235,8 @@ func (w *walk) publishedAs() string {
 	return ""
 }
 
-// letIn returns advice on how to make the destination container's port reachable.
-func (w *walk) letIn(policy netstate.Policy) string {
+// accessAdvice returns advice on how to make the destination container's port reachable.
+func (w *walk) accessAdvice(policy netstate.Policy) string {
 	ep := w.holder(w.destination)
 	if ep == nil || w.port == 0 {
 		return ""
@@ -337,7 +337,7 @@ func (w *walk) listening(ctx context.Context) {
 	}
 	sockets, err := survey.Sockets(ctx, w.reached.NamespacePath())
 	if err == nil && !slices.ContainsFunc(sockets, w.takes) {
-		w.unheard = true
+		w.noListener = true
 		w.step(fmt.Sprintf("container %q", w.reached.Called()),
 			fmt.Sprintf("no process in it listens on %s", netip.AddrPortFrom(w.destination, w.port)), "", "")
 		w.next = "list its listening sockets: " + shellcmd.New("dnet exec", w.reached.Called()).Program("ss", w.listenerFlags()).String()

@@ -8,8 +8,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// parented returns an endpoint's macvlan or ipvlan link, or the zero Link if it has none.
-func (s *scene) parented(ep *cnm.Endpoint) netstate.Link {
+// macvlanLink returns an endpoint's macvlan or ipvlan link, or the zero Link if it has none.
+func (s *scene) macvlanLink(ep *cnm.Endpoint) netstate.Link {
 	for _, p := range s.records.Parts(ep.Owner()) {
 		for _, l := range p.Links {
 			if p.Namespace != "" && (l.Kind == netstate.Macvlan || l.Kind == netstate.IPvlan) {
@@ -126,7 +126,7 @@ func (w *walk) toParent(ep *cnm.Endpoint, link netstate.Link) {
 // blocked returns the reason why the host cannot reach a macvlan or ipvlan container through the link by, or "" if it
 // can.
 func (w *walk) blocked(ep *cnm.Endpoint, by string) string {
-	link := w.parented(ep)
+	link := w.macvlanLink(ep)
 	if n := w.networks[ep.NetworkID]; link.Name == "" || n != nil && w.shimOf(n) == by {
 		return ""
 	}

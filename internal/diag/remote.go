@@ -86,7 +86,7 @@ func receive(ctx context.Context, o Options, p packet) arrival {
 	} else if !w.unknown {
 		return arrival{Steps: w.steps, Refused: true}
 	}
-	out := arrival{Steps: w.steps, Unheard: w.unheard, Unsure: forwarded.Unsure || w.undecided}
+	out := arrival{Steps: w.steps, Unheard: w.noListener, Unsure: forwarded.Unsure || w.undecided}
 	host, _ := survey.Chains(ctx, o.Engine.HostNamespace()) // on error, just omit them
 	out.Filters = slices.Concat(droppingChains(where, inside, p.Address), droppingChains(placeHost, host, p.Address))
 	return out
@@ -123,11 +123,11 @@ func (w *walk) follow(ctx context.Context, o Options) {
 		w.followUnpinged(ctx, o, p)
 		return
 	}
-	pings := make(chan crossing, 1)
+	pings := make(chan pingTest, 1)
 	go func() {
 		ctx, cancel := context.WithTimeout(ctx, pingTime)
 		defer cancel()
-		one := []crossing{{from: w.container.NamespacePath(), asked: []netip.Addr{p.Address}, size: size}}
+		one := []pingTest{{from: w.container.NamespacePath(), asked: []netip.Addr{p.Address}, size: size}}
 		cross(ctx, one)
 		pings <- one[0]
 	}()
@@ -181,7 +181,7 @@ func (w *walk) blameTunnel(r httpapi.ClusterReach) {
 
 // conclude finishes the trace with the destination host's answer.
 func (w *walk) conclude(name string, there *arrival) {
-	w.unheard, w.undecided = w.arrived && there.Unheard, w.undecided || there.Unsure
+	w.noListener, w.undecided = w.arrived && there.Unheard, w.undecided || there.Unsure
 	verdict := ""
 	if there.Gone {
 		verdict, w.arrived, w.next = drop, false, askAgain

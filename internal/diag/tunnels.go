@@ -25,8 +25,8 @@ const (
 	shortPacket = 64
 )
 
-// crossing is a ping test from a local container to another host's containers in one network, and its result.
-type crossing struct {
+// pingTest is a ping test from a local container to another host's containers in one network, and its result.
+type pingTest struct {
 	network *cnm.Network
 	// node is the other host's ID. host and port are the UDP destination of its tunnel packets.
 	node string
@@ -48,15 +48,15 @@ type crossing struct {
 	err error
 }
 
-// crossings returns a crossing for each overlay network with local containers and each other host with containers in
+// pingTests returns a crossing for each overlay network with local containers and each other host with containers in
 // it.
-func crossings(e *engine.Engine) []crossing {
+func pingTests(e *engine.Engine) []pingTest {
 	v := e.View()
 	var peers map[netip.Addr]cluster.Peer
 	if shared := e.Inside().Shared; shared != nil {
 		peers = shared.Peers()
 	}
-	var out []crossing
+	var out []pingTest
 	for _, n := range v.Networks() {
 		members := slices.DeleteFunc(v.EndpointsOf(n.ID), func(ep *cnm.Endpoint) bool { return !inSandbox(v, ep) })
 		if n.TunnelID == 0 || len(members) == 0 || n.Ingress { // swarm tasks do not answer pings on the ingress network
@@ -67,7 +67,7 @@ func crossings(e *engine.Engine) []crossing {
 			members = free
 		}
 		own := cnm.Addresses(members[0])
-		way := crossing{network: n, from: v.Sandbox(members[0].SandboxID).NamespacePath(), size: longest(e, members[0]), port: tunnelPort(e, n)}
+		way := pingTest{network: n, from: v.Sandbox(members[0].SandboxID).NamespacePath(), size: longest(e, members[0]), port: tunnelPort(e, n)}
 		if len(members) > 1 {
 			way.otherwise = v.Sandbox(members[1].SandboxID).NamespacePath()
 		}
@@ -98,8 +98,8 @@ func crossings(e *engine.Engine) []crossing {
 }
 
 // cross runs all crossings concurrently and stores their results. It takes at most three ping timeouts.
-func cross(ctx context.Context, ways []crossing) {
-	var all, again []*crossing
+func cross(ctx context.Context, ways []pingTest) {
+	var all, again []*pingTest
 	for i := range ways {
 		all = append(all, &ways[i])
 	}
@@ -113,8 +113,8 @@ func cross(ctx context.Context, ways []crossing) {
 	crossAll(ctx, again)
 }
 
-func crossAll(ctx context.Context, ways []*crossing) {
-	of := make(map[string][]*crossing)
+func crossAll(ctx context.Context, ways []*pingTest) {
+	of := make(map[string][]*pingTest)
 	for _, c := range ways {
 		of[c.from] = append(of[c.from], c)
 	}
@@ -125,9 +125,9 @@ func crossAll(ctx context.Context, ways []*crossing) {
 	group.Wait()
 }
 
-func crossFrom(ctx context.Context, from string, ways []*crossing) {
+func crossFrom(ctx context.Context, from string, ways []*pingTest) {
 	var short, long []echo.Request
-	var shortOf, longOf []*crossing
+	var shortOf, longOf []*pingTest
 	for _, c := range ways {
 		for _, to := range c.asked {
 			short, shortOf = append(short, echo.Request{To: to, Size: shortPacket}), append(shortOf, c)

@@ -56,9 +56,9 @@ type walk struct {
 
 	steps   []httpapi.Step
 	arrived bool
-	// unheard is true if no process listens at the destination. unknown is true if the packet cannot be traced to its
+	// noListener is true if no process listens at the destination. unknown is true if the packet cannot be traced to its
 	// end.
-	unheard, unknown bool
+	noListener, unknown bool
 	// undecided says that a chain of another program may drop the packet.
 	undecided bool
 	// mesh is set if the packet is for a published service.
@@ -153,7 +153,7 @@ func (w *walk) fromContainer() {
 			w.source = own.Addr()
 		}
 	}
-	if link := w.parented(ep); link.Name != "" {
+	if link := w.macvlanLink(ep); link.Name != "" {
 		w.byParent(ep, link, hop)
 		return
 	}
@@ -314,7 +314,7 @@ func (w *walk) fromHost() {
 
 func (w *walk) fromOutside() {
 	if ep := w.holder(w.destination); ep != nil {
-		if link := w.parented(ep); link.Name != "" {
+		if link := w.macvlanLink(ep); link.Name != "" {
 			w.toParent(ep, link)
 			return
 		}

@@ -23,7 +23,7 @@ func decodeBody(w http.ResponseWriter, req *http.Request, into any, optional boo
 			return status(http.StatusUnsupportedMediaType, cnm.Invalid, "body: type %q: want application/json", content)
 		}
 	}
-	if p, ok := w.(*pieces); ok {
+	if p, ok := w.(*deadlineWriter); ok {
 		w = p.ResponseWriter // so that MaxBytesReader can close the connection
 	}
 	text, err := io.ReadAll(http.MaxBytesReader(w, req.Body, maxBody))
@@ -44,7 +44,7 @@ func decodeBody(w http.ResponseWriter, req *http.Request, into any, optional boo
 	case errors.Is(err, io.EOF):
 		return invalid("body: is empty; want a JSON object")
 	case err != nil:
-		return misfit(text, into, err)
+		return decodeError(text, into, err)
 	}
 	if _, err := decoder.Token(); !errors.Is(err, io.EOF) {
 		return invalid("body: unexpected data after the JSON value")
@@ -52,9 +52,9 @@ func decodeBody(w http.ResponseWriter, req *http.Request, into any, optional boo
 	return nil
 }
 
-// misfit returns a decoding error that names the offending field. Errors from text unmarshalers, such as for addresses,
+// decodeError returns a decoding error that names the offending field. Errors from text unmarshalers, such as for addresses,
 // lack the name, so misfit looks for the first field that fails to decode on its own.
-func misfit(text []byte, into any, err error) error {
+func decodeError(text []byte, into any, err error) error {
 	var wrongType *json.UnmarshalTypeError
 	var fields map[string]json.RawMessage
 	if errors.As(err, &wrongType) {

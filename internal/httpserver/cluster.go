@@ -141,7 +141,7 @@ func (s *Server) backupCluster(r *request) error {
 	if err != nil {
 		return err
 	}
-	out := &begun{w: r.w}
+	out := &trackingWriter{w: r.w}
 	if err := m.Backup(r.Context(), out); err != nil && out.any {
 		s.Log.Error("write a backup", "error", err)
 		panic(http.ErrAbortHandler) // so that the client notices the backup is incomplete
@@ -151,14 +151,14 @@ func (s *Server) backupCluster(r *request) error {
 	return nil
 }
 
-// begun is a response writer that records whether anything has been written.
-type begun struct {
+// trackingWriter is a response writer that records whether anything has been written.
+type trackingWriter struct {
 	w   http.ResponseWriter
 	any bool
 }
 
 // Write implements io.Writer.
-func (b *begun) Write(text []byte) (int, error) {
+func (b *trackingWriter) Write(text []byte) (int, error) {
 	if !b.any {
 		b.any = true
 		b.w.Header().Set("Content-Type", "application/octet-stream")

@@ -119,8 +119,8 @@ func (s *Server) keepConfirmation(ctx context.Context, owner string, c *confirma
 	return err
 }
 
-// goBackAgain is the pause before a failed rollback is retried.
-const goBackAgain = 10 * time.Second
+// rollbackRetry is the pause before a failed rollback is retried.
+const rollbackRetry = 10 * time.Second
 
 // GoBack rolls back declarations that are not confirmed in time, including those applied by earlier processes, until
 // ctx is done.
@@ -130,17 +130,17 @@ func (s *Server) GoBack(ctx context.Context) {
 		all, err := s.confirmations(ctx, "")
 		if err != nil && ctx.Err() == nil {
 			s.Log.Error("read the unconfirmed declarations", "error", err)
-			next = time.Now().Add(goBackAgain)
+			next = time.Now().Add(rollbackRetry)
 		}
 		for owner, c := range all {
 			until := c.Until
 			if !until.After(time.Now()) {
-				err := s.goBack(ctx, owner)
+				err := s.rollBackDeclaration(ctx, owner)
 				if err == nil || ctx.Err() != nil {
 					continue
 				}
 				s.Log.Error("a declaration was not confirmed, and cannot be rolled back; retrying", "owner", owner, "error", err)
-				until = time.Now().Add(goBackAgain)
+				until = time.Now().Add(rollbackRetry)
 			}
 			if until.Before(next) {
 				next = until
@@ -158,8 +158,8 @@ func (s *Server) GoBack(ctx context.Context) {
 	}
 }
 
-// goBack restores an owner's previous declaration, leaving out containers that no longer exist.
-func (s *Server) goBack(ctx context.Context, owner string) error {
+// rollBackDeclaration restores an owner's previous declaration, leaving out containers that no longer exist.
+func (s *Server) rollBackDeclaration(ctx context.Context, owner string) error {
 	release, err := s.declaring.Acquire(ctx, quote("owner", owner))
 	if err != nil {
 		return err

@@ -34,7 +34,7 @@ func (s *Server) events(r *request) error {
 		_, err := r.w.Write([]byte(text))
 		return err == nil && control.Flush() == nil
 	}
-	if p, ok := r.w.(*pieces); ok {
+	if p, ok := r.w.(*deadlineWriter); ok {
 		p.ending = s.ctx
 	}
 	// Without a deadline, a write to a stalled client would outlast Close.

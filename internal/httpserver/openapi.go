@@ -91,8 +91,8 @@ func (s *schemas) operation(r route) map[string]any {
 			},
 		},
 	}
-	if r.unwell != nil {
-		responses["503"] = map[string]any{"description": "unhealthy", "content": content("application/json", s.of(reflect.TypeOf(r.unwell)))}
+	if r.unhealthyBody != nil {
+		responses["503"] = map[string]any{"description": "unhealthy", "content": content("application/json", s.of(reflect.TypeOf(r.unhealthyBody)))}
 	}
 	out["responses"] = responses
 	return out

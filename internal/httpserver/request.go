@@ -20,9 +20,9 @@ import (
 // maxBody is the maximum size of a request body in bytes, about a hundred times the largest reasonable one.
 const maxBody = 1 << 20
 
-// pieces is a ResponseWriter that sets a new write deadline for each write, so that slow clients time out but slow
+// deadlineWriter is a ResponseWriter that sets a new write deadline for each write, so that slow clients time out but slow
 // handlers do not.
-type pieces struct {
+type deadlineWriter struct {
 	http.ResponseWriter
 	limit time.Duration
 	// ending is optional. Once it is done, writes get only closeTime.
@@ -30,9 +30,9 @@ type pieces struct {
 }
 
 // Unwrap is for http.ResponseController.
-func (p *pieces) Unwrap() http.ResponseWriter { return p.ResponseWriter }
+func (p *deadlineWriter) Unwrap() http.ResponseWriter { return p.ResponseWriter }
 
-func (p *pieces) begin() {
+func (p *deadlineWriter) begin() {
 	control := http.NewResponseController(p.ResponseWriter)
 	_ = control.SetWriteDeadline(time.Now().Add(p.limit)) // some writers do not support deadlines
 	// Check after setting the deadline: the code that cancels ending sets one too, and the line above may have
@@ -43,13 +43,13 @@ func (p *pieces) begin() {
 }
 
 // WriteHeader implements http.ResponseWriter.
-func (p *pieces) WriteHeader(status int) {
+func (p *deadlineWriter) WriteHeader(status int) {
 	p.begin()
 	p.ResponseWriter.WriteHeader(status)
 }
 
 // Write implements http.ResponseWriter.
-func (p *pieces) Write(text []byte) (int, error) {
+func (p *deadlineWriter) Write(text []byte) (int, error) {
 	p.begin()
 	return p.ResponseWriter.Write(text)
 }

@@ -36,8 +36,8 @@ type route struct {
 	// lines is a value of the type of each line sent to clients that accept application/x-ndjson, or nil if the route
 	// does not support that.
 	lines any
-	// unwell is a value of the response type for status 503, if that response is not an error.
-	unwell any
+	// unhealthyBody is a value of the response type for status 503, if that response is not an error.
+	unhealthyBody any
 }
 
 func body[T any]() any { return new(T) }
@@ -171,7 +171,7 @@ func systemRoutes() []route {
 			query: []string{"force"}, status: 200, handle: (*Server).removeHost,
 		},
 		{method: "GET", path: "/version", summary: "show the daemon's version", out: httpapi.Version{}, status: 200, handle: (*Server).version},
-		{method: "GET", path: "/health", summary: "check the daemon's health: 503 if unhealthy", out: httpapi.Health{}, unwell: httpapi.Health{}, status: 200, handle: (*Server).health},
+		{method: "GET", path: "/health", summary: "check the daemon's health: 503 if unhealthy", out: httpapi.Health{}, unhealthyBody: httpapi.Health{}, status: 200, handle: (*Server).health},
 		{method: "GET", path: "/doctor", summary: "diagnose problems on the host", query: []string{"only"}, out: []httpapi.Finding{}, status: 200, handle: (*Server).doctor},
 		{
 			method: "GET", path: "/why", summary: "trace the path of a packet, from this host or another one", query: []string{"from", "to", "port", "protocol", "host"},

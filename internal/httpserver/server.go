@@ -135,7 +135,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	}()
 	// Clear the deadline left on the connection by the previous request.
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Time{}) // some writers do not support deadlines
-	w = &pieces{ResponseWriter: w, limit: s.writeTime}
+	w = &deadlineWriter{ResponseWriter: w, limit: s.writeTime}
 	if err := sameSite(req); err != nil {
 		s.fail(w, req, err)
 		return

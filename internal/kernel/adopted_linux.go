@@ -20,7 +20,7 @@ const adoptedFrom = " from "
 
 // adopt moves a host link into the target namespace and renames it. The link is marked before the move, so that it can
 // be found again if this process is killed in between.
-func (a *application) adopt(link netstate.Link, attributes rtnl.Attributes) error {
+func (a *applier) adopt(link netstate.Link, attributes rtnl.Attributes) error {
 	if err := a.lookUp([]string{link.Name}); err != nil {
 		return err
 	}
@@ -64,7 +64,7 @@ func (a *application) adopt(link netstate.Link, attributes rtnl.Attributes) erro
 
 // checkAdoptable returns an error if the host or another program is using the link. The driver that named it may be
 // mistaken or malicious.
-func (a *application) checkAdoptable(host *space, source rtnl.Link, alias string) error {
+func (a *applier) checkAdoptable(host *openNamespace, source rtnl.Link, alias string) error {
 	refuse := func(why string) error {
 		return cnm.E("", cnm.Forbidden, fmt.Errorf("link %q: %s; the network's driver must name one that it created for the container", source.Name, why))
 	}
@@ -103,7 +103,7 @@ func (a *application) checkAdoptable(host *space, source rtnl.Link, alias string
 }
 
 // disown removes our ownership mark (the alias) from a link without deleting the link.
-func (s *space) disown(ctx context.Context, name string) error {
+func (s *openNamespace) disown(ctx context.Context, name string) error {
 	err := s.conn.Execute(ctx, rtnl.ClearAlias(name))
 	if err != nil && gone(err) {
 		return nil
@@ -111,8 +111,8 @@ func (s *space) disown(ctx context.Context, name string) error {
 	return err
 }
 
-// giveBack moves an adopted link back to the host, restores its original name and removes our ownership mark.
-func (a *application) giveBack(c netstate.Change, link netstate.Link) error {
+// returnToHost moves an adopted link back to the host, restores its original name and removes our ownership mark.
+func (a *applier) returnToHost(c netstate.Change, link netstate.Link) error {
 	found, err := a.space.links(a.ctx, []string{link.Name})
 	if err != nil {
 		return err

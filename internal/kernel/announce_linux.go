@@ -71,7 +71,7 @@ func (c container) AnnounceOnBridge(ctx context.Context, bridge string, macs map
 }
 
 // deleteLearnedNeighbor deletes a neighbour entry, unless it is permanent.
-func (s *space) deleteLearnedNeighbor(ctx context.Context, link int, address netip.Addr) error {
+func (s *openNamespace) deleteLearnedNeighbor(ctx context.Context, link int, address netip.Addr) error {
 	var permanent rtnl.Neighbor
 	err := s.conn.Execute(ctx, rtnl.GetNeighbor(link, address, &permanent))
 	if err == nil && !permanent.IP.IsValid() {
@@ -84,7 +84,7 @@ func (s *space) deleteLearnedNeighbor(ctx context.Context, link int, address net
 }
 
 // packetSocket opens a packet socket that only sends. It never blocks, since a rate-limited container can keep its frames queued.
-func (s *space) packetSocket() (fd int, err error) {
+func (s *openNamespace) packetSocket() (fd int, err error) {
 	err = s.namespace.Do(func() (err error) {
 		fd, err = unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
 		return err

@@ -27,7 +27,7 @@ func (h *host) Apply(ctx context.Context, changes netstate.Changes) error {
 	if err := h.firewall.connections.waitForForgetting(ctx, changes); err != nil {
 		return cnm.E("apply", cnm.Timeout, err)
 	}
-	a := &application{h: h, ctx: ctx, all: changes, known: make(map[netstate.Peer]rtnl.Link)}
+	a := &applier{h: h, ctx: ctx, all: changes, known: make(map[netstate.Peer]rtnl.Link)}
 	defer a.leave()
 	if slices.ContainsFunc(changes, changesSubnets) {
 		defer h.keepPrecedence(ctx)
@@ -43,12 +43,12 @@ func (h *host) Apply(ctx context.Context, changes netstate.Changes) error {
 	return a.flush()
 }
 
-// application holds the state of one Apply call.
-type application struct {
+// applier holds the state of one Apply call.
+type applier struct {
 	h   *host
 	ctx context.Context
 	// space is the namespace that the queued steps apply to. It is nil at first.
-	space *space
+	space *openNamespace
 	// steps are the netlink requests queued for the next datagram. marksOnly is set if they only mark newly created
 	// links, in which case sysctls may be written before they are sent.
 	steps     []step
@@ -115,7 +115,7 @@ func runLength(changes netstate.Changes) int {
 }
 
 // apply applies a run of changes that share a namespace and stage.
-func (a *application) apply(run netstate.Changes) error {
+func (a *applier) apply(run netstate.Changes) error {
 	switch stageOf(run[0]) {
 	case stageSysctl:
 		return a.writeSysctls(run)
@@ -150,7 +150,7 @@ func (a *application) apply(run netstate.Changes) error {
 }
 
 // enter switches to the named namespace, after flushing the steps queued for the previous one.
-func (a *application) enter(name string) error {
+func (a *applier) enter(name string) error {
 	if a.space != nil && a.space.name == name {
 		return nil
 	}
@@ -166,7 +166,7 @@ func (a *application) enter(name string) error {
 	return nil
 }
 
-func (a *application) leave() {
+func (a *applier) leave() {
 	if a.space != nil {
 		a.space.release()
 		a.space = nil
@@ -174,13 +174,13 @@ func (a *application) leave() {
 }
 
 // add queues a step for the next datagram.
-func (a *application) add(s step, isMark bool) {
+func (a *applier) add(s step, isMark bool) {
 	a.marksOnly = isMark && (a.marksOnly || len(a.steps) == 0)
 	a.steps = append(a.steps, s)
 }
 
 // flush sends the queued steps and returns the first error that is not tolerated.
-func (a *application) flush() error {
+func (a *applier) flush() error {
 	steps := a.steps
 	a.steps, a.marksOnly = nil, false
 	for packet := range slices.Chunk(steps, rtnl.MaxRequests) {
@@ -207,7 +207,7 @@ func (a *application) flush() error {
 	return nil
 }
 
-func (a *application) writeSysctls(run netstate.Changes) error {
+func (a *applier) writeSysctls(run netstate.Changes) error {
 	if !a.marksOnly {
 		if err := a.flush(); err != nil {
 			return err
@@ -243,7 +243,7 @@ func (a *application) writeSysctls(run netstate.Changes) error {
 
 // wasThere reports whether the named link exists without our mark, which means that its owner adopted it rather than
 // created it. It returns false for an empty name.
-func (a *application) wasThere(s *space, name string) (bool, error) {
+func (a *applier) wasThere(s *openNamespace, name string) (bool, error) {
 	if name == "" {
 		return false, nil
 	}
@@ -263,14 +263,14 @@ func (a *application) wasThere(s *space, name string) (bool, error) {
 
 // hasIPv6 reports whether the namespace has any IPv6 sysctls. A link's own sysctls cannot show that, because they
 // disappear with the link.
-func (s *space) hasIPv6() bool {
+func (s *openNamespace) hasIPv6() bool {
 	_, err := s.sysctls.Read("net/ipv6/conf/all/forwarding")
 	return !errors.Is(err, cnm.NotFound)
 }
 
 // writeSysctl writes a setting, and logs a warning if it affects more than our own
 // links.
-func (h *host) writeSysctl(ctx context.Context, s *space, setting netstate.Sysctl) error {
+func (h *host) writeSysctl(ctx context.Context, s *openNamespace, setting netstate.Sysctl) error {
 	if setting.Warning == "" {
 		write := func() error { return s.sysctls.Write(setting.Key, setting.Value) }
 		if strings.HasSuffix(setting.Key, "/disable_ipv6") { // this write takes the kernel's RTNL lock
@@ -294,7 +294,7 @@ func (h *host) writeSysctl(ctx context.Context, s *space, setting netstate.Sysct
 }
 
 // filter applies a run of firewall changes atomically.
-func (a *application) filter(run netstate.Changes) error {
+func (a *applier) filter(run netstate.Changes) error {
 	if err := a.h.firewall.apply(a.ctx, run); err != nil {
 		return changeError(run[0], blameOldKernel(err, Release()))
 	}
@@ -346,7 +346,7 @@ func gone(err error) bool {
 }
 
 // links looks up links by name. Links that do not exist are left out of the result.
-func (s *space) links(ctx context.Context, names []string) (map[string]rtnl.Link, error) {
+func (s *openNamespace) links(ctx context.Context, names []string) (map[string]rtnl.Link, error) {
 	out := make(map[string]rtnl.Link, len(names))
 	if len(names) == 0 {
 		return out, nil

@@ -20,12 +20,12 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// underWayTime is an upper bound on the time between the kernel selecting an SA for a packet and encrypting the packet.
-const underWayTime = 10 * time.Millisecond
+// inFlightTime is an upper bound on the time between the kernel selecting an SA for a packet and encrypting the packet.
+const inFlightTime = 10 * time.Millisecond
 
 // ipsec returns the namespace's XFRM netlink socket, and opens it on first use. If asked is false and the kernel has no
 // XFRM socket of its own, it returns nil: no SAs can exist then, and opening one would load a module.
-func (h *host) ipsec(s *space, asked bool) (conn *rtnl.Conn, err error) {
+func (h *host) ipsec(s *openNamespace, asked bool) (conn *rtnl.Conn, err error) {
 	s.ipsecMu.Lock()
 	defer s.ipsecMu.Unlock()
 	if s.ipsec != nil {
@@ -67,7 +67,7 @@ func (h *host) watchIPsec(socket *os.File) error {
 			if err != nil && !errors.Is(err, unix.ENOBUFS) {
 				return
 			}
-			if err == nil && !rtnl.LosesIPsec(buffer[:n], h.sending(), h.taking()) {
+			if err == nil && !rtnl.LosesIPsec(buffer[:n], h.outboundReqID(), h.inboundReqID()) {
 				continue
 			}
 			h.mu.Lock()
@@ -83,7 +83,7 @@ func (h *host) watchIPsec(socket *os.File) error {
 }
 
 // hasIPsec reports whether the kernel supports IPsec and firewall rules can match on it.
-func (s *space) hasIPsec() bool {
+func (s *openNamespace) hasIPsec() bool {
 	_, err := s.sysctls.Read("net/core/xfrm_acq_expires")
 	return err == nil && atLeast(Release(), 5, 0)
 }
@@ -100,10 +100,10 @@ func hasSocket(protocol int) bool {
 	return err != nil // if the list is unreadable, assume that there is one
 }
 
-// sending returns the reqid that marks our outbound SAs, which equals the group number of our links. Our inbound SAs
+// outboundReqID returns the reqid that marks our outbound SAs, which equals the group number of our links. Our inbound SAs
 // have the next number; see taking.
-func (h *host) sending() uint32 { return h.group }
-func (h *host) taking() uint32  { return h.group + 1 }
+func (h *host) outboundReqID() uint32 { return h.group }
+func (h *host) inboundReqID() uint32  { return h.group + 1 }
 
 // ipsecTables holds our outbound SAs (sends), inbound SAs (takes) and policies, and the SAs of other programs.
 type ipsecTables struct {
@@ -118,21 +118,21 @@ func (h *host) readIPsec(ctx context.Context, conn *rtnl.Conn) (t ipsecTables, e
 	}
 	for _, s := range all {
 		switch s.Request {
-		case h.sending():
+		case h.outboundReqID():
 			t.sends = append(t.sends, s)
-		case h.taking():
+		case h.inboundReqID():
 			t.takes = append(t.takes, s)
 		default:
 			t.others = append(t.others, s)
 		}
 	}
 	t.policies, err = conn.Policies(ctx)
-	t.policies = slices.DeleteFunc(t.policies, func(p rtnl.Policy) bool { return p.Request != h.sending() })
+	t.policies = slices.DeleteFunc(t.policies, func(p rtnl.Policy) bool { return p.Request != h.outboundReqID() })
 	return t, err
 }
 
 // observeChannels returns the IPsec channels that exist in the kernel, including incomplete ones.
-func (h *host) observeChannels(ctx context.Context, s *space) ([]netstate.Part, error) {
+func (h *host) observeChannels(ctx context.Context, s *openNamespace) ([]netstate.Part, error) {
 	var t ipsecTables
 	conn, err := h.ipsec(s, false)
 	if conn != nil {
@@ -181,7 +181,7 @@ func (t ipsecTables) channels() (out []netstate.Channel) {
 
 // channels applies changes to IPsec channels. New SAs are installed before the host sends with them, and old SAs are
 // deleted only once no packet uses them.
-func (a *application) channels(run netstate.Changes) error {
+func (a *applier) channels(run netstate.Changes) error {
 	conn, err := a.h.ipsec(a.space, slices.ContainsFunc(run, func(c netstate.Change) bool { return c.Verb == netstate.Add }))
 	if err != nil {
 		return changeError(run[0], lacksESP(err))
@@ -205,12 +205,12 @@ func (a *application) channels(run netstate.Changes) error {
 		return err
 	}
 	if plan.replaces {
-		time.Sleep(underWayTime)
+		time.Sleep(inFlightTime)
 	}
 	return a.execute(conn, plan.goes)
 }
 
-func (a *application) execute(conn *rtnl.Conn, steps []step) error {
+func (a *applier) execute(conn *rtnl.Conn, steps []step) error {
 	requests := make([]rtnl.Request, len(steps))
 	for i, s := range steps {
 		requests[i] = s.request
@@ -248,14 +248,14 @@ type channelPlan struct {
 }
 
 func (p *channelPlan) add(change netstate.Change, c netstate.Channel) {
-	sends := []rtnl.State{{From: c.Local, To: c.Remote, Association: c.Sends, Request: p.host.sending()}}
+	sends := []rtnl.State{{From: c.Local, To: c.Remote, Association: c.Sends, Request: p.host.outboundReqID()}}
 	var takes []rtnl.State
 	for _, a := range c.Takes {
-		takes = append(takes, rtnl.State{From: c.Remote, To: c.Local, Association: a, Request: p.host.taking()})
+		takes = append(takes, rtnl.State{From: c.Remote, To: c.Local, Association: a, Request: p.host.inboundReqID()})
 	}
 	p.addStates(change, sends, p.there.sends)
 	p.addStates(change, takes, p.there.takes)
-	policy := rtnl.Policy{From: c.Local, To: c.Remote, Port: c.Port, SPI: c.Sends.SPI, Request: p.host.sending()}
+	policy := rtnl.Policy{From: c.Local, To: c.Remote, Port: c.Port, SPI: c.Sends.SPI, Request: p.host.outboundReqID()}
 	if !slices.Contains(p.there.policies, policy) {
 		p.comes = append(p.comes, step{change: change, request: rtnl.SetPolicy(policy)})
 	}

@@ -72,7 +72,7 @@ func (c container) Subnets(ctx context.Context, namespace string) ([]netstate.Ro
 
 // subnets returns the prefixes that the namespace reaches through its addresses and non-default routes. names maps link
 // indexes to names.
-func (s *space) subnets(ctx context.Context, names map[int]string) ([]netstate.Route, error) {
+func (s *openNamespace) subnets(ctx context.Context, names map[int]string) ([]netstate.Route, error) {
 	addrs, err := s.conn.Addrs(ctx)
 	if err != nil {
 		return nil, err

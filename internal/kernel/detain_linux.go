@@ -49,7 +49,7 @@ func (c container) Detains(ctx context.Context, namespace string, to netip.AddrP
 
 // rejects reports whether the namespace's firewall refuses a UDP packet to the address. Only sending shows that, so it
 // sends an empty packet with a TTL of 1.
-func (s *space) rejects(to netip.AddrPort) (rejected bool, err error) {
+func (s *openNamespace) rejects(to netip.AddrPort) (rejected bool, err error) {
 	family, level, option := unix.AF_INET6, unix.IPPROTO_IPV6, unix.IPV6_UNICAST_HOPS
 	address := unix.Sockaddr(&unix.SockaddrInet6{Port: int(to.Port()), Addr: to.Addr().As16()})
 	if to.Addr().Is4() {

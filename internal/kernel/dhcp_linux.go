@@ -188,14 +188,14 @@ func (s *clientSocket) Send(m cnm.ClientMessage) error {
 	return errno.Wrap(fmt.Sprintf("send to DHCP servers by link %q", s.link.Name), err)
 }
 
-// nobody is a placeholder source address in "this network" (RFC 1122 section 3.2.1.3). The IP layer would replace
+// placeholderSource is a placeholder source address in "this network" (RFC 1122 section 3.2.1.3). The IP layer would replace
 // 0.0.0.0 with a host address, and the firewall drops packets that arrive on a bridge with such a source.
-var nobody = netip.AddrFrom4([4]byte{0, 0, 0, 1})
+var placeholderSource = netip.AddrFrom4([4]byte{0, 0, 0, 1})
 
 // sendByHost broadcasts a message on a link through the IP layer, so that the host's own sockets receive it. The
 // broadcast also leaves the host, so other hosts on the segment see the message twice.
 func (s *clientSocket) sendByHost(m cnm.ClientMessage, link int) error {
-	m.Source = cmp.Or(m.Source, nobody)
+	m.Source = cmp.Or(m.Source, placeholderSource)
 	packet, at := toServers(m), unix.PktInfo4(&unix.Inet4Pktinfo{Ifindex: int32(link)})
 	return control(s.byHost, func(fd int) error {
 		return unix.Sendmsg(fd, packet, at, &unix.SockaddrInet4{Addr: [4]byte{255, 255, 255, 255}}, 0)

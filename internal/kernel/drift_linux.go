@@ -27,7 +27,7 @@ func (h *host) leftGroup(link rtnl.Link) bool {
 }
 
 // undoDrift resets the attributes that drift reports, except bridge port attributes, which every update sets anyway.
-func (a *application) undoDrift(c netstate.Change, existing rtnl.Link, want netstate.Link) {
+func (a *applier) undoDrift(c netstate.Change, existing rtnl.Link, want netstate.Link) {
 	if _, ours := a.h.owner(existing); !ours || a.space.name != "" || want.Kind == netstate.Adopted {
 		return
 	}

@@ -102,7 +102,7 @@ func (f *fastPaths) close() {
 }
 
 // applyFastPath adds, updates or removes a link's fast path.
-func (a *application) applyFastPath(c netstate.Change, want netstate.FastPath) error {
+func (a *applier) applyFastPath(c netstate.Change, want netstate.FastPath) error {
 	if err := a.lookUp(slices.DeleteFunc([]string{want.Link, want.Bridge}, func(name string) bool {
 		_, known := a.known[a.key(name)]
 		return known || name == ""
@@ -158,7 +158,7 @@ func (a *application) applyFastPath(c netstate.Change, want netstate.FastPath) e
 func hasQueue(link rtnl.Link) bool { return link.Queue != "noqueue" && link.Queue != "noop" }
 
 // addToLink gives a fast path to a link that may have a qdisc, forwarding entries and open connections.
-func (a *application) addToLink(requests []rtnl.Request, entries []fastpath.Entry, link, bridge rtnl.Link) error {
+func (a *applier) addToLink(requests []rtnl.Request, entries []fastpath.Entry, link, bridge rtnl.Link) error {
 	f := &a.h.fastPaths
 	if attached, err := f.attach(a.ctx, a.space.conn, link, requests); err != nil || !attached {
 		return err
@@ -225,7 +225,7 @@ func (f *fastPaths) attach(ctx context.Context, conn *rtnl.Conn, link rtnl.Link,
 
 // removeFastPath deletes a link's table entries, even if the link is gone. It also deletes the qdisc, unless the link
 // is about to be deleted.
-func (a *application) removeFastPath(c netstate.Change, have netstate.FastPath, link, bridge rtnl.Link) error {
+func (a *applier) removeFastPath(c netstate.Change, have netstate.FastPath, link, bridge rtnl.Link) error {
 	gone := link.Index == 0 || a.deletes(have.Link) && (have.Bridge != "" || !a.isForeign(link))
 	f := &a.h.fastPaths
 	f.mu.Lock()
@@ -249,13 +249,13 @@ func (a *application) removeFastPath(c netstate.Change, have netstate.FastPath, 
 }
 
 // isForeign reports whether a link is another program's, such as an adopted bridge, which a Delete leaves in place.
-func (a *application) isForeign(link rtnl.Link) bool {
+func (a *applier) isForeign(link rtnl.Link) bool {
 	_, ours := a.h.owner(link)
 	return !ours
 }
 
 // deletes reports whether the list of changes deletes a link of the host.
-func (a *application) deletes(name string) bool {
+func (a *applier) deletes(name string) bool {
 	if a.deleted == nil {
 		a.deleted = make(map[string]bool)
 		for _, c := range a.all {
@@ -289,7 +289,7 @@ func (f *fastPaths) remove(ctx context.Context, conn *rtnl.Conn, have netstate.F
 }
 
 // followForward mirrors a change to a tunnel's FDB in the fast path table, if the tunnel is on the fast path.
-func (a *application) followForward(verb netstate.Verb, tunnel rtnl.Link, mac netstate.MAC) error {
+func (a *applier) followForward(verb netstate.Verb, tunnel rtnl.Link, mac netstate.MAC) error {
 	f := &a.h.fastPaths
 	f.mu.Lock()
 	defer f.mu.Unlock()

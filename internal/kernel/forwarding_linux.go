@@ -12,7 +12,7 @@ import (
 // routes learned from router advertisements and ignores further ones, except on links with accept_ra=2
 // (rt6_purge_dflt_routers in net/ipv6/route.c). So links that accept advertisements now get that value,
 // as does the default for later links. Our own links lead to containers and are left out.
-func (h *host) keepAdvertisedRoutes(ctx context.Context, s *space) error {
+func (h *host) keepAdvertisedRoutes(ctx context.Context, s *openNamespace) error {
 	keep := func(link string) error {
 		dir := "net/ipv6/conf/" + link + "/"
 		accepts, err1 := s.sysctls.Read(dir + "accept_ra")

@@ -42,7 +42,7 @@ type host struct {
 	precedence sync.Mutex
 
 	mu     sync.Mutex // guards the fields below
-	open   map[string]*space
+	open   map[string]*openNamespace
 	closed bool
 	// watching holds the callers of Watch.
 	watching []watching
@@ -77,7 +77,7 @@ func Open(options Options) (Host, error) {
 	h := &host{
 		mark: markPrefix + options.Instance + " ", group: rtnl.GroupOf(options.Instance), path: options.HostNamespace,
 		addrProtocol: keepsAddrProtocol(), reaper: newReaper(),
-		ctx: ctx, cancel: cancel, open: make(map[string]*space), log: options.Log,
+		ctx: ctx, cancel: cancel, open: make(map[string]*openNamespace), log: options.Log,
 	}
 	if h.log == nil {
 		h.log = slog.New(slog.DiscardHandler)
@@ -102,7 +102,7 @@ func Open(options Options) (Host, error) {
 
 // space returns the named namespace, which the caller must release. It opens the namespace on first use, and again if
 // the path now refers to a different one. It returns NotFound if there is none.
-func (h *host) space(name string) (*space, error) {
+func (h *host) space(name string) (*openNamespace, error) {
 	path := name
 	if name == "" {
 		path = h.path
@@ -143,7 +143,7 @@ func (h *host) isOpen(path string) bool {
 
 // keep adds s to the open namespaces and returns it acquired. If another goroutine opened the same namespace first,
 // keep closes s and returns that one.
-func (h *host) keep(s *space) (*space, error) {
+func (h *host) keep(s *openNamespace) (*openNamespace, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.closed {
@@ -182,7 +182,7 @@ func (h *host) Close() error {
 	h.mu.Lock()
 	h.closed = true
 	open := h.open
-	h.open = make(map[string]*space)
+	h.open = make(map[string]*openNamespace)
 	h.mu.Unlock()
 	h.cancel()
 	h.watchers.Wait()

@@ -14,7 +14,7 @@ import (
 
 // applyPackets applies rtnetlink changes: to links, and to the addresses, routes and neighbours on them, which need the
 // link's index.
-func (a *application) applyPackets(run netstate.Changes) error {
+func (a *applier) applyPackets(run netstate.Changes) error {
 	if err := a.lookUp(a.unknown(run)); err != nil {
 		return changeError(run[0], err)
 	}
@@ -37,13 +37,13 @@ func (a *application) applyPackets(run netstate.Changes) error {
 	return nil
 }
 
-func (a *application) key(name string) netstate.Peer {
+func (a *applier) key(name string) netstate.Peer {
 	return netstate.Peer{Namespace: a.space.name, Name: name}
 }
 
 // unknown returns the names of the links to look up before a run: masters, links that may belong to another program,
 // and links that the run configures. Links that the run creates are cached when they are created.
-func (a *application) unknown(run netstate.Changes) []string {
+func (a *applier) unknown(run netstate.Changes) []string {
 	var names []string
 	made := make(map[string]bool)
 	need := func(name string) {
@@ -80,7 +80,7 @@ func (a *application) unknown(run netstate.Changes) []string {
 }
 
 // lookUp adds those of the named links that exist to a.known.
-func (a *application) lookUp(names []string) error {
+func (a *applier) lookUp(names []string) error {
 	links, err := a.space.links(a.ctx, names)
 	if err != nil {
 		return err
@@ -107,7 +107,7 @@ type foreign struct{ addrs, neighbors map[onLink]bool }
 
 // foreign returns the other programs' objects that a run could affect: addresses on links that are not ours, and
 // neighbour entries that the run would remove.
-func (a *application) foreign(run netstate.Changes) (out foreign, err error) {
+func (a *applier) foreign(run netstate.Changes) (out foreign, err error) {
 	var addrs bool
 	var neighbors []onLink
 	for _, c := range run {
@@ -133,7 +133,7 @@ func (a *application) foreign(run netstate.Changes) (out foreign, err error) {
 	return out, err
 }
 
-func (a *application) foreignAddrs() (map[onLink]bool, error) {
+func (a *applier) foreignAddrs() (map[onLink]bool, error) {
 	ours := make(map[int]bool)
 	for at, link := range a.known {
 		if at.Namespace == a.space.name {
@@ -155,7 +155,7 @@ func (a *application) foreignAddrs() (map[onLink]bool, error) {
 
 // foreignNeighbors reports which of the given neighbour entries another program added. It queries each one, because a
 // dump grows with the number of remote containers.
-func (a *application) foreignNeighbors(among []onLink) (map[onLink]bool, error) {
+func (a *applier) foreignNeighbors(among []onLink) (map[onLink]bool, error) {
 	rows, requests := make([]rtnl.Neighbor, len(among)), make([]rtnl.Request, len(among))
 	for i, at := range among {
 		requests[i] = rtnl.GetNeighbor(at.link, at.prefix.Addr(), &rows[i])
@@ -176,7 +176,7 @@ const lastResort = 1<<31 - 1
 
 // stopOthers adds or removes an unreachable route to the route's destination. It keeps packets from taking a wider
 // route while the route's link is gone.
-func (a *application) stopOthers(c netstate.Change, route netstate.Route) {
+func (a *applier) stopOthers(c netstate.Change, route netstate.Route) {
 	stop := rtnl.Route{Destination: route.Destination, Metric: lastResort, Unreachable: true}
 	if c.Verb == netstate.Add {
 		a.add(step{change: c, request: rtnl.AddRoute(stop)}, false)
@@ -186,7 +186,7 @@ func (a *application) stopOthers(c netstate.Change, route netstate.Route) {
 }
 
 // applyIndexed adds or removes an address, route or neighbour.
-func (a *application) applyIndexed(c netstate.Change, theirs foreign) error {
+func (a *applier) applyIndexed(c netstate.Change, theirs foreign) error {
 	name := netstate.LinkOf(c.Object)
 	link, ok := a.known[a.key(name)]
 	if route, is := c.Object.(netstate.Route); is && route.Only {
@@ -235,7 +235,7 @@ func (a *application) applyIndexed(c netstate.Change, theirs foreign) error {
 	return nil
 }
 
-func (a *application) applyForward(s step, tunnel rtnl.Link, f netstate.Forward) error {
+func (a *applier) applyForward(s step, tunnel rtnl.Link, f netstate.Forward) error {
 	if s.request = rtnl.RemoveForward(tunnel.Index, f.MAC, f.Host); s.change.Verb == netstate.Add {
 		s.request = rtnl.AddForward(tunnel.Index, f.MAC, f.Host)
 	} else {
@@ -246,7 +246,7 @@ func (a *application) applyForward(s step, tunnel rtnl.Link, f netstate.Forward)
 }
 
 // leaveBridge removes the bridge FDB entry that sends a MAC address's frames to the tunnel.
-func (a *application) leaveBridge(c netstate.Change, tunnel rtnl.Link, mac netstate.MAC) {
+func (a *applier) leaveBridge(c netstate.Change, tunnel rtnl.Link, mac netstate.MAC) {
 	a.h.removals.add(rtnl.Entry{Link: tunnel.Index, MAC: mac})
 	if tunnel.Master != 0 && !mac.IsZero() {
 		a.add(step{change: c, request: rtnl.RemoveBridgeForward(tunnel.Index, mac), tolerate: gone}, false)

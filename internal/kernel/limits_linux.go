@@ -15,7 +15,7 @@ import (
 
 // applyLimit adds or removes a bandwidth limit. Outgoing traffic is limited by a token bucket on the link itself.
 // Incoming traffic is redirected through an IFB link, which has the bucket.
-func (a *application) applyLimit(c netstate.Change, limit netstate.Limit, link rtnl.Link) error {
+func (a *applier) applyLimit(c netstate.Change, limit netstate.Limit, link rtnl.Link) error {
 	add := func(feature Feature, tolerate func(error) bool, request rtnl.Request) {
 		a.add(step{change: c, request: request, tolerate: tolerate, feature: feature}, false)
 	}

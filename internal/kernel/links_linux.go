@@ -35,7 +35,7 @@ func (h *host) mayTake(link rtnl.Link, owner string) bool {
 }
 
 // applyLink creates, updates or brings up a link.
-func (a *application) applyLink(c netstate.Change, link netstate.Link) error {
+func (a *applier) applyLink(c netstate.Change, link netstate.Link) error {
 	switch c.Verb {
 	case netstate.Create:
 		return a.createLink(c, link)
@@ -46,7 +46,7 @@ func (a *application) applyLink(c netstate.Change, link netstate.Link) error {
 	}
 }
 
-func (a *application) updateLink(c netstate.Change, link netstate.Link) error {
+func (a *applier) updateLink(c netstate.Change, link netstate.Link) error {
 	attributes := a.h.attributes(c.Owner, link)
 	existing, known := a.known[a.key(link.Name)]
 	if _, ours := a.h.owner(existing); link.Adopt && known && !ours {
@@ -77,7 +77,7 @@ func portOf(link netstate.Link) rtnl.BridgePort {
 }
 
 // dropSameMAC omits the MAC address if the link already has it, because setting it flushes the neighbour tables.
-func (a *application) dropSameMAC(out *rtnl.Attributes, link netstate.Link) {
+func (a *applier) dropSameMAC(out *rtnl.Attributes, link netstate.Link) {
 	if bytes.Equal(a.known[a.key(link.Name)].MAC, out.MAC) {
 		out.MAC = nil
 	}
@@ -103,7 +103,7 @@ func (h *host) attributes(owner string, link netstate.Link) rtnl.Attributes {
 }
 
 // setMaster sets the link's master in out. The master must be in a.known.
-func (a *application) setMaster(out *rtnl.Attributes, link netstate.Link) error {
+func (a *applier) setMaster(out *rtnl.Attributes, link netstate.Link) error {
 	if link.Kind == netstate.Existing || link.Kind != netstate.Veth && link.Master == "" {
 		return nil
 	}
@@ -118,7 +118,7 @@ func (a *application) setMaster(out *rtnl.Attributes, link netstate.Link) error 
 // createLink creates a link and queues its ownership mark for the next datagram. In the same datagram, the mark would
 // land on another program's link if the name were taken. The master is looked up along with the creation, and set along
 // with the mark.
-func (a *application) createLink(c netstate.Change, link netstate.Link) error {
+func (a *applier) createLink(c netstate.Change, link netstate.Link) error {
 	if !a.marksOnly {
 		if err := a.flush(); err != nil {
 			return err
@@ -155,7 +155,7 @@ func (a *application) createLink(c netstate.Change, link netstate.Link) error {
 }
 
 // makeLink creates a link, and records it, its peer and its master in a.known.
-func (a *application) makeLink(link netstate.Link, attributes rtnl.Attributes) error {
+func (a *applier) makeLink(link netstate.Link, attributes rtnl.Attributes) error {
 	switch {
 	case link.Kind == netstate.WireGuard && a.space.name != "":
 		return a.moveWireGuard(link, attributes)
@@ -204,7 +204,7 @@ func (a *application) makeLink(link netstate.Link, attributes rtnl.Attributes) e
 }
 
 // newLink returns the request that creates a link. The caller must call release after sending it.
-func (a *application) newLink(link netstate.Link, attributes rtnl.Attributes) (request rtnl.Request, release func(), err error) {
+func (a *applier) newLink(link netstate.Link, attributes rtnl.Attributes) (request rtnl.Request, release func(), err error) {
 	switch link.Kind {
 	case netstate.Bridge:
 		// A bridge takes the smallest MTU of its ports until its own MTU is changed (br_mtu_auto_adjust in
@@ -229,7 +229,7 @@ func (a *application) newLink(link netstate.Link, attributes rtnl.Attributes) (r
 }
 
 // unmake deletes a link that makeLink created but whose setup failed.
-func (a *application) unmake(link netstate.Link) error {
+func (a *applier) unmake(link netstate.Link) error {
 	made := a.known[a.key(link.Name)]
 	delete(a.known, a.key(link.Name))
 	delete(a.known, link.Peer)
@@ -242,7 +242,7 @@ func (a *application) unmake(link netstate.Link) error {
 
 // checkExisting returns an error unless the existing link of that name can be used instead of a new one. adopted is
 // true if the link belongs to another program and must be left unchanged.
-func (a *application) checkExisting(owner string, link netstate.Link) (adopted bool, err error) {
+func (a *applier) checkExisting(owner string, link netstate.Link) (adopted bool, err error) {
 	if err := a.lookUp([]string{link.Name}); err != nil {
 		return false, err
 	}
@@ -265,13 +265,13 @@ func (a *application) checkExisting(owner string, link netstate.Link) (adopted b
 }
 
 // deleteLinks deletes the links of a run that are ours, and returns adopted links to the host.
-func (a *application) deleteLinks(run netstate.Changes) error {
+func (a *applier) deleteLinks(run netstate.Changes) error {
 	var names []string
 	run = slices.Clone(run)
 	for i, c := range run {
 		link := c.Object.(netstate.Link)
 		if link.Kind == netstate.Adopted {
-			if err := a.giveBack(c, link); err != nil {
+			if err := a.returnToHost(c, link); err != nil {
 				return changeError(c, err)
 			}
 			continue

@@ -65,7 +65,7 @@ func (c container) Listen(ctx context.Context, namespace string, address netip.A
 }
 
 // listenInside opens the sockets and installs the redirect for Listen. It must run on a thread in the namespace.
-func (c container) listenInside(ctx context.Context, backend string, s *space, address netip.AddrPort) (packets net.PacketConn, streams net.Listener, err error) {
+func (c container) listenInside(ctx context.Context, backend string, s *openNamespace, address netip.AddrPort) (packets net.PacketConn, streams net.Listener, err error) {
 	if backend == NoFirewall { // without a firewall there is no redirect, so bind the port itself
 		packets, streams, err = listen(ctx, address)
 	} else {
@@ -146,7 +146,7 @@ const (
 
 // listenBehind opens the sockets that a redirect points to, on the calling thread. The port is derived from the
 // namespace's inode, if it is free, so that the redirect is still correct after a restart.
-func (s *space) listenBehind(ctx context.Context, address netip.Addr) (net.PacketConn, net.Listener, error) {
+func (s *openNamespace) listenBehind(ctx context.Context, address netip.Addr) (net.PacketConn, net.Listener, error) {
 	packets, streams, err := listen(ctx, netip.AddrPortFrom(address, firstServerPort+uint16(s.identity.inode%serverPorts)))
 	if errors.Is(err, unix.EADDRINUSE) {
 		return listen(ctx, netip.AddrPortFrom(address, 0))

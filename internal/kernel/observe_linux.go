@@ -60,15 +60,15 @@ func (h *host) Observe(ctx context.Context, names ...string) ([]netstate.Part, e
 
 // existing opens those of the named namespaces that exist, sorted and without duplicates. The caller must release them,
 // even if an error is returned too.
-func (h *host) existing(names []string) ([]*space, error) {
+func (h *host) existing(names []string) ([]*openNamespace, error) {
 	names = slices.Compact(slices.Sorted(slices.Values(names)))
-	spaces, errs := make([]*space, len(names)), make([]error, len(names))
+	spaces, errs := make([]*openNamespace, len(names)), make([]error, len(names))
 	parallel.Each(len(names), func(i int) {
 		if spaces[i], errs[i] = h.space(names[i]); errors.Is(errs[i], cnm.NotFound) {
 			errs[i] = nil
 		}
 	})
-	return slices.DeleteFunc(spaces, func(s *space) bool { return s == nil }), cmp.Or(errs...)
+	return slices.DeleteFunc(spaces, func(s *openNamespace) bool { return s == nil }), cmp.Or(errs...)
 }
 
 // peerFinder finds the other end of the host's veth pairs.
@@ -79,7 +79,7 @@ type peerFinder struct {
 	hostID map[string]int32
 }
 
-func (p *peerFinder) identify(ctx context.Context, spaces []*space) error {
+func (p *peerFinder) identify(ctx context.Context, spaces []*openNamespace) error {
 	if len(spaces) < 2 || spaces[0].name != "" {
 		return nil
 	}
@@ -95,7 +95,7 @@ func (p *peerFinder) identify(ctx context.Context, spaces []*space) error {
 		if ids[i] >= 0 {
 			p.byID[ids[i]] = s.name
 		}
-		if !slices.ContainsFunc(p.links[s.name], hangs) {
+		if !slices.ContainsFunc(p.links[s.name], hasParent) {
 			continue
 		}
 		host, err := s.conn.NamespaceIDs(ctx, spaces[0].namespace.FD())
@@ -159,7 +159,7 @@ func (p *picture) partOf(link int, protocol uint8) *netstate.Part {
 // the link.
 const acceptRedirects = "net/ipv4/conf/all/accept_redirects"
 
-func (h *host) observeSpace(ctx context.Context, s *space, peers *peerFinder) ([]netstate.Part, error) {
+func (h *host) observeSpace(ctx context.Context, s *openNamespace, peers *peerFinder) ([]netstate.Part, error) {
 	p := &picture{
 		namespace: s.name, addrProtocol: h.addrProtocol, links: make(map[int]rtnl.Link),
 		owners: make(map[int]string), parts: make(map[string]*netstate.Part),

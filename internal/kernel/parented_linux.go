@@ -18,7 +18,7 @@ import (
 // makeParented creates a macvlan, ipvlan or VLAN link on a host link, and records it in a.known. The link is created
 // directly in its namespace: the request on the host's socket names the parent by index, and the namespace by
 // descriptor.
-func (a *application) makeParented(link netstate.Link, attributes rtnl.Attributes) error {
+func (a *applier) makeParented(link netstate.Link, attributes rtnl.Attributes) error {
 	host, err := a.h.space("")
 	if err != nil {
 		return err
@@ -46,7 +46,7 @@ func (a *application) makeParented(link netstate.Link, attributes rtnl.Attribute
 		return err
 	}
 	parented := rtnl.Parented{Kind: link.Kind, Parent: parent.Index, Mode: link.Mode, Flag: link.Flag, VLANID: link.VLANID}
-	made, err := a.bear(host, link.Name, attributes, parented)
+	made, err := a.createOnParent(host, link.Name, attributes, parented)
 	if err != nil {
 		return explainParented(link, err)
 	}
@@ -55,9 +55,9 @@ func (a *application) makeParented(link netstate.Link, attributes rtnl.Attribute
 	return nil
 }
 
-// bear creates a link on a parent, in the target namespace. Kernels before 6.14 refuse a name that exists on the host,
+// createOnParent creates a link on a parent, in the target namespace. Kernels before 6.14 refuse a name that exists on the host,
 // so the link is created under a temporary name and then renamed.
-func (a *application) bear(host *space, name string, attributes rtnl.Attributes, p rtnl.Parented) (made rtnl.Link, err error) {
+func (a *applier) createOnParent(host *openNamespace, name string, attributes rtnl.Attributes, p rtnl.Parented) (made rtnl.Link, err error) {
 	if a.space.name == "" {
 		errs, err := host.conn.ExecuteAll(a.ctx, rtnl.NewParented(name, attributes, p, -1), rtnl.GetLink(name, &made))
 		if err != nil {
@@ -94,7 +94,7 @@ func interimName(mark, name string) string {
 }
 
 // unmakeInterim deletes the link that a process left behind if it was killed before renaming it.
-func (a *application) unmakeInterim(interim string) error {
+func (a *applier) unmakeInterim(interim string) error {
 	left, err := a.space.links(a.ctx, []string{interim})
 	if err != nil {
 		return err
@@ -147,7 +147,7 @@ func explainParented(link netstate.Link, err error) error {
 
 // checkParent returns an error that explains why the parent cannot carry links such as load describes, or nil if it
 // can.
-func (a *application) checkParent(host *space, parent rtnl.Link, load netstate.Load) error {
+func (a *applier) checkParent(host *openNamespace, parent rtnl.Link, load netstate.Load) error {
 	refuse := func(kind cnm.Kind, format string, values ...any) error {
 		return aboutParent(kind, parent.Name, format, values...)
 	}
@@ -172,7 +172,7 @@ func (a *application) checkParent(host *space, parent rtnl.Link, load netstate.L
 }
 
 // raiseLink brings a link up. For a VLAN it first brings up the parent, without which the VLAN cannot be up.
-func (a *application) raiseLink(c netstate.Change, link netstate.Link) error {
+func (a *applier) raiseLink(c netstate.Change, link netstate.Link) error {
 	if link.Carries != (netstate.Load{}) {
 		found, ok := a.known[a.key(link.Name)]
 		if !ok {
@@ -199,8 +199,8 @@ func (a *application) raiseLink(c netstate.Change, link netstate.Link) error {
 	return nil
 }
 
-// hangs reports whether a link has a parent.
-func hangs(link rtnl.Link) bool {
+// hasParent reports whether a link has a parent.
+func hasParent(link rtnl.Link) bool {
 	return slices.Contains([]string{string(netstate.Macvlan), string(netstate.IPvlan), string(netstate.VLAN)}, link.Kind)
 }
 

@@ -32,7 +32,7 @@ type pool struct {
 	start sync.Once
 
 	mu    sync.Mutex // guards the fields below
-	ready []*space
+	ready []*openNamespace
 	// address is the address of the last Listen call. The DNS servers of all containers use the same one.
 	address netip.AddrPort
 }
@@ -40,13 +40,13 @@ type pool struct {
 func newPool(h *host, size int) *pool { return &pool{h: h, size: size, taken: make(chan struct{}, 1)} }
 
 // take returns a prepared namespace, or nil if there is none.
-func (p *pool) take() *space {
+func (p *pool) take() *openNamespace {
 	if p.size == 0 {
 		return nil
 	}
 	p.start.Do(func() { p.h.watchers.Go(p.run) })
 	p.mu.Lock()
-	var s *space
+	var s *openNamespace
 	if len(p.ready) > 0 {
 		s = p.ready[0]
 		p.ready = p.ready[1:]
@@ -93,7 +93,7 @@ func (p *pool) add() bool {
 	if full {
 		return false
 	}
-	s, err := p.h.makeSpace(func(s *space) error {
+	s, err := p.h.makeSpace(func(s *openNamespace) error {
 		if err := s.conn.Execute(p.h.ctx, rtnl.SetLink("lo", rtnl.Attributes{Up: true})); err != nil || !address.IsValid() {
 			return err
 		}
@@ -109,7 +109,7 @@ func (p *pool) add() bool {
 }
 
 // serve opens the DNS server's sockets. It must run on a thread in the namespace.
-func (p *pool) serve(s *space, address netip.AddrPort) error {
+func (p *pool) serve(s *openNamespace, address netip.AddrPort) error {
 	backend, err := container{p.h}.redirecting(p.h.ctx)
 	if err != nil {
 		return err
@@ -138,7 +138,7 @@ type server struct {
 }
 
 // takeServer returns the sockets that were pre-opened for the address, or nil.
-func (s *space) takeServer(address netip.AddrPort) *server {
+func (s *openNamespace) takeServer(address netip.AddrPort) *server {
 	ready := s.server.Swap(nil)
 	if ready != nil && ready.address != address {
 		ready.close()
@@ -154,10 +154,10 @@ func (s *server) close() {
 }
 
 // makeSpace creates a namespace without bind-mounting it, and calls inside on a thread in it.
-func (h *host) makeSpace(inside func(*space) error) (*space, error) {
-	s := &space{name: "new"}
+func (h *host) makeSpace(inside func(*openNamespace) error) (*openNamespace, error) {
+	s := &openNamespace{name: "new"}
 	_, err := netns.Make(func(namespace *netns.Namespace) error {
-		if err := s.furnish(namespace, &h.sysctls); err != nil {
+		if err := s.openSockets(namespace, &h.sysctls); err != nil {
 			return err
 		}
 		s.sysctls.Prepare("net/ipv4", "net/ipv6") // the first link needs sysctls of both families
@@ -174,11 +174,11 @@ func (h *host) makeSpace(inside func(*space) error) (*space, error) {
 }
 
 // pinned takes a namespace from the pool, or creates one, and bind-mounts it at path.
-func (h *host) pinned(ctx context.Context, path string) (*space, error) {
+func (h *host) pinned(ctx context.Context, path string) (*openNamespace, error) {
 	s := h.pool.take()
 	if s == nil {
 		var err error
-		if s, err = h.makeSpace(func(*space) error { return ctx.Err() }); err != nil {
+		if s, err = h.makeSpace(func(*openNamespace) error { return ctx.Err() }); err != nil {
 			return nil, err
 		}
 	}

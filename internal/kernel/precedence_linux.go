@@ -67,7 +67,7 @@ func (h *host) updateRules(ctx context.Context) error {
 
 // ownSubnets returns the destinations of the host's routes to containers and tunnels. It includes those of all
 // instances, since a routing rule cannot record its owner.
-func (s *space) ownSubnets(ctx context.Context) (out []netip.Prefix, err error) {
+func (s *openNamespace) ownSubnets(ctx context.Context) (out []netip.Prefix, err error) {
 	links, err := s.conn.Links(ctx)
 	if err != nil {
 		return nil, err

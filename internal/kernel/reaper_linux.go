@@ -42,7 +42,7 @@ func newReaper() *reaper {
 }
 
 // note adds host links to r.dying or removes them. It ignores links in other namespaces.
-func (r *reaper) note(s *space, indexes []int, dying bool) {
+func (r *reaper) note(s *openNamespace, indexes []int, dying bool) {
 	if s.name != "" {
 		return
 	}
@@ -78,13 +78,13 @@ func (r *reaper) finish() bool {
 
 // deletion is a link deletion in progress.
 type deletion struct {
-	space   *space
+	space   *openNamespace
 	indexes []int
 	result  chan error
 }
 
 // start starts deleting links of a namespace in the background.
-func (r *reaper) start(ctx context.Context, s *space, indexes []int) (*deletion, error) {
+func (r *reaper) start(ctx context.Context, s *openNamespace, indexes []int) (*deletion, error) {
 	request := rtnl.DeleteLink(indexes[0])
 	if len(indexes) > 1 {
 		// Use a high group number, since other programs count from 0.
@@ -118,7 +118,7 @@ func (r *reaper) start(ctx context.Context, s *space, indexes []int) (*deletion,
 }
 
 // execute runs a deletion request on a separate socket, so that the namespace's main socket is not blocked.
-func (r *reaper) execute(s *space, request rtnl.Request) error {
+func (r *reaper) execute(s *openNamespace, request rtnl.Request) error {
 	conn, err := r.conn(s)
 	if err != nil {
 		return err
@@ -138,7 +138,7 @@ func (r *reaper) execute(s *space, request rtnl.Request) error {
 }
 
 // conn returns a netlink socket in the namespace. Sockets in the host's namespace are reused.
-func (r *reaper) conn(s *space) (conn *rtnl.Conn, err error) {
+func (r *reaper) conn(s *openNamespace) (conn *rtnl.Conn, err error) {
 	if s.name == "" {
 		r.mu.Lock()
 		defer r.mu.Unlock()

@@ -14,9 +14,9 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/sysctl"
 )
 
-// space is an open network namespace and the sockets kept open in it. It is reference-counted, because a descriptor
+// openNamespace is an open network namespace and the sockets kept open in it. It is reference-counted, because a descriptor
 // closed while in use could be reused for another namespace.
-type space struct {
+type openNamespace struct {
 	name      string // the namespace's path; empty for the host
 	namespace *netns.Namespace
 	conn      *rtnl.Conn
@@ -44,22 +44,22 @@ func identify(path string) (identity, error) {
 	return identity{stat.Dev, stat.Ino}, nil
 }
 
-func (h *host) openSpace(name, path string) (*space, error) {
+func (h *host) openSpace(name, path string) (*openNamespace, error) {
 	namespace, err := netns.Open(path)
 	if err != nil {
 		return nil, err
 	}
-	s := &space{name: name}
-	err = namespace.Do(func() error { return s.furnish(namespace, &h.sysctls) })
+	s := &openNamespace{name: name}
+	err = namespace.Do(func() error { return s.openSockets(namespace, &h.sysctls) })
 	if err != nil {
 		return nil, errors.Join(err, namespace.Close())
 	}
 	return s, nil
 }
 
-// furnish opens the space's netlink socket and sysctl directory. It must run on a thread in the namespace. On success
+// openSockets opens the space's netlink socket and sysctl directory. It must run on a thread in the namespace. On success
 // the space owns namespace.
-func (s *space) furnish(namespace *netns.Namespace, sysctls *sysctl.Root) error {
+func (s *openNamespace) openSockets(namespace *netns.Namespace, sysctls *sysctl.Root) error {
 	var stat unix.Stat_t
 	if err := unix.Fstat(namespace.FD(), &stat); err != nil {
 		return errno.Wrap(fmt.Sprintf("namespace %q", s.name), err)
@@ -75,9 +75,9 @@ func (s *space) furnish(namespace *netns.Namespace, sysctls *sysctl.Root) error 
 }
 
 // acquire adds a reference. The caller must already hold one, or hold the host's mu.
-func (s *space) acquire() { s.users.Add(1) }
+func (s *openNamespace) acquire() { s.users.Add(1) }
 
-func (s *space) release() {
+func (s *openNamespace) release() {
 	if s.users.Add(-1) == 0 {
 		s.close()
 		s.closed()
@@ -85,7 +85,7 @@ func (s *space) release() {
 }
 
 // close closes the sockets and the namespace. It ignores errors, since no data can be lost.
-func (s *space) close() {
+func (s *openNamespace) close() {
 	s.server.Swap(nil).close()
 	_ = s.conn.Close()
 	if s.ipsec != nil {

@@ -31,7 +31,7 @@ func validateTable(c netstate.Change, table netstate.Table) error {
 }
 
 // tables applies a run of netstate.Table changes. Each replaces a whole table.
-func (a *application) tables(run netstate.Changes) error {
+func (a *applier) tables(run netstate.Changes) error {
 	if err := a.flush(); err != nil {
 		return err
 	}

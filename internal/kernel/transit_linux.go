@@ -29,7 +29,7 @@ func (f *firewall) transitTable(key string) nft.Transit {
 }
 
 // enableForwarding turns on forwarding for a family, and logs a warning if it was off.
-func (f *firewall) enableForwarding(ctx context.Context, s *space, setting netstate.Sysctl) error {
+func (f *firewall) enableForwarding(ctx context.Context, s *openNamespace, setting netstate.Sysctl) error {
 	f.transit.mu.Lock()
 	defer f.transit.mu.Unlock()
 	before, err := s.sysctls.Read(setting.Key)
@@ -73,7 +73,7 @@ func (f *firewall) forwardingValue(ctx context.Context, key string) (string, err
 }
 
 // enableLimited creates the transit table and then enables forwarding. It returns the warning to log.
-func (f *firewall) enableLimited(ctx context.Context, s *space, setting netstate.Sysctl) (warning string, err error) {
+func (f *firewall) enableLimited(ctx context.Context, s *openNamespace, setting netstate.Sysctl) (warning string, err error) {
 	warning = setting.Warning
 	if _, err = f.applyTransit(ctx, s, setting.Key); err == nil {
 		warning += ", but drops transit traffic until you or another program set the sysctl to 1"
@@ -84,7 +84,7 @@ func (f *firewall) enableLimited(ctx context.Context, s *space, setting netstate
 }
 
 // applyTransit writes this instance's links into a family's table, and returns how many links all instances have.
-func (f *firewall) applyTransit(ctx context.Context, s *space, key string) (total int, err error) {
+func (f *firewall) applyTransit(ctx context.Context, s *openNamespace, key string) (total int, err error) {
 	inbound, err := f.inbound(ctx)
 	if err != nil {
 		return 0, err
@@ -109,7 +109,7 @@ func linkForwardingKey(key, link string) string {
 }
 
 // routedLinks returns the links for which the operator has enabled forwarding one by one.
-func routedLinks(ctx context.Context, s *space, key string) (out []string, err error) {
+func routedLinks(ctx context.Context, s *openNamespace, key string) (out []string, err error) {
 	links, err := s.conn.Links(ctx)
 	for _, link := range links {
 		if value, _ := s.sysctls.Read(linkForwardingKey(key, link.Name)); value == "1" { // the link may be gone, or lack the key
@@ -120,7 +120,7 @@ func routedLinks(ctx context.Context, s *space, key string) (out []string, err e
 }
 
 // switchForwarding writes a family's sysctl, and restores the operator's settings that the kernel resets with it.
-func (f *firewall) switchForwarding(ctx context.Context, s *space, key, value string) error {
+func (f *firewall) switchForwarding(ctx context.Context, s *openNamespace, key, value string) error {
 	routed, err := routedLinks(ctx, s, key)
 	if err != nil {
 		return err
@@ -147,13 +147,13 @@ func (f *firewall) switchForwarding(ctx context.Context, s *space, key, value st
 // syncTransit makes the tables match the sysctls and the networks. With release, it turns forwarding off again if no
 // instance has a network left and no other program has asked for it.
 func (f *firewall) syncTransit(ctx context.Context, release bool) error {
-	return f.eachForwarding(func(s *space, key string) error { return f.syncTransitFamily(ctx, s, key, release) })
+	return f.eachForwarding(func(s *openNamespace, key string) error { return f.syncTransitFamily(ctx, s, key, release) })
 }
 
 // cleanTransit finishes the work of a process that was killed while it deleted the last network. Without a table nothing is
 // known of other instances' networks, so forwarding then stays on.
 func (f *firewall) cleanTransit(ctx context.Context) error {
-	return f.eachForwarding(func(s *space, key string) error {
+	return f.eachForwarding(func(s *openNamespace, key string) error {
 		var present bool
 		if err := s.namespace.Do(func() (err error) {
 			present, err = f.transitTable(key).Present()
@@ -168,7 +168,7 @@ func (f *firewall) cleanTransit(ctx context.Context) error {
 // liftTransit removes the transit table of each family for which another program has enabled forwarding. It is the
 // cheap part of syncTransit.
 func (f *firewall) liftTransit() error {
-	return f.eachForwarding(func(s *space, key string) error {
+	return f.eachForwarding(func(s *openNamespace, key string) error {
 		if f.limits(s, key) {
 			return nil
 		}
@@ -176,7 +176,7 @@ func (f *firewall) liftTransit() error {
 	})
 }
 
-func (f *firewall) eachForwarding(do func(s *space, key string) error) error {
+func (f *firewall) eachForwarding(do func(s *openNamespace, key string) error) error {
 	s, err := f.h.space("")
 	if err != nil {
 		return err
@@ -188,14 +188,14 @@ func (f *firewall) eachForwarding(do func(s *space, key string) error) error {
 }
 
 // limits reports whether forwarding is enabled for containers only.
-func (f *firewall) limits(s *space, key string) bool {
+func (f *firewall) limits(s *openNamespace, key string) bool {
 	value, _ := s.sysctls.Read(key) // a kernel without IPv6 lacks the key
 	keys := forwardingKeys()
 	f.transit.limited[slices.Index(keys[:], key)].Store(value == netstate.ForwardingForContainers)
 	return value == netstate.ForwardingForContainers
 }
 
-func (f *firewall) syncTransitFamily(ctx context.Context, s *space, key string, release bool) error {
+func (f *firewall) syncTransitFamily(ctx context.Context, s *openNamespace, key string, release bool) error {
 	if f.limits(s, key) {
 		total, err := f.applyTransit(ctx, s, key)
 		if errors.Is(err, cnm.Unsupported) {

@@ -139,8 +139,8 @@ const (
 	// manyRemovals is the number of tracked entries at which expired ones are dropped. The kernel sends no event for an
 	// entry that did not exist.
 	manyRemovals = 1024
-	// removalTold is how long to expect the kernel's event for a deleted entry.
-	removalTold = 10 * time.Second
+	// removalEventTimeout is how long to expect the kernel's event for a deleted entry.
+	removalEventTimeout = 10 * time.Second
 )
 
 func (r *removals) add(entry rtnl.Entry) {
@@ -150,7 +150,7 @@ func (r *removals) add(entry rtnl.Entry) {
 		r.entries = make(map[rtnl.Entry]time.Time)
 	}
 	if len(r.entries) >= manyRemovals {
-		maps.DeleteFunc(r.entries, func(_ rtnl.Entry, at time.Time) bool { return time.Since(at) > removalTold })
+		maps.DeleteFunc(r.entries, func(_ rtnl.Entry, at time.Time) bool { return time.Since(at) > removalEventTimeout })
 	}
 	r.entries[entry] = time.Now()
 }
@@ -161,5 +161,5 @@ func (r *removals) take(entry rtnl.Entry) bool {
 	defer r.mu.Unlock()
 	at, ours := r.entries[entry]
 	delete(r.entries, entry)
-	return ours && time.Since(at) <= removalTold
+	return ours && time.Since(at) <= removalEventTimeout
 }

@@ -45,7 +45,7 @@ func findWireGuard() (string, error) {
 }
 
 // startWireGuard starts wireGuardProgram in a namespace and returns the link that it creates.
-func (a *application) startWireGuard(in *space, name string) (made rtnl.Link, err error) {
+func (a *applier) startWireGuard(in *openNamespace, name string) (made rtnl.Link, err error) {
 	program, err := findWireGuard()
 	if err != nil {
 		return made, err
@@ -73,7 +73,7 @@ func (a *application) startWireGuard(in *space, name string) (made rtnl.Link, er
 
 // moveWireGuard creates a WireGuard link on the host and moves it into the current namespace. Its UDP socket stays in
 // the host's namespace.
-func (a *application) moveWireGuard(link netstate.Link, attributes rtnl.Attributes) error {
+func (a *applier) moveWireGuard(link netstate.Link, attributes rtnl.Attributes) error {
 	if err := a.lookUp([]string{link.Name}); err != nil {
 		return err
 	}

@@ -39,7 +39,7 @@ func Diff(from, to []Part) Changes {
 		fresh: make(map[linkKey]bool),
 	}
 	d.classify()
-	d.takeBackSysctls()
+	d.restoreSysctls()
 	d.removeFastPaths()
 	d.deleteRestricted()
 	d.changeIntents()
@@ -75,7 +75,7 @@ func (d *differ) classify() {
 			d.fresh[key] = true
 		}
 	}
-	d.refreshHanging()
+	d.markChildrenFresh()
 	// The ends of a pair are created and deleted together.
 	for born, creator := range d.to.creator {
 		if d.fresh[born] || d.fresh[creator] {
@@ -107,9 +107,9 @@ func (d *differ) classify() {
 	}
 }
 
-// refreshHanging marks the children of a new parent link as new too, because they were deleted with the old parent. It
+// markChildrenFresh marks the children of a new parent link as new too, because they were deleted with the old parent. It
 // repeats, since parents can have parents.
-func (d *differ) refreshHanging() {
+func (d *differ) markChildrenFresh() {
 	for range d.to.links.keys {
 		before := len(d.fresh)
 		for _, key := range d.to.links.keys {
@@ -135,17 +135,17 @@ func (d *differ) survives(key linkKey) bool {
 	case have.owner == "":
 		return want.Adopt && (have.object.Kind == want.Kind || want.Kind == VLAN)
 	default:
-		return rooted(have.object) == rooted(want)
+		return immutableAttrs(have.object) == immutableAttrs(want)
 	}
 }
 
-// rooted returns a copy of l with only the attributes that cannot change without re-creating the link.
-func rooted(l Link) Link {
+// immutableAttrs returns a copy of l with only the attributes that cannot change without re-creating the link.
+func immutableAttrs(l Link) Link {
 	return Link{Kind: l.Kind, Peer: l.Peer, Parent: l.Parent, Mode: l.Mode, Flag: l.Flag, VLANID: l.VLANID, Tunnel: l.Tunnel, Source: l.Source}
 }
 
-// takeBackSysctls writes the After value of each sysctl that is no longer wanted.
-func (d *differ) takeBackSysctls() {
+// restoreSysctls writes the After value of each sysctl that is no longer wanted.
+func (d *differ) restoreSysctls() {
 	for _, key := range d.from.sysctls.keys {
 		row := d.from.sysctls.rows[key]
 		if _, wanted := d.to.sysctls.get(key); wanted || row.object.After == "" {

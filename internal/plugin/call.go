@@ -142,7 +142,7 @@ func (s *session) exchange(ctx context.Context, method string, body []byte, repl
 		return s.failure(ctx, timed, err)
 	}
 	if len(answer) > longestReply {
-		return garbage("the answer is longer than %d bytes", longestReply)
+		return protocolError("the answer is longer than %d bytes", longestReply)
 	}
 	return decode(response.StatusCode, answer, reply)
 }

@@ -25,7 +25,7 @@ type Client interface {
 func (r *Registry) foreign(ctx context.Context, name, implements string, wait bool) (*Plugin, error) {
 	op := fmt.Sprintf("plugin %q", name)
 	var client Client
-	err := r.outside(ctx, func() (err error) {
+	err := r.callEmbedder(ctx, func() (err error) {
 		client, err = r.lookUp(name, implements)
 		return err
 	})
@@ -85,7 +85,7 @@ func (r *Registry) lookUp(name, implements string) (Client, error) {
 // retries.
 func (p *Plugin) callForeign(ctx context.Context, client Client, method string, request, reply any) error {
 	var answer json.RawMessage
-	err := p.registry.outside(ctx, func() error { return client.Call(method, request, &answer) })
+	err := p.registry.callEmbedder(ctx, func() error { return client.Call(method, request, &answer) })
 	if err != nil {
 		return foreignError(err)
 	}
@@ -101,10 +101,10 @@ func isInterrupted(err error) bool {
 	return errors.As(err, new(interrupted)) || errors.As(err, new(unsent))
 }
 
-// outside runs do, the embedding program's code that takes no context, and waits for at most CallTimeout. It returns
+// callEmbedder runs do, the embedding program's code that takes no context, and waits for at most CallTimeout. It returns
 // do's error unchanged, interrupted if it stopped waiting, or unsent if do never ran. Variables that do sets may be
 // read only if it was not interrupted.
-func (r *Registry) outside(ctx context.Context, do func() error) error {
+func (r *Registry) callEmbedder(ctx context.Context, do func() error) error {
 	ctx, done, err := r.begin(ctx)
 	if err != nil {
 		return unsent{err}
@@ -160,7 +160,7 @@ func foreignError(err error) error {
 	case errors.As(err, &transport), errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 		return broken{Uncertain(cnm.E("", cnm.Unavailable, err))}
 	case errors.As(err, &syntax), errors.As(err, &kind):
-		return garbage("the answer cannot be read: %w", err)
+		return protocolError("the answer cannot be read: %w", err)
 	case strings.Contains(err.Error(), notFoundText):
 		return cnm.E("", cnm.Unsupported, fmt.Errorf("%w: %w", NotImplemented, err))
 	}

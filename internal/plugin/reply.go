@@ -100,8 +100,8 @@ func Certain(err error) error {
 	return certain{err}
 }
 
-// garbage returns the error for a reply that violates the protocol.
-func garbage(format string, values ...any) error {
+// protocolError returns the error for a reply that violates the protocol.
+func protocolError(format string, values ...any) error {
 	return Uncertain(cnm.E("", cnm.Internal, fmt.Errorf("the plugin violates the protocol: "+format, values...)))
 }
 
@@ -132,11 +132,11 @@ func decode(status int, answer []byte, reply any) error {
 		return nil
 	}
 	if answer[0] != '{' {
-		return garbage("the answer is not a JSON object: %.40q", answer)
+		return protocolError("the answer is not a JSON object: %.40q", answer)
 	}
 	var f failed
 	if err := json.Unmarshal(answer, &f); err != nil {
-		return garbage("the answer cannot be read: %w", err)
+		return protocolError("the answer cannot be read: %w", err)
 	}
 	if f.text() != "" {
 		return answeredError(status, f.text())
@@ -145,7 +145,7 @@ func decode(status int, answer []byte, reply any) error {
 		return nil
 	}
 	if err := json.Unmarshal(answer, reply); err != nil {
-		return garbage("the answer cannot be read: %w", err)
+		return protocolError("the answer cannot be read: %w", err)
 	}
 	return nil
 }

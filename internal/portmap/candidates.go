@@ -59,9 +59,9 @@ func (c *candidates) next() (uint16, bool) {
 	return 0, false
 }
 
-// goOnBehind makes the next dynamic search start after port. A port that was just released thus stays free for a while,
+// advancePast makes the next dynamic search start after port. A port that was just released thus stays free for a while,
 // so that late packets of its connections do not reach another container.
-func (m *Mapper) goOnBehind(c *candidates, port uint16) {
+func (m *Mapper) advancePast(c *candidates, port uint16) {
 	if !c.dynamic {
 		return
 	}

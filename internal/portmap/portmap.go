@@ -192,7 +192,7 @@ func (m *Mapper) reserveGroup(ctx context.Context, r *Reservation, group []cnm.P
 		taken, err := m.claimGroup(ctx, r, group, port)
 		switch {
 		case err == nil:
-			m.goOnBehind(candidates, port)
+			m.advancePast(candidates, port)
 			r.held = append(r.held, taken...)
 			for _, b := range group {
 				if b.HostIP.IsValid() {

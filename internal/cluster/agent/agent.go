@@ -123,7 +123,7 @@ func (a *Agent) openStore(ctx context.Context) (err error) {
 	if a.IPAM = a.claims; o.Transient {
 		a.IPAM = a.pools
 	}
-	a.core.Queue.Handle(local.KindNetworks, func(ctx context.Context, _ string) error { return a.matchNetworks(ctx) })
+	a.core.Queue.Handle(local.KindNetworks, func(ctx context.Context, _ string) error { return a.syncNetworks(ctx) })
 	a.core.Queue.Handle(local.KindResync, func(context.Context, string) error {
 		a.core.Queue.Add(local.KindNetworks, "")
 		a.claims.Verify()
@@ -179,7 +179,7 @@ func (a *Agent) Start(run func(func(context.Context))) {
 func (a *Agent) followStore(ctx context.Context) {
 	// Wait for room only if this host is new to the cluster. A host with a Site was already admitted by another host.
 	// One with a cached view or a cluster network is a member, even if the store has lost its record.
-	if networks, _ := a.common(); a.options.Site == nil && len(networks) == 0 && a.Table.Others() == nil {
+	if networks, _ := a.clusterNetworks(); a.options.Site == nil && len(networks) == 0 && a.Table.Others() == nil {
 		a.Table.AwaitRoom(ctx, cluster.MostHosts(a.options.ServiceMask))
 	}
 	var group sync.WaitGroup

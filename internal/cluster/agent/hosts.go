@@ -111,7 +111,7 @@ func (p Peer) Up() bool { return !p.Down() && (p.Plain == liveness.Up || p.Encry
 
 // Peers returns the other hosts from the cached view, sorted by name. It does not query the store.
 func (a *Agent) Peers() (out []Peer) {
-	networks, _ := a.common()
+	networks, _ := a.clusterNetworks()
 	for _, h := range a.Table.Others() {
 		p := Peer{Host: h, Plain: a.monitor.State(liveness.Path{Node: h.ID}), Encrypted: a.monitor.State(liveness.Path{Node: h.ID, Encrypted: true})}
 		p.Name = cmp.Or(p.Name, cluster.ShortNode(p.ID))

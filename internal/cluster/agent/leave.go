@@ -10,8 +10,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// common returns the cluster networks, and this host's endpoints in them except host access endpoints.
-func (a *Agent) common() (networks []*cnm.Network, endpoints []*cnm.Endpoint) {
+// clusterNetworks returns the cluster networks, and this host's endpoints in them except host access endpoints.
+func (a *Agent) clusterNetworks() (networks []*cnm.Network, endpoints []*cnm.Endpoint) {
 	v := a.core.View()
 	for _, n := range v.Networks() {
 		if n.Scope == cnm.Global {
@@ -27,10 +27,10 @@ func (a *Agent) Leave(ctx context.Context) (err error) {
 	a.following.Lock()
 	defer a.following.Unlock()
 	defer func() { a.left = err == nil }()
-	if err := a.bequeath(ctx); err != nil {
+	if err := a.transferServices(ctx); err != nil {
 		return err
 	}
-	networks, endpoints := a.common()
+	networks, endpoints := a.clusterNetworks()
 	for _, ep := range endpoints {
 		if err := a.core.DeleteEndpoint(ctx, ep, true); err != nil && !errors.Is(err, cnm.NotFound) {
 			return cnm.Wrap(fmt.Sprintf("delete endpoint %q", ep.Name), err)
@@ -46,7 +46,7 @@ func (a *Agent) Leave(ctx context.Context) (err error) {
 
 // MayLeave returns an error if this host has endpoints on cluster networks that no other host can take over.
 func (a *Agent) MayLeave() error {
-	_, all := a.common()
+	_, all := a.clusterNetworks()
 	var left []*cnm.Endpoint
 	for _, ep := range all {
 		if !ep.Balanced || a.heir() == "" {
@@ -65,7 +65,7 @@ func (a *Agent) RemoveHost(ctx context.Context, h cluster.Host, force bool) erro
 	if err := a.Table.Revoke(ctx, h, force); err != nil {
 		return err
 	}
-	networks, _ := a.common()
+	networks, _ := a.clusterNetworks()
 	for _, n := range networks {
 		for id, p := range a.Table.Places(n.ID) {
 			if own := a.core.View().Endpoint(id); !p.Service || p.Node != h.ID || own != nil && (!own.Balanced || own.NetworkID != n.ID) {

@@ -12,10 +12,10 @@ import (
 	"github.com/docker/libnetwork/internal/core"
 )
 
-// matchNetworks syncs this host's copies of cluster networks with the store. It compares contents rather than
+// syncNetworks syncs this host's copies of cluster networks with the store. It compares contents rather than
 // revisions, since a store restored from a backup goes back in time. It rereads each record before acting, because the
 // watch may lag behind this host's own operations.
-func (a *Agent) matchNetworks(ctx context.Context) error {
+func (a *Agent) syncNetworks(ctx context.Context) error {
 	a.following.Lock()
 	defer a.following.Unlock()
 	there := a.Table.Networks()
@@ -38,7 +38,7 @@ func (a *Agent) matchNetworks(ctx context.Context) error {
 			errs = append(errs, cnm.Wrap(fmt.Sprintf("network %q", name), err))
 		}
 	}
-	own, _ := a.common()
+	own, _ := a.clusterNetworks()
 	for _, n := range own { // first, since a new network may have the name or the subnet of a deleted one
 		if _, exists := there[n.ID]; !exists {
 			note(n.Name, a.missing(ctx, n.ID))

@@ -94,11 +94,11 @@ func (a *Agent) heir() string {
 	return slices.MaxFunc(peers, func(p, q Peer) int { return cmp.Compare(p.Seen.UnixNano(), q.Seen.UnixNano()) }).ID
 }
 
-// bequeath transfers this host's services to the host that heir selects. Without quorum it does nothing, and the
+// transferServices transfers this host's services to the host that heir selects. Without quorum it does nothing, and the
 // services are deleted with the other endpoints.
-func (a *Agent) bequeath(ctx context.Context) error {
+func (a *Agent) transferServices(ctx context.Context) error {
 	heir := a.heir()
-	_, endpoints := a.common()
+	_, endpoints := a.clusterNetworks()
 	for _, ep := range endpoints {
 		if !ep.Balanced || heir == "" {
 			continue

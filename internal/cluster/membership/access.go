@@ -166,7 +166,7 @@ func (c Client) tunnel(ctx context.Context, server, member netip.AddrPort) (net.
 func (d *JoinServer) serveTunnel(w http.ResponseWriter, r *http.Request) {
 	member, err := d.dialMember(r)
 	if err != nil {
-		refuse(w, err)
+		writeError(w, err)
 		return
 	}
 	defer member.Close() //nolint:errcheck // the ends of the tunnel notice what is lost

@@ -94,7 +94,7 @@ func admitAmong(ctx context.Context, store cnm.Store, certificate []byte, name s
 	if err != nil {
 		return err
 	}
-	return enter(ctx, store, parsed, name, most, func(own, other *Admission) (replaced bool, err error) {
+	return writeAdmission(ctx, store, parsed, name, most, func(own, other *Admission) (replaced bool, err error) {
 		if err = collision(own, other); begins {
 			return err != nil, nil
 		}
@@ -104,7 +104,7 @@ func admitAmong(ctx context.Context, store cnm.Store, certificate []byte, name s
 
 // Move updates a host's admission to the address in its new certificate. It refuses an address that another host has.
 func Move(ctx context.Context, store cnm.Store, certificate *x509.Certificate, name string) error {
-	return enter(ctx, store, certificate, name, 0, func(own, other *Admission) (replaced bool, err error) {
+	return writeAdmission(ctx, store, certificate, name, 0, func(own, other *Admission) (replaced bool, err error) {
 		if own.ID != other.ID {
 			err = collision(own, other)
 		} else if other.Worker {
@@ -114,9 +114,9 @@ func Move(ctx context.Context, store cnm.Store, certificate *x509.Certificate, n
 	})
 }
 
-// enter writes the admission of a certificate's owner. It calls meet for each existing admission, and deletes those for
+// writeAdmission writes the admission of a certificate's owner. It calls meet for each existing admission, and deletes those for
 // which meet returns true. The limit of most hosts applies only if the owner has no admission yet.
-func enter(ctx context.Context, store cnm.Store, certificate *x509.Certificate, name string, most int, meet func(own, other *Admission) (replaced bool, err error)) error {
+func writeAdmission(ctx context.Context, store cnm.Store, certificate *x509.Certificate, name string, most int, meet func(own, other *Admission) (replaced bool, err error)) error {
 	own, err := admissionOf(certificate, name)
 	if err != nil {
 		return err

@@ -110,7 +110,7 @@ func (d *JoinServer) probe(w http.ResponseWriter, r *http.Request, owner ca.Host
 	}
 	alive = <-tunnel || alive
 	if r.Context().Err() != nil {
-		refuse(w, cnm.E("", cnm.Unavailable, r.Context().Err()))
+		writeError(w, cnm.E("", cnm.Unavailable, r.Context().Err()))
 		return
 	}
 	if alive {

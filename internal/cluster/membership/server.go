@@ -189,15 +189,15 @@ func (d *JoinServer) join(w http.ResponseWriter, r *http.Request) {
 	answer, err := d.admit(r.Context(), r.RemoteAddr, &k, worker)
 	if err != nil {
 		d.log.Warn("rejected a join request", "host", k.Name, "from", r.RemoteAddr, "error", err)
-		refuse(w, err)
+		writeError(w, err)
 		return
 	}
 	d.log.Info("admitted a host to the cluster", "host", k.Name, "address", k.Address, "worker", worker)
 	reply(w, answer)
 }
 
-// refuse writes an error response whose status lets the client restore the error's kind.
-func refuse(w http.ResponseWriter, err error) {
+// writeError writes an error response whose status lets the client restore the error's kind.
+func writeError(w http.ResponseWriter, err error) {
 	status := http.StatusBadRequest
 	for kind, is := range statuses() {
 		if errors.Is(err, kind) {
@@ -227,7 +227,7 @@ func certified(r *http.Request) bool {
 // serveMember answers a host that has a certificate of the cluster.
 func (d *JoinServer) serveMember(w http.ResponseWriter, r *http.Request) {
 	if !certified(r) {
-		refuse(w, cnm.E("", cnm.Forbidden, errors.New("only hosts of the cluster get an answer")))
+		writeError(w, cnm.E("", cnm.Forbidden, errors.New("only hosts of the cluster get an answer")))
 		return
 	}
 	var asked renewRequest
@@ -241,13 +241,13 @@ func (d *JoinServer) serveMember(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if err != nil {
-		refuse(w, err)
+		writeError(w, err)
 		return
 	}
 	var out credentialsReply
 	switch {
 	case r.URL.Path == keyPath:
-		out.AuthorityKey, err = d.share(owner)
+		out.AuthorityKey, err = d.shareCAKey(owner)
 	case asked.Moved:
 		if owner.Address, err = d.moved(owner, r.RemoteAddr); err != nil {
 			break
@@ -257,15 +257,15 @@ func (d *JoinServer) serveMember(w http.ResponseWriter, r *http.Request) {
 		out.Certificate, err = d.authority.Issue(asked.Request, owner)
 	}
 	if err != nil {
-		refuse(w, err)
+		writeError(w, err)
 		return
 	}
 	reply(w, out)
 }
 
-// share returns the CA key if the requesting host is an etcd member. Members hold all cluster data anyway, and with the
+// shareCAKey returns the CA key if the requesting host is an etcd member. Members hold all cluster data anyway, and with the
 // key they can admit hosts when this one is gone.
-func (d *JoinServer) share(with ca.Host) ([]byte, error) {
+func (d *JoinServer) shareCAKey(with ca.Host) ([]byte, error) {
 	host, err := d.client.Load()
 	if err != nil {
 		return nil, err

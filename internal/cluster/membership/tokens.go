@@ -24,8 +24,8 @@ const (
 	maxTokens = 100
 )
 
-// invitation is the stored form of a join token: the hash of its secret, and its expiry.
-type invitation struct {
+// storedToken is the stored form of a join token: the hash of its secret, and its expiry.
+type storedToken struct {
 	// Exactly one of Sum and WorkerSum is set. Worker tokens use a separate field so that an older release does not
 	// accept them as administrator tokens.
 	Sum       []byte    `json:"sum"`
@@ -34,22 +34,22 @@ type invitation struct {
 }
 
 // invitations returns the stored tokens that have not expired.
-func (f Directory) invitations() ([]invitation, error) {
+func (f Directory) invitations() ([]storedToken, error) {
 	text, err := os.ReadFile(f.file(tokenFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
-	var out []invitation
+	var out []storedToken
 	if err == nil {
 		err = json.Unmarshal(text, &out)
 	}
 	if err != nil {
 		return nil, cnm.E("read the cluster's tokens", cnm.Internal, err)
 	}
-	return slices.DeleteFunc(out, func(i invitation) bool { return !time.Now().Before(i.Expires) }), nil
+	return slices.DeleteFunc(out, func(i storedToken) bool { return !time.Now().Before(i.Expires) }), nil
 }
 
-func (f Directory) saveInvitations(all []invitation) error {
+func (f Directory) saveInvitations(all []storedToken) error {
 	text, err := json.Marshal(all)
 	if err != nil {
 		return cnm.E("save the cluster's tokens", cnm.Internal, err)
@@ -93,7 +93,7 @@ func (d *JoinServer) invite(life time.Duration, worker bool) (token ca.Token, ex
 	}
 	token, expires = d.authority.Invite(), time.Now().Add(life).UTC()
 	sum := token.Secret.Sum()
-	made := invitation{Sum: sum[:], Expires: expires}
+	made := storedToken{Sum: sum[:], Expires: expires}
 	if worker {
 		made.Sum, made.WorkerSum = nil, made.Sum
 	}
@@ -104,7 +104,7 @@ func (d *JoinServer) invite(life time.Duration, worker bool) (token ca.Token, ex
 func (d *JoinServer) Revoke() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.client.saveInvitations([]invitation{})
+	return d.client.saveInvitations([]storedToken{})
 }
 
 // admits reports whether text is the secret of a valid token, and whether that token is for workers. It compares in

@@ -155,7 +155,7 @@ func (t *Table) countRelease(tx cnm.Tx, networkID string) (int64, error) {
 
 // awaitView calls done until it returns true or an error.
 func (t *Table) awaitView(ctx context.Context, done func() (bool, error)) error {
-	pause := backoff.Backoff{First: firstPause, Max: lastLook}
+	pause := backoff.Backoff{First: firstPause, Max: maxPoll}
 	for end := time.Now().Add(catchUpTime); ; {
 		if outage := t.Outage(); outage != nil && t.Offline() {
 			return cnm.E("", cnm.Unavailable, outage.Err)

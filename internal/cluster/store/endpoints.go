@@ -249,7 +249,7 @@ func (t *Table) remove(ctx context.Context, gone map[string]*cluster.Place) erro
 		byNetwork[gone[key].NetworkID] = append(byNetwork[gone[key].NetworkID], key)
 	}
 	for networkID, all := range byNetwork {
-		for keys := range slices.Chunk(all, together) {
+		for keys := range slices.Chunk(all, endpointsPerCommit) {
 			err := t.store.Update(cnm.Optimistic(ctx), func(tx cnm.Tx) error {
 				removed := false
 				for _, key := range keys {

@@ -167,7 +167,7 @@ func (a *Acks) acknowledge(ctx context.Context) error {
 
 // writeKnown replaces a host's keyKnown records, by network ID. A nil value deletes the record.
 func (a *Acks) writeKnown(ctx context.Context, node string, changes map[string]known) error {
-	for ids := range slices.Chunk(slices.Sorted(maps.Keys(changes)), together) {
+	for ids := range slices.Chunk(slices.Sorted(maps.Keys(changes)), endpointsPerCommit) {
 		err := a.table.store.Update(ctx, func(tx cnm.Tx) (err error) {
 			for _, id := range ids {
 				if newest := changes[id]; newest != nil {

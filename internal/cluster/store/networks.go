@@ -52,7 +52,7 @@ func (t *Table) ReleaseNetwork(ctx context.Context, n *cnm.Network) error {
 	for { // delete endpoints in batches until the rest fit in one commit with the network
 		var own map[string]*cluster.Place
 		err := t.store.Update(ctx, func(tx cnm.Tx) (err error) {
-			if own, err = t.onlyOwn(tx, n); err != nil || len(own) > together {
+			if own, err = t.onlyOwn(tx, n); err != nil || len(own) > endpointsPerCommit {
 				return err
 			}
 			for key, p := range own {
@@ -68,7 +68,7 @@ func (t *Table) ReleaseNetwork(ctx context.Context, n *cnm.Network) error {
 		if err != nil {
 			return err
 		}
-		if len(own) <= together {
+		if len(own) <= endpointsPerCommit {
 			// A host leaves its receipts behind if its daemon was down when its last container ended.
 			if err := t.deleteAll(ctx, keyReceipt+n.ID+"/", ""); err != nil {
 				t.log.Info("acknowledgements for a deleted network stay in the store", "network", n.Name, "error", err)

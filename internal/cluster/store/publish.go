@@ -15,9 +15,9 @@ import (
 
 // findings are the conflicts found by a comparison, which this host must resolve in its own records.
 type findings struct {
-	// outnamed has this host's endpoints whose names another host holds. handed has the services transferred to this
+	// nameConflicts has this host's endpoints whose names another host holds. handed has the services transferred to this
 	// host. Both are by key.
-	outnamed, handed map[string]*cluster.Place
+	nameConflicts, handed map[string]*cluster.Place
 	// taken is true if another host has taken over one of this host's services.
 	taken bool
 	// lacking is true if a name claim was missing from the store.
@@ -40,7 +40,7 @@ func (t *Table) compareStale(ctx context.Context) error {
 	if found.taken {
 		err = errors.Join(err, t.ForgetTaken(ctx))
 	}
-	for key, p := range found.outnamed {
+	for key, p := range found.nameConflicts {
 		if p.Service {
 			t.log.Error("another host has created an endpoint with the name of this service, which is deleted", "service", p.Name, "network", p.NetworkID)
 			err = errors.Join(err, t.forgetService(ctx, idOf(key)))
@@ -86,7 +86,7 @@ func (t *Table) compare(ctx context.Context) (found findings, err error) {
 	if there == nil {
 		return found, nil // the store was not read yet
 	}
-	found.outnamed, found.handed = make(map[string]*cluster.Place), make(map[string]*cluster.Place)
+	found.nameConflicts, found.handed = make(map[string]*cluster.Place), make(map[string]*cluster.Place)
 	// Read the local records last, so that every endpoint without a pending operation is in its final state.
 	changed, again := make(map[string]*cluster.Place), []string(nil)
 	for key, p := range t.own(stale) {
@@ -125,10 +125,10 @@ func (t *Table) writeAll(ctx context.Context, changed map[string]*cluster.Place,
 			return err
 		}
 	}
-	for keys := range slices.Chunk(slices.Sorted(maps.Keys(changed)), together) {
+	for keys := range slices.Chunk(slices.Sorted(maps.Keys(changed)), endpointsPerCommit) {
 		var last findings // only those of the last attempt hold
 		err := t.store.Update(cnm.Optimistic(ctx), func(tx cnm.Tx) error {
-			last = findings{outnamed: make(map[string]*cluster.Place)}
+			last = findings{nameConflicts: make(map[string]*cluster.Place)}
 			for _, key := range keys {
 				if err := t.write(tx, key, changed[key], &last); err != nil {
 					return err
@@ -139,7 +139,7 @@ func (t *Table) writeAll(ctx context.Context, changed map[string]*cluster.Place,
 		if err != nil {
 			return err
 		}
-		maps.Copy(found.outnamed, last.outnamed)
+		maps.Copy(found.nameConflicts, last.nameConflicts)
 		found.taken, found.lacking = found.taken || last.taken, found.lacking || last.lacking
 	}
 	return nil
@@ -215,7 +215,7 @@ func (t *Table) write(tx cnm.Tx, key string, p *cluster.Place, found *findings) 
 		return err // the network is being deleted, or must be claimed again first
 	}
 	if rival, err := t.rival(tx, p.NetworkID, p.Name, owner); rival != nil {
-		found.outnamed[key] = p
+		found.nameConflicts[key] = p
 		return nil
 	} else if err != nil {
 		return err

@@ -63,7 +63,7 @@ func (a *Acks) writeReceipts(ctx context.Context, wanted map[string]receipt) err
 			due = append(due, key)
 		}
 	}
-	for keys := range slices.Chunk(due, 2*together) {
+	for keys := range slices.Chunk(due, 2*endpointsPerCommit) {
 		for _, key := range keys {
 			a.receipts[key] = receipt{} // in doubt: a commit that returns an error may still have been applied
 		}

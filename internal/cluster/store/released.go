@@ -110,7 +110,7 @@ const policiesTime = 3 * time.Second
 func (a *Acks) AwaitPolicies(ctx context.Context, n *cnm.Network) {
 	ctx, cancel := context.WithTimeout(ctx, policiesTime)
 	defer cancel()
-	for retry := (backoff.Backoff{First: firstPause, Max: lastLook}); ; {
+	for retry := (backoff.Backoff{First: firstPause, Max: maxPoll}); ; {
 		left, err := a.Lagging(ctx, n)
 		if err != nil || len(slices.DeleteFunc(left, a.table.Down)) == 0 {
 			return

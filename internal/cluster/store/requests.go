@@ -23,9 +23,9 @@ const (
 	answersAtOnce = 64
 	// longestAnswer bounds an answer, in bytes.
 	longestAnswer = 256 << 10
-	// firstLook and lastLook are the initial and maximum intervals for polling answers.
-	firstLook = 10 * time.Millisecond
-	lastLook  = 250 * time.Millisecond
+	// firstPoll and maxPoll are the initial and maximum intervals for polling answers.
+	firstPoll = 10 * time.Millisecond
+	maxPoll   = 250 * time.Millisecond
 )
 
 // reply is a host's answer in the store.
@@ -137,7 +137,7 @@ func (q *Requests) ask(ctx context.Context, own *cluster.Question, text any, exp
 	if err := q.table.report(ctx); err != nil {
 		return nil, err
 	}
-	for pause := (backoff.Backoff{First: firstLook, Max: lastLook, Factor: 1.5}); ; {
+	for pause := (backoff.Backoff{First: firstPoll, Max: maxPoll, Factor: 1.5}); ; {
 		if pause.Wait(ctx) != nil && errors.Is(ctx.Err(), context.Canceled) {
 			return nil, ctx.Err() // cancelled, so do not mark the hosts as silent
 		}

@@ -37,9 +37,9 @@ const (
 	keyTaken = "global/taken/"
 )
 
-// together is the maximum number of endpoints per commit. Each takes two keys, and every store supports 50 keys per
+// endpointsPerCommit is the maximum number of endpoints per commit. Each takes two keys, and every store supports 50 keys per
 // commit.
-const together = 20
+const endpointsPerCommit = 20
 
 // Spares has this host's spare addresses, which it lists on disk for use without quorum.
 type Spares interface {
@@ -197,7 +197,7 @@ func (t *Table) deleteAll(ctx context.Context, prefix, suffix string) error {
 func (t *Table) deleteSome(ctx context.Context, prefix string, match func(key string) bool) error {
 	there, err := t.list(ctx, prefix)
 	there = slices.DeleteFunc(there, func(entry cnm.KeyValue) bool { return !match(entry.Key) })
-	for some := range slices.Chunk(there, together) {
+	for some := range slices.Chunk(there, endpointsPerCommit) {
 		if err != nil {
 			break
 		}

@@ -98,9 +98,9 @@ func (u *Underlay) Source(ctx context.Context, to netip.Addr) netip.Addr {
 	return ownAddress(conn)
 }
 
-// leave returns the source address and MTU of packets to the other hosts. It prefers the default route's MTU, because
+// sourceAndMTU returns the source address and MTU of packets to the other hosts. It prefers the default route's MTU, because
 // the kernel's path MTU to a particular host changes with ICMP errors.
-func (u *Underlay) leave(ctx context.Context) (own netip.Addr, mtu int) {
+func (u *Underlay) sourceAndMTU(ctx context.Context) (own netip.Addr, mtu int) {
 	conn, err := u.dialOutside(ctx)
 	if err == nil {
 		own, mtu = ownAddress(conn), datagram.PathMTU(conn)
@@ -175,7 +175,7 @@ func (u *Underlay) find(ctx context.Context, was cnm.Underlay) cnm.Underlay {
 	if u.Address.IsValid() {
 		out.Address = u.Address
 	}
-	if own, mtu := u.leave(ctx); own.IsValid() {
+	if own, mtu := u.sourceAndMTU(ctx); own.IsValid() {
 		out.LinkMTU = cmp.Or(mtu, netstate.DefaultMTU)
 		if !u.Address.IsValid() {
 			out.Address = own

@@ -300,7 +300,7 @@ func (s *Store) run(op string, transaction func(*bbolt.DB, func(*bbolt.Tx) error
 			}
 			if u.refusal == nil {
 				end = nil
-			} else if err := t.takeBack(); err != nil {
+			} else if err := t.rollBack(); err != nil {
 				return err
 			}
 		}
@@ -345,7 +345,7 @@ func (t *tx) note(key []byte) {
 	}
 }
 
-func (t *tx) takeBack() (err error) {
+func (t *tx) rollBack() (err error) {
 	for _, old := range slices.Backward(t.before) {
 		if old.value == nil {
 			err = t.bucket.Delete(old.key)

@@ -67,11 +67,11 @@ type Registry struct {
 
 	mu     sync.Mutex // guards what follows
 	closed bool
-	beats  map[Node]*heart
+	beats  map[Node]*heartbeater
 }
 
-// heart sends the heartbeats of one node.
-type heart struct {
+// heartbeater sends the heartbeats of one node.
+type heartbeater struct {
 	session string
 	stop    context.CancelFunc
 	done    chan struct{} // closed when the goroutine has ended
@@ -84,7 +84,7 @@ func New(store cnm.Store, options Options) (*Registry, error) {
 	if err != nil {
 		return nil, cnm.Wrap("node discovery", err)
 	}
-	return &Registry{store: store, options: options, beats: make(map[Node]*heart)}, nil
+	return &Registry{store: store, options: options, beats: make(map[Node]*heartbeater)}, nil
 }
 
 // Register registers a node and keeps it registered until Close, even across store outages. It returns an Exists error
@@ -99,7 +99,7 @@ func (r *Registry) Register(ctx context.Context, node Node) error {
 		return cnm.E(op, cnm.Internal, err)
 	}
 	beating, stop := context.WithCancel(context.WithoutCancel(ctx))
-	h := &heart{session: hex.EncodeToString(id), stop: stop, done: make(chan struct{})}
+	h := &heartbeater{session: hex.EncodeToString(id), stop: stop, done: make(chan struct{})}
 	if err := r.add(node, h); err != nil {
 		stop()
 		return cnm.Wrap(op, err)
@@ -117,7 +117,7 @@ func (r *Registry) Register(ctx context.Context, node Node) error {
 	return nil
 }
 
-func (r *Registry) add(node Node, h *heart) error {
+func (r *Registry) add(node Node, h *heartbeater) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.closed {
@@ -132,7 +132,7 @@ func (r *Registry) add(node Node, h *heart) error {
 
 // beat sends a heartbeat, and registers the node again if others have removed it as
 // dead.
-func (r *Registry) beat(ctx context.Context, node Node, h *heart, count uint64) error {
+func (r *Registry) beat(ctx context.Context, node Node, h *heartbeater, count uint64) error {
 	record, err := json.Marshal(nodeRecord{Schema: schemaVersion, Host: node.Host, Port: node.Port})
 	if err != nil {
 		return cnm.E("", cnm.Internal, err)
@@ -156,7 +156,7 @@ func (r *Registry) beat(ctx context.Context, node Node, h *heart, count uint64) 
 }
 
 // live sends heartbeats until ctx is done.
-func (r *Registry) live(ctx context.Context, node Node, h *heart) {
+func (r *Registry) live(ctx context.Context, node Node, h *heartbeater) {
 	defer close(h.done)
 	ticker := time.NewTicker(r.options.Heartbeat)
 	defer ticker.Stop()
@@ -216,9 +216,9 @@ func remove(tx cnm.Tx, name string) error {
 	return tx.Delete(beatKeys + name)
 }
 
-// bury deletes dead nodes from the store, unless they have sent a heartbeat since. A failure is harmless, since other
+// deleteExpired deletes dead nodes from the store, unless they have sent a heartbeat since. A failure is harmless, since other
 // nodes and the next call try again.
-func (r *Registry) bury(ctx context.Context, dead []string, beats map[string]lastBeat) {
+func (r *Registry) deleteExpired(ctx context.Context, dead []string, beats map[string]lastBeat) {
 	for _, name := range dead {
 		err := r.store.Update(ctx, func(tx cnm.Tx) error {
 			sign, err := tx.Get(beatKeys + name)
@@ -302,6 +302,6 @@ func (r *Registry) look(ctx context.Context, judge *roster) ([]Node, error) {
 		return nil, err
 	}
 	alive, dead := judge.look(time.Now(), s)
-	r.bury(ctx, dead, judge.beats)
+	r.deleteExpired(ctx, dead, judge.beats)
 	return alive, nil
 }

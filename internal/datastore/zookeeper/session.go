@@ -40,9 +40,9 @@ func (s *session) note(err error) {
 	s.refused = s.refused || s.had && (errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET))
 }
 
-// worn reports whether the client must be replaced. A server restored from a backup silently and permanently rejects a
+// needsReplacing reports whether the client must be replaced. A server restored from a backup silently and permanently rejects a
 // client that has seen a later transaction.
-func (s *session) worn() bool {
+func (s *session) needsReplacing() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.refused && !s.has
@@ -88,7 +88,7 @@ func (s *server) connection(ctx context.Context) (*zk.Conn, error) {
 func (s *server) open() (*session, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.session != nil && s.session.worn() {
+	if s.session != nil && s.session.needsReplacing() {
 		s.calls.Go(s.session.close)
 		s.session = nil
 	}

@@ -31,8 +31,8 @@ const (
 	mostBytes = 900 << 10
 	// mostWrites limits the keys per commit, so that their node paths also fit in the message.
 	mostWrites = 1000
-	// together is the number of concurrent reads.
-	together = 32
+	// concurrentReads is the number of concurrent reads.
+	concurrentReads = 32
 	// largestMessage is the maximum size of a response. It is large because the names of all nodes arrive in one.
 	largestMessage = 64 << 20
 )
@@ -175,7 +175,7 @@ func (s *server) Fetch(ctx context.Context, keys []string) (map[string][]byte, e
 		var failure error
 		var group sync.WaitGroup
 		next := make(chan string)
-		for range min(together, len(keys)) {
+		for range min(concurrentReads, len(keys)) {
 			group.Go(func() {
 				for key := range next {
 					value, _, err := conn.Get(s.node(key))

@@ -58,7 +58,7 @@ type Container struct {
 // option sets ndots and the ndots argument is not negative, it is added: container names have no dots, and the resolver
 // should see them without a search domain.
 func (f *File) Internal(listener netip.Addr, ndots int, c Container) Outside {
-	out := f.manner()
+	out := f.queryOptions()
 	servers := f.Servers
 	if len(servers) == 0 && !f.given {
 		servers = []netip.Addr{loopback(true)}
@@ -110,8 +110,8 @@ func (f *File) fromHost(server netip.Addr, c Container) bool {
 	return lacks || server.IsLoopback() || server.Zone() != "" || server.Unmap().IsLinkLocalUnicast() || c.Local != nil && c.Local(server)
 }
 
-// manner returns the timeout and use-vc options. Those given for the container override the host's.
-func (f *File) manner() (out Outside) {
+// queryOptions returns the timeout and use-vc options. Those given for the container override the host's.
+func (f *File) queryOptions() (out Outside) {
 	for _, option := range slices.Concat(f.replaced, f.Options) {
 		if value, ok := strings.CutPrefix(option, "timeout:"); ok {
 			if seconds, err := strconv.Atoi(value); err == nil {

@@ -32,7 +32,7 @@ type attempt struct {
 	exchange
 	server *server
 	way    *way
-	line   *line // nil for TCP
+	line   *upstreamConn // nil for TCP
 	sent   time.Time
 	edns   bool
 	// fresh is set if the socket was opened for this message.
@@ -135,15 +135,15 @@ func (t *trip) take(ctx context.Context, e *exchange) (*answer, *server) {
 		x.way.peer.refusesEDNS()
 	}
 	if a.truncated() {
-		t.whole(ctx, x, a)
+		t.retryTCP(ctx, x, a)
 		return nil, nil
 	}
 	a.life = min(a.life, t.forwarder.options.MaxTTL)
 	return a, x.server
 }
 
-// whole retries a truncated answer over TCP.
-func (t *trip) whole(ctx context.Context, x *attempt, part *answer) {
+// retryTCP retries a truncated answer over TCP.
+func (t *trip) retryTCP(ctx context.Context, x *attempt, part *answer) {
 	if t.sent == mostAttempts {
 		t.cut = part
 		return

@@ -32,8 +32,8 @@ var (
 	errLineBusy   = errors.New("too many concurrent queries")
 )
 
-// line is a connected socket to an upstream, which can carry several queries at once.
-type line struct {
+// upstreamConn is a connected socket to an upstream, which can carry several queries at once.
+type upstreamConn struct {
 	peer   *peer
 	conn   net.Conn
 	stream bool // TCP, with a length before each message
@@ -72,7 +72,7 @@ type reply struct {
 }
 
 // begin registers a query under an unpredictable ID (RFC 5452, section 9.2).
-func (l *line) begin(e *exchange) error {
+func (l *upstreamConn) begin(e *exchange) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
@@ -99,7 +99,7 @@ func (l *line) begin(e *exchange) error {
 }
 
 // end unregisters a query, whether or not it was answered.
-func (l *line) end(e *exchange) {
+func (l *upstreamConn) end(e *exchange) {
 	l.mu.Lock()
 	if l.pending[e.id] == e {
 		// An ID is free once it is answered, so another query may have it by now.
@@ -113,7 +113,7 @@ func (l *line) end(e *exchange) {
 }
 
 // retire stops new queries on the socket, and closes it after the last pending one.
-func (l *line) retire() {
+func (l *upstreamConn) retire() {
 	l.mu.Lock()
 	l.retired = true
 	done := len(l.pending) == 0
@@ -124,7 +124,7 @@ func (l *line) retire() {
 }
 
 // start sets the query's ID and sends it. framed has two bytes for the TCP length before the message.
-func (l *line) start(e *exchange, framed []byte) error {
+func (l *upstreamConn) start(e *exchange, framed []byte) error {
 	if err := l.begin(e); err != nil {
 		return err
 	}
@@ -139,7 +139,7 @@ func (l *line) start(e *exchange, framed []byte) error {
 
 // spent reports whether a failed query should be retried on another socket, because the upstream was not at fault.
 // fresh means that the socket was opened for this query.
-func (l *line) spent(err error, fresh bool) bool {
+func (l *upstreamConn) spent(err error, fresh bool) bool {
 	switch {
 	case errors.Is(err, errLineBusy) && !l.stream:
 		return true // other queries used up the port meanwhile
@@ -153,7 +153,7 @@ func (l *line) spent(err error, fresh bool) bool {
 }
 
 // load returns the number of pending queries. ok is false if the socket should get no more.
-func (l *line) load(now time.Time) (pending int, ok bool) {
+func (l *upstreamConn) load(now time.Time) (pending int, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	old := !l.stream && now.Sub(l.born) >= lineAge
@@ -161,7 +161,7 @@ func (l *line) load(now time.Time) (pending int, ok bool) {
 }
 
 // send writes a message. framed has two bytes for the TCP length before it.
-func (l *line) send(framed []byte) error {
+func (l *upstreamConn) send(framed []byte) error {
 	if !l.stream {
 		_, err := l.conn.Write(framed[2:])
 		return err
@@ -177,7 +177,7 @@ func (l *line) send(framed []byte) error {
 }
 
 // close closes the socket and fails its pending queries. Only the first call has an effect.
-func (l *line) close(why error) {
+func (l *upstreamConn) close(why error) {
 	l.mu.Lock()
 	if l.err != nil {
 		l.mu.Unlock()
@@ -195,7 +195,7 @@ func (l *line) close(why error) {
 }
 
 // read delivers answers to their queries until the socket is closed.
-func (l *line) read() {
+func (l *upstreamConn) read() {
 	var buffer []byte
 	if !l.stream {
 		buffer = make([]byte, replySize)
@@ -214,14 +214,14 @@ func (l *line) read() {
 }
 
 // busy reports whether the socket must stay open, because it has pending queries or may be used again.
-func (l *line) busy() bool {
+func (l *upstreamConn) busy() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return len(l.pending) > 0 || !l.retired && time.Since(l.used) < lineIdle
 }
 
 // receive reads one message. It returns a timeout, which may be retried, only if no part of a message was read.
-func (l *line) receive(buffer []byte) ([]byte, error) {
+func (l *upstreamConn) receive(buffer []byte) ([]byte, error) {
 	if err := l.conn.SetReadDeadline(time.Now().Add(lineIdle)); err != nil {
 		return nil, err
 	}
@@ -245,7 +245,7 @@ func (l *line) receive(buffer []byte) ([]byte, error) {
 
 // deliver passes a message to the query that it answers. A message that matches none is late or forged, and is dropped
 // (RFC 5452, section 9.1).
-func (l *line) deliver(msg []byte, cut bool) {
+func (l *upstreamConn) deliver(msg []byte, cut bool) {
 	if len(msg) >= headerSize && flags(msg)&bitQR != 0 && flags(msg)&opcodeMask == 0 {
 		l.mu.Lock()
 		e := l.pending[binary.BigEndian.Uint16(msg)]

@@ -62,8 +62,8 @@ type pool struct {
 	dial chan struct{}
 
 	mu    sync.Mutex
-	lines []*line // including retired ones
-	gone  error   // set once the pool is closed
+	lines []*upstreamConn // including retired ones
+	gone  error           // set once the pool is closed
 }
 
 func newPeer(f *Forwarder, address netip.AddrPort) *peer {
@@ -80,9 +80,9 @@ func (p *peer) pool(stream bool) *pool {
 }
 
 // pick returns the least busy usable socket, or nil, and whether another should be opened.
-func (p *pool) pick(most int) (found *line, more bool) {
+func (p *pool) pick(most int) (found *upstreamConn, more bool) {
 	now := time.Now()
-	var old []*line
+	var old []*upstreamConn
 	p.mu.Lock()
 	least, start := 0, 0
 	if len(p.lines) > 0 {
@@ -106,7 +106,7 @@ func (p *pool) pick(most int) (found *line, more bool) {
 }
 
 // line returns a socket for a query. fresh is true if it was opened for this query.
-func (p *peer) line(ctx context.Context, u Upstream, stream bool) (l *line, fresh bool, err error) {
+func (p *peer) line(ctx context.Context, u Upstream, stream bool) (l *upstreamConn, fresh bool, err error) {
 	pool, most := p.pool(stream), peerPorts
 	if stream {
 		most = peerStreams
@@ -139,7 +139,7 @@ func (p *peer) line(ctx context.Context, u Upstream, stream bool) (l *line, fres
 }
 
 // connect opens a socket to the upstream and starts its reader.
-func (p *peer) connect(ctx context.Context, u Upstream, stream bool) (*line, error) {
+func (p *peer) connect(ctx context.Context, u Upstream, stream bool) (*upstreamConn, error) {
 	f := p.forwarder
 	if f.sockets.Add(1) > int64(f.options.MaxSockets) && p.pool(stream).size() >= peerReserved {
 		f.sockets.Add(-1)
@@ -158,7 +158,7 @@ func (p *peer) connect(ctx context.Context, u Upstream, stream bool) (*line, err
 		return nil, fmt.Errorf("connect to %s by %s: %w", p.address, network, err)
 	}
 	now := time.Now()
-	l := &line{peer: p, conn: conn, stream: stream, born: now, used: now, pending: make(map[uint16]*exchange)}
+	l := &upstreamConn{peer: p, conn: conn, stream: stream, born: now, used: now, pending: make(map[uint16]*exchange)}
 	if err := p.pool(stream).add(l); err != nil {
 		_ = conn.Close()
 		f.sockets.Add(-1)
@@ -178,7 +178,7 @@ func (p *pool) size() int {
 }
 
 // add adds a socket to the pool. It fails if the pool is closed, since nothing would close the socket then.
-func (p *pool) add(l *line) error {
+func (p *pool) add(l *upstreamConn) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.gone == nil {
@@ -188,7 +188,7 @@ func (p *pool) add(l *line) error {
 }
 
 // remove removes a closed socket from its pool.
-func (p *peer) remove(l *line) {
+func (p *peer) remove(l *upstreamConn) {
 	pool := p.pool(l.stream)
 	pool.mu.Lock()
 	defer pool.mu.Unlock()
@@ -244,7 +244,7 @@ func (p *peer) ask(ctx context.Context, u Upstream, framed, question []byte, str
 }
 
 // ask sends a query on this socket and waits for the answer.
-func (l *line) ask(ctx context.Context, framed, question []byte) reply {
+func (l *upstreamConn) ask(ctx context.Context, framed, question []byte) reply {
 	answers := make(chan *exchange, 1)
 	e := &exchange{question: question, done: answers}
 	if err := l.start(e, framed); err != nil {

@@ -12,7 +12,7 @@ import (
 
 // TestIDIsGivenBackOnce ends a question whose ID another one has by then.
 func TestIDIsGivenBackOnce(t *testing.T) {
-	l := &line{peer: newPeer(NewForwarder(ForwarderOptions{}), netip.AddrPort{}), pending: map[uint16]*exchange{}}
+	l := &upstreamConn{peer: newPeer(NewForwarder(ForwarderOptions{}), netip.AddrPort{}), pending: map[uint16]*exchange{}}
 	first, second := new(exchange), new(exchange)
 	if err := l.begin(first); err != nil {
 		t.Fatal(err)

@@ -146,18 +146,18 @@ func (t *trip) run() *answer {
 				t.put(ctx, s, &s.ways[n])
 			}
 			half := t.turn(s) / 2
-			if a := t.hear(ctx, s, half); a != nil {
+			if a := t.awaitAnswer(ctx, s, half); a != nil {
 				return a
 			}
 			t.vary(ctx, s)
-			a := t.hear(ctx, s, half)
+			a := t.awaitAnswer(ctx, s, half)
 			t.late()
 			if a != nil {
 				return a
 			}
 		}
 	}
-	if a := t.hear(ctx, nil, t.stretched(f.options.Deadline)); a != nil {
+	if a := t.awaitAnswer(ctx, nil, t.stretched(f.options.Deadline)); a != nil {
 		return a
 	}
 	return t.failure()
@@ -177,9 +177,9 @@ func (t *trip) stretched(d time.Duration) time.Duration {
 	return time.Duration(float64(d) * t.stretch)
 }
 
-// hear waits for a usable answer until the timeout, or until nothing is pending for s (for any server, if s is nil). A
+// awaitAnswer waits for a usable answer until the timeout, or until nothing is pending for s (for any server, if s is nil). A
 // negative answer is held back while earlier servers may still answer, since they may know names that others do not.
-func (t *trip) hear(ctx context.Context, s *server, wait time.Duration) *answer {
+func (t *trip) awaitAnswer(ctx context.Context, s *server, wait time.Duration) *answer {
 	timer := time.NewTimer(wait)
 	defer timer.Stop()
 	var negative *answer

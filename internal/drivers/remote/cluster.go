@@ -24,12 +24,12 @@ func (d *Driver) AllocateNetwork(ctx context.Context, n *cnm.Network) (map[strin
 		NetworkID: n.ID, Options: options, IPv4Data: ipamData(n, n.Subnets4), IPv6Data: ipamData(n, n.Subnets6),
 	}
 	var reply protocol.AllocateNetworkReply
-	err := absent(d.call(ctx, "AllocateNetwork", request, &reply))
+	err := ignoreNotImplemented(d.call(ctx, "AllocateNetwork", request, &reply))
 	if err == nil {
 		err = d.merge(options, reply.Options)
 	}
 	if err != nil {
-		return nil, d.takeBack(ctx, err, "FreeNetwork", protocol.DeleteNetworkRequest{NetworkID: n.ID})
+		return nil, d.rollBack(ctx, err, "FreeNetwork", protocol.DeleteNetworkRequest{NetworkID: n.ID})
 	}
 	return options, nil
 }
@@ -49,16 +49,16 @@ func (d *Driver) merge(options, added map[string]string) error {
 
 // FreeNetwork releases what AllocateNetwork reserved.
 func (d *Driver) FreeNetwork(ctx context.Context, n *cnm.Network) error {
-	return absent(d.repeat(ctx, "FreeNetwork", protocol.DeleteNetworkRequest{NetworkID: n.ID}, nil))
+	return ignoreNotImplemented(d.repeat(ctx, "FreeNetwork", protocol.DeleteNetworkRequest{NetworkID: n.ID}, nil))
 }
 
 // DiscoverNew informs the plugin of a node that has joined the cluster. The method is
 // optional.
 func (d *Driver) DiscoverNew(ctx context.Context, node Node) error {
-	return absent(d.repeat(ctx, "DiscoverNew", protocol.DiscoveryNotification{DiscoveryType: protocol.NodeDiscovery, DiscoveryData: node}, nil))
+	return ignoreNotImplemented(d.repeat(ctx, "DiscoverNew", protocol.DiscoveryNotification{DiscoveryType: protocol.NodeDiscovery, DiscoveryData: node}, nil))
 }
 
 // DiscoverDelete informs the plugin of a node that has left the cluster.
 func (d *Driver) DiscoverDelete(ctx context.Context, node Node) error {
-	return absent(d.repeat(ctx, "DiscoverDelete", protocol.DiscoveryNotification{DiscoveryType: protocol.NodeDiscovery, DiscoveryData: node}, nil))
+	return ignoreNotImplemented(d.repeat(ctx, "DiscoverDelete", protocol.DiscoveryNotification{DiscoveryType: protocol.NodeDiscovery, DiscoveryData: node}, nil))
 }

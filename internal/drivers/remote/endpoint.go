@@ -38,7 +38,7 @@ func (d *Driver) CreateEndpoint(ctx context.Context, n *cnm.Network, ep *cnm.End
 	if err == nil {
 		err = d.fillIn(n, ep, reply)
 	}
-	return d.takeBack(ctx, err, "DeleteEndpoint", protocol.EndpointRequest{NetworkID: n.ID, EndpointID: ep.ID})
+	return d.rollBack(ctx, err, "DeleteEndpoint", protocol.EndpointRequest{NetworkID: n.ID, EndpointID: ep.ID})
 }
 
 // ourOptions parses the endpoint options that libnetwork implements itself. The others are for the plugin.
@@ -134,7 +134,7 @@ const mostInfo = 256
 // types. It is empty if the plugin does not have the method.
 func (d *Driver) EndpointOperInfo(ctx context.Context, n *cnm.Network, ep *cnm.Endpoint) (map[string]any, error) {
 	var reply protocol.EndpointInfoReply
-	if err := absent(d.repeat(ctx, "EndpointOperInfo", protocol.EndpointRequest{NetworkID: n.ID, EndpointID: ep.ID}, &reply)); err != nil {
+	if err := ignoreNotImplemented(d.repeat(ctx, "EndpointOperInfo", protocol.EndpointRequest{NetworkID: n.ID, EndpointID: ep.ID}, &reply)); err != nil {
 		return nil, err
 	}
 	if len(reply.Value) > mostInfo {

@@ -46,7 +46,7 @@ func (d *Driver) Join(ctx context.Context, n *cnm.Network, ep *cnm.Endpoint, san
 		}
 	}
 	if err != nil {
-		return d.takeBack(ctx, err, "Leave", protocol.EndpointRequest{NetworkID: n.ID, EndpointID: ep.ID})
+		return d.rollBack(ctx, err, "Leave", protocol.EndpointRequest{NetworkID: n.ID, EndpointID: ep.ID})
 	}
 	*ep = joined
 	return nil

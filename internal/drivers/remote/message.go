@@ -17,8 +17,8 @@ func answered(err error) bool {
 	return errors.As(err, &said) || errors.Is(err, plugin.NotImplemented)
 }
 
-// absent returns nil if err means that the plugin lacks the method, and err otherwise.
-func absent(err error) error {
+// ignoreNotImplemented returns nil if err means that the plugin lacks the method, and err otherwise.
+func ignoreNotImplemented(err error) error {
 	if errors.Is(err, plugin.NotImplemented) {
 		return nil
 	}

@@ -22,13 +22,13 @@ func (d *Driver) ProgramExternalConnectivity(ctx context.Context, n *cnm.Network
 		return err
 	}
 	request := protocol.ConnectivityRequest{NetworkID: n.ID, EndpointID: ep.ID, Options: options}
-	err = absent(d.call(ctx, "ProgramExternalConnectivity", request, nil))
-	return d.takeBack(ctx, err, "RevokeExternalConnectivity", protocol.EndpointRequest{NetworkID: n.ID, EndpointID: ep.ID})
+	err = ignoreNotImplemented(d.call(ctx, "ProgramExternalConnectivity", request, nil))
+	return d.rollBack(ctx, err, "RevokeExternalConnectivity", protocol.EndpointRequest{NetworkID: n.ID, EndpointID: ep.ID})
 }
 
 // RevokeExternalConnectivity undoes ProgramExternalConnectivity.
 func (d *Driver) RevokeExternalConnectivity(ctx context.Context, n *cnm.Network, ep *cnm.Endpoint) error {
-	return absent(d.repeat(ctx, "RevokeExternalConnectivity", protocol.EndpointRequest{NetworkID: n.ID, EndpointID: ep.ID}, nil))
+	return ignoreNotImplemented(d.repeat(ctx, "RevokeExternalConnectivity", protocol.EndpointRequest{NetworkID: n.ID, EndpointID: ep.ID}, nil))
 }
 
 // portMap converts bindings to the plugin protocol, with one entry per port of a range.

@@ -131,7 +131,7 @@ func (d *Driver) CreateNetwork(ctx context.Context, n *cnm.Network) error {
 		IPv4Data: ipamData(n, n.Subnets4), IPv6Data: ipamData(n, n.Subnets6),
 	}
 	err := d.call(ctx, "CreateNetwork", request, nil)
-	return d.takeBack(ctx, err, "DeleteNetwork", protocol.DeleteNetworkRequest{NetworkID: n.ID})
+	return d.rollBack(ctx, err, "DeleteNetwork", protocol.DeleteNetworkRequest{NetworkID: n.ID})
 }
 
 // DeleteNetwork deletes the network in the plugin.
@@ -191,9 +191,9 @@ func (d *Driver) repeat(ctx context.Context, name string, request, reply any) er
 	return p.Repeat(ctx, method(name), request, reply)
 }
 
-// takeBack asks the plugin to undo a call that failed with err and may have taken effect, and returns err. Any reply
+// rollBack asks the plugin to undo a call that failed with err and may have taken effect, and returns err. Any reply
 // settles it: either the plugin has undone the call, or the call had no effect.
-func (d *Driver) takeBack(ctx context.Context, err error, name string, request any) error {
+func (d *Driver) rollBack(ctx context.Context, err error, name string, request any) error {
 	if !plugin.MayHaveHappened(err) {
 		return err
 	}

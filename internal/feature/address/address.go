@@ -77,7 +77,7 @@ func (f *Feature) drop(owner string) {
 func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change) error {
 	for _, p := range c.Networks {
 		if p.Is == nil {
-			f.announce(c, f.ofNetwork(p.Was, c.Here))
+			f.queueReleases(c, f.ofNetwork(p.Was, c.Here))
 			continue
 		}
 		if f.hold(u, p.Is.Owner()) {
@@ -97,7 +97,7 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 		switch {
 		case p.Is == nil:
 			if !c.Here {
-				f.announce(c, f.ofEndpoint(cmp.Or(n, v.Network(p.Was.NetworkID)), p.Was))
+				f.queueReleases(c, f.ofEndpoint(cmp.Or(n, v.Network(p.Was.NetworkID)), p.Was))
 			}
 		case n == nil:
 		case p.Was != nil && p.Is.Lease != nil:
@@ -117,9 +117,9 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 	return nil
 }
 
-// announce adds to the change the outbox messages that release allocations to IPAM plugins, which may be unreachable
+// queueReleases adds to the change the outbox messages that release allocations to IPAM plugins, which may be unreachable
 // now.
-func (f *Feature) announce(c *cnm.Change, allocations []*cnm.Message) {
+func (f *Feature) queueReleases(c *cnm.Change, allocations []*cnm.Message) {
 	for _, m := range allocations {
 		if _, plugin, err := f.Drivers.Manager(m.IPAM); err == nil && plugin != nil {
 			c.Messages = append(c.Messages, cnm.Pair[cnm.Message]{Is: m})
@@ -288,7 +288,7 @@ func (f *Feature) endpoint(ctx context.Context, u *undo.Stack, c *cnm.Change, n 
 		}
 	}
 	if lender, lends := manager.(cnm.Lender); lends {
-		return f.borrow(ctx, u, f.Core.View().With(c), lender, plan.Segment, n, ep)
+		return f.leaseAddress(ctx, u, f.Core.View().With(c), lender, plan.Segment, n, ep)
 	}
 	a := &allocator{f: f, undo: u, change: c, network: n, manager: manager, plugin: plugin != nil}
 	if f.Drivers.Shared(n) {

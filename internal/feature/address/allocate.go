@@ -131,7 +131,7 @@ func (a *allocator) subnet(ctx context.Context, conf cnm.PoolConfig, ipv6 bool) 
 	if err != nil {
 		return cnm.Subnet{}, err
 	}
-	if err := a.secure(ctx, &cnm.Message{IPAM: n.IPAM.Driver, Pool: pool.ID}); err != nil {
+	if err := a.ensureRelease(ctx, &cnm.Message{IPAM: n.IPAM.Driver, Pool: pool.ID}); err != nil {
 		return cnm.Subnet{}, err
 	}
 	if err := subnets.Check(pool.Prefix); err != nil {
@@ -179,9 +179,9 @@ func (a *allocator) pool(ctx context.Context, request cnm.PoolRequest) (cnm.Pool
 
 func holder(n *cnm.Network) string { return fmt.Sprintf("network %q", n.Name) }
 
-// secure ensures that an allocation is released if the change fails. A plugin would keep the allocation if this process
+// ensureRelease ensures that an allocation is released if the change fails. A plugin would keep the allocation if this process
 // is killed, so its release message is stored as soon as the allocation is known.
-func (a *allocator) secure(ctx context.Context, m *cnm.Message) error {
+func (a *allocator) ensureRelease(ctx context.Context, m *cnm.Message) error {
 	release := func(ctx context.Context) error { return giveBack(ctx, a.manager, m) }
 	if !a.plugin {
 		a.undo.Push("release "+m.Subject(), release)
@@ -222,7 +222,7 @@ func (a *allocator) address(ctx context.Context, request cnm.AddressRequest) (cn
 	if err != nil || !allocated.Prefix.IsValid() || allocated.Prefix.Addr().IsUnspecified() { // none was allocated
 		return allocated, err
 	}
-	return allocated, a.secure(ctx, &cnm.Message{IPAM: a.network.IPAM.Driver, Pool: request.PoolID, Address: allocated.Prefix.Addr()})
+	return allocated, a.ensureRelease(ctx, &cnm.Message{IPAM: a.network.IPAM.Driver, Pool: request.PoolID, Address: allocated.Prefix.Addr()})
 }
 
 // takenPrefixes returns what automatic subnets must not overlap.

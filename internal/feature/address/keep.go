@@ -12,9 +12,9 @@ import (
 )
 
 const (
-	// lingering is how long a DHCP lease is kept after its endpoint is deleted. Most tools restart a container by
+	// leaseGracePeriod is how long a DHCP lease is kept after its endpoint is deleted. Most tools restart a container by
 	// deleting and re-creating its endpoint, which then gets the same address without the server having to probe it.
-	lingering = 30 * time.Second
+	leaseGracePeriod = 30 * time.Second
 	// mostIdle is the longest interval between two checks of the leases. It is bounded because timers do not run while
 	// the host is suspended.
 	mostIdle = time.Minute
@@ -120,7 +120,7 @@ func (f *Feature) KeepLeases(ctx context.Context) {
 				}
 			})
 		}
-		f.giveLeasesBack(ctx, f.now().Add(-lingering))
+		f.giveLeasesBack(ctx, f.now().Add(-leaseGracePeriod))
 		timer := time.NewTimer(wait)
 		select {
 		case <-ctx.Done():
@@ -157,7 +157,7 @@ func (f *Feature) dueLeases() (due map[string][]*cnm.Endpoint, wait time.Duratio
 	f.leases.mu.Lock()
 	defer f.leases.mu.Unlock()
 	if len(f.leases.gone) > 0 {
-		wait = min(wait, lingering/4)
+		wait = min(wait, leaseGracePeriod/4)
 	}
 	return due, wait
 }
@@ -200,7 +200,7 @@ func (f *Feature) renew(ctx context.Context, ep *cnm.Endpoint) {
 	if err == nil {
 		f.leases.retryAt(ep.ID, time.Time{})
 		if was := ep.IPv4.Addr(); was != lease.Address.Addr() {
-			f.tell(n, ep, fmt.Sprintf("the address is %s now, and was %s", lease.Address.Addr(), was))
+			f.reportLease(n, ep, fmt.Sprintf("the address is %s now, and was %s", lease.Address.Addr(), was))
 		}
 		return
 	}
@@ -223,7 +223,7 @@ func (f *Feature) failed(ctx context.Context, n *cnm.Network, ep *cnm.Endpoint, 
 		wait = min(max(left/2, leastRetry), left, mostRetry)
 		f.Log.Warn("cannot renew a DHCP lease; retrying", "endpoint", ep.Name, "network", n.Name, "address", ep.IPv4, "ends", ep.Lease.End, "error", err)
 	} else if f.leases.due(ep).Before(ep.Lease.End.Add(time.Nanosecond)) {
-		f.tell(n, ep, fmt.Sprintf("the lease of %s has ended, and the address may be another machine's: %v", ep.IPv4.Addr(), err))
+		f.reportLease(n, ep, fmt.Sprintf("the lease of %s has ended, and the address may be another machine's: %v", ep.IPv4.Addr(), err))
 	}
 	f.leases.retryAt(ep.ID, now.Add(wait))
 }

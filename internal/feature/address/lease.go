@@ -31,8 +31,8 @@ func (f *Feature) clientID(v *cnm.View, n *cnm.Network, ep *cnm.Endpoint) string
 	return id
 }
 
-// borrow leases an address for a new endpoint from the LAN's DHCP server. v shows the state after the change.
-func (f *Feature) borrow(ctx context.Context, u *undo.Stack, v *cnm.View, lender cnm.Lender, segment cnm.Segment, n *cnm.Network, ep *cnm.Endpoint) error {
+// leaseAddress leases an address for a new endpoint from the LAN's DHCP server. v shows the state after the change.
+func (f *Feature) leaseAddress(ctx context.Context, u *undo.Stack, v *cnm.View, lender cnm.Lender, segment cnm.Segment, n *cnm.Network, ep *cnm.Endpoint) error {
 	wanted := cnm.Lease{Segment: segment, ClientID: f.clientID(v, n, ep)}
 	if want := ep.IPv4.Addr(); want.IsValid() {
 		subnet := n.Subnets4[0].Pool.Prefix
@@ -129,7 +129,7 @@ func (f *Feature) renewed(ctx context.Context, lender cnm.Lender, n *cnm.Network
 		return lease, err
 	}
 	if !ep.Lease.Ended(f.now()) { // an expired lease was already reported
-		f.tell(n, ep, err.Error())
+		f.reportLease(n, ep, err.Error())
 	}
 	fresh := *ep.Lease
 	fresh.Address, fresh.Server = netip.Prefix{}, netip.Addr{}
@@ -143,8 +143,8 @@ func (f *Feature) renewed(ctx context.Context, lender cnm.Lender, n *cnm.Network
 	return lease, cnm.E("", cnm.Forbidden, fmt.Errorf("%w; and there is no other: %w", err, another))
 }
 
-// tell logs a change in a lease's state, and emits an event for it.
-func (f *Feature) tell(n *cnm.Network, ep *cnm.Endpoint, what string) {
+// reportLease logs a change in a lease's state, and emits an event for it.
+func (f *Feature) reportLease(n *cnm.Network, ep *cnm.Endpoint, what string) {
 	f.Log.Warn("DHCP lease", "endpoint", ep.Name, "network", n.Name, "what", what)
 	f.Events.Add(event.Event{Type: event.Endpoint, Action: event.Lease, ID: ep.ID, Name: ep.Name, Network: n.Name, NetworkID: n.ID, SandboxID: ep.SandboxID, Detail: what})
 }

@@ -161,7 +161,7 @@ func TestLeasesInTime(t *testing.T) {
 		s.answers(nil)
 
 		s.commit(t, web, nil)
-		time.Sleep(lingering / 2)
+		time.Sleep(leaseGracePeriod / 2)
 		again := &cnm.Endpoint{ID: "2", Name: "web", NetworkID: "n"}
 		s.commit(t, nil, again)
 		s.want(t, "made again", "prolong 192.0.2.12")
@@ -169,7 +169,7 @@ func TestLeasesInTime(t *testing.T) {
 			t.Errorf("the address was %s at %s, and is %s at %s", web.IPv4, web.MAC, again.IPv4, again.MAC)
 		}
 		s.commit(t, again, nil)
-		time.Sleep(2 * lingering)
+		time.Sleep(2 * leaseGracePeriod)
 		s.want(t, "gone", "return 192.0.2.12")
 
 		s.commit(t, nil, &cnm.Endpoint{ID: "3", Name: "db", NetworkID: "n"})

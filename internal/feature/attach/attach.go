@@ -100,7 +100,7 @@ func (f *Feature) network(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 	if err := f.checkTaken(ctx, p.Is, parts); err != nil {
 		return err
 	}
-	if !hangs(p.Is, parts) {
+	if !sharesLinks(p.Is, parts) {
 		return nil
 	}
 	c.Keep = append(c.Keep, f.ofOthers(v, c, shared(p.Is, parts))...)

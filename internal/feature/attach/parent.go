@@ -28,7 +28,7 @@ func (f *Feature) holdParents(ctx context.Context, u *undo.Stack, v *cnm.View, c
 		}
 		n := cmp.Or(p.Is, p.Was)
 		parts, err := f.drivers.NetworkParts(v, n)
-		return err == nil && hangs(n, parts)
+		return err == nil && sharesLinks(n, parts)
 	})
 	if !needed {
 		return nil
@@ -44,8 +44,8 @@ func (f *Feature) holdParents(ctx context.Context, u *undo.Stack, v *cnm.View, c
 	return nil
 }
 
-// hangs reports whether a network uses a parent link or shares host links with other networks.
-func hangs(n *cnm.Network, parts []netstate.Part) bool {
+// sharesLinks reports whether a network uses a parent link or shares host links with other networks.
+func sharesLinks(n *cnm.Network, parts []netstate.Part) bool {
 	return len(loads(parts)) > 0 || len(shared(n, parts)) > 0
 }
 

@@ -65,7 +65,7 @@ func (f *Feature) readHostDomains() {
 
 // splitDomains returns the domains that the sandbox must not ask its upstream servers for. systemd-resolved routes the names of
 // networks with host access to the host's access sandbox, which answers whatever networks the container is on.
-func (b *box) splitDomains() []string {
+func (b *sandboxDNS) splitDomains() []string {
 	if domains := b.f.hostDomains.Load(); domains != nil && b.asksResolved.Load() {
 		return *domains
 	}

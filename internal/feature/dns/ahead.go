@@ -68,7 +68,7 @@ func (f *Feature) runsAhead(ctx context.Context, v *cnm.View, sb *cnm.Sandbox) b
 }
 
 // steered returns the Docker containers that have our DNS server and whose redirect the change may alter.
-func (f *Feature) steered(v *cnm.View, c *cnm.Change) (out []*box) {
+func (f *Feature) steered(v *cnm.View, c *cnm.Change) (out []*sandboxDNS) {
 	ids := c.SandboxIDs()
 	for _, p := range c.Networks {
 		if p.Was != nil && p.Is != nil && (p.Was.HasEgress() || p.Is.HasEgress()) {
@@ -113,14 +113,14 @@ func (f *Feature) followRedirects(v *cnm.View, c *cnm.Change) {
 	}
 }
 
-func steerAll(ctx context.Context, boxes []*box, view func() *cnm.View) error {
+func steerAll(ctx context.Context, boxes []*sandboxDNS, view func() *cnm.View) error {
 	errs := make([]error, len(boxes))
 	parallel.Each(len(boxes), func(i int) { errs[i] = boxes[i].steer(ctx, view) })
 	return errors.Join(errs...)
 }
 
 // steer writes the redirect of a Docker container. It logs all errors, and returns those that concern a confined container.
-func (b *box) steer(ctx context.Context, view func() *cnm.View) error {
+func (b *sandboxDNS) steer(ctx context.Context, view func() *cnm.View) error {
 	sb, mode := b.ahead.Load(), netstate.RedirectOff
 	err := b.f.Core.Keep(ctx, core.Scope{Kind: kindRedirect, ID: b.id}, func(*cnm.View) (core.Kept, error) {
 		v := view()
@@ -131,7 +131,7 @@ func (b *box) steer(ctx context.Context, view func() *cnm.View) error {
 			}
 			return core.Kept{}, nil
 		}
-		b.see(v)
+		b.updateScope(v)
 		redirect := *b.redirect.Load()
 		redirect.Mode = mode
 		b.exclusive.Store(mode == netstate.RedirectExclusive)
@@ -152,7 +152,7 @@ func (b *box) steer(ctx context.Context, view func() *cnm.View) error {
 
 // behind changes a DNS server's options so that it forwards to Docker's server. Queries that an egress policy allows
 // still go to the trusted upstreams.
-func (b *box) behind(path string, o *resolver.Options) {
+func (b *sandboxDNS) behind(path string, o *resolver.Options) {
 	docker := []resolver.Upstream{{
 		Address: netip.AddrPortFrom(resolverAddress(), dnsPort), Key: b.id,
 		Uncached: true, // Docker gives its containers' names a TTL of ten minutes

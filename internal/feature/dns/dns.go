@@ -61,7 +61,7 @@ type Feature struct {
 
 	mu       sync.Mutex // guards the maps
 	networks map[string]*networkNames
-	boxes    map[string]*box
+	boxes    map[string]*sandboxDNS
 	// children holds the IDs of the sandboxes that add entries to other containers' hosts files.
 	children map[string]bool
 
@@ -75,7 +75,7 @@ type Feature struct {
 func New(options Options) *Feature {
 	return &Feature{
 		Options: options, forwarder: resolver.NewForwarder(resolver.ForwarderOptions{Log: options.Log}),
-		networks: make(map[string]*networkNames), boxes: make(map[string]*box), children: make(map[string]bool),
+		networks: make(map[string]*networkNames), boxes: make(map[string]*sandboxDNS), children: make(map[string]bool),
 	}
 }
 
@@ -95,19 +95,19 @@ func (f *Feature) network(id string) *networkNames {
 func (f *Feature) changed(networkID string) { f.network(networkID).version.Add(1) }
 
 // box returns the DNS state of a sandbox, creating it if necessary.
-func (f *Feature) box(id string) *box {
+func (f *Feature) box(id string) *sandboxDNS {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	b := f.boxes[id]
 	if b == nil {
-		b = &box{f: f, id: id}
+		b = &sandboxDNS{f: f, id: id}
 		f.boxes[id] = b
 	}
 	return b
 }
 
 // known returns the DNS state of a sandbox, or nil if there is none.
-func (f *Feature) known(id string) *box {
+func (f *Feature) known(id string) *sandboxDNS {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.boxes[id]
@@ -209,7 +209,7 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 			continue
 		}
 		b := f.box(id)
-		b.see(v)
+		b.updateScope(v)
 		if b.written.Swap(nil) == c {
 			continue
 		}
@@ -246,7 +246,7 @@ func (f *Feature) forget(id string) {
 // Stop stops all DNS servers. Sockets in the socket store stay open.
 func (f *Feature) Stop() {
 	f.mu.Lock()
-	boxes := make([]*box, 0, len(f.boxes))
+	boxes := make([]*sandboxDNS, 0, len(f.boxes))
 	for _, b := range f.boxes {
 		boxes = append(boxes, b)
 	}

@@ -49,7 +49,7 @@ type containerFiles struct {
 }
 
 // write generates the hosts file and resolv.conf from the records in v.
-func (b *box) write(ctx context.Context, v *cnm.View, sb *cnm.Sandbox) error {
+func (b *sandboxDNS) write(ctx context.Context, v *cnm.View, sb *cnm.Sandbox) error {
 	if !sb.Namespace.Pinned() && sb.Namespace.Kind != cnm.Awaited && sb.HostsPath == "" && sb.ResolvConfPath == "" {
 		return nil
 	}
@@ -61,7 +61,7 @@ func (b *box) write(ctx context.Context, v *cnm.View, sb *cnm.Sandbox) error {
 
 // writeDue writes the files if they are due, waiting for any concurrent write. A failure does not undo the change that
 // made them due; the next change tries again.
-func (b *box) writeDue(ctx context.Context) {
+func (b *sandboxDNS) writeDue(ctx context.Context) {
 	if b.gone.Load() {
 		return
 	}
@@ -79,7 +79,7 @@ func (b *box) writeDue(ctx context.Context) {
 }
 
 // followRecord writes the files from the current records. The caller holds b.mu.
-func (b *box) followRecord(ctx context.Context) {
+func (b *sandboxDNS) followRecord(ctx context.Context) {
 	v, served := b.f.Core.View(), b.serves()
 	sb := v.Sandbox(b.id)
 	if sb == nil || sb.HostsPath == "" && sb.ResolvConfPath == "" && !served {
@@ -97,7 +97,7 @@ func (b *box) followRecord(ctx context.Context) {
 }
 
 // report logs the errors that did not also occur last time. The caller holds b.mu.
-func (b *box) report(sb *cnm.Sandbox, errs ...error) {
+func (b *sandboxDNS) report(sb *cnm.Sandbox, errs ...error) {
 	var troubles []string
 	for _, err := range errs {
 		if err == nil {
@@ -112,7 +112,7 @@ func (b *box) report(sb *cnm.Sandbox, errs ...error) {
 }
 
 // hasIPv6 reports whether the sandbox's files should have IPv6 entries. The caller holds b.mu.
-func (b *box) hasIPv6(ctx context.Context, sb *cnm.Sandbox) bool {
+func (b *sandboxDNS) hasIPv6(ctx context.Context, sb *cnm.Sandbox) bool {
 	if !sb.Namespace.Entered() && sb.Namespace.Kind != cnm.HostNamespace {
 		return false
 	}
@@ -232,7 +232,7 @@ func (f *Feature) updateParent(ctx context.Context, update cnm.ParentUpdate) {
 }
 
 // writeHosts updates the hosts file from the records. The caller holds b.mu.
-func (b *box) writeHosts(v *cnm.View, sb *cnm.Sandbox, ipv6 bool) error {
+func (b *sandboxDNS) writeHosts(v *cnm.View, sb *cnm.Sandbox, ipv6 bool) error {
 	if sb.HostsPath == "" {
 		return nil
 	}
@@ -254,7 +254,7 @@ func (b *box) writeHosts(v *cnm.View, sb *cnm.Sandbox, ipv6 bool) error {
 
 // writeResolvConf writes the sandbox's resolv.conf. If served is true, it points the file at the embedded DNS server
 // and sets that server's upstreams. A file that the user has edited is left alone.
-func (b *box) writeResolvConf(v *cnm.View, sb *cnm.Sandbox, ipv6, served bool) error {
+func (b *sandboxDNS) writeResolvConf(v *cnm.View, sb *cnm.Sandbox, ipv6, served bool) error {
 	if sb.ResolvConfPath == "" && !served {
 		return nil
 	}
@@ -291,7 +291,7 @@ func (b *box) writeResolvConf(v *cnm.View, sb *cnm.Sandbox, ipv6, served bool) e
 
 // origin returns the sandbox's resolver configuration before the embedded server is inserted, and the path of the file
 // that it comes from.
-func (b *box) origin(v *cnm.View, sb *cnm.Sandbox) (source string, file resolvconf.File, err error) {
+func (b *sandboxDNS) origin(v *cnm.View, sb *cnm.Sandbox) (source string, file resolvconf.File, err error) {
 	source, read := hostResolvConf, readIfThere
 	if sb.OriginResolvConfPath != "" {
 		source, read = sb.OriginResolvConfPath, readOrigin
@@ -307,7 +307,7 @@ func (b *box) origin(v *cnm.View, sb *cnm.Sandbox) (source string, file resolvco
 
 // queriesDirectly reports whether the sandbox has an external network, and no endpoint that asks for the embedded
 // DNS server.
-func (b *box) queriesDirectly(v *cnm.View) bool {
+func (b *sandboxDNS) queriesDirectly(v *cnm.View) bool {
 	external := false
 	for _, ep := range v.Members(b.id) {
 		if !ep.IPv4.IsValid() && !ep.IPv6.IsValid() {
@@ -380,7 +380,7 @@ func originError(err error) error { return cnm.Wrap("read the origin file", err)
 
 // removeFiles removes the sandbox's files from the engine's own directory; files elsewhere belong to the caller. It
 // does not take b.mu, so followRecord checks for a concurrent deletion after writing.
-func (b *box) removeFiles() {
+func (b *sandboxDNS) removeFiles() {
 	if err := os.RemoveAll(filepath.Join(b.f.Files, b.id)); err != nil {
 		b.f.Log.Error("remove files", "sandbox", b.id, "error", err)
 	}

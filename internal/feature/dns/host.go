@@ -59,7 +59,7 @@ func concerns(v *cnm.View, sb *cnm.Sandbox, old, fresh *resolvconf.File) bool {
 }
 
 // readHost regenerates the sandbox's resolv.conf and upstreams from the host's resolv.conf.
-func (b *box) readHost(ctx context.Context) {
+func (b *sandboxDNS) readHost(ctx context.Context) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	v := b.f.Core.View()

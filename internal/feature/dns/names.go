@@ -153,8 +153,8 @@ type alias struct {
 	network     int
 }
 
-// surroundings holds the networks whose names a sandbox can resolve, and its link aliases.
-type surroundings struct {
+// dnsScope holds the networks whose names a sandbox can resolve, and its link aliases.
+type dnsScope struct {
 	networks []*networkNames
 	aliases  []alias
 	// outside says that the client cannot reach VIPs, and gets the addresses of backends instead.
@@ -167,7 +167,7 @@ type surroundings struct {
 }
 
 // look returns the sandbox's current DNS view. Between changes it costs one comparison per network.
-func (b *box) look() *resolver.View {
+func (b *sandboxDNS) look() *resolver.View {
 	s := b.surroundings.Load()
 	if s == nil {
 		return nil
@@ -176,7 +176,7 @@ func (b *box) look() *resolver.View {
 	if s.view != nil && !slices.ContainsFunc(s.networks, outdated) {
 		return s.view
 	}
-	fresh := &surroundings{networks: s.networks, aliases: s.aliases, outside: s.outside, exclusive: s.exclusive}
+	fresh := &dnsScope{networks: s.networks, aliases: s.aliases, outside: s.outside, exclusive: s.exclusive}
 	for _, n := range s.networks {
 		fresh.names = append(fresh.names, b.f.current(n, s.outside))
 	}
@@ -202,10 +202,10 @@ func (b *box) look() *resolver.View {
 	return fresh.view
 }
 
-// see updates the networks and aliases that the sandbox can resolve, from its endpoints in v.
-func (b *box) see(v *cnm.View) {
+// updateScope updates the networks and aliases that the sandbox can resolve, from its endpoints in v.
+func (b *sandboxDNS) updateScope(v *cnm.View) {
 	sb := v.Sandbox(b.id)
-	s := &surroundings{outside: engineNamespace(sb) != "" && sb.NamespacePath() == ""} // VIPs work only once Docker has reported the container's start
+	s := &dnsScope{outside: engineNamespace(sb) != "" && sb.NamespacePath() == ""} // VIPs work only once Docker has reported the container's start
 	// Docker's server answers for Docker's local networks, if ours passes queries to it.
 	mode := redirectMode(v, b.id)
 	docker := mode == netstate.RedirectAhead

@@ -43,7 +43,7 @@ func (f *Feature) ServeOutside(ctx context.Context) {
 		servers.Store(&upstreams)
 	}
 	read()
-	all := &everything{f: f}
+	all := &hostView{f: f}
 	server := resolver.Serve(datagram.New(packets), streams, resolver.Options{
 		View: all.look, ViewOf: all.lookAs, Gate: f.Flows.GateAt, Upstreams: func() []resolver.Upstream { return *servers.Load() }, Forwarder: f.forwarder, Log: f.Log.With("address", address),
 	})
@@ -120,8 +120,8 @@ func (f *Feature) listenOutside(ctx context.Context, at netip.AddrPort) (packets
 	}
 }
 
-// everything is the DNS view of ServeOutside, which covers all networks.
-type everything struct {
+// hostView is the DNS view of ServeOutside, which covers all networks.
+type hostView struct {
 	f   *Feature
 	now atomic.Pointer[moment]
 }
@@ -129,16 +129,16 @@ type everything struct {
 // moment caches the view of all networks as of a given commit count.
 type moment struct {
 	commits uint64
-	box     box
+	box     sandboxDNS
 	// clients maps the source addresses of Docker containers' queries to their sandbox IDs.
 	clients map[netip.Addr]string
 }
 
-func (e *everything) look() *resolver.View { return e.moment().box.look() }
+func (e *hostView) look() *resolver.View { return e.moment().box.look() }
 
 // lookAs returns the DNS view for a Docker container that can use VIPs, with its own networks first. It returns nil for
 // any other client.
-func (e *everything) lookAs(client netip.Addr) *resolver.View {
+func (e *hostView) lookAs(client netip.Addr) *resolver.View {
 	m := e.moment()
 	id, is := m.clients[client]
 	if !is {
@@ -156,11 +156,11 @@ func (e *everything) lookAs(client netip.Addr) *resolver.View {
 	return resolver.NewView(nil, append(own, others...)...)
 }
 
-func (e *everything) moment() *moment {
+func (e *hostView) moment() *moment {
 	m := e.now.Load()
 	if commits := e.f.commits.Load(); m == nil || m.commits != commits {
 		v := e.f.Core.View()
-		m = &moment{commits: commits, box: box{f: e.f}, clients: make(map[netip.Addr]string)}
+		m = &moment{commits: commits, box: sandboxDNS{f: e.f}, clients: make(map[netip.Addr]string)}
 		for _, sb := range v.Sandboxes() {
 			if sb.Runtime.Namespace == "" {
 				continue
@@ -175,7 +175,7 @@ func (e *everything) moment() *moment {
 				m.clients[address] = sb.ID
 			}
 		}
-		s := &surroundings{outside: true}
+		s := &dnsScope{outside: true}
 		for _, n := range slices.SortedFunc(slices.Values(v.Networks()), func(a, b *cnm.Network) int { return strings.Compare(a.Name, b.Name) }) {
 			s.networks = append(s.networks, e.f.network(n.ID))
 		}

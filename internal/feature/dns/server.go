@@ -26,8 +26,8 @@ const dnsPort = 53
 // container can reach it.
 func resolverAddress() netip.Addr { return netip.AddrFrom4([4]byte{127, 0, 0, 11}) }
 
-// box holds the DNS state of one sandbox: its server, upstreams and files.
-type box struct {
+// sandboxDNS holds the DNS state of one sandbox: its server, upstreams and files.
+type sandboxDNS struct {
 	f  *Feature
 	id string
 	// ahead holds the sandbox's record if our server intercepts queries to Docker's. exclusive is true if Docker's
@@ -43,7 +43,7 @@ type box struct {
 	// provisional is set while the change that starts the server may still be rolled back.
 	provisional atomic.Bool
 	// surroundings holds the names that the server answers locally, and upstreams the servers that it forwards to.
-	surroundings atomic.Pointer[surroundings]
+	surroundings atomic.Pointer[dnsScope]
 	upstreams    atomic.Pointer[[]resolver.Upstream]
 	// trusted holds the upstream servers as queried from the host's namespace, where the container cannot forge
 	// answers.
@@ -55,7 +55,7 @@ type box struct {
 
 // listen starts the sandbox's DNS server concurrently with the change. The returned channel is closed once the server
 // listens or has failed to; it is nil if the server was already running.
-func (b *box) listen(ctx context.Context, u *undo.Stack, c *cnm.Change, sb *cnm.Sandbox) <-chan struct{} {
+func (b *sandboxDNS) listen(ctx context.Context, u *undo.Stack, c *cnm.Change, sb *cnm.Sandbox) <-chan struct{} {
 	if b.server.Load() != nil {
 		return nil
 	}
@@ -79,14 +79,14 @@ func (b *box) listen(ctx context.Context, u *undo.Stack, c *cnm.Change, sb *cnm.
 
 // serves reports whether the sandbox has a DNS server that no rollback can stop. Code that writes resolv.conf outside a
 // change must check it, or the file could name a server that is gone.
-func (b *box) serves() bool {
+func (b *sandboxDNS) serves() bool {
 	server := b.server.Load()
 	return server != nil && !b.provisional.Load() && b.server.Load() == server
 }
 
 // open creates the sockets of the sandbox's DNS server. On failure it logs the error and returns nil; the container
 // still gets its networks, and uses its original DNS servers directly.
-func (b *box) open(ctx context.Context, sb *cnm.Sandbox) (packets net.PacketConn, streams net.Listener) {
+func (b *sandboxDNS) open(ctx context.Context, sb *cnm.Sandbox) (packets net.PacketConn, streams net.Listener) {
 	var err error
 	if path := engineNamespace(sb); path != "" {
 		packets, streams, err = b.f.Host.Container().ListenAhead(ctx, path, resolverAddress())
@@ -105,7 +105,7 @@ func (b *box) open(ctx context.Context, sb *cnm.Sandbox) (packets net.PacketConn
 	return packets, streams
 }
 
-func (b *box) serve(sb *cnm.Sandbox, packets net.PacketConn, streams net.Listener) {
+func (b *sandboxDNS) serve(sb *cnm.Sandbox, packets net.PacketConn, streams net.Listener) {
 	upstreams := b.nameServers
 	if sb.Access.Kind != "" {
 		upstreams = b.f.hostUpstreams
@@ -130,7 +130,7 @@ func (b *box) serve(sb *cnm.Sandbox, packets net.PacketConn, streams net.Listene
 // detained returns a function that reports whether the sandbox's own firewall or VPN route blocks queries to server, in
 // which case the host must not send them on its behalf. The zero address means any external server. A failed check
 // counts as blocked.
-func (b *box) detained(sb *cnm.Sandbox, server netip.Addr) func(context.Context) bool {
+func (b *sandboxDNS) detained(sb *cnm.Sandbox, server netip.Addr) func(context.Context) bool {
 	return func(ctx context.Context) bool {
 		// Skip the check under an egress policy: the host always sends those queries, and an audit would record the
 		// probe packet.
@@ -146,11 +146,11 @@ func (b *box) detained(sb *cnm.Sandbox, server netip.Addr) func(context.Context)
 	}
 }
 
-func (b *box) gate(netip.Addr) resolver.Gate {
+func (b *sandboxDNS) gate(netip.Addr) resolver.Gate {
 	return b.f.Flows.Gate(b.id)
 }
 
-func (b *box) trustedServers() []resolver.Upstream {
+func (b *sandboxDNS) trustedServers() []resolver.Upstream {
 	if upstreams := b.trusted.Load(); upstreams != nil {
 		return *upstreams
 	}
@@ -195,14 +195,14 @@ func (f *Feature) Resume(ctx context.Context) {
 	})
 }
 
-func (b *box) resume(ctx context.Context, v *cnm.View, sb *cnm.Sandbox) {
+func (b *sandboxDNS) resume(ctx context.Context, v *cnm.View, sb *cnm.Sandbox) {
 	packets, streams := b.takeSockets(ctx, sb)
 	if packets == nil {
 		if packets, streams = b.open(ctx, sb); packets == nil {
 			return
 		}
 	}
-	b.see(v)
+	b.updateScope(v)
 	if _, file, err := b.origin(v, sb); err == nil { // an error is reported when the files are written
 		b.setNameServers(v, sb, file.Internal(resolverAddress(), resolverNdots, b.place(v)))
 	}
@@ -211,7 +211,7 @@ func (b *box) resume(ctx context.Context, v *cnm.View, sb *cnm.Sandbox) {
 
 // takeSockets returns the sockets that an earlier process kept open, which may hold queued queries. It returns nil if
 // there are none that can be used.
-func (b *box) takeSockets(ctx context.Context, sb *cnm.Sandbox) (net.PacketConn, net.Listener) {
+func (b *sandboxDNS) takeSockets(ctx context.Context, sb *cnm.Sandbox) (net.PacketConn, net.Listener) {
 	if b.f.Sockets == nil {
 		return nil, nil
 	}
@@ -229,7 +229,7 @@ func (b *box) takeSockets(ctx context.Context, sb *cnm.Sandbox) (net.PacketConn,
 }
 
 // stop ends the sandbox's DNS server, and reports whether there was one.
-func (b *box) stop() bool {
+func (b *sandboxDNS) stop() bool {
 	server := b.server.Swap(nil)
 	if server == nil {
 		return false
@@ -241,7 +241,7 @@ func (b *box) stop() bool {
 }
 
 // end stops the sandbox's DNS server permanently, and removes its sockets from the socket store.
-func (b *box) end() {
+func (b *sandboxDNS) end() {
 	if b.stop() && b.f.Sockets != nil {
 		if err := b.f.Sockets.Remove(b.id); err != nil {
 			b.f.Log.Warn("the sockets of a stopped DNS server are still kept, and the container's namespace with them", "sandbox", b.id, "error", err)
@@ -251,7 +251,7 @@ func (b *box) end() {
 
 // nameServers returns the upstream servers for names that are not containers. A sandbox with only internal networks has
 // none.
-func (b *box) nameServers() []resolver.Upstream {
+func (b *sandboxDNS) nameServers() []resolver.Upstream {
 	if upstreams := b.upstreams.Load(); upstreams != nil {
 		return *upstreams
 	}
@@ -260,7 +260,7 @@ func (b *box) nameServers() []resolver.Upstream {
 
 // place describes the container's connectivity for package resolvconf: its address families, and which servers are
 // local to the host.
-func (b *box) place(v *cnm.View) resolvconf.Container {
+func (b *sandboxDNS) place(v *cnm.View) resolvconf.Container {
 	place := resolvconf.Container{Local: b.f.hasAddress, Ours: b.f.servesHost}
 	for _, ep := range v.Members(b.id) {
 		place.IPv4 = place.IPv4 || ep.IPv4.IsValid()
@@ -303,7 +303,7 @@ func (f *Feature) askAddress(address netip.Addr) bool {
 // setNameServers sets the DNS server's upstreams to the servers of the sandbox's original resolv.conf. Answers received
 // in a container's namespace, where it could forge them, are cached for that container only; answers received by the
 // host are shared.
-func (b *box) setNameServers(v *cnm.View, sb *cnm.Sandbox, outside resolvconf.Outside) {
+func (b *sandboxDNS) setNameServers(v *cnm.View, sb *cnm.Sandbox, outside resolvconf.Outside) {
 	if sb.Access.Kind != "" {
 		return
 	}

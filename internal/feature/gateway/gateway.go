@@ -62,7 +62,7 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 		if gateway != nil && !gateway.IPv6.IsValid() && joinsIPv6(c, id) { // it moves to the dual-stack gateway network
 			c.Endpoints, gateway = append(c.Endpoints, cnm.Pair[cnm.Endpoint]{Was: gateway}), nil
 		}
-		switch wanted := seeks(own); {
+		switch wanted := needsGateway(own); {
 		case wanted == (gateway != nil):
 		case gateway != nil:
 			c.Endpoints = append(c.Endpoints, cnm.Pair[cnm.Endpoint]{Was: gateway})
@@ -94,8 +94,8 @@ func IsGateway(v *cnm.View, ep *cnm.Endpoint) bool {
 	return n != nil && n.IsGateway() && strings.HasPrefix(ep.Name, start)
 }
 
-// seeks reports whether a sandbox with these endpoints needs a gateway endpoint.
-func seeks(members []*cnm.Endpoint) bool {
+// needsGateway reports whether a sandbox with these endpoints needs a gateway endpoint.
+func needsGateway(members []*cnm.Endpoint) bool {
 	return slices.ContainsFunc(members, func(ep *cnm.Endpoint) bool { return ep.SeeksGateway }) &&
 		!slices.ContainsFunc(members, func(ep *cnm.Endpoint) bool { return ep.Gateway4.IsValid() || ep.Gateway6.IsValid() })
 }

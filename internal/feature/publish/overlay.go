@@ -34,9 +34,9 @@ func sandboxPorts(v *cnm.View, sandboxID string) []cnm.PortBinding {
 	return slices.Concat(sb.PortBindings, without(overlayPorts(v, sandboxID), sb.PortBindings))
 }
 
-// asksAnew reports whether the ports that an endpoint must publish change while it stays in its sandbox. CNI runtimes
+// portsChanged reports whether the ports that an endpoint must publish change while it stays in its sandbox. CNI runtimes
 // pass the same ports for each network, so an overlay endpoint that joins or leaves can cause that too.
-func asksAnew(v, after *cnm.View, was, is *cnm.Endpoint) bool {
+func portsChanged(v, after *cnm.View, was, is *cnm.Endpoint) bool {
 	if !slices.Equal(was.PortBindings, is.PortBindings) {
 		return true
 	}
@@ -55,7 +55,7 @@ func noteOverlayChange(v, after *cnm.View, sandboxID string, leaves map[string]s
 		leaves[sb.Owner()] = sandboxID
 	}
 	for _, was := range v.Members(sandboxID) {
-		if is := after.Endpoint(was.ID); is != nil && asksAnew(v, after, was, is) {
+		if is := after.Endpoint(was.ID); is != nil && portsChanged(v, after, was, is) {
 			leaves[was.Owner()] = sandboxID
 		}
 	}

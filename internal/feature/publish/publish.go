@@ -43,7 +43,7 @@ func New(view *cnm.View, ports *portmap.Mapper, drivers *providers.Set, assume b
 // Reserve implements cnm.Feature.
 func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change) error {
 	if !c.Repair {
-		f.giveUp(u, v, c)
+		f.releaseEarly(u, v, c)
 	}
 	for _, id := range c.SandboxIDs() {
 		if c.Repair {
@@ -62,9 +62,9 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 	return nil
 }
 
-// giveUp releases early the ports that a change stops publishing, if it also publishes endpoint ports, which may be the
+// releaseEarly releases early the ports that a change stops publishing, if it also publishes endpoint ports, which may be the
 // same ones. The firewall keeps forwarding to the old containers until it switches to the new ones.
-func (f *Feature) giveUp(u *undo.Stack, v *cnm.View, c *cnm.Change) {
+func (f *Feature) releaseEarly(u *undo.Stack, v *cnm.View, c *cnm.Change) {
 	after, takes := v.With(c), false
 	leaves := make(map[string]string) // sandbox IDs by owner
 	for _, p := range c.Endpoints {
@@ -111,7 +111,7 @@ func (f *Feature) reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 		}
 		// Docker passes a container's ports both to its sandbox and to its first endpoint.
 		asked := without(ep.PortBindings, shared)
-		if stays && !asksAnew(v, after, before, ep) || !stays && len(asked) == 0 {
+		if stays && !portsChanged(v, after, before, ep) || !stays && len(asked) == 0 {
 			continue
 		}
 		if stays {

@@ -182,7 +182,7 @@ func (c *catalog) of(one cnm.Named) index {
 // whose conntrack entries clients must delete.
 func (u *update) finish() (gone []netip.Addr, changed bool) {
 	drafts := make(map[int]bool)
-	set := func(vip netip.Addr, is behind) {
+	set := func(vip netip.Addr, is backendSet) {
 		i := groupOf(vip)
 		if u.groups[i].has(vip, is) {
 			return
@@ -202,12 +202,12 @@ func (u *update) finish() (gone []netip.Addr, changed bool) {
 			service := u.named[id]
 			for _, address := range service.Addresses {
 				delete(u.addresses, address)
-				set(address, u.lead(service, address))
+				set(address, u.readyBackends(service, address))
 			}
 		}
 	}
 	for address := range u.addresses {
-		set(address, behind{})
+		set(address, backendSet{})
 	}
 	for i := range drafts {
 		if len(u.groups[i].behind) == 0 {
@@ -223,9 +223,9 @@ func (u *update) finish() (gone []netip.Addr, changed bool) {
 	return gone, len(drafts) > 0
 }
 
-// lead returns the addresses of the ready backends of a VIP.
-func (c *catalog) lead(service cnm.Named, address netip.Addr) behind {
-	out := behind{affinity: service.Affinity}
+// readyBackends returns the addresses of the ready backends of a VIP.
+func (c *catalog) readyBackends(service cnm.Named, address netip.Addr) backendSet {
+	out := backendSet{affinity: service.Affinity}
 	for _, member := range c.backends(service) {
 		if member.Reason != "" {
 			continue

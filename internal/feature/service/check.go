@@ -114,7 +114,7 @@ func (f *Feature) runCheck(ctx context.Context, endpointID, service, check strin
 // checkOnce checks a backend, records a new result, and reports whether the backend is ready.
 func (f *Feature) checkOnce(ctx context.Context, ep *cnm.Endpoint, sb *cnm.Sandbox, service, check string) (ready bool) {
 	limited, cancel := context.WithTimeout(ctx, checkTimeout)
-	err := f.ask(limited, f.Core.View().Network(ep.NetworkID), sb.NamespacePath(), cnm.Addresses(ep), check)
+	err := f.runHealthCheck(limited, f.Core.View().Network(ep.NetworkID), sb.NamespacePath(), cnm.Addresses(ep), check)
 	cancel()
 	pair, reason := cnm.Pair[cnm.Health]{Was: cnm.HealthOf(f.Core.View(), ep.ID, service)}, ""
 	if err != nil {

@@ -56,19 +56,19 @@ func (f *Feature) awaitClients(ctx context.Context, networkID string) {
 	}
 }
 
-// tellInTurn calls tell, limited to maxWriters sandboxes at a time.
-func (f *Feature) tellInTurn(ctx context.Context, sandboxID string) error {
+// writeVIPsLimited calls tell, limited to maxWriters sandboxes at a time.
+func (f *Feature) writeVIPsLimited(ctx context.Context, sandboxID string) error {
 	select {
 	case <-ctx.Done():
 		return ctx.Err()
 	case f.writers <- struct{}{}:
 	}
 	defer func() { <-f.writers }()
-	return f.tell(ctx, sandboxID)
+	return f.writeVIPs(ctx, sandboxID)
 }
 
-// tell has the core keep the VIPs of a sandbox's networks in its namespace, and then ends its connections to backends that have gone.
-func (f *Feature) tell(ctx context.Context, sandboxID string) error {
+// writeVIPs has the core keep the VIPs of a sandbox's networks in its namespace, and then ends its connections to backends that have gone.
+func (f *Feature) writeVIPs(ctx context.Context, sandboxID string) error {
 	var sb *cnm.Sandbox
 	var departed sys.Departed
 	err := f.Core.Keep(ctx, core.Scope{Kind: kindClient, ID: sandboxID}, func(v *cnm.View) (core.Kept, error) {

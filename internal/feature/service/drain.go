@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// drainLook is the interval at which a draining backend's connections are counted.
-	drainLook = 50 * time.Millisecond
+	// drainPollInterval is the interval at which a draining backend's connections are counted.
+	drainPollInterval = 50 * time.Millisecond
 	// quietHere is how long a backend must have no connections to count as drained, once all local clients have stopped
 	// using it. quietElsewhere is the same for cluster networks, where other hosts learn of the drain later.
 	quietHere, quietElsewhere = 100 * time.Millisecond, time.Second
@@ -38,13 +38,13 @@ func (f *Feature) drain(ctx context.Context, drained *cnm.Endpoint) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(min(drainLook, time.Until(drained.DrainUntil))):
+		case <-time.After(min(drainPollInterval, time.Until(drained.DrainUntil))):
 		}
-		ep := f.still(drained)
+		ep := f.currentDrain(drained)
 		if ep == nil {
 			return
 		}
-		if open, err := f.connections(ctx, ep); err != nil || open > 0 || !f.told(ep.NetworkID) {
+		if open, err := f.connections(ctx, ep); err != nil || open > 0 || !f.clientsCurrent(ep.NetworkID) {
 			quiet = time.Time{}
 			continue
 		}
@@ -55,17 +55,17 @@ func (f *Feature) drain(ctx context.Context, drained *cnm.Endpoint) {
 			return
 		}
 	}
-	if ep := f.still(drained); ep != nil {
+	if ep := f.currentDrain(drained); ep != nil {
 		f.reset(ctx, ep)
 		f.Core.Learn(&cnm.Change{Drained: []*cnm.Endpoint{ep}})
 	}
-	if ep := f.still(drained); ep != nil {
+	if ep := f.currentDrain(drained); ep != nil {
 		f.reset(ctx, ep) // again, for clients that had not learned of the drain yet
 	}
 }
 
-// still returns the current record of a draining backend. It returns nil if the drain was cancelled or replaced.
-func (f *Feature) still(drained *cnm.Endpoint) *cnm.Endpoint {
+// currentDrain returns the current record of a draining backend. It returns nil if the drain was cancelled or replaced.
+func (f *Feature) currentDrain(drained *cnm.Endpoint) *cnm.Endpoint {
 	ep := f.Core.View().Endpoint(drained.ID)
 	if ep == nil || ep.SandboxID == "" || !ep.Disabled || !ep.DrainUntil.Equal(drained.DrainUntil) {
 		return nil
@@ -115,8 +115,8 @@ func (f *Feature) quietTime(networkID string) time.Duration {
 	return quietHere
 }
 
-// told reports whether all of this host's containers have the current VIP rules of a network.
-func (f *Feature) told(networkID string) (all bool) {
+// clientsCurrent reports whether all of this host's containers have the current VIP rules of a network.
+func (f *Feature) clientsCurrent(networkID string) (all bool) {
 	f.with(networkID, func(c *catalog) {
 		all = c == nil || !slices.ContainsFunc(slices.Collect(maps.Keys(c.sandboxes)), func(id string) bool { return f.Core.Queue.Busy(kindClient, id) })
 	})

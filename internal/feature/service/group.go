@@ -20,8 +20,8 @@ func groupOf(vip netip.Addr) int {
 	return int(address[15]^address[14]) % groupCount
 }
 
-// behind holds the backends of one VIP.
-type behind struct {
+// backendSet holds the backends of one VIP.
+type backendSet struct {
 	// members are the backends' addresses, sorted.
 	members  []netip.Addr
 	affinity bool
@@ -29,13 +29,13 @@ type behind struct {
 
 // group holds a subset of a network's VIPs. Once a client has seen it, it is copied on write.
 type group struct {
-	behind map[netip.Addr]behind
+	behind map[netip.Addr]backendSet
 	// shared has the services without affinity, which are the same for all clients.
 	shared *netstate.BalancerGroup
 }
 
-func (g *group) has(vip netip.Addr, is behind) bool {
-	var was behind
+func (g *group) has(vip netip.Addr, is backendSet) bool {
+	var was backendSet
 	if g != nil {
 		was = g.behind[vip]
 	}
@@ -44,12 +44,12 @@ func (g *group) has(vip netip.Addr, is behind) bool {
 
 func (g *group) clone() *group {
 	if g == nil {
-		return &group{make(map[netip.Addr]behind), &netstate.BalancerGroup{Slots: make(map[netip.Addr][]netip.Addr)}}
+		return &group{make(map[netip.Addr]backendSet), &netstate.BalancerGroup{Slots: make(map[netip.Addr][]netip.Addr)}}
 	}
 	return &group{maps.Clone(g.behind), &netstate.BalancerGroup{Slots: maps.Clone(g.shared.Slots)}}
 }
 
-func (g *group) set(vip netip.Addr, is behind) {
+func (g *group) set(vip netip.Addr, is backendSet) {
 	delete(g.behind, vip)
 	delete(g.shared.Slots, vip)
 	if len(is.members) == 0 {

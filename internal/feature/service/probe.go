@@ -14,8 +14,8 @@ import (
 
 var errClusterExec = errors.New("exec health checks are not allowed on cluster networks; use tcp:PORT or http:PORT/PATH")
 
-// ask runs a health check once, in the container's namespace: see cnm.ParseHealthCheck. An HTTP check needs a status from 200 to 399.
-func (f *Feature) ask(ctx context.Context, n *cnm.Network, namespace string, addresses []netip.Addr, text string) error {
+// runHealthCheck runs a health check once, in the container's namespace: see cnm.ParseHealthCheck. An HTTP check needs a status from 200 to 399.
+func (f *Feature) runHealthCheck(ctx context.Context, n *cnm.Network, namespace string, addresses []netip.Addr, text string) error {
 	check, err := cnm.ParseHealthCheck(text)
 	if err != nil {
 		return err

@@ -46,7 +46,7 @@ func TestAsk(t *testing.T) {
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), limit)
 		defer cancel()
-		return f.ask(ctx, &cnm.Network{}, "", []netip.Addr{netip.MustParseAddr("127.0.0.1")}, check)
+		return f.runHealthCheck(ctx, &cnm.Network{}, "", []netip.Addr{netip.MustParseAddr("127.0.0.1")}, check)
 	}
 	for check, says := range map[string]string{
 		"tcp:80": "", "http:80/ready": "", "http:80/ill": "status 503", "http:80/slow": "i/o timeout", "http:80": "status 404",
@@ -69,7 +69,7 @@ func TestExecOnlyOnLocalNetworks(t *testing.T) {
 	}{"local": {&cnm.Network{Scope: cnm.Local}, true}, "cluster": {&cnm.Network{Scope: cnm.Global}, false}, "deleted": {nil, false}} {
 		programs := &runner{}
 		f := &Feature{Options: Options{Container: programs}}
-		err := f.ask(t.Context(), c.network, "", nil, "exec:/bin/true")
+		err := f.runHealthCheck(t.Context(), c.network, "", nil, "exec:/bin/true")
 		if programs.ran != c.runs || (err == nil) != c.runs {
 			t.Errorf("%s network: ran %t with error %v, want %t", name, programs.ran, err, c.runs)
 		}

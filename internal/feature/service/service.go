@@ -72,7 +72,7 @@ func New(options Options) *Feature {
 	}
 	f.Core.Queue.Handle(kindCatalog, func(_ context.Context, id string) error { f.with(id, func(*catalog) {}); return nil })
 	f.Core.Queue.Handle(kindImplied, f.settleAll)
-	f.Core.Queue.Handle(kindClient, f.tellInTurn)
+	f.Core.Queue.Handle(kindClient, f.writeVIPsLimited)
 	return f
 }
 
@@ -181,7 +181,7 @@ func (f *Feature) Follow(_ context.Context, _ *cnm.View, c *cnm.Change) {
 	}
 	for id := range stale {
 		c.Later(func(ctx context.Context) {
-			if f.tell(ctx, id) != nil {
+			if f.writeVIPs(ctx, id) != nil {
 				f.Core.Queue.Add(kindClient, id)
 			}
 		})

@@ -170,12 +170,12 @@ func (f *Feature) reconcile(ctx context.Context, networkID string) error {
 	case n.Ingress:
 		return f.balance(ctx, n, places)
 	}
-	return f.enlist(ctx, n, places)
+	return f.syncTasks(ctx, n, places)
 }
 
-// enlist turns this host's backends of swarm services into tasks. It turns them back into plain backends when the
+// syncTasks turns this host's backends of swarm services into tasks. It turns them back into plain backends when the
 // swarm's own tasks are gone, because the managers may then reassign the service's VIP.
-func (f *Feature) enlist(ctx context.Context, n *cnm.Network, places map[string]*cnm.Remote) error {
+func (f *Feature) syncTasks(ctx context.Context, n *cnm.Network, places map[string]*cnm.Remote) error {
 	services := make(map[string]*cnm.Task)
 	for _, p := range places {
 		if p.Service && p.Task != nil {

@@ -269,8 +269,8 @@ func getPool(tx cnm.Tx, poolID string) (poolRecord, error) {
 	return decodePool(poolKeys+poolID, value)
 }
 
-// together is how many entries one transaction deletes, a number that all stores support.
-const together = 50
+// deleteBatch is how many entries one transaction deletes, a number that all stores support.
+const deleteBatch = 50
 
 // deleteAddresses deletes the address entries below a key prefix that match, or all if match is nil, in batches.
 func (m *IPAM) deleteAddresses(ctx context.Context, prefix string, match func(key string, record addressRecord) bool) error {
@@ -280,7 +280,7 @@ func (m *IPAM) deleteAddresses(ctx context.Context, prefix string, match func(ke
 		return err
 	})
 	for err == nil && len(found) > 0 {
-		part := found[:min(together, len(found))]
+		part := found[:min(deleteBatch, len(found))]
 		found = found[len(part):]
 		err = m.store.Update(ctx, func(tx cnm.Tx) error {
 			for _, e := range part {

@@ -53,8 +53,8 @@ type Client struct {
 	// below.
 	turn  chan struct{}
 	links map[string]struct{}
-	// trouble is the reason why a running firewalld could not be set up.
-	trouble error
+	// setupErr is the reason why a running firewalld could not be set up.
+	setupErr error
 }
 
 // Open connects to firewalld and creates the zone and policy if they are missing. That needs one reload of firewalld,

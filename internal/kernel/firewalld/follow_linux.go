@@ -14,11 +14,11 @@ const (
 	longestWait = time.Minute
 )
 
-// news is what a D-Bus signal says about firewalld.
-type news int
+// signalKind is what a D-Bus signal says about firewalld.
+type signalKind int
 
 const (
-	nothing news = iota
+	nothing signalKind = iota
 	gone
 	fresh // firewalld started or reloaded, and has lost our links
 	echo  // the reload that we asked for
@@ -68,7 +68,7 @@ func (c *Client) follow(signals <-chan *dbus.Signal) {
 	}
 }
 
-func (c *Client) read(signal *dbus.Signal) news {
+func (c *Client) read(signal *dbus.Signal) signalKind {
 	switch signal.Name {
 	case reloadedSignal:
 		if c.echo {
@@ -94,7 +94,7 @@ func (c *Client) read(signal *dbus.Signal) news {
 func (c *Client) sleep() {
 	c.running.Store(false)
 	if c.take(c.closing) == nil {
-		c.trouble = nil
+		c.setupErr = nil
 		c.give()
 	}
 }

@@ -29,8 +29,8 @@ func (c *Client) Add(ctx context.Context, links ...string) error {
 	for _, link := range links {
 		c.links[link] = struct{}{}
 	}
-	if c.trouble != nil {
-		return cnm.Wrap("add to firewalld", c.trouble)
+	if c.setupErr != nil {
+		return cnm.Wrap("add to firewalld", c.setupErr)
 	}
 	return c.whileRunning(ctx, "add to firewalld", c.putIn, links)
 }

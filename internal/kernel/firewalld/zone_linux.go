@@ -12,8 +12,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// thing describes a firewalld zone or policy, and the D-Bus methods that list and create it.
-type thing struct {
+// configObject describes a firewalld zone or policy, and the D-Bus methods that list and create it.
+type configObject struct {
 	kind, name string
 	// permanent and current are the methods that list the names in the permanent and in the runtime configuration.
 	permanent, current string
@@ -22,8 +22,8 @@ type thing struct {
 }
 
 // things returns the zone and the policy that setUp creates. The zone comes first, because the policy refers to it.
-func things() []thing {
-	return []thing{{
+func things() []configObject {
+	return []configObject{{
 		kind: "zone", name: Zone,
 		permanent: configInterface + ".getZoneNames", current: zoneInterface + ".getZones",
 		create: configInterface + ".addZone2",
@@ -77,7 +77,7 @@ func (c *Client) setUp(ctx context.Context) error {
 
 // create adds a zone or policy to the permanent configuration. Its first call has a longer timeout, since firewalld may
 // be starting.
-func (c *Client) create(ctx context.Context, t thing) error {
+func (c *Client) create(ctx context.Context, t configObject) error {
 	what := fmt.Sprintf("create %s %q", t.kind, t.name)
 	var names []string
 	if err := c.call(ctx, reloadFactor*c.timeout, configPath, t.permanent, &names); err != nil {
@@ -134,7 +134,7 @@ func (c *Client) restore(ctx context.Context) error {
 	if err != nil && !c.stillThere() {
 		err = nil
 	}
-	c.trouble = err
+	c.setupErr = err
 	return err
 }
 

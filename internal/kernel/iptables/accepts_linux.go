@@ -112,13 +112,13 @@ func (o Options) accepts(f family, saved string, want DockerAccepts) string {
 	}
 	// Our own chain, where it exists, must judge the packet before it is accepted.
 	target := ""
-	if want.Services && chains[place{tableFilter, chainUser}] {
-		if target = o.prefix() + chainForward; !chains[place{tableFilter, target}] {
+	if want.Services && chains[chainID{tableFilter, chainUser}] {
+		if target = o.prefix() + chainForward; !chains[chainID{tableFilter, target}] {
 			target = "ACCEPT"
 		}
 	}
 	var links []string
-	if forward := in(builtinForward); chains[place{tableFilter, chainDocker}] && dropsForDocker(saved, forward) {
+	if forward := in(builtinForward); chains[chainID{tableFilter, chainDocker}] && dropsForDocker(saved, forward) {
 		for _, i := range want.Inbound {
 			if i.Is6() == f.six && plain(i.Link) && !strings.ContainsAny(i.Link[:1], "-!") && !strings.HasSuffix(i.Link, "+") {
 				links = append(links, i.Link)

@@ -35,7 +35,7 @@ type Filter struct {
 	// wanted holds each family's desired intents, as applied or observed so far.
 	wanted []map[entry]bool
 	// seal detects changes by other programs, and is nil until needed. seen is its count when states was last valid.
-	seal seal
+	seal changeDetector
 	seen int
 	// own counts the changes made by us.
 	own int

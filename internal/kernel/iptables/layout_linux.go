@@ -94,8 +94,8 @@ func (r rule) first() rule {
 	return r
 }
 
-// forGood returns the rule with a goto instead of a jump.
-func (r rule) forGood() rule {
+// asGoto returns the rule with a goto instead of a jump.
+func (r rule) asGoto() rule {
 	r.jump = "-g"
 	return r
 }

@@ -74,7 +74,7 @@ func (o Options) lead(f family, saved string) string {
 	for _, bridge := range slices.Backward(bridges) {
 		match := "-i " + bridge + " -m conntrack ! --ctstate RELATED,ESTABLISHED,DNAT"
 		s.put(to(tableFilter, builtinForward, match, chainInbound).first(), o.leadComment())
-		if chains[place{tableFilter, chainUser}] {
+		if chains[chainID{tableFilter, chainUser}] {
 			s.put(does(tableFilter, builtinForward, match, chainUser).first(), o.leadComment())
 		}
 	}

@@ -32,7 +32,7 @@ func (f family) concerns(i netstate.Intent) bool {
 func (f family) rules(i netstate.Intent) []rule {
 	switch i.Kind {
 	case netstate.Inbound:
-		rules := []rule{to(tableFilter, chainInbound, "-o "+i.Link, policyChain(i.Policy)).forGood()}
+		rules := []rule{to(tableFilter, chainInbound, "-o "+i.Link, policyChain(i.Policy)).asGoto()}
 		if i.Policy != netstate.Nothing {
 			rules = append(rules, does(tableFilter, chainOutbound, "-i "+i.Link, "ACCEPT"))
 		}
@@ -54,7 +54,7 @@ func (f family) rules(i netstate.Intent) []rule {
 		}
 	case netstate.Hairpin:
 		return []rule{
-			to(tableNAT, chainPost, fmt.Sprintf("-s %s -o %s", i.Prefix, i.Link), chainHome).forGood().first(),
+			to(tableNAT, chainPost, fmt.Sprintf("-s %s -o %s", i.Prefix, i.Link), chainHome).asGoto().first(),
 			// For example, a late RST would leave with the container's own address.
 			does(tableFilter, chainUnknown, fmt.Sprintf("-s %s -o %s", i.Prefix, i.Link), "RETURN").first(),
 			does(tableFilter, chainUnknown, fmt.Sprintf("-s %s -i %s", i.Prefix, i.Link), "DROP"),

@@ -10,13 +10,13 @@ type line struct {
 	comment, target string
 }
 
-// place identifies a chain by table and name.
-type place struct{ table, chain string }
+// chainID identifies a chain by table and name.
+type chainID struct{ table, chain string }
 
 // parseSave parses iptables-save output into its chains, and its rules in order. It skips all other lines, such as
 // warnings.
-func parseSave(text string) (map[place]bool, []line) {
-	chains := make(map[place]bool)
+func parseSave(text string) (map[chainID]bool, []line) {
+	chains := make(map[chainID]bool)
 	var lines []line
 	table := ""
 	for l := range strings.Lines(text) {
@@ -26,7 +26,7 @@ func parseSave(text string) (map[place]bool, []line) {
 			table = l[1:]
 		case strings.HasPrefix(l, ":"):
 			name, _, _ := strings.Cut(l[1:], " ")
-			chains[place{table, name}] = true
+			chains[chainID{table, name}] = true
 		case strings.HasPrefix(l, "-A "):
 			lines = append(lines, parseLine(table, l[len("-A "):]))
 		}

@@ -60,7 +60,7 @@ func (s *script) put(r rule, comment string) {
 }
 
 // empty creates a chain, or flushes it if it exists.
-func (s *script) empty(p place) { s.add(p.table, ":"+p.chain, "- [0:0]") }
+func (s *script) empty(p chainID) { s.add(p.table, ":"+p.chain, "- [0:0]") }
 
 // want is the wanted state of an intent.
 type want struct {
@@ -98,8 +98,8 @@ func (s *script) plan(st *state, wants []want) {
 }
 
 // clear removes all our rules and chains. The chains in keep are flushed or created instead.
-func (s *script) clear(st *state, keep map[place]bool) {
-	var all []place
+func (s *script) clear(st *state, keep map[chainID]bool) {
+	var all []chainID
 	for p := range st.chains {
 		all = append(all, p)
 	}
@@ -108,7 +108,7 @@ func (s *script) clear(st *state, keep map[place]bool) {
 			all = append(all, p)
 		}
 	}
-	slices.SortFunc(all, func(a, b place) int {
+	slices.SortFunc(all, func(a, b chainID) int {
 		return cmp.Or(strings.Compare(a.table, b.table), strings.Compare(a.chain, b.chain))
 	})
 	for _, p := range all {
@@ -129,10 +129,10 @@ func (s *script) clear(st *state, keep map[place]bool) {
 
 // build creates all our chains with their static rules.
 func (s *script) build(st *state) {
-	chains := make(map[place]bool)
+	chains := make(map[chainID]bool)
 	for _, table := range s.family.tables() {
 		for _, chain := range s.family.chains(table) {
-			chains[place{table, s.prefix + chain}] = true
+			chains[chainID{table, s.prefix + chain}] = true
 		}
 	}
 	s.clear(st, chains)
@@ -152,9 +152,9 @@ func (s *script) build(st *state) {
 // remove deletes the rules of intents. A complete intent's rules are rendered again for that, and an incomplete one's
 // are deleted as they were found.
 func (s *script) remove(st *state, gone []entry) {
-	var order []place
-	specs := make(map[place][]string)
-	take := func(p place, spec string) {
+	var order []chainID
+	specs := make(map[chainID][]string)
+	take := func(p chainID, spec string) {
 		if specs[p] == nil {
 			order = append(order, p)
 		}
@@ -166,7 +166,7 @@ func (s *script) remove(st *state, gone []entry) {
 			lines = s.family.lines(e, s.prefix)
 		}
 		for _, l := range lines {
-			take(place{l.table, l.chain}, l.spec)
+			take(chainID{l.table, l.chain}, l.spec)
 		}
 		st.drop(e)
 	}
@@ -182,7 +182,7 @@ func (s *script) remove(st *state, gone []entry) {
 }
 
 // rewrite flushes a chain, and adds back its static rules and those of the present intents.
-func (s *script) rewrite(p place, st *state) {
+func (s *script) rewrite(p chainID, st *state) {
 	s.empty(p)
 	put := func(r rule, comment string) {
 		if r.table == p.table && r.where(s.prefix) == p.chain {

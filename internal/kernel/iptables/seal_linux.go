@@ -10,8 +10,8 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/nlsocket"
 )
 
-// seal detects, without a subprocess, whether another program has changed our tables.
-type seal interface {
+// changeDetector detects, without a subprocess, whether another program has changed our tables.
+type changeDetector interface {
 	// broken returns the number of changes by other programs seen so far.
 	broken() int
 	// use tells the seal that we have chains in a family.
@@ -40,7 +40,7 @@ func (f *Filter) inspect() error {
 }
 
 // newSeal returns the seal for the iptables variant in use. It must be called on a thread in the host's namespace.
-func (f *Filter) newSeal() (seal, error) {
+func (f *Filter) newSeal() (changeDetector, error) {
 	if f.variant == VariantLegacy {
 		return newSizeSeal()
 	}

@@ -101,7 +101,7 @@ type tableInfo struct {
 const getInfo = 64
 
 // newSizeSeal creates a sizeSeal for the calling thread's namespace.
-func newSizeSeal() (seal, error) {
+func newSizeSeal() (changeDetector, error) {
 	s := &sizeSeal{sockets: make(map[bool]int), used: make(map[bool]bool)}
 	for _, six := range []bool{false, true} {
 		fd, err := tableSocket(six)

@@ -22,7 +22,7 @@ type state struct {
 	// jumps are the rules in other chains that jump to ours.
 	jumps []line
 	// chains holds our chains.
-	chains map[place]bool
+	chains map[chainID]bool
 	// operators is set if the DOCKER-USER chain exists.
 	operators bool
 }
@@ -35,7 +35,7 @@ type claimed struct {
 func newState() *state {
 	return &state{
 		present: make(map[entry]bool), claims: make(map[netstate.Intent]claimed), broken: make(map[entry][]line),
-		chains: make(map[place]bool),
+		chains: make(map[chainID]bool),
 	}
 }
 
@@ -97,8 +97,8 @@ func (o Options) read(f family, text string) *state {
 			s.chains[p] = true
 		}
 	}
-	s.operators = chains[place{tableFilter, chainUser}]
-	fixed := make(map[place][]string)
+	s.operators = chains[chainID{tableFilter, chainUser}]
+	fixed := make(map[chainID][]string)
 	found := make(map[entry][]line)
 	for _, l := range lines {
 		inside := strings.HasPrefix(l.chain, prefix)
@@ -106,7 +106,7 @@ func (o Options) read(f family, text string) *state {
 			s.jumps = append(s.jumps, l)
 		}
 		if l.comment == static {
-			p := place{l.table, l.chain}
+			p := chainID{l.table, l.chain}
 			fixed[p] = append(fixed[p], l.target)
 		} else if e, ok := parseComment(l.comment); ok && inside {
 			found[e] = append(found[e], l)
@@ -125,16 +125,16 @@ func (o Options) read(f family, text string) *state {
 
 // whole reports whether all our chains exist and the static rules are complete and in order. fixed holds the targets of
 // the static rules that were found, by chain.
-func (o Options) whole(f family, s *state, fixed map[place][]string) bool {
+func (o Options) whole(f family, s *state, fixed map[chainID][]string) bool {
 	prefix := o.prefix()
-	want := make(map[place][]string)
+	want := make(map[chainID][]string)
 	add := func(r rule) {
-		p := place{r.table, r.where(prefix)}
+		p := chainID{r.table, r.where(prefix)}
 		want[p] = append(want[p], r.goal(prefix))
 	}
 	for _, table := range f.tables() {
 		for _, chain := range f.chains(table) {
-			if !s.chains[place{table, prefix + chain}] {
+			if !s.chains[chainID{table, prefix + chain}] {
 				return false
 			}
 		}

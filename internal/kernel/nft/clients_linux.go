@@ -45,7 +45,7 @@ func (l *layout) addClientFilter(o Options, when needs, of ...family) {
 		}
 	}
 	l.chains = append(l.chains, check,
-		base("published", nftables.ChainHookPostrouting, beside(nftables.ChainPriorityNATSource, 2), nftables.ChainTypeFilter,
+		base("published", nftables.ChainHookPostrouting, priorityOffset(nftables.ChainPriorityNATSource, 2), nftables.ChainTypeFilter,
 			static("check the clients of new connections to published ports", bits(expr.CtKeySTATE, stateNew), translated(), goTo(chainClients)).onlyFor(when)))
 }
 

@@ -46,8 +46,8 @@ const (
 	// fullTime is how long an account's packets are dropped without being counted. The kernel adds even a dropped connection to
 	// its list, and frees only a few in each tick, so a flood would otherwise grow the list without bound.
 	fullTime = 100 * time.Millisecond
-	// mostShards is the maximum size of each set. A shard exists only while it has connections.
-	mostShards = 1 << 22
+	// maxShards is the maximum size of each set. A shard exists only while it has connections.
+	maxShards = 1 << 22
 	// shardSize is the number of connections per shard of a large limit. It is small because the kernel looks up each
 	// of them before it adds one.
 	shardSize = 32
@@ -60,12 +60,12 @@ func limitShapes() []setShape {
 	account := types(nftables.TypeClassID)
 	out := []setShape{
 		{name: setAccounts, key: types(nftables.TypeIFName, nftables.TypeEtherAddr), data: account},
-		{name: setLimitDrops, key: account, learned: mostShards},
+		{name: setLimitDrops, key: account, learned: maxShards},
 	}
 	for _, budget := range []string{budgetNew, budgetResumed} {
 		out = append(out,
-			setShape{name: setTracked + budget, key: types(nftables.TypeClassID, typeNumber), learned: mostShards, untimed: true},
-			setShape{name: setFull + budget, key: account, learned: mostShards})
+			setShape{name: setTracked + budget, key: types(nftables.TypeClassID, typeNumber), learned: maxShards, untimed: true},
+			setShape{name: setFull + budget, key: account, learned: maxShards})
 	}
 	return out
 }
@@ -100,7 +100,7 @@ func limitChains(limit int) []chain {
 		}},
 		// Use the earliest priority that a nat chain can have: once a chain has translated a packet, later ones are
 		// skipped.
-		base("connections", nftables.ChainHookPrerouting, beside(nftables.ChainPriorityConntrack, 1), nftables.ChainTypeNAT,
+		base("connections", nftables.ChainHookPrerouting, priorityOffset(nftables.ChainPriorityConntrack, 1), nftables.ChainTypeNAT,
 			static("connections that a container opens", isEthernet, sender(etherSource, nil), inMap(setAccounts), storePriority(), goTo(chainLimit))))
 }
 

@@ -60,9 +60,9 @@ const (
 )
 
 const (
-	// mostGrants is the maximum size of a grant set, for all containers together. The caller limits each container's
+	// maxGrants is the maximum size of a grant set, for all containers together. The caller limits each container's
 	// share.
-	mostGrants = 1 << 22
+	maxGrants = 1 << 22
 	// retireTime is how long a removed policy stays in setRetired: longer than any packet takes from its bridge port to
 	// the last hook.
 	retireTime = time.Minute
@@ -103,19 +103,19 @@ func egressShapes() []setShape {
 		{name: setConfined, key: types(name), data: types(policy)},
 		{name: setPlaced, key: types(nftables.TypeMark, name)},
 		{name: setPlaces, key: types(nftables.TypeMark, name), data: types(policy)},
-		{name: setHearing, key: types(name), learned: mostAsked},
+		{name: setHearing, key: types(name), learned: maxFlows},
 	}
 	for _, f := range families() {
 		address := f.addressType()
 		out = append(out,
 			setShape{name: setResolvers + f.suffix, key: types(name, address, address)},
-			setShape{name: setGranted + f.suffix, key: types(name, address, proto, port), learned: mostGrants},
-			setShape{name: setPinged + f.suffix, key: types(name, address, proto), learned: mostGrants},
-			setShape{name: setOpened + f.suffix, key: types(name, address), learned: mostGrants},
-			setShape{name: setAnswered + f.suffix, key: types(name, address), learned: mostGrants},
-			setShape{name: setUsed + f.suffix, key: types(name, address), learned: mostGrants},
-			setShape{name: setHeard + f.suffix, key: types(name, address, proto, port, port), learned: mostAsked},
-			setShape{name: setHeardBare + f.suffix, key: types(name, address, proto), learned: mostAsked})
+			setShape{name: setGranted + f.suffix, key: types(name, address, proto, port), learned: maxGrants},
+			setShape{name: setPinged + f.suffix, key: types(name, address, proto), learned: maxGrants},
+			setShape{name: setOpened + f.suffix, key: types(name, address), learned: maxGrants},
+			setShape{name: setAnswered + f.suffix, key: types(name, address), learned: maxGrants},
+			setShape{name: setUsed + f.suffix, key: types(name, address), learned: maxGrants},
+			setShape{name: setHeard + f.suffix, key: types(name, address, proto, port, port), learned: maxFlows},
+			setShape{name: setHeardBare + f.suffix, key: types(name, address, proto), learned: maxFlows})
 		for _, protocol := range reachProtocols() {
 			key := types(policy, address)
 			if hasPorts(protocol) {
@@ -135,17 +135,17 @@ func (o Options) egressFrames() layout {
 		table: &nftables.Table{Name: o.Table + egressSuffix, Family: nftables.TableFamilyBridge}, only: netstate.Intent.IsEgress, shapes: egressShapes(),
 		chains: []chain{
 			allows(), places(), byName(), granted(), allowed(), reports(), sends(), replies(), tagged("", forwardedReports()...), hearsPorts(), hears(),
-			base("prerouting", nftables.ChainHookPrerouting, beside(bridgeFilter(), 2), nftables.ChainTypeFilter,
+			base("prerouting", nftables.ChainHookPrerouting, priorityOffset(bridgeFilter(), 2), nftables.ChainTypeFilter,
 				static("tag what a container with egress policies sends", tag(), goTo(chainSends))),
 			// Run before the receiver's inbound policies, which also use the packet priority.
-			base("forward", nftables.ChainHookForward, beside(bridgeFilter(), -1), nftables.ChainTypeFilter,
+			base("forward", nftables.ChainHookForward, priorityOffset(bridgeFilter(), -1), nftables.ChainTypeFilter,
 				static("what conntrack has not judged", hasPriority(), goTo(chainTagged))),
 			// Run after all policy chains, so that only accepted frames are recorded.
-			base("delivered", nftables.ChainHookForward, beside(bridgeFilter(), 1), nftables.ChainTypeFilter,
+			base("delivered", nftables.ChainHookForward, priorityOffset(bridgeFilter(), 1), nftables.ChainTypeFilter,
 				static("who sends to containers with egress policies?", policyAt(expr.MetaKeyOIFNAME, 0), inSet(setPlaced), goTo(chainHears))),
 		},
 	}
-	o.addDenied(&l, "", toMany())
+	o.addDenied(&l, "", isMulticast())
 	return l
 }
 
@@ -163,7 +163,7 @@ func (o Options) egressPackets() layout {
 			}},
 			tagged(routedSuffix,
 				static("a name opens no address of the host", priorityIs(namePriority), toHost(), goTo(chainReplies))),
-			base("prerouting", nftables.ChainHookPrerouting, beside(nftables.ChainPriorityConntrack, 1), nftables.ChainTypeFilter,
+			base("prerouting", nftables.ChainHookPrerouting, priorityOffset(nftables.ChainPriorityConntrack, 1), nftables.ChainTypeFilter,
 				static("most tagged packets: those of open connections", hasPriority(), answers(), isTag(routedSuffix), pass()),
 				static("what no policy has allowed", hasPriority(), goTo(chainTagged)),
 				static("link-local frames, which pass no bridge", toLink, meta(expr.MetaKeyIIFNAME, register1), inSet(setConfined+routedSuffix), drop())),
@@ -178,7 +178,7 @@ func (o Options) egressPackets() layout {
 func (o Options) addDenied(l *layout, suffix string, quiet match) {
 	policy := types(nftables.TypeClassID)
 	l.shapes = append(l.shapes, setShape{name: setTags + suffix, key: policy}, setShape{name: setAudited + suffix, key: policy},
-		setShape{name: setRetired + suffix, key: policy, learned: mostGrants})
+		setShape{name: setRetired + suffix, key: policy, learned: maxGrants})
 	drops, audits := o.verdictLog(netstate.LogEgressDrop, expr.MetaKeyIIFNAME), o.verdictLog(netstate.LogEgressAudit, expr.MetaKeyIIFNAME)
 	drops.suffix, audits.suffix = suffix, suffix
 	const audited = "audited"

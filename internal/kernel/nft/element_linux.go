@@ -37,17 +37,17 @@ func elementsOf(i netstate.Intent) ([]element, error) {
 	e, err := elementOf(i)
 	switch {
 	case i.Kind == netstate.Bound, i.Kind == netstate.Encrypting:
-		return []element{e, leading(setLinks, e.item.Key, expr.VerdictDrop, "")}, err
+		return []element{e, verdictElement(setLinks, e.item.Key, expr.VerdictDrop, "")}, err
 	case i.Kind == netstate.Guard:
-		return []element{e, leading(setLinks, e.item.Key, expr.VerdictJump, chainSpoofed)}, err
+		return []element{e, verdictElement(setLinks, e.item.Key, expr.VerdictJump, chainSpoofed)}, err
 	case i.Kind == netstate.Sender && i.Is6():
 		return []element{e, {set: setTarget, item: e.item}}, err
 	}
 	return []element{e}, err
 }
 
-// leading returns an element of a verdict map.
-func leading(set string, key []byte, verdict expr.VerdictKind, chain string) element {
+// verdictElement returns an element of a verdict map.
+func verdictElement(set string, key []byte, verdict expr.VerdictKind, chain string) element {
 	return element{set: set, item: nftables.SetElement{Key: key, VerdictData: &expr.Verdict{Kind: verdict, Chain: chain}}}
 }
 
@@ -59,13 +59,13 @@ func elementOf(i netstate.Intent) (element, error) {
 	e := element{}
 	switch i.Kind {
 	case netstate.Inbound:
-		e = leading(setInbound+suffix, linkName(i.Link), expr.VerdictGoto, policyChain(i.Policy))
+		e = verdictElement(setInbound+suffix, linkName(i.Link), expr.VerdictGoto, policyChain(i.Policy))
 	case netstate.Confine:
 		e.set, e.item.Key = setConfine+suffix, linkName(i.Link)
 	case netstate.Allow:
-		e = leading(setPairs, join(linkName(i.From), linkName(i.Link)), expr.VerdictAccept, "")
+		e = verdictElement(setPairs, join(linkName(i.From), linkName(i.Link)), expr.VerdictAccept, "")
 	case netstate.Separate:
-		e = leading(setPairs, join(linkName(i.Link), linkName(i.Link)), expr.VerdictDrop, "")
+		e = verdictElement(setPairs, join(linkName(i.Link), linkName(i.Link)), expr.VerdictDrop, "")
 	case netstate.Relay:
 		e.set, e.item.Key = setRelay, join(linkName(i.Link), linkName(i.Link))
 	case netstate.Loopback:

@@ -11,12 +11,12 @@ import (
 // elements holds a set's elements, by key.
 type elements map[string]nftables.SetElement
 
-// elementsAtOnce is the number of elements per netlink message, whose attributes are limited to 64 KiB.
-const elementsAtOnce = 500
+// elementsPerChunk is the number of elements per netlink message, whose attributes are limited to 64 KiB.
+const elementsPerChunk = 500
 
 // batchElements is the number of element changes per transaction. The whole batch must fit into a socket buffer of a
 // few megabytes.
-const batchElements = 32 * elementsAtOnce
+const batchElements = 32 * elementsPerChunk
 
 // replace queues the changes that turn a set's elements from before into after, flushing after every batchElements. The
 // caller must flush the rest, so that small changes to several sets are atomic.
@@ -40,7 +40,7 @@ func replace(conn *nftables.Conn, set *nftables.Set, before, after elements) err
 		slices.SortStableFunc(order, func(a, b string) int { return len(before[b].Key) - len(before[a].Key) })
 	}
 	queued := 0
-	for keys := range slices.Chunk(order, elementsAtOnce) {
+	for keys := range slices.Chunk(order, elementsPerChunk) {
 		if old := before.some(keys); len(old) > 0 {
 			if err := conn.SetDeleteElements(set, old); err != nil {
 				return err

@@ -43,7 +43,7 @@ type Filter struct {
 	remnant bool
 	// broken has the names of the tables that the next batch must create, as the main one after a change of the back end.
 	broken map[string]bool
-	// changed, if not nil, records the intents that are added or removed during observeBeside.
+	// changed, if not nil, records the intents that are added or removed during observeUnlocked.
 	changed map[entry]bool
 	traces  traces
 	hooks   hooks
@@ -109,13 +109,13 @@ func (f *Filter) Apply(ctx context.Context, changes netstate.Changes) error {
 
 func (f *Filter) apply(ctx context.Context, changes netstate.Changes) error {
 	if f.options.Brief && f.present == nil {
-		err := f.attemptUnseen(changes)
+		err := f.attemptWithoutRead(changes)
 		adds := slices.ContainsFunc(changes, func(c netstate.Change) bool { return c.Verb == netstate.Add })
 		switch {
 		case adds && errors.Is(err, unix.ENOENT):
 			// Do not create the table here: it would hold only these changes, and lack all earlier intents.
 			return cnm.E("nftables", cnm.NotFound, fmt.Errorf("table %q: is not as it was made; repair it", f.options.Table))
-		case err == nil || !mayPass(err) && !errors.Is(err, unix.EMSGSIZE):
+		case err == nil || !retryable(err) && !errors.Is(err, unix.EMSGSIZE):
 			return errno.Wrap("nftables", err)
 		}
 	}
@@ -129,7 +129,7 @@ func (f *Filter) apply(ctx context.Context, changes netstate.Changes) error {
 				return err
 			}
 		}
-		if err = f.attempt(changes); err == nil || !mayPass(err) {
+		if err = f.attempt(changes); err == nil || !retryable(err) {
 			break
 		}
 		// The cached state may be stale, so read the tables again.
@@ -138,8 +138,8 @@ func (f *Filter) apply(ctx context.Context, changes netstate.Changes) error {
 	return errno.Wrap("nftables", err)
 }
 
-// mayPass reports whether a failed batch may succeed if it is rebuilt from the tables' current contents.
-func mayPass(err error) bool {
+// retryable reports whether a failed batch may succeed if it is rebuilt from the tables' current contents.
+func retryable(err error) bool {
 	for _, number := range []unix.Errno{unix.ENOENT, unix.EEXIST, unix.EBUSY, unix.EINTR, unix.EAGAIN, unix.ENOBUFS} {
 		if errors.Is(err, number) {
 			return true
@@ -148,9 +148,9 @@ func mayPass(err error) bool {
 	return false
 }
 
-// attemptUnseen applies changes without first reading the tables, which is the slowest step and grows with their size.
+// attemptWithoutRead applies changes without first reading the tables, which is the slowest step and grows with their size.
 // The kernel rejects the batch if a table, or an element to be deleted, is missing.
-func (f *Filter) attemptUnseen(changes netstate.Changes) error {
+func (f *Filter) attemptWithoutRead(changes netstate.Changes) error {
 	var gone, come []entry
 	for _, c := range changes {
 		e := entry{c.Owner, c.Object.(netstate.Intent)}

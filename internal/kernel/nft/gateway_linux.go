@@ -36,7 +36,7 @@ func Gateway(want netstate.Gateway) (closeSocket func() error, err error) {
 func gatewayLayout(want netstate.Gateway) layout {
 	by := func(link expr.MetaKey) match { return all(meta(link, register1), equals(linkName(want.Link)...)) }
 	fromClient, v4 := by(expr.MetaKeyIIFNAME), families()[0]
-	queries := base("dns", nftables.ChainHookPrerouting, beside(nftables.ChainPriorityNATDest, -1), nftables.ChainTypeNAT)
+	queries := base("dns", nftables.ChainHookPrerouting, priorityOffset(nftables.ChainPriorityNATDest, -1), nftables.ChainTypeNAT)
 	for protocol, server := range map[netstate.Protocol]netip.AddrPort{netstate.UDP: want.DNSOverUDP, netstate.TCP: want.DNSOverTCP} {
 		if !server.IsValid() {
 			continue

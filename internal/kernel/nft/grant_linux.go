@@ -22,17 +22,17 @@ import (
 // setUsed. A packet must match both. Packets refresh only setUsed, so one that races with a revocation cannot bring the
 // grant back.
 
-// portsAtOnce limits the size of a batch of grants, and so how long it blocks other changes.
-const portsAtOnce = 1024
+// portsPerBatch limits the size of a batch of grants, and so how long it blocks other changes.
+const portsPerBatch = 1024
 
 // Grant adds, renews or revokes grants. It uses the filter's own socket, so Watch does not report these changes.
 func (f *Filter) Grant(grants []netstate.Grant) error { return inBatches(grants, f.grant) }
 
-// inBatches calls send with about portsAtOnce ports at a time. It does not split a grant.
+// inBatches calls send with about portsPerBatch ports at a time. It does not split a grant.
 func inBatches(grants []netstate.Grant, send func([]netstate.Grant) error) error {
 	for len(grants) > 0 {
 		count := 0
-		for size := 0; count < len(grants) && size < portsAtOnce; count++ {
+		for size := 0; count < len(grants) && size < portsPerBatch; count++ {
 			size += 1 + len(grants[count].Open) + len(grants[count].Close)
 		}
 		if err := send(grants[:count]); err != nil {
@@ -128,15 +128,15 @@ func (f family) grantKey(address []byte, p netstate.GrantPort) (set string, key 
 // Granted returns all grants with their remaining lifetimes. A grant that has expired but has not been revoked has a
 // lifetime of zero.
 func (f *Filter) Granted() ([]netstate.Grant, error) {
-	return f.readApart(setGranted, setPinged, setOpened, setAnswered, setUsed)
+	return f.readOnNewSocket(setGranted, setPinged, setOpened, setAnswered, setUsed)
 }
 
 // GrantsInUse returns the granted addresses that packets were sent to within the last netstate.GrantIdleTime. Each
 // one's Life is the remainder of that time.
-func (f *Filter) GrantsInUse() ([]netstate.Grant, error) { return f.readApart(setUsed) }
+func (f *Filter) GrantsInUse() ([]netstate.Grant, error) { return f.readOnNewSocket(setUsed) }
 
-// readApart reads grants over a separate socket, so that it does not block changes.
-func (f *Filter) readApart(sets ...string) (out []netstate.Grant, err error) {
+// readOnNewSocket reads grants over a separate socket, so that it does not block changes.
+func (f *Filter) readOnNewSocket(sets ...string) (out []netstate.Grant, err error) {
 	reader, err := dial(f.options)
 	if err != nil {
 		return nil, err

@@ -150,14 +150,14 @@ func relayed() []rule {
 	v4 := expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: 8, Len: 2, CsumType: expr.CsumTypeInet, CsumOffset: 10}
 	v6 := expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: 7, Len: 1}
 	return []rule{
-		static("relay IPv4 once for a container that has moved, with a lower TTL", toOne(), etherType(unix.ETH_P_IP), cutShort(v4), accept()),
-		static("relay IPv6 once for a container that has moved, with a lower hop limit", toOne(), etherType(unix.ETH_P_IPV6), cutShort(v6), accept()),
+		static("relay IPv4 once for a container that has moved, with a lower TTL", isUnicast(), etherType(unix.ETH_P_IP), lowerTTL(v4), accept()),
+		static("relay IPv6 once for a container that has moved, with a lower hop limit", isUnicast(), etherType(unix.ETH_P_IPV6), lowerTTL(v6), accept()),
 		static("drop frames that were relayed before, and all others", drop()),
 	}
 }
 
-// toOne matches unicast frames (IEEE 802.3 section 3.2.3).
-func toOne() match {
+// isUnicast matches unicast frames (IEEE 802.3 section 3.2.3).
+func isUnicast() match {
 	const group = 1
 	return append(match{
 		&expr.Payload{Base: expr.PayloadBaseLLHeader, Offset: 0, Len: 1, DestRegister: register1},
@@ -165,9 +165,9 @@ func toOne() match {
 	}, equals(0)...)
 }
 
-// cutShort matches packets whose TTL exceeds relayedHops, and lowers it to that. The TTL is the first byte of field,
+// lowerTTL matches packets whose TTL exceeds relayedHops, and lowers it to that. The TTL is the first byte of field,
 // which is one or two bytes long.
-func cutShort(field expr.Payload) match {
+func lowerTTL(field expr.Payload) match {
 	load := func(bytes uint32) expr.Any {
 		return &expr.Payload{Base: field.Base, Offset: field.Offset, Len: bytes, DestRegister: register1}
 	}

@@ -26,12 +26,12 @@ func (o Options) holding(bridge string) (frames, packets layout) {
 	frames = layout{
 		table:  &nftables.Table{Name: o.Table + holdSuffix, Family: nftables.TableFamilyBridge},
 		shapes: []setShape{{name: setKnown, key: types(nftables.TypeIFName)}},
-		chains: []chain{base("prerouting", nftables.ChainHookPrerouting, beside(bridgeFilter(), 3), nftables.ChainTypeFilter,
+		chains: []chain{base("prerouting", nftables.ChainHookPrerouting, priorityOffset(bridgeFilter(), 3), nftables.ChainTypeFilter,
 			static("ports whose containers are known", meta(expr.MetaKeyIIFNAME, register1), inSet(setKnown), priority(0), setPriority(knownPriority)))},
 	}
 	packets = layout{
 		table: &nftables.Table{Name: o.Table + holdSuffix, Family: tableFamily},
-		chains: []chain{base("prerouting", nftables.ChainHookPrerouting, beside(nftables.ChainPriorityConntrack, -1), nftables.ChainTypeFilter,
+		chains: []chain{base("prerouting", nftables.ChainHookPrerouting, priorityOffset(nftables.ChainPriorityConntrack, -1), nftables.ChainTypeFilter,
 			static("from a known port", priority(knownPriority), pass()),
 			static("from a container that may have egress policies", meta(expr.MetaKeyIIFNAME, register1), equals(linkName(bridge)...), priority(0), drop()))},
 	}

@@ -150,7 +150,7 @@ func (f *Filter) SetSourceRouting(bySource bool) (err error) {
 		f.routing = routingBySource
 	}
 	if f.present != nil {
-		if err = f.routeReplies(); !mayPass(err) {
+		if err = f.routeReplies(); !retryable(err) {
 			return errno.Wrap("nftables: route replies", err)
 		}
 	}

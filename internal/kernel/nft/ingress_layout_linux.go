@@ -85,7 +85,7 @@ func (l ingressLayout) noting(hosts []netstate.IngressHost) []chain {
 func (l ingressLayout) came() chain {
 	return chain{name: chainCame, rules: append(l.sparingTooBig(),
 		static("mark the connection with the host that forwarded it", isOriginal(), sourceMAC(), verdictMap(setFrom)),
-		static("use that host's address as the source, for the reverse path check", sourceMAC(), inMap(setFromAs), l.lend(l.source), leave()),
+		static("use that host's address as the source, for the reverse path check", sourceMAC(), inMap(setFromAs), l.writeAddress(l.source), leave()),
 		static("drop packets from unknown hosts", drop()),
 	)}
 }
@@ -124,8 +124,8 @@ func (l ingressLayout) returning() chain {
 			return match{&expr.Payload{Base: expr.PayloadBaseTransportHeader, Offset: icmpHeader + offset, Len: l.bytes, DestRegister: register1}}
 		}
 		rules = append(rules,
-			static("the same zone for Packet Too Big about their replies", icmp6(icmp6TooBig), quoted(l.destination), l.lend(l.destination), toHost(), setOriginalZone(returningZone)),
-			static("restore the destination of Packet Too Big", icmp6(icmp6TooBig), quoted(l.source), l.lend(l.destination)))
+			static("the same zone for Packet Too Big about their replies", icmp6(icmp6TooBig), quoted(l.destination), l.writeAddress(l.destination), toHost(), setOriginalZone(returningZone)),
+			static("restore the destination of Packet Too Big", icmp6(icmp6TooBig), quoted(l.source), l.writeAddress(l.destination)))
 	}
 	return base(chainReturning, nftables.ChainHookPrerouting, nftables.ChainPriorityRaw, nftables.ChainTypeFilter, rules...)
 }
@@ -153,11 +153,11 @@ func (l ingressLayout) take() chain {
 // packet.
 func (l ingressLayout) deciding() []chain {
 	return []chain{
-		base(chainDecideIn, nftables.ChainHookPrerouting, beside(nftables.ChainPriorityNATDest, -1), nftables.ChainTypeNAT,
+		base(chainDecideIn, nftables.ChainHookPrerouting, priorityOffset(nftables.ChainPriorityNATDest, -1), nftables.ChainTypeNAT,
 			static("DNAT for connections that another host forwards here", l.over(expr.MetaKeyIIFNAME), jump(chainBack)),
 			static("drop them if there is no local backend", l.over(expr.MetaKeyIIFNAME), drop()),
 			static("look up published services for other incoming connections", goTo(chainDecide))),
-		base("decide-out", nftables.ChainHookOutput, beside(nftables.ChainPriorityNATDest, -1), nftables.ChainTypeNAT,
+		base("decide-out", nftables.ChainHookOutput, priorityOffset(nftables.ChainPriorityNATDest, -1), nftables.ChainTypeNAT,
 			static("leave loopback connections to the userland proxy", l.toLoopback(), accept()),
 			static("ports published on the loopback, which the proxy connects to", transport(), destinationPort(behindOne), inSet(setHostOnly), goTo(chainTake)),
 			static("the same for ranges", trackedPort(), inSet(setRangeHostOnly), goTo(chainTake)),
@@ -171,16 +171,16 @@ func (l ingressLayout) routing() []chain {
 	to := static("route to the host that the connection mark names",
 		// The nft program loads a mask in a statement only on the first field.
 		match{&expr.Ct{Key: expr.CtKeyMARK, Register: register1}, and(register1, l.mark.mask), &expr.Ct{Key: expr.CtKeyDIRECTION, Register: behindOne}},
-		inMap(setTo), l.lend(l.destination), accept())
+		inMap(setTo), l.writeAddress(l.destination), accept())
 	return []chain{
 		{name: in, rules: []rule{to,
 			static("reply directly once the client's packets arrive here without a tunnel", l.mark.is(0, l.mark.value(1)), isOriginal(), l.mark.set(hereUnits))}},
 		{name: out, rules: []rule{
 			static("encapsulated packets keep the client's socket, which the guard table would drop", setPriority(netstate.TunnelPriority)), to}},
-		base("route-in", nftables.ChainHookPrerouting, beside(nftables.ChainPriorityNATDest, 1), nftables.ChainTypeFilter,
+		base("route-in", nftables.ChainHookPrerouting, priorityOffset(nftables.ChainPriorityNATDest, 1), nftables.ChainTypeFilter,
 			static("packets that another host forwards here", l.over(expr.MetaKeyIIFNAME), goTo(chainCame)),
 			static("connections to published services", l.marked(), goTo(in))),
-		base("route-out", nftables.ChainHookOutput, beside(nftables.ChainPriorityNATDest, 1), nftables.ChainTypeRoute,
+		base("route-out", nftables.ChainHookOutput, priorityOffset(nftables.ChainPriorityNATDest, 1), nftables.ChainTypeRoute,
 			static("connections to published services", l.marked(), goTo(out))),
 	}
 }
@@ -208,14 +208,14 @@ func (l ingressLayout) restoring(mtu int) []chain {
 				// 9293 section 3.2).
 				&expr.Exthdr{Op: expr.ExthdrOpTcpopt, Type: 2, Offset: 2, Len: 2, SourceRegister: register1},
 			}),
-			static("restore the destination that the client used", isOriginal(), l.originalDestination(), l.lend(l.destination), accept()),
-			static("restore the client as the destination of replies", l.originalSource(), l.lend(l.destination)),
+			static("restore the destination that the client used", isOriginal(), l.originalDestination(), l.writeAddress(l.destination), accept()),
+			static("restore the client as the destination of replies", l.originalSource(), l.writeAddress(l.destination)),
 		}},
 		base("forward", nftables.ChainHookForward, nftables.ChainPriorityRaw, nftables.ChainTypeFilter,
 			static("connections to published services", l.marked(), goTo(forward))),
 		base("input", nftables.ChainHookInput, nftables.ChainPriorityRaw, nftables.ChainTypeFilter,
 			static(fromTunnel, l.marked(), l.over(expr.MetaKeyIIFNAME), goTo(chainTrue))),
-		base("leave", nftables.ChainHookPostrouting, beside(nftables.ChainPriorityNATSource, 1), nftables.ChainTypeFilter,
+		base("leave", nftables.ChainHookPostrouting, priorityOffset(nftables.ChainPriorityNATSource, 1), nftables.ChainTypeFilter,
 			static("connections to published services", l.marked(), goTo(leaving))),
 	}
 }
@@ -223,14 +223,14 @@ func (l ingressLayout) restoring(mtu int) []chain {
 // trueSource returns the chain that restores the real source address of packets from tunnels.
 func (l ingressLayout) trueSource() chain {
 	return chain{name: chainTrue, rules: append(l.sparingTooBig(),
-		static("restore the client as the source", isOriginal(), l.originalSource(), l.lend(l.source), leave()),
-		static("restore the published address as the source of replies", l.originalDestination(), l.lend(l.source)),
+		static("restore the client as the source", isOriginal(), l.originalSource(), l.writeAddress(l.source), leave()),
+		static("restore the published address as the source of replies", l.originalDestination(), l.writeAddress(l.source)),
 	)}
 }
 
-// lend writes a temporary address into the packet, or restores the real one. It leaves the transport checksum alone,
+// writeAddress writes a temporary address into the packet, or restores the real one. It leaves the transport checksum alone,
 // which is correct again after the restore and is not checked before.
-func (f family) lend(offset uint32) match {
+func (f family) writeAddress(offset uint32) match {
 	write := &expr.Payload{OperationType: expr.PayloadWrite, Base: expr.PayloadBaseNetworkHeader, Offset: offset, Len: f.bytes, SourceRegister: register1}
 	if f.suffix == ipv4 { // the kernel verifies the IPv4 header checksum if the packet came through br_netfilter
 		write.CsumType, write.CsumOffset = expr.CsumTypeInet, 10

@@ -30,7 +30,7 @@ type baseChain struct {
 // payload writes.
 func (i Intercept) layouts() [][]baseChain {
 	filter, output, ports := nftables.ChainTypeFilter, nftables.ChainHookOutput, i.chain()
-	translate := baseChain{"translate-" + ports, nftables.ChainTypeNAT, output, beside(nftables.ChainPriorityNATDest, -10), i.translation()}
+	translate := baseChain{"translate-" + ports, nftables.ChainTypeNAT, output, priorityOffset(nftables.ChainPriorityNATDest, -10), i.translation()}
 	if i.Mode == netstate.RedirectExclusive {
 		guard := baseChain{"guard-" + ports, filter, nftables.ChainHookInput, nftables.ChainPriorityFilter, i.guard()}
 		return [][]baseChain{{{ports, filter, output, nftables.ChainPriorityRaw, i.rules()}, guard}, {translate, guard}}

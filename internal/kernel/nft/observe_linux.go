@@ -16,7 +16,7 @@ import (
 // Observe returns the intents that are in force, one part for each owner. If a table lacks
 // chains or rules, its intents are left out, so that it is re-created. The other tables stay in force.
 func (f *Filter) Observe(ctx context.Context) ([]netstate.Part, error) {
-	if parts, ok := f.observeBeside(); ok {
+	if parts, ok := f.observeUnlocked(); ok {
 		return parts, nil
 	}
 	f.mu.Lock()
@@ -27,10 +27,10 @@ func (f *Filter) Observe(ctx context.Context) ([]netstate.Part, error) {
 	return f.parts(), nil
 }
 
-// observeBeside reads the tables without holding f.mu, because for a thousand containers that takes 50 ms and would
+// observeUnlocked reads the tables without holding f.mu, because for a thousand containers that takes 50 ms and would
 // block changes. It returns false unless the tables match the cached state, apart from this Filter's concurrent
 // changes.
-func (f *Filter) observeBeside() ([]netstate.Part, bool) {
+func (f *Filter) observeUnlocked() ([]netstate.Part, bool) {
 	f.observing.Lock()
 	defer f.observing.Unlock()
 	if !f.noteChanges() {
@@ -130,7 +130,7 @@ func (f *Filter) readAll(s socket) (contents, error) {
 			// A table vanished while it was read; the next pass finds none.
 			continue
 		}
-		if !mayPass(err) {
+		if !retryable(err) {
 			break
 		}
 	}

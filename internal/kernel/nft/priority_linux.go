@@ -12,7 +12,7 @@ func bridgeFirst() *nftables.ChainPriority { return nftables.ChainPriorityRef(-3
 // bridgeFilter is NF_BR_PRI_FILTER_BRIDGED: after the source checks, and before br_netfilter.
 func bridgeFilter() *nftables.ChainPriority { return nftables.ChainPriorityRef(-200) }
 
-// beside returns priority plus the offset by.
-func beside(priority *nftables.ChainPriority, by int32) *nftables.ChainPriority {
+// priorityOffset returns priority plus the offset by.
+func priorityOffset(priority *nftables.ChainPriority, by int32) *nftables.ChainPriority {
 	return nftables.ChainPriorityRef(*priority + nftables.ChainPriority(by))
 }

@@ -44,11 +44,11 @@ const (
 	// answerTime is how long replies are accepted after the container's last packet. It is twice conntrack's timeout
 	// for unreplied UDP (nf_conntrack_udp_timeout).
 	answerTime = time.Minute
-	// mostAsked is the maximum number of remembered flows per IP family, for all ports together. Each takes about 150
+	// maxFlows is the maximum number of remembered flows per IP family, for all ports together. Each takes about 150
 	// bytes.
-	mostAsked = 1 << 19
+	maxFlows = 1 << 19
 	// The rate per second and the burst of new flows from one port. They limit one port to about an eighth of
-	// mostAsked.
+	// maxFlows.
 	askedEach, askedAtOnce = 1000, 1000
 )
 
@@ -79,7 +79,7 @@ func (o Options) restrictions() layout {
 			{name: setRestricted, key: types(nftables.TypeMark, name)},
 			{name: setPolicies, key: types(nftables.TypeMark, name), data: number},
 			{name: setAllowICMP, key: number}, {name: setAllowAll, key: number},
-			{name: setAsking, key: types(name), learned: mostAsked},
+			{name: setAsking, key: types(name), learned: maxFlows},
 		},
 	}
 	for _, protocol := range []netstate.Protocol{netstate.TCP, netstate.UDP, netstate.SCTP} {
@@ -93,8 +93,8 @@ func (o Options) restrictions() layout {
 		l.shapes = append(l.shapes,
 			setShape{name: setNeighbour + f.suffix, key: append(number[:1:1], address)},
 			setShape{name: setPermitted + f.suffix, key: append(number[:1:1], address), interval: true},
-			setShape{name: setAsked + f.suffix, key: types(name, address, nftables.TypeInetProto, nftables.TypeInetService, nftables.TypeInetService), learned: mostAsked},
-			setShape{name: setAskedBare + f.suffix, key: types(name, address, nftables.TypeInetProto), learned: mostAsked})
+			setShape{name: setAsked + f.suffix, key: types(name, address, nftables.TypeInetProto, nftables.TypeInetService, nftables.TypeInetService), learned: maxFlows},
+			setShape{name: setAskedBare + f.suffix, key: types(name, address, nftables.TypeInetProto), learned: maxFlows})
 	}
 	restricted := func(link expr.MetaKey) match { return all(policyAt(link, 0), inSet(setRestricted)) }
 	arrives := func(name, judge string) chain {
@@ -103,7 +103,7 @@ func (o Options) restrictions() layout {
 	drops := o.verdictLog(netstate.LogInboundDrop, expr.MetaKeyOIFNAME)
 	l.chains = []chain{
 		denied(drops), asksPorts(), asks(), answersToPort(), permittedPorts(), permitted(), forwarded(), arrives(chainArrives, chainForwarded), arrives(chainRouted, chainPermitted),
-		base("prerouting", nftables.ChainHookPrerouting, beside(bridgeFilter(), 1), nftables.ChainTypeFilter,
+		base("prerouting", nftables.ChainHookPrerouting, priorityOffset(bridgeFilter(), 1), nftables.ChainTypeFilter,
 			static("record non-TCP flows from containers with policies, to accept their replies", noTCP(), restricted(expr.MetaKeyIIFNAME), jump(chainAsks))),
 		base("forward", nftables.ChainHookForward, bridgeFilter(), nftables.ChainTypeFilter,
 			static("check bridged traffic to containers with policies", restricted(expr.MetaKeyOIFNAME), goTo(chainArrives))),
@@ -205,7 +205,7 @@ func permitted() chain { return judge(chainPermitted, setPermitted, goTo(chainDe
 // denied returns the chain that drops a packet. It counts the drop for each of the port's policies, since none of them
 // allowed it.
 func denied(drops verdictLog) chain {
-	c := chain{name: chainDenied, rules: []rule{static("drop broadcasts and multicasts without logging", toMany(), drop())}}
+	c := chain{name: chainDenied, rules: []rule{static("drop broadcasts and multicasts without logging", isMulticast(), drop())}}
 	for place := range netstate.MostPolicies {
 		c.rules = append(c.rules, static("count the drop for the port's next policy", choose(place).expressions, drops.count()))
 	}
@@ -213,9 +213,9 @@ func denied(drops verdictLog) chain {
 	return c
 }
 
-// toMany matches broadcast and multicast frames.
-func toMany() match {
-	out := toOne()
+// isMulticast matches broadcast and multicast frames.
+func isMulticast() match {
+	out := isUnicast()
 	out[len(out)-1].(*expr.Cmp).Op = expr.CmpOpNeq
 	return out
 }

@@ -35,12 +35,12 @@ const (
 )
 
 const (
-	// connectionsEach is the rate per second, and the burst, of connections logged for one port and direction.
-	connectionsEach = 20000
+	// traceLogRate is the rate per second, and the burst, of connections logged for one port and direction.
+	traceLogRate = 20000
 	// knownTime is how long an idle flow is remembered (nf_conntrack_udp_timeout).
 	knownTime = 30 * time.Second
-	// mostKnown is the maximum number of remembered flows per IP family. Each takes about 150 bytes.
-	mostKnown = 1 << 17
+	// maxTracedFlows is the maximum number of remembered flows per IP family. Each takes about 150 bytes.
+	maxTracedFlows = 1 << 17
 	// tracePriority runs after all filter chains and br_netfilter.
 	tracePriority   = 250
 	icmpEchoRequest = 8
@@ -68,11 +68,11 @@ func (o Options) tracing() layout {
 	}}
 	for suffix, address := range map[string]nftables.SetDatatype{ipv4: nftables.TypeIPAddr, ipv6: nftables.TypeIP6Addr} {
 		key := types(nftables.TypeIFName, address, nftables.TypeInetProto, nftables.TypeInetService, nftables.TypeInetService)
-		l.shapes = append(l.shapes, setShape{name: setLogged + suffix, key: key, learned: mostKnown})
+		l.shapes = append(l.shapes, setShape{name: setLogged + suffix, key: key, learned: maxTracedFlows})
 	}
 	sent, received := o.verdictLog(netstate.LogSent, expr.MetaKeyIIFNAME), o.verdictLog(netstate.LogReceived, expr.MetaKeyOIFNAME)
 	other := o.verdictLog(netstate.LogOther, sent.link)
-	sent.rate, received.rate, other.rate = connectionsEach, connectionsEach, connectionsEach
+	sent.rate, received.rate, other.rate = traceLogRate, traceLogRate, traceLogRate
 	outbound := func(f family) match {
 		return f.conversation(sent.link, f.destination, offsetDestinationPort, offsetSourcePort)
 	}
@@ -109,7 +109,7 @@ func firstPackets(v verdictLog, flow func(family) match) []chain {
 	return []chain{datagrams, {name: string(v.reason), rules: []rule{
 		static("TCP, but for the first segment", is(netstate.TCP), masked(tcpFlags, tcpSyn|tcpAck),
 			match{&expr.Cmp{Op: expr.CmpOpNeq, Register: register1, Data: []byte{tcpSyn}}}, accept()),
-		static("broadcasts and multicasts", toMany(), accept()),
+		static("broadcasts and multicasts", isMulticast(), accept()),
 		static("the first segment", is(netstate.TCP), v.log()),
 		static("once is enough, also between two recorded containers", is(netstate.TCP), accept()),
 		static("UDP", is(netstate.UDP), goTo(datagrams.name)),

@@ -46,11 +46,11 @@ func (t Transit) layout() layout {
 		table:  table,
 		shapes: []setShape{{name: setTransitLinks, key: types(nftables.TypeIFName)}, {name: setTransitOpen, key: types(nftables.TypeIFName)}},
 		chains: []chain{
-			base(chainTransit, nftables.ChainHookForward, beside(nftables.ChainPriorityFilter, last), nftables.ChainTypeFilter,
+			base(chainTransit, nftables.ChainHookForward, priorityOffset(nftables.ChainPriorityFilter, last), nftables.ChainTypeFilter,
 				static("skip translated connections", bits(expr.CtKeySTATUS, statusSNAT|statusDNAT), accept()),
 				static("flag traffic that involves no container network",
 					in, notInSet(setTransitLinks), out, notInSet(setTransitLinks), in, notInSet(setTransitOpen), setMark(transitMark, transitMark))),
-			base("postrouting", nftables.ChainHookPostrouting, beside(nftables.ChainPriorityNATSource, last), nftables.ChainTypeFilter,
+			base("postrouting", nftables.ChainHookPostrouting, priorityOffset(nftables.ChainPriorityNATSource, last), nftables.ChainTypeFilter,
 				static("not flagged", mark(0, transitMark), accept()),
 				static("clear the flag", setMark(0, transitMark)),
 				static("translated by another program", bits(expr.CtKeySTATUS, statusSNAT|statusDNAT), accept()),

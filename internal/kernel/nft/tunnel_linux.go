@@ -39,7 +39,7 @@ func tunnelElements(i netstate.Intent) []element {
 	} else if i.Encrypted {
 		protection = byWireGuard
 	}
-	return []element{leading(setTunnelIn, key, expr.VerdictGoto, chainIn+protection), leading(setTunnelOut, key, expr.VerdictGoto, chainOut+protection)}
+	return []element{verdictElement(setTunnelIn, key, expr.VerdictGoto, chainIn+protection), verdictElement(setTunnelOut, key, expr.VerdictGoto, chainOut+protection)}
 }
 
 // byTunnel dispatches VXLAN datagrams of our networks to their chain, by UDP port and VNI.

@@ -27,13 +27,13 @@ const (
 )
 
 const (
-	// verdictsEach is the rate per second, and the burst, of verdicts logged for one link. The limit is per link so
+	// verdictLogRate is the rate per second, and the burst, of verdicts logged for one link. The limit is per link so
 	// that one container cannot crowd out others.
-	verdictsEach = 1000
+	verdictLogRate = 1000
 	// counterLife is how long a counter is kept after its last packet, even if its policy is gone.
 	counterLife = 7 * 24 * time.Hour
-	// mostCounters is the maximum size of each set of a verdictLog.
-	mostCounters = 1 << 14
+	// maxCounters is the maximum size of each set of a verdictLog.
+	maxCounters = 1 << 14
 	// loggedBytes is how much of each packet is logged: enough for the IP header, usual IPv6 extension headers and the
 	// ports.
 	loggedBytes = 128
@@ -60,16 +60,16 @@ type verdictLog struct {
 }
 
 func (o Options) verdictLog(reason netstate.LogReason, link expr.MetaKey) verdictLog {
-	return verdictLog{reason: reason, link: link, group: o.LogGroup(), rate: verdictsEach}
+	return verdictLog{reason: reason, link: link, group: o.LogGroup(), rate: verdictLogRate}
 }
 
 // addTo adds the sets and the chain that count and log need. The chain comes first, so that all others can jump to it.
 func (v verdictLog) addTo(l *layout) {
 	name := string(v.reason) + v.suffix
 	l.shapes = append(l.shapes,
-		setShape{name: setCounted + name, key: types(nftables.TypeClassID), learned: mostCounters},
-		setShape{name: setRate + name, key: types(nftables.TypeIFName), learned: mostCounters},
-		setShape{name: setUnlogged + name, key: types(nftables.TypeInetProto), learned: mostCounters})
+		setShape{name: setCounted + name, key: types(nftables.TypeClassID), learned: maxCounters},
+		setShape{name: setRate + name, key: types(nftables.TypeIFName), learned: maxCounters},
+		setShape{name: setUnlogged + name, key: types(nftables.TypeInetProto), learned: maxCounters})
 	tooFast := &expr.Limit{Type: expr.LimitTypePkts, Rate: uint64(v.rate), Unit: expr.LimitTimeSecond, Burst: v.rate, Over: true}
 	l.chains = append([]chain{{name: chainLog + name, rules: []rule{
 		static("over the link's rate limit, only count", meta(v.link, register1), updateSet(setRate+name, time.Minute, tooFast),

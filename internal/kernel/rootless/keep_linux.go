@@ -35,8 +35,8 @@ const (
 	lookEach = 5 * time.Second
 )
 
-// play runs this process as the keeper or the holder. It returns only on failure.
-func play(role string) error {
+// runRole runs this process as the keeper or the holder. It returns only on failure.
+func runRole(role string) error {
 	if err := os.Unsetenv(roleVariable); err != nil {
 		return err
 	}
@@ -84,7 +84,7 @@ func start(folder string) (pid int, err error) {
 	if len(said) > 0 {
 		return 0, errors.New(string(said))
 	}
-	pid, err = there(filepath.Join(folder, nameOfFile))
+	pid, err = namespacePID(filepath.Join(folder, nameOfFile))
 	if pid == 0 && err == nil {
 		err = errors.New("the process that holds the namespaces has exited")
 	}

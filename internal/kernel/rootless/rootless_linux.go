@@ -30,17 +30,17 @@ const (
 // exist.
 func Enter(args []string) error {
 	if role := os.Getenv(roleVariable); role != "" {
-		return play(role)
+		return runRole(role)
 	}
 	if os.Geteuid() == 0 {
 		return nil
 	}
 	folder := runtimeFolder()
-	if folder == "" || elsewhere(args) {
+	if folder == "" || namesDaemon(args) {
 		return nil
 	}
 	starts := len(args) > 0 && args[0] == daemonCommand && !slices.Contains(args, "--help") && !slices.Contains(args, "-h")
-	pid, err := there(filepath.Join(folder, nameOfFile))
+	pid, err := namespacePID(filepath.Join(folder, nameOfFile))
 	if err != nil || pid == 0 && !starts {
 		return err
 	}
@@ -89,8 +89,8 @@ func dataFolder() (string, error) {
 	return folder, os.MkdirAll(folder, 0o700)
 }
 
-// elsewhere reports whether the user selected a daemon explicitly, by flag or environment.
-func elsewhere(args []string) bool {
+// namesDaemon reports whether the user selected a daemon explicitly, by flag or environment.
+func namesDaemon(args []string) bool {
 	if os.Getenv(hostVariable) != "" {
 		return true
 	}
@@ -105,8 +105,8 @@ func elsewhere(args []string) bool {
 	return false
 }
 
-// there returns the PID of a process in the user's namespaces, or 0 if they do not exist.
-func there(path string) (pid int, err error) {
+// namespacePID returns the PID of a process in the user's namespaces, or 0 if they do not exist.
+func namespacePID(path string) (pid int, err error) {
 	file, err := os.Open(path)
 	if errors.Is(err, os.ErrNotExist) {
 		return 0, nil

@@ -13,7 +13,7 @@ import (
 )
 
 // abilities probes the kernel's features in a temporary namespace.
-func (t *taking) abilities(context.Context) error {
+func (t *surveyor) abilities(context.Context) error {
 	var tried []Ability
 	err := netns.Scratch(func() error {
 		for _, p := range probes() {
@@ -37,7 +37,7 @@ func (t *taking) abilities(context.Context) error {
 }
 
 // has reports whether a path exists below /proc/sys in the host's namespace, and if not, why.
-func (t *taking) has(key string) (present bool, reason string) {
+func (t *surveyor) has(key string) (present bool, reason string) {
 	err := t.host.Do(func() error {
 		// Paths below net refer to the calling thread's namespace.
 		_, err := os.Stat("/proc/sys/" + key)

@@ -43,14 +43,14 @@ func Chains(ctx context.Context, path string) ([]Chain, error) {
 		return nil, cnm.Wrap("look for chains", err)
 	}
 	defer namespace.Close() //nolint:errcheck // read only
-	t := &taking{host: namespace, report: new(Report)}
+	t := &surveyor{host: namespace, report: new(Report)}
 	if t.report.Host, err = look(ctx, namespace); err == nil { // rules may name links by their index
 		err = t.chains(ctx)
 	}
 	return t.report.Chains, cnm.Wrap("look for chains", err)
 }
 
-func (t *taking) chains(context.Context) error {
+func (t *surveyor) chains(context.Context) error {
 	// The socket is opened in the host's namespace.
 	conn, err := nftables.New(nftables.WithNetNSFd(t.host.FD()))
 	if err != nil {
@@ -145,7 +145,7 @@ func countRules(rules []nftrules.Rule) int {
 }
 
 // hint notes the program that a chain belongs to, if the name shows it.
-func (t *taking) hint(chain string) {
+func (t *surveyor) hint(chain string) {
 	program := ""
 	switch {
 	case strings.HasPrefix(chain, "ufw-") || strings.HasPrefix(chain, "ufw6-"):
@@ -166,7 +166,7 @@ func (t *taking) hint(chain string) {
 const legacyTime = 5 * time.Second
 
 // legacy reads the iptables-legacy tables that are in use. Querying any other would create it.
-func (t *taking) legacy(ctx context.Context) error {
+func (t *surveyor) legacy(ctx context.Context) error {
 	var errs []error
 	for family, program := range map[string]string{"ip": "iptables-legacy-save", "ip6": "ip6tables-legacy-save"} {
 		var names []byte
@@ -194,7 +194,7 @@ func (t *taking) legacy(ctx context.Context) error {
 }
 
 // parseSave adds the base chains in one table's iptables-save output to the report.
-func (t *taking) parseSave(family, table, text string) {
+func (t *surveyor) parseSave(family, table, text string) {
 	priority := map[string]int{"raw": -300, "mangle": -150}[table] // NF_IP_PRI_ in netfilter_ipv4.h
 	const dropAll = " -j DROP"
 	closed := make(map[string]bool)
@@ -239,7 +239,7 @@ const (
 )
 
 // bus checks whether firewalld is on the system bus. A host without a bus has no firewalld.
-func (t *taking) bus(ctx context.Context) error {
+func (t *surveyor) bus(ctx context.Context) error {
 	if t.options.Bus == "" && t.options.HostNamespace != "" {
 		return nil
 	}

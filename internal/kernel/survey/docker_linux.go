@@ -24,7 +24,7 @@ func dockerBridge(c *nftables.Chain) (bridge string, ok bool) {
 }
 
 // noteDocker records what a Docker chain shows in the report. It ignores other chains.
-func (t *taking) noteDocker(c *nftables.Chain, rules []nftrules.Rule) {
+func (t *surveyor) noteDocker(c *nftables.Chain, rules []nftrules.Rule) {
 	if c.Name == userChain {
 		t.report.UserRules += countRules(rules)
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 // neighborTables reads the counters of the ARP and NDP tables, which only the initial namespace shows.
-func (t *taking) neighborTables(context.Context) error {
+func (t *surveyor) neighborTables(context.Context) error {
 	return t.host.Do(func() error {
 		for name, to := range map[string]*NeighborTable{"arp_cache": &t.report.ARP, "ndisc_cache": &t.report.NDP} {
 			text, err := os.ReadFile("/proc/thread-self/net/stat/" + name)

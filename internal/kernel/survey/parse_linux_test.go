@@ -7,7 +7,7 @@ func FuzzParseSave(f *testing.F) {
 	f.Add(":FORWARD\n-A  -j DROP\n::\n-A DOCKER-USER ")
 	f.Fuzz(func(t *testing.T, text string) {
 		report := &Report{}
-		(&taking{report: report}).parseSave("ip", "filter", text)
+		(&surveyor{report: report}).parseSave("ip", "filter", text)
 		for _, c := range report.Chains {
 			if c.Drops != (c.Why != "") || c.Hook == "" || c.Name == "" {
 				t.Errorf("%q: %+v", text, c)

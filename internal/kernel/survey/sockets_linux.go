@@ -20,7 +20,7 @@ func addrFromIP(ip net.IP) (netip.Addr, bool) {
 // rule gets this name.
 const instance = "survey"
 
-func (t *taking) sockets(ctx context.Context) (err error) {
+func (t *surveyor) sockets(ctx context.Context) (err error) {
 	host, err := kernel.Open(kernel.Options{HostNamespace: t.options.HostNamespace, Instance: instance})
 	if err != nil {
 		return err

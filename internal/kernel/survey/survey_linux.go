@@ -29,7 +29,7 @@ func Take(ctx context.Context, options Options) (*Report, error) {
 		return nil, cnm.Wrap("inspect the host", err)
 	}
 	defer host.Close() //nolint:errcheck // read only
-	t := &taking{options: options, host: host, report: &Report{Sysctls: make(map[string]string), Programs: make(map[string]string)}}
+	t := &surveyor{options: options, host: host, report: &Report{Sysctls: make(map[string]string), Programs: make(map[string]string)}}
 	for _, source := range []struct {
 		name string
 		read func(context.Context) error
@@ -62,19 +62,19 @@ func Take(ctx context.Context, options Options) (*Report, error) {
 	return t.report, nil
 }
 
-// taking holds the state of one Take call.
-type taking struct {
+// surveyor holds the state of one Take call.
+type surveyor struct {
 	options Options
 	host    *netns.Namespace
 	report  *Report
 }
 
-func (t *taking) release(context.Context) error {
+func (t *surveyor) release(context.Context) error {
 	t.report.Release = kernel.Release()
 	return nil
 }
 
-func (t *taking) space(ctx context.Context) (err error) {
+func (t *surveyor) space(ctx context.Context) (err error) {
 	t.report.Host, err = look(ctx, t.host)
 	if t.options.HostNamespace == "" {
 		for i, link := range t.report.Host.Links {
@@ -84,7 +84,7 @@ func (t *taking) space(ctx context.Context) (err error) {
 	return err
 }
 
-func (t *taking) sysctls(context.Context) error {
+func (t *surveyor) sysctls(context.Context) error {
 	dir := sysctl.New(nil, t.host.Do)
 	defer dir.Close() //nolint:errcheck // read only
 	var errs []error
@@ -101,7 +101,7 @@ func (t *taking) sysctls(context.Context) error {
 }
 
 // connections reads the current and maximum size of the conntrack table. Without conntrack these sysctls are missing.
-func (t *taking) connections(context.Context) error {
+func (t *surveyor) connections(context.Context) error {
 	dir := sysctl.New(nil, t.host.Do)
 	defer dir.Close() //nolint:errcheck // read only
 	for key, to := range map[string]*int{
@@ -123,7 +123,7 @@ func (t *taking) connections(context.Context) error {
 }
 
 // programs locates the firewall commands, also in the sbin directories that a service's PATH may lack.
-func (t *taking) programs(context.Context) error {
+func (t *surveyor) programs(context.Context) error {
 	for _, name := range []string{"nft", "iptables", "iptables-restore", "ip6tables-restore", "iptables-save", "ip6tables-save",
 		"iptables-legacy-save", "ip6tables-legacy-save", "firewall-cmd", "ufw", "conntrack"} {
 		for _, folder := range []string{"", "/usr/sbin", "/sbin"} {
@@ -145,7 +145,7 @@ func fileSystems() map[int64]string {
 	}
 }
 
-func (t *taking) folders(context.Context) error {
+func (t *surveyor) folders(context.Context) error {
 	var errs []error
 	for _, path := range t.options.Folders {
 		var file unix.Stat_t

@@ -18,13 +18,13 @@ import (
 )
 
 const (
-	// atOnce is the maximum number of concurrent requests. Further clients wait in the listen backlog.
-	atOnce = 32
+	// maxConcurrent is the maximum number of concurrent requests. Further clients wait in the listen backlog.
+	maxConcurrent = 32
 	// messageTime is the timeout for reading a request, and for writing the response. It is short because the client is
 	// local.
 	messageTime = 5 * time.Second
-	// longestSocket is the maximum length in bytes of a Unix socket path (unix(7)).
-	longestSocket = 107
+	// maxSocketPath is the maximum length in bytes of a Unix socket path (unix(7)).
+	maxSocketPath = 107
 )
 
 // Serve calls set for each request on listener until ctx is done, and then closes the listener.
@@ -35,7 +35,7 @@ func Serve(ctx context.Context, listener *net.UnixListener, set func(context.Con
 	// has run.
 	defer listener.Close() //nolint:errcheck // it may be closed already
 	defer context.AfterFunc(ctx, func() { _ = listener.Close() })()
-	room := make(chan struct{}, atOnce)
+	room := make(chan struct{}, maxConcurrent)
 	for {
 		room <- struct{}{}
 		conn, err := listener.AcceptUnix()
@@ -69,13 +69,13 @@ func answer(ctx context.Context, conn *net.UnixConn, set func(context.Context, R
 	}
 	stop := context.AfterFunc(ctx, func() { _ = conn.SetReadDeadline(time.Unix(1, 0)) })
 	defer stop()
-	err := carryOut(ctx, conn, set)
+	err := handleRequest(ctx, conn, set)
 	if conn.SetWriteDeadline(time.Now().Add(limit)) == nil {
 		_ = Answer(conn, err)
 	}
 }
 
-func carryOut(ctx context.Context, conn *net.UnixConn, set func(context.Context, Request) error) error {
+func handleRequest(ctx context.Context, conn *net.UnixConn, set func(context.Context, Request) error) error {
 	user, err := process.PeerUser(conn)
 	if err != nil {
 		return err
@@ -94,8 +94,8 @@ func carryOut(ctx context.Context, conn *net.UnixConn, set func(context.Context,
 // socket's mode is set.
 func Listen(path string) (*net.UnixListener, error) {
 	op := fmt.Sprintf("listen at %q", path)
-	if len(path) > longestSocket {
-		return nil, cnm.E(op, cnm.Invalid, fmt.Errorf("the path of a socket may have %d bytes; choose a shorter exec root", longestSocket))
+	if len(path) > maxSocketPath {
+		return nil, cnm.E(op, cnm.Invalid, fmt.Errorf("the path of a socket may have %d bytes; choose a shorter exec root", maxSocketPath))
 	}
 	folder := filepath.Dir(path)
 	if err := os.MkdirAll(filepath.Dir(folder), 0o755); err != nil {

@@ -32,8 +32,8 @@ const Success = "success"
 // Maximum sizes in bytes of a request and of a response. A request holds a path (PATH_MAX is 4096), an ID and ignored
 // fields.
 const (
-	largestRequest = 16 << 10
-	largestAnswer  = 64 << 10
+	maxRequestSize  = 16 << 10
+	maxResponseSize = 64 << 10
 )
 
 // socketID is the number of characters of the controller ID in a socket's name.
@@ -81,13 +81,13 @@ func invalid(format string, arguments ...any) error {
 // at the read deadline.
 func Read(from io.Reader) (Request, error) {
 	var r Request
-	limited := &io.LimitedReader{R: from, N: largestRequest}
+	limited := &io.LimitedReader{R: from, N: maxRequestSize}
 	err := json.NewDecoder(limited).Decode(&r)
 	switch {
 	case err == nil:
 		return r, r.Check()
 	case limited.N <= 0:
-		return Request{}, invalid("request: is larger than %d bytes", largestRequest)
+		return Request{}, invalid("request: is larger than %d bytes", maxRequestSize)
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		return Request{}, cnm.E("request", cnm.Timeout, errors.New("was not completed in time"))
 	default:
@@ -146,7 +146,7 @@ func exchange(ctx context.Context, socket string, r Request) (string, error) {
 	defer stop()
 	// Prefer the response to a write error: it may explain why the controller stopped reading.
 	writeErr := json.NewEncoder(conn).Encode(r)
-	answer, err := io.ReadAll(io.LimitReader(conn, largestAnswer))
+	answer, err := io.ReadAll(io.LimitReader(conn, maxResponseSize))
 	if len(answer) > 0 {
 		return string(answer), nil
 	}

@@ -56,9 +56,9 @@ func NewBudget(descriptors int) *Budget {
 // Size returns the maximum number of concurrent clients.
 func (b *Budget) Size() int { return b.size }
 
-// enter reserves a connection slot for a client, and counts evictions and refusals. It returns nil if the client is
+// reserveSlot reserves a connection slot for a client, and counts evictions and refusals. It returns nil if the client is
 // refused. end is called if the slot is later evicted.
-func (p *Proxy) enter(from netip.Addr, order connlimit.Order, end func()) (place *connlimit.Place, crowded bool) {
+func (p *Proxy) reserveSlot(from netip.Addr, order connlimit.Order, end func()) (place *connlimit.Place, crowded bool) {
 	budget := p.options.Quota.budget
 	place, displaced := p.port.Enter(from, order, end)
 	if displaced {

@@ -36,7 +36,7 @@ func (p *Proxy) admit(client *net.TCPConn) {
 	}
 	ctx, cancel := context.WithCancel(p.ctx)
 	ended := make(chan struct{})
-	place, crowded := p.enter(from.AddrPort().Addr(), connlimit.NewestFirst, func() { cancel(); <-ended })
+	place, crowded := p.reserveSlot(from.AddrPort().Addr(), connlimit.NewestFirst, func() { cancel(); <-ended })
 	if crowded && p.options.Quota.budget.mayLog() {
 		p.options.Log.Warn("userland proxy reached its connection limit, and refuses the clients with the most connections", "client", from.IP)
 	}

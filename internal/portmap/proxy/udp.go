@@ -128,7 +128,7 @@ func (r *relay) flow(from client) *flow {
 	r.proxy.total.Add(1)
 	f = &flow{client: from, server: server, routed: time.Now()}
 	f.active.Store(time.Now().UnixNano())
-	f.place, _ = r.proxy.enter(from.from.Addr(), connlimit.SilentFirst, func() { r.end(f) })
+	f.place, _ = r.proxy.reserveSlot(from.from.Addr(), connlimit.SilentFirst, func() { r.end(f) })
 	r.mu.Lock()
 	if !f.ended { // unless another client has already evicted it
 		r.flows[from] = f

@@ -41,9 +41,9 @@ type Set struct {
 	nodes []remote.Node
 }
 
-// mostPlugins is the maximum number of cached plugin clients of each kind, so that requests for made-up names cannot
+// maxPlugins is the maximum number of cached plugin clients of each kind, so that requests for made-up names cannot
 // exhaust memory.
-const mostPlugins = 1024
+const maxPlugins = 1024
 
 // New returns a Set with no built-in drivers. The caller fills in Drivers and IPAMs.
 func New(options plugin.Options, log *slog.Logger, run func(func(context.Context))) *Set {
@@ -86,11 +86,11 @@ func (p *Set) PluginDriver(networkType string) *remote.Driver {
 	driver, ok := p.remoteDrivers[networkType]
 	if !ok {
 		driver = remote.New(p.Registry, networkType)
-		if len(p.remoteDrivers) < mostPlugins {
+		if len(p.remoteDrivers) < maxPlugins {
 			p.remoteDrivers[networkType] = driver
 		}
 		if nodes := p.nodes; len(nodes) > 0 {
-			p.run(func(ctx context.Context) { p.tellNodes(ctx, driver, nodes, nil) })
+			p.run(func(ctx context.Context) { p.notifyNodes(ctx, driver, nodes, nil) })
 		}
 	}
 	return driver
@@ -119,7 +119,7 @@ func (p *Set) Manager(name string) (cnm.IPAM, cnm.IPAMPlugin, error) {
 	manager, ok := p.remoteIPAMs[name]
 	if !ok {
 		manager = remoteipam.New(p.Registry, name)
-		if len(p.remoteIPAMs) < mostPlugins {
+		if len(p.remoteIPAMs) < maxPlugins {
 			p.remoteIPAMs[name] = manager
 		}
 	}
@@ -164,13 +164,13 @@ func (p *Set) NodesChanged(ctx context.Context, self discovery.Node, change disc
 	drivers := slices.Collect(maps.Values(p.remoteDrivers))
 	p.mu.Unlock()
 	for _, driver := range drivers {
-		p.tellNodes(ctx, driver, convert(change.Joined), convert(change.Left))
+		p.notifyNodes(ctx, driver, convert(change.Joined), convert(change.Left))
 	}
 }
 
-// tellNodes notifies one plugin of nodes that joined or left. A plugin that is unreachable now learns the current nodes
+// notifyNodes notifies one plugin of nodes that joined or left. A plugin that is unreachable now learns the current nodes
 // when it is next used.
-func (p *Set) tellNodes(ctx context.Context, driver *remote.Driver, joined, left []remote.Node) {
+func (p *Set) notifyNodes(ctx context.Context, driver *remote.Driver, joined, left []remote.Node) {
 	var errs []error
 	for _, node := range left {
 		errs = append(errs, driver.DiscoverDelete(ctx, node))

@@ -25,21 +25,21 @@ const (
 	longestPause    = 100 * time.Millisecond
 )
 
-// patience is an exponential backoff with a deadline, for waiting on a daemon.
-type patience struct {
+// retryWait is an exponential backoff with a deadline, for waiting on a daemon.
+type retryWait struct {
 	end   time.Time
 	pause backoff.Backoff
 }
 
-func (b *backend) patience(longest time.Duration) *patience {
+func (b *backend) patience(longest time.Duration) *retryWait {
 	if b.own != nil {
 		longest = 0 // no other process uses the engine
 	}
-	return &patience{time.Now().Add(longest), backoff.Backoff{First: firstPause, Max: longestPause}}
+	return &retryWait{time.Now().Add(longest), backoff.Backoff{First: firstPause, Max: longestPause}}
 }
 
 // wait sleeps before the next attempt. It returns false once the deadline has passed or ctx is done.
-func (p *patience) wait(ctx context.Context) bool {
+func (p *retryWait) wait(ctx context.Context) bool {
 	return !time.Now().After(p.end) && p.pause.Wait(ctx) == nil
 }
 

@@ -18,8 +18,8 @@ import (
 // When a configuration changes, the network created for the old one remains: under the same name, or under another with
 // the same subnet or bridge. It is deleted to make room if the plugin created it and nothing is attached to it.
 
-// made returns the configuration that the plugin created a network for, or nil if something else created it.
-func made(is httpapi.Network) *network {
+// createdConfig returns the configuration that the plugin created a network for, or nil if something else created it.
+func createdConfig(is httpapi.Network) *network {
 	text, found := is.Labels[labelNetwork]
 	var out network
 	if !found || json.Unmarshal([]byte(text), &out) != nil || out.Name != is.Name {
@@ -38,16 +38,16 @@ type keeper interface {
 	forgetDead(context.Context) error
 }
 
-// giveWay deletes the networks for which inTheWay returns true. If one of them has containers or was not created by the
-// plugin, giveWay returns it as stays instead.
-func giveWay(ctx context.Context, k keeper, inTheWay func(httpapi.Network) bool) (removed int, stays *httpapi.Network, err error) {
+// deleteConflicting deletes the networks for which inTheWay returns true. If one of them has containers or was not created by the
+// plugin, deleteConflicting returns it as stays instead.
+func deleteConflicting(ctx context.Context, k keeper, inTheWay func(httpapi.Network) bool) (removed int, stays *httpapi.Network, err error) {
 	for try := range 2 {
 		there, err := k.listNetworks(ctx)
 		if err != nil {
 			return removed, nil, err
 		}
 		there = slices.DeleteFunc(there, func(s httpapi.Network) bool { return !inTheWay(s) })
-		if i := slices.IndexFunc(there, func(s httpapi.Network) bool { return made(s) == nil }); i >= 0 {
+		if i := slices.IndexFunc(there, func(s httpapi.Network) bool { return createdConfig(s) == nil }); i >= 0 {
 			return removed, &there[i], nil
 		}
 		i := slices.IndexFunc(there, func(s httpapi.Network) bool { return len(s.Endpoints) > 0 })
@@ -83,11 +83,11 @@ func removeAll(ctx context.Context, k keeper, networks []httpapi.Network) (int, 
 
 // replace deletes a network that has the wanted name but a different configuration, or explains why it cannot.
 func replace(ctx context.Context, k keeper, is httpapi.Network, differs string) error {
-	_, stays, err := giveWay(ctx, k, func(s httpapi.Network) bool { return s.ID == is.ID })
+	_, stays, err := deleteConflicting(ctx, k, func(s httpapi.Network) bool { return s.ID == is.ID })
 	switch {
 	case err != nil || stays == nil:
 		return err
-	case made(*stays) == nil:
+	case createdConfig(*stays) == nil:
 		return invalid("network %q: was created outside this plugin with a different configuration (%s); match it, or delete the network first: %s",
 			is.Name, differs, shellcmd.Line("dnet network rm", is.Name))
 	}
@@ -101,17 +101,17 @@ func makeRoom(ctx context.Context, k keeper, want *network, refused error) (foun
 	var inTheWay []func(httpapi.Network) bool
 	switch {
 	case errors.Is(refused, cnm.Exhausted):
-		inTheWay = append(inTheWay, func(s httpapi.Network) bool { return len(s.Endpoints) == 0 && made(s) != nil })
+		inTheWay = append(inTheWay, func(s httpapi.Network) bool { return len(s.Endpoints) == 0 && createdConfig(s) != nil })
 	case errors.Is(refused, cnm.Exists), errors.Is(refused, cnm.Forbidden):
 		// Check links second, since networks may legitimately share a parent.
 		inTheWay = append(inTheWay, want.overlaps, want.sharesLink)
 	}
 	for _, is := range inTheWay {
-		removed, stays, err := giveWay(ctx, k, is)
+		removed, stays, err := deleteConflicting(ctx, k, is)
 		switch {
 		case err != nil:
 			return true, joined([]error{refused, err})
-		case stays != nil && made(*stays) != nil:
+		case stays != nil && createdConfig(*stays) != nil:
 			return true, fmt.Errorf("%w, or remove the containers of network %q first, which an earlier configuration created", refused, stays.Name)
 		case stays != nil:
 			return true, refused
@@ -122,13 +122,13 @@ func makeRoom(ctx context.Context, k keeper, want *network, refused error) (foun
 	return false, refused
 }
 
-// usualIPAM is the name of the default IPAM driver.
-const usualIPAM = "default"
+// defaultIPAM is the name of the default IPAM driver.
+const defaultIPAM = "default"
 
 // overlaps reports whether an existing network's subnets overlap any of n's.
 func (n *network) overlaps(is httpapi.Network) bool {
 	// Other networks use a different address space than the plugin's.
-	usual := is.IPAMDriver == usualIPAM && is.Scope == string(cnm.Local)
+	usual := is.IPAMDriver == defaultIPAM && is.Scope == string(cnm.Local)
 	return slices.ContainsFunc(n.Subnets, func(s subnet) bool {
 		p, err := netip.ParsePrefix(s.Subnet)
 		return err == nil && usual && slices.ContainsFunc(is.Subnets, func(s httpapi.Subnet) bool { return p.Overlaps(s.Pool) })
@@ -148,7 +148,7 @@ func (n *network) sharesLink(is httpapi.Network) bool {
 // ready returns, for STATUS, the error that an ADD would get because of the existing networks. Otherwise it returns the
 // network's ID, or "" if it has yet to be created.
 func (n *network) ready(there []httpapi.Network) (id string, _ error) {
-	stays := func(is httpapi.Network) bool { return len(is.Endpoints) > 0 || made(is) == nil }
+	stays := func(is httpapi.Network) bool { return len(is.Endpoints) > 0 || createdConfig(is) == nil }
 	for _, is := range there {
 		if is.Name != n.Name && is.ID != n.Name {
 			continue
@@ -178,7 +178,7 @@ func sweep(ctx context.Context, k keeper) error {
 	}
 	var errs []error
 	for _, s := range there {
-		if len(s.Endpoints) > 0 || made(s) == nil {
+		if len(s.Endpoints) > 0 || createdConfig(s) == nil {
 			continue
 		}
 		if err := ignoreGone(k.deleteNetwork(ctx, s.ID)); err != nil && !errors.Is(err, cnm.Forbidden) {

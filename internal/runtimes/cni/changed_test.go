@@ -52,7 +52,7 @@ func (s *shelf) names() string {
 // old is a network of the plugin's making, with subnets or links.
 func old(name string, attached int, has ...string) httpapi.Network {
 	is := httpapi.Network{
-		ID: "id-" + name, Name: name, Endpoints: make([]httpapi.EndpointSummary, attached), IPAMDriver: usualIPAM, Scope: "local",
+		ID: "id-" + name, Name: name, Endpoints: make([]httpapi.EndpointSummary, attached), IPAMDriver: defaultIPAM, Scope: "local",
 		Labels: (&network{Name: name}).labels(),
 	}
 	for _, text := range has {

@@ -126,7 +126,7 @@ func decodeConfig(text []byte, r *request) (*configuration, error) {
 	if err != nil {
 		return c, err
 	}
-	if err := c.decodePlace(o); err != nil {
+	if err := c.decodeLocation(o); err != nil {
 		return c, err
 	}
 	if r.command == commandDelete {
@@ -149,8 +149,8 @@ func (o *object) firstError() error {
 	return nil
 }
 
-// decodePlace reads the keys that locate the network and its records, which are all that DEL needs.
-func (c *configuration) decodePlace(o *object) error {
+// decodeLocation reads the keys that locate the network and its records, which are all that DEL needs.
+func (c *configuration) decodeLocation(o *object) error {
 	var ours string
 	o.take("name", &c.name)
 	o.take("network", &ours)

@@ -141,7 +141,7 @@ func (n *network) differs(is httpapi.Network) string {
 	if n.podman != "" || is.Labels[labelNetwork] == n.text() {
 		return ""
 	}
-	if before := made(is); before != nil {
+	if before := createdConfig(is); before != nil {
 		now := *n
 		if len(n.Subnets) == 0 && n.anySubnet {
 			now.Subnets, now.IPv4, now.IPv6 = before.Subnets, before.IPv4, before.IPv6

@@ -185,22 +185,22 @@ func (a *attachment) completeSandbox() (err error) {
 func (a *attachment) do(ctx context.Context) error {
 	id, err := a.createSandbox(ctx)
 	if err != nil {
-		return a.takeBack(ctx, id, err)
+		return a.rollBack(ctx, id, err)
 	}
 	for _, n := range a.request.networks {
 		n.connect.Container = id
 		if _, err := a.daemon.Connect(ctx, n.network, n.connect); err != nil {
-			return a.takeBack(ctx, id, cnm.Wrap(fmt.Sprintf("connect to network %q", n.network), err))
+			return a.rollBack(ctx, id, cnm.Wrap(fmt.Sprintf("connect to network %q", n.network), err))
 		}
 	}
 	if _, err := a.daemon.SetSandboxKey(ctx, id, namespaceOf(a.state)); err != nil {
-		return a.takeBack(ctx, id, err)
+		return a.rollBack(ctx, id, err)
 	}
 	if err := a.checkLife(); err != nil {
-		return a.takeBack(ctx, id, err)
+		return a.rollBack(ctx, id, err)
 	}
 	if err := a.copyFiles(ctx, id); err != nil {
-		return a.takeBack(ctx, id, err)
+		return a.rollBack(ctx, id, err)
 	}
 	return nil
 }
@@ -244,9 +244,9 @@ func attached(sb httpapi.Sandbox) bool {
 	return ours
 }
 
-// takeBack deletes the sandbox, even if the reply to its creation was lost. It returns cause, together with any error
+// rollBack deletes the sandbox, even if the reply to its creation was lost. It returns cause, together with any error
 // of its own.
-func (a *attachment) takeBack(ctx context.Context, id string, cause error) error {
+func (a *attachment) rollBack(ctx context.Context, id string, cause error) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), takeBackTime)
 	defer cancel()
 	if id == "" {

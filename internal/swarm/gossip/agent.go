@@ -63,8 +63,8 @@ type key struct{ table, network, endpoint string }
 const (
 	// packetHeaders is the size in bytes of the IPv6 (RFC 8200 section 3) and UDP (RFC 768) headers.
 	packetHeaders = 40 + 8
-	// leastMTU is the datagram size that every host must accept (RFC 791 section 3.1).
-	leastMTU = 576
+	// minMTU is the datagram size that every host must accept (RFC 791 section 3.1).
+	minMTU = 576
 )
 
 // Start starts an agent, which is alone in its cluster until Join. Sockets are opened in the network namespace of the
@@ -76,7 +76,7 @@ func Start(o Options) (*Agent, error) {
 	}
 	config := networkdb.Config{NodeID: o.Node, Keys: o.Keys, Logger: o.Log, Dial: o.Dial}
 	if o.MTU > 0 {
-		config.PacketBufferSize = max(o.MTU, leastMTU) - packetHeaders
+		config.PacketBufferSize = max(o.MTU, minMTU) - packetHeaders
 	}
 	var err error
 	if config.BindAddr, config.BindPort, err = splitAddress(o.Listen); err == nil {

@@ -172,12 +172,12 @@ func (n *Node) SetKeys(keys []cluster.Key) error {
 	return nil
 }
 
-// compareEach is the interval of periodic reconciliation.
-const compareEach = 5 * time.Second
+// reconcileInterval is the interval of periodic reconciliation.
+const reconcileInterval = 5 * time.Second
 
 // Run implements cluster.Table.
 func (n *Node) Run(ctx context.Context) {
-	ticker := time.NewTicker(compareEach)
+	ticker := time.NewTicker(reconcileInterval)
 	defer ticker.Stop()
 	defer n.stop()
 	var logged string

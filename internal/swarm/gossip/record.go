@@ -50,8 +50,8 @@ const (
 
 // Limits on records received from other nodes.
 const (
-	mostAliases = 256
-	longestName = 255
+	maxAliases    = 256
+	maxNameLength = 255
 )
 
 // Marshal returns the record's protobuf encoding.
@@ -186,7 +186,7 @@ func addressFrom(text string) netip.Addr {
 // appendName appends text to list if it is a valid name and the list is not full.
 func appendName(list []string, text string) []string {
 	name := nameFrom(text)
-	if name == "" || len(list) == mostAliases {
+	if name == "" || len(list) == maxAliases {
 		return list
 	}
 	return append(list, name)
@@ -196,7 +196,7 @@ func appendName(list []string, text string) []string {
 // corrupt a log or a file.
 func nameFrom(name string) string {
 	odd := func(r rune) bool { return unicode.IsControl(r) || r == unicode.ReplacementChar }
-	if len(name) > longestName || strings.ContainsFunc(name, odd) {
+	if len(name) > maxNameLength || strings.ContainsFunc(name, odd) {
 		return ""
 	}
 	return name

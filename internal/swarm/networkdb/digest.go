@@ -339,14 +339,14 @@ func (d *NetworkDB) compare(ctx context.Context) {
 	}
 }
 
-// allowance is a per-second rate limiter.
-type allowance struct {
+// rateLimiter is a per-second rate limiter.
+type rateLimiter struct {
 	perSecond int
 	second    time.Time
 	used      int
 }
 
-func (a *allowance) take(now time.Time) bool {
+func (a *rateLimiter) take(now time.Time) bool {
 	if now.Sub(a.second) >= time.Second {
 		a.second, a.used = now, 0
 	}

@@ -64,7 +64,7 @@ func (d *NetworkDB) change(verb string, action message.Action, table, network, k
 		value = mine.value
 	}
 	d.state.setOwn(n, id, value, action, time.Now())
-	d.tellAgain(n)
+	d.scheduleRepeat(n)
 	d.wake()
 	return nil
 }

@@ -94,7 +94,7 @@ func (s *state) round() (out []sending, more bool) {
 // predecessors are.
 func (s *state) nextFirst(peers []*node) {
 	rand.Shuffle(len(peers), func(i, j int) { peers[i], peers[j] = peers[j], peers[i] })
-	self := ringPlace(s.self)
+	self := ringPosition(s.self)
 	best := 0
 	for i, peer := range peers {
 		// Unsigned subtraction wraps around, which gives the distance along the ring.
@@ -105,8 +105,8 @@ func (s *state) nextFirst(peers []*node) {
 	peers[0], peers[best] = peers[best], peers[0]
 }
 
-// ringPlace returns a node's position on the hash ring.
-func ringPlace(name string) uint64 { return sumOf(0, name) }
+// ringPosition returns a node's position on the hash ring.
+func ringPosition(name string) uint64 { return sumOf(0, name) }
 
 // pack batches messages into packets of up to size bytes, each carrying digest if it is not nil. A message too large
 // for a packet is sent alone over a stream.

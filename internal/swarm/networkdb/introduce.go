@@ -32,9 +32,9 @@ func (s *state) introductions(n *network, items []*queued, now time.Time) (messa
 	return messages
 }
 
-// tellAgain schedules a second transmission of this node's entries in a network that it has just joined. The caller
+// scheduleRepeat schedules a second transmission of this node's entries in a network that it has just joined. The caller
 // must hold d.mu.
-func (d *NetworkDB) tellAgain(n *network) {
+func (d *NetworkDB) scheduleRepeat(n *network) {
 	if n.repeats || time.Since(n.members[d.state.self].since) > repeatAfter {
 		return
 	}

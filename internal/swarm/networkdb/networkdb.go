@@ -47,7 +47,7 @@ type NetworkDB struct {
 	closed    bool
 	bootstrap []string // addresses given to Join
 	awaited   map[string][]chan struct{}
-	answers   allowance
+	answers   rateLimiter
 	exchanged time.Time // when member lists were last exchanged because they differed
 }
 
@@ -92,7 +92,7 @@ func New(config Config) (*NetworkDB, error) {
 		config: config, log: config.Logger, state: newState(config),
 		news: make(chan struct{}, 1), work: make(chan func(context.Context), queueLength),
 		returned: callList{wake: make(chan struct{}, 1)},
-		awaited:  map[string][]chan struct{}{}, answers: allowance{perSecond: answersPerSecond},
+		awaited:  map[string][]chan struct{}{}, answers: rateLimiter{perSecond: answersPerSecond},
 		transport: &meter{},
 	}
 	d.broadcasts = &memberlist.TransmitLimitedQueue{
@@ -128,7 +128,7 @@ func (d *NetworkDB) start() (err error) {
 	d.out = d.members
 	d.ready.Store(true)
 	d.ctx, d.stop = context.WithCancel(context.Background())
-	for _, loop := range []func(context.Context){d.gossip, d.compare, d.bulkSync, d.lookForOthers, d.reap} {
+	for _, loop := range []func(context.Context){d.gossip, d.compare, d.bulkSync, d.rejoinLoop, d.reap} {
 		d.running.Go(func() { loop(d.ctx) })
 	}
 	for range workers {

@@ -33,33 +33,33 @@ func (s *state) nodeAlive(member *memberlist.Node, now time.Time) {
 			s.refused++
 			return
 		}
-		n = &node{name: member.Name, place: ringPlace(member.Name)}
+		n = &node{name: member.Name, place: ringPosition(member.Name)}
 		s.nodes[n.name] = n
 	}
 	gone := false
 	if own := s.nodes[s.self]; n != own {
-		s.purgeFormerLives(member, now)
-		gone = own != nil && samePlace(member, &own.member) // this node before a restart, which others still think is alive
+		s.retireSameAddress(member, now)
+		gone = own != nil && sameAddress(member, &own.member) // this node before a restart, which others still think is alive
 	}
 	n.member = *member
 	n.member.Addr = bytes.Clone(member.Addr)
 	n.member.Meta = bytes.Clone(member.Meta)
 	n.digests = string(member.Meta) == digestMeta
-	s.stand(n, true, gone, now)
+	s.setCondition(n, true, gone, now)
 }
 
-// samePlace reports whether two nodes have the same address and port.
-func samePlace(a, b *memberlist.Node) bool { return a.Port == b.Port && a.Addr.Equal(b.Addr) }
+// sameAddress reports whether two nodes have the same address and port.
+func sameAddress(a, b *memberlist.Node) bool { return a.Port == b.Port && a.Addr.Equal(b.Addr) }
 
-// purgeFormerLives marks as left any other node with member's address. A node that has restarted under a new name will
+// retireSameAddress marks as left any other node with member's address. A node that has restarted under a new name will
 // not return under the old one.
-func (s *state) purgeFormerLives(member *memberlist.Node, now time.Time) {
+func (s *state) retireSameAddress(member *memberlist.Node, now time.Time) {
 	for _, other := range s.nodes {
 		if other.name == member.Name || other.name == s.self || other.gone {
 			continue
 		}
-		if samePlace(&other.member, member) {
-			s.stand(other, other.alive, true, now)
+		if sameAddress(&other.member, member) {
+			s.setCondition(other, other.alive, true, now)
 		}
 	}
 }
@@ -74,12 +74,12 @@ func (s *state) nodeUpdated(member *memberlist.Node) {
 // nodeDead records that memberlist can no longer reach a node.
 func (s *state) nodeDead(name string, now time.Time) {
 	if n := s.nodes[name]; n != nil && name != s.self {
-		s.stand(n, false, n.gone, now)
+		s.setCondition(n, false, n.gone, now)
 	}
 }
 
-// stand sets a node's condition, and shows, hides or drops its entries accordingly.
-func (s *state) stand(n *node, alive, gone bool, now time.Time) {
+// setCondition sets a node's condition, and shows, hides or drops its entries accordingly.
+func (s *state) setCondition(n *node, alive, gone bool, now time.Time) {
 	before := n.condition()
 	n.alive, n.gone = alive, gone
 	after := n.condition()
@@ -118,7 +118,7 @@ func (s *state) nodeEvent(e message.NodeEvent, now time.Time) bool {
 		return false
 	}
 	n.time = e.Time
-	s.stand(n, n.alive, e.Presence == message.Leave, now)
+	s.setCondition(n, n.alive, e.Presence == message.Leave, now)
 	return true
 }
 

@@ -30,13 +30,13 @@ func (d *NetworkDB) handle(data []byte, from source, outer bool) error {
 		if err != nil {
 			return err
 		}
-		d.passOn(e.Encode(), "node "+e.Node, func(s *state) bool { return s.nodeEvent(e, now) })
+		d.rebroadcast(e.Encode(), "node "+e.Node, func(s *state) bool { return s.nodeEvent(e, now) })
 	case message.TypeNetworkEvent:
 		e, err := message.DecodeNetworkEvent(data)
 		if err != nil {
 			return err
 		}
-		d.passOn(e.Encode(), "network "+e.Node+" "+e.Network, func(s *state) bool { return s.networkEvent(e, false, now) })
+		d.rebroadcast(e.Encode(), "network "+e.Node+" "+e.Network, func(s *state) bool { return s.networkEvent(e, false, now) })
 	case message.TypeTableEvent:
 		return d.handleTables([][]byte{data}, from, now)
 	case message.TypePushPull:
@@ -66,8 +66,8 @@ func (d *NetworkDB) handle(data []byte, from source, outer bool) error {
 	return nil
 }
 
-// passOn applies a node or network event by calling handle, and rebroadcasts the event if it was new.
-func (d *NetworkDB) passOn(data []byte, name string, handle func(*state) bool) {
+// rebroadcast applies a node or network event by calling handle, and rebroadcasts the event if it was new.
+func (d *NetworkDB) rebroadcast(data []byte, name string, handle func(*state) bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if handle(d.state) {

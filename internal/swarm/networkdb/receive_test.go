@@ -16,7 +16,7 @@ func deaf(t *testing.T) (*NetworkDB, *lone) {
 	l.joins("a", 1)
 	return &NetworkDB{
 		config: l.config, log: l.log, state: l.state, news: make(chan struct{}, 1), out: discard{},
-		awaited: map[string][]chan struct{}{}, answers: allowance{perSecond: answersPerSecond},
+		awaited: map[string][]chan struct{}{}, answers: rateLimiter{perSecond: answersPerSecond},
 	}, l
 }
 
@@ -99,7 +99,7 @@ func TestOffersOfManyNetworks(t *testing.T) {
 }
 
 func TestAllowance(t *testing.T) {
-	a := allowance{perSecond: 2}
+	a := rateLimiter{perSecond: 2}
 	now := time.Now()
 	for i, want := range []bool{true, true, false, true} {
 		if i == 3 {

@@ -103,9 +103,9 @@ type target struct {
 func (target) Network() string  { return "udp" }
 func (t target) String() string { return t.address }
 
-// lookForOthers periodically tries to rejoin failed nodes and missing bootstrap addresses, until ctx is done. It first
+// rejoinLoop periodically tries to rejoin failed nodes and missing bootstrap addresses, until ctx is done. It first
 // sends a ping, which is cheap, and joins only the nodes that reply.
-func (d *NetworkDB) lookForOthers(ctx context.Context) {
+func (d *NetworkDB) rejoinLoop(ctx context.Context) {
 	ticker := time.NewTicker(d.config.RejoinInterval)
 	defer ticker.Stop()
 	for {

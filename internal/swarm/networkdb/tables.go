@@ -31,7 +31,7 @@ func (s *state) tableEvent(e message.TableEvent, from source, now time.Time) {
 		s.correctEntry(n, id, e, now)
 		return
 	}
-	if s.without(n, e.Node) {
+	if s.hasLeft(n, e.Node) {
 		return
 	}
 	var old *entry
@@ -73,9 +73,9 @@ func (s *state) fits(version, old *entry) bool {
 	return growth <= 0 || s.bytes+growth <= s.config.MaxBytes
 }
 
-// without reports whether a node has left the network or the cluster, so that its
+// hasLeft reports whether a node has left the network or the cluster, so that its
 // entries are gone.
-func (s *state) without(n *network, name string) bool {
+func (s *state) hasLeft(n *network, name string) bool {
 	if known := s.nodes[name]; known != nil && known.condition() == left {
 		return true
 	}

@@ -13,8 +13,8 @@ const (
 	mostThere = 10
 )
 
-// mostSlips is the maximum edit distance of a suggestion. A short name is allowed one edit per three bytes.
-const mostSlips = 3
+// maxEdits is the maximum edit distance of a suggestion. A short name is allowed one edit per three bytes.
+const maxEdits = 3
 
 // shortestPart is the minimum length in bytes for a name to be matched as a substring.
 const shortestPart = 3
@@ -45,7 +45,7 @@ func distance(given, known string) (int, bool) {
 	if given == "" {
 		return 0, false
 	}
-	most := min((len(given)+1)/3, mostSlips)
+	most := min((len(given)+1)/3, maxEdits)
 	best := most + 1
 	for end := known; ; {
 		best = min(best, edits(given, end))

@@ -30,8 +30,8 @@ type Token struct {
 	Secret    Secret
 }
 
-// tokenStart is the prefix of every token. It includes the format version.
-const tokenStart = "dnet-1-"
+// tokenPrefix is the prefix of every token. It includes the format version.
+const tokenPrefix = "dnet-1-"
 
 // Invite makes a token with a new secret.
 func (a *Authority) Invite() Token {
@@ -43,26 +43,26 @@ func (a *Authority) Invite() Token {
 // Sum returns the secret's hash. The secret is random, so a single round of SHA-256 is enough.
 func (s Secret) Sum() Sum { return sha256.Sum256(s[:]) }
 
-// letters returns a base32 encoding of digits and lower-case letters, without those that are easily confused.
-func letters() *base32.Encoding {
+// tokenEncoding returns a base32 encoding of digits and lower-case letters, without those that are easily confused.
+func tokenEncoding() *base32.Encoding {
 	return base32.NewEncoding("abcdefghijkmnpqrstuvwxyz23456789").WithPadding(base32.NoPadding)
 }
 
 // String returns the form that ParseToken reads: letters, digits and dashes, which a double click selects
 // and no shell changes.
 func (t Token) String() string {
-	return tokenStart + letters().EncodeToString(t.Authority[:]) + "-" + t.Secret.String()
+	return tokenPrefix + tokenEncoding().EncodeToString(t.Authority[:]) + "-" + t.Secret.String()
 }
 
 // String returns the form that ParseSecret reads.
-func (s Secret) String() string { return letters().EncodeToString(s[:]) }
+func (s Secret) String() string { return tokenEncoding().EncodeToString(s[:]) }
 
 // ParseToken parses a join token. Errors never include the token, since they may be logged.
 func ParseToken(text string) (t Token, err error) {
 	const op = "token"
-	rest, ok := strings.CutPrefix(text, tokenStart)
+	rest, ok := strings.CutPrefix(text, tokenPrefix)
 	if !ok {
-		return Token{}, cnm.E(op, cnm.Invalid, errors.New("does not begin with "+tokenStart+`; copy the whole line that "dnet cluster token" prints`))
+		return Token{}, cnm.E(op, cnm.Invalid, errors.New("does not begin with "+tokenPrefix+`; copy the whole line that "dnet cluster token" prints`))
 	}
 	authority, secret, _ := strings.Cut(rest, "-")
 	if !parsePart(authority, t.Authority[:]) || !parsePart(secret, t.Secret[:]) {
@@ -79,9 +79,9 @@ func ParseSecret(text string) (s Secret, ok bool) {
 
 func parsePart(text string, into []byte) bool {
 	// Reject newlines here, because the decoder ignores them.
-	if len(text) != letters().EncodedLen(len(into)) || strings.ContainsAny(text, "\r\n") {
+	if len(text) != tokenEncoding().EncodedLen(len(into)) || strings.ContainsAny(text, "\r\n") {
 		return false
 	}
-	_, err := letters().Decode(into, []byte(text))
+	_, err := tokenEncoding().Decode(into, []byte(text))
 	return err == nil
 }

@@ -67,10 +67,10 @@ type Server struct {
 	Options
 	controller engine.Inside
 	methods    map[string]method
-	// places is a semaphore that limits concurrent requests.
-	places    chan struct{}
-	locks     keylock.Locks
-	vacancies vacancies
+	// requestSlots is a semaphore that limits concurrent requests.
+	requestSlots chan struct{}
+	locks        keylock.Locks
+	vacancies    vacancies
 }
 
 // New returns a Server. It returns Invalid for an invalid plugin name.
@@ -85,7 +85,7 @@ func New(o Options) (*Server, error) {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
-	s := &Server{Options: o, controller: o.Controller.Inside(), places: make(chan struct{}, maxRequests)}
+	s := &Server{Options: o, controller: o.Controller.Inside(), requestSlots: make(chan struct{}, maxRequests)}
 	s.methods = map[string]method{
 		protocol.Activate: answer(s.activate),
 		manage.List:       answer(s.list),
@@ -158,8 +158,8 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	ctx, cancel := context.WithTimeout(req.Context(), requestTime)
 	defer cancel()
 	select {
-	case s.places <- struct{}{}:
-		defer func() { <-s.places }()
+	case s.requestSlots <- struct{}{}:
+		defer func() { <-s.requestSlots }()
 	case <-ctx.Done():
 		s.fail(w, cnm.E("wait for other requests", cnm.Timeout, ctx.Err()))
 		return
