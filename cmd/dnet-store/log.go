@@ -8,8 +8,8 @@ import (
 	"go.uber.org/zap/zapcore"
 )
 
-// harmless are messages of etcd that nobody can do anything about: the first two tell of choices that are right here,
-// the next two of a member that has not got its first data yet.
+// harmless returns the etcd log messages to suppress. The first two warn of deliberate settings; the next two come from a member
+// that has not received its first data yet.
 func harmless() []string {
 	return []string{
 		"Running http and grpc server on single port. This is not recommended for production.",
@@ -20,13 +20,13 @@ func harmless() []string {
 	}
 }
 
-// logger writes warnings and errors, a line each. The daemon adds the time.
+// logger returns a logger that writes warnings and errors, one a line. The daemon adds the timestamps.
 func logger() *zap.Logger {
 	encoder := zapcore.NewConsoleEncoder(zapcore.EncoderConfig{MessageKey: "message", ConsoleSeparator: " "})
 	return zap.New(quiet{zapcore.NewCore(encoder, zapcore.Lock(os.Stderr), zapcore.WarnLevel)})
 }
 
-// quiet leaves out what is harmless.
+// quiet is a zapcore.Core that drops the harmless messages.
 type quiet struct{ zapcore.Core }
 
 // With implements zapcore.Core.

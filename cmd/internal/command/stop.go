@@ -20,7 +20,7 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// stopWait is how long a program may take to end, in seconds, as elsewhere.
+// stopWait is the default grace period of dnet stop, in seconds, as in Docker.
 const stopWait = 10
 
 // killWait is how long the daemon gets to remove a killed container unasked.
@@ -132,7 +132,7 @@ func stop(ctx context.Context, c *client.Client, name string, wait time.Duration
 		signal os.Signal
 		wait   time.Duration
 	}{{syscall.SIGTERM, wait}, {os.Kill, killWait}} {
-		// It may have ended by itself: then the sandbox goes, too.
+		// If the process has already exited, its sandbox is deleted too.
 		if err := runner.Signal(step.signal); err != nil && !errors.Is(err, os.ErrProcessDone) {
 			return cnm.E(fmt.Sprintf("stop container %q", name), cnm.Forbidden, err)
 		}
@@ -149,8 +149,8 @@ func stop(ctx context.Context, c *client.Client, name string, wait time.Duration
 	return nil
 }
 
-// runnerOf returns a container's sandbox, by its id, and the process of dnet run that has started its program. That passes signals on, and
-// the program is killed with it.
+// runnerOf returns the ID of a container's sandbox, and the dnet run process that supervises its command. That process forwards
+// signals, and the command dies with it.
 func runnerOf(ctx context.Context, c *client.Client, name string) (id string, runner *os.Process, err error) {
 	s, err := c.Sandbox(ctx, name)
 	if err != nil {
@@ -166,7 +166,7 @@ func runnerOf(ctx context.Context, c *client.Client, name string) (id string, ru
 	if err != nil {
 		return "", nil, refuse(err.Error())
 	}
-	// The process is held now: what has its number is still the same one after this. The deb also installs dnet as libnetwork-dnet.
+	// The handle pins the process, so checking its name now is safe from PID reuse. The deb also installs dnet as libnetwork-dnet.
 	called, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(s.OwnerPID), "comm"))
 	if program := strings.TrimSpace(string(called)); err == nil && program != "dnet" && program != "libnetwork-dnet" {
 		return "", nil, refuse(fmt.Sprintf("it is managed by %q (PID %d); stop it there", program, s.OwnerPID))
@@ -174,7 +174,7 @@ func runnerOf(ctx context.Context, c *client.Client, name string) (id string, ru
 	return s.ID, process, nil
 }
 
-// gone waits until the daemon does not have a sandbox any more.
+// gone reports whether the sandbox is deleted within limit.
 func gone(ctx context.Context, c *client.Client, id string, limit time.Duration) bool {
 	for end := time.Now().Add(limit); ; {
 		if _, err := c.Sandbox(ctx, id); errors.Is(err, cnm.NotFound) {
