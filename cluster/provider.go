@@ -1,4 +1,3 @@
-// Package cluster defines the interface between the library and an external cluster manager, such as Docker Swarm.
 package cluster
 
 import "context"
