@@ -95,14 +95,18 @@ func elementOf(i netstate.Intent) (element, error) {
 	case netstate.Publish:
 		e.publish(i, suffix)
 	case netstate.Open:
-		e.set, e.item.Key = setOpen+suffix, join(number(i.Protocol), i.Target.AsSlice(), port(i.Port))
-		if i.PortEnd != i.Port {
-			e.set, e.item.KeyEnd = setOpenRange+suffix, join(number(i.Protocol), i.Target.AsSlice(), port(i.PortEnd))
-		}
+		e.open(i, suffix)
 	default:
 		return element{}, fmt.Errorf("there is no kind %q", i.Kind)
 	}
 	return e, nil
+}
+
+func (e *element) open(i netstate.Intent, suffix string) {
+	e.set, e.item.Key = setOpen+suffix, join(number(i.Protocol), i.Target.AsSlice(), port(i.Port))
+	if i.PortEnd != i.Port {
+		e.set, e.item.KeyEnd = setOpenRange+suffix, join(number(i.Protocol), i.Target.AsSlice(), port(i.PortEnd))
+	}
 }
 
 func (e *element) publish(i netstate.Intent, suffix string) {

@@ -138,9 +138,10 @@ func (f *Feature) plan(v *cnm.View, wanted map[portKey]publication, tunnels []cn
 		port := netstate.IngressPort{Protocol: netstate.Protocol(key.protocol), Port: key.port, Closed: p.closed, Addresses: p.addresses, Floating: key.floating}
 		port.PortEnd = key.binding(key.port, p.count).PortEnd
 		port.IPv4, port.IPv6 = slots(p.members, four, p.port, number), slots(p.members, six, p.port, number)
-		if port.Protocol == netstate.UDP {
+		switch port.Protocol {
+		case netstate.UDP:
 			port.Backends = p.backends(number)
-		} else if port.Protocol == netstate.TCP {
+		case netstate.TCP:
 			port.Backends = p.tcpBackends(v, number)
 		}
 		out.Ports, out.IPv4Only = append(out.Ports, port), out.IPv4Only && len(port.IPv6) == 0

@@ -20,8 +20,8 @@ import (
 // before it could reply. Docker retries for 30 seconds.
 const ReplayTime = time.Minute
 
-// OptionSerial, set to "true" in a pool request, makes the pool allocate addresses in sequence, so that recently used
-// ones are avoided.
+// OptionSerial is an option of a pool request. If it is "true", the pool allocates addresses in sequence, so that recently
+// used ones are avoided.
 const OptionSerial = "com.docker.network.ipam.serial"
 
 // Options configures Open.
