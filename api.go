@@ -35,8 +35,9 @@ type NetworkController interface {
 	Networks() []Network
 	// WalkNetworks calls the walker for each network until it returns true.
 	WalkNetworks(walker NetworkWalker)
-	// NetworkByName and NetworkByID return ErrNoSuchNetwork if there is no such network.
+	// NetworkByName returns the network with the given name, or ErrNoSuchNetwork.
 	NetworkByName(name string) (Network, error)
+	// NetworkByID returns the network with the given ID, or ErrNoSuchNetwork.
 	NetworkByID(id string) (Network, error)
 
 	// NewSandbox creates the network stack of a container. Each container can have only one.
@@ -45,7 +46,7 @@ type NetworkController interface {
 	Sandboxes() []Sandbox
 	// WalkSandboxes calls the walker for each sandbox until it returns true.
 	WalkSandboxes(walker SandboxWalker)
-	// SandboxByID returns the sandbox with the id.
+	// SandboxByID returns the sandbox with the given ID.
 	SandboxByID(id string) (Sandbox, error)
 	// SandboxDestroy deletes a container's sandbox. It is not an error if there is none.
 	SandboxDestroy(containerID string) error
@@ -57,19 +58,19 @@ type NetworkController interface {
 	// others.
 	ReloadConfiguration(cfgOptions ...config.Option) error
 
-	// SetClusterProvider joins the provider's cluster, for as long as the provider reports membership. Nodes then
-	// exchange their endpoints on global-scope networks. A nil provider leaves the cluster, and a new provider replaces
-	// the previous one.
+	// SetClusterProvider makes this node join the cluster that provider describes, and stay in it for as long as the
+	// provider reports it as a member. Nodes then exchange their endpoints on global-scope networks. A nil provider
+	// makes the node leave the cluster, and a new provider replaces the previous one.
 	SetClusterProvider(provider cluster.Provider)
 	// AgentInitWait blocks until this node has joined its provider's cluster. It returns immediately if there is no
 	// provider.
 	AgentInitWait()
-	// AgentStopWait blocks until this node has left the cluster, after its provider has reported that. It returns
-	// immediately if there is no provider.
+	// AgentStopWait blocks until this node has left the cluster, which it does once the cluster provider no longer
+	// reports it as a member. It returns immediately if there is no provider.
 	AgentStopWait()
-	// SetKeys sets the complete list of the cluster's encryption keys, in any order. The node joins only after the
-	// first call; with no keys, gossip is unencrypted. Once it has joined, gossip keys are rotated by adding and
-	// removing one at a time. The keys for encrypted networks may all be replaced at once.
+	// SetKeys sets the complete list of the cluster's encryption keys, in any order. The node joins the cluster only
+	// after the first call; with no keys, gossip is unencrypted. Once the node has joined, gossip keys are rotated by
+	// adding and removing one key at a time. The keys for encrypted networks may all be replaced at once.
 	SetKeys(keys []*types.EncryptionKey) error
 
 	// StartDiagnostic starts an HTTP server on 127.0.0.1:port that exposes the controller's state; GET /help lists its
@@ -100,14 +101,14 @@ type Network interface {
 	Info() NetworkInfo
 }
 
-// NetworkInfo has the details of a network.
+// NetworkInfo gives read access to a network's settings and allocated address pools.
 type NetworkInfo interface {
 	// IpamConfig returns the IPAM driver's name, its options, and the requested IPv4 and IPv6 pools.
 	IpamConfig() (string, map[string]string, []*IpamConf, []*IpamConf)
 	// IpamInfo returns the allocated IPv4 and IPv6 pools.
 	IpamInfo() ([]*IpamInfo, []*IpamInfo)
 	DriverOptions() map[string]string
-	// Scope is "local" or "global".
+	// Scope returns "local" for a network on this host only, or "global" for one that spans hosts.
 	Scope() string
 	IPv6Enabled() bool
 	Internal() bool
@@ -135,39 +136,40 @@ type Endpoint interface {
 	// Join attaches the endpoint to the sandbox; the container has the interface when it returns. It fails if the
 	// endpoint is already in a sandbox.
 	Join(sandbox Sandbox, options ...EndpointOption) error
-	// Leave takes the endpoint out of the sandbox, which must be the one that it is in.
+	// Leave detaches the endpoint from the sandbox, which must be the one that it has joined.
 	Leave(sandbox Sandbox, options ...EndpointOption) error
 	Info() EndpointInfo
-	// DriverInfo returns the driver's information on the endpoint, by label, such as
-	// netlabel.MacAddress.
+	// DriverInfo returns the driver's operational data for the endpoint, keyed by labels such as netlabel.MacAddress.
 	DriverInfo() (map[string]interface{}, error)
 	// Delete removes the endpoint. If it is in a sandbox, Delete returns ActiveContainerError unless force is true,
 	// which detaches it first.
 	Delete(force bool) error
 }
 
-// EndpointInfo has the details of an endpoint.
+// EndpointInfo gives read access to an endpoint's interface, gateways, routes and sandbox.
 type EndpointInfo interface {
-	// Iface returns nil for an endpoint without an interface of its own.
+	// Iface returns the endpoint's interface, or nil if it has none of its own.
 	Iface() InterfaceInfo
-	// Gateway and GatewayIPv6 are nil while the endpoint is in no sandbox.
+	// Gateway returns the endpoint's IPv4 gateway, or nil if the endpoint is not attached to a sandbox.
 	Gateway() net.IP
+	// GatewayIPv6 returns the endpoint's IPv6 gateway, or nil if the endpoint is not attached to a sandbox.
 	GatewayIPv6() net.IP
 	StaticRoutes() []*types.StaticRoute
-	// Sandbox returns nil while the endpoint is in none.
+	// Sandbox returns the sandbox that the endpoint is attached to, or nil.
 	Sandbox() Sandbox
 	// LoadBalancer reports whether the endpoint is a service, whose addresses are load-balanced VIPs.
 	LoadBalancer() bool
 }
 
-// InterfaceInfo has an endpoint's addresses.
+// InterfaceInfo gives read access to the addresses and the name of an endpoint's interface.
 type InterfaceInfo interface {
 	MacAddress() net.HardwareAddr
-	// Address and AddressIPv6 are nil where the family is not used.
+	// Address returns the IPv4 address, or nil if the endpoint has none.
 	Address() *net.IPNet
+	// AddressIPv6 returns the IPv6 address, or nil if the endpoint has none.
 	AddressIPv6() *net.IPNet
 	LinkLocalAddresses() []*net.IPNet
-	// SrcName returns the name that the interface has in the sandbox; empty while the endpoint is in none.
+	// SrcName returns the interface's name inside the sandbox, or "" if the endpoint is not attached to a sandbox.
 	SrcName() string
 }
 
@@ -183,21 +185,22 @@ type Sandbox interface {
 	Statistics() (map[string]*types.InterfaceStatistics, error)
 	// Refresh replaces the sandbox's options and regenerates its hosts and resolv.conf files.
 	Refresh(options ...SandboxOption) error
-	// SetKey binds an external sandbox to the network namespace at the path key.
+	// SetKey binds a sandbox created with OptionUseExternalKey to a network namespace. The key argument is the
+	// namespace's path.
 	SetKey(key string) error
-	// Rename gives the sandbox's endpoints another name.
+	// Rename sets the name of the sandbox's endpoints.
 	Rename(name string) error
 	// Delete detaches and deletes the sandbox's endpoints, and removes its namespace.
 	Delete() error
-	// Endpoints returns the endpoints in the sandbox, the one with the default
-	// route first.
+	// Endpoints returns the sandbox's endpoints, starting with the one that provides the default route.
 	Endpoints() []Endpoint
-	// ResolveService returns the targets of a service name such as _http._tcp.web, with
-	// their addresses, as the sandbox's DNS server does.
+	// ResolveService does an SRV lookup of a name such as _http._tcp.web, as the sandbox's DNS server would. It returns
+	// the targets and their addresses.
 	ResolveService(name string) ([]*net.SRV, []net.IP)
-	// DisableService stops sending new service connections to the sandbox's endpoints, and EnableService resumes it.
-	// Open connections are kept. A new sandbox is enabled.
+	// EnableService lets the sandbox's endpoints receive new connections as backends of load-balanced services. A new
+	// sandbox is enabled.
 	EnableService() error
+	// DisableService stops sending new service connections to the sandbox's endpoints. Open connections are kept.
 	DisableService() error
 }
 
@@ -258,7 +261,7 @@ const (
 	ProtocolSCTP PortConfig_Protocol = 2
 )
 
-// PortConfig is a port that a service publishes.
+// PortConfig maps a port that a service publishes on the cluster's hosts to a port of its backends.
 type PortConfig struct {
 	Name          string
 	Protocol      PortConfig_Protocol

@@ -11,8 +11,8 @@ import (
 //
 //	network, err := controller.(libnetwork.ControllerContext).NewNetworkContext(ctx, "bridge", "web", "")
 //
-// A method whose name ends in Context behaves like the one without. The context limits how long it waits for locks and
-// plugins, but not the rollback after an error.
+// A method whose name ends in Context behaves like the method without that suffix. The context limits how long the
+// method waits for locks and plugins, but does not limit the rollback after an error.
 type (
 	// ControllerContext adds context-aware methods to the NetworkController that New returns.
 	ControllerContext interface {
@@ -37,8 +37,9 @@ type (
 	}
 	// SandboxResolver exposes the counters of a Sandbox's DNS server. Every Sandbox implements it.
 	SandboxResolver interface {
-		// ResolverStatistics returns the counters of the sandbox's DNS server since it started: queries answered by
-		// each source, failed queries, and queries over the concurrency limit. They are all zero if there is no server.
+		// ResolverStatistics returns the counters of the sandbox's DNS server since it started: answered queries, by
+		// where the answer came from; failed queries; and queries over the concurrency limit. They are all zero if
+		// there is no server.
 		ResolverStatistics() resolver.Statistics
 	}
 )

@@ -9,8 +9,8 @@ import (
 	"github.com/docker/libnetwork/types"
 )
 
-// This file converts between the loosely typed values of the legacy API and the typed values that records and all other
-// code use.
+// This file converts between the loosely typed values of the legacy API, such as net.IP, and the stricter types that
+// the rest of the module uses, such as netip.Addr.
 
 func portsFrom(ports []types.TransportPort) []cnm.Port {
 	var out []cnm.Port
@@ -107,5 +107,5 @@ func gatewayTo(address netip.Addr) net.IP {
 	return ipTo(address)
 }
 
-// quote names a subject in an error, as in `network "web"`.
+// quote formats an object's kind and name for an error message, as in `network "web"`.
 func quote(what, name string) string { return fmt.Sprintf("%s %q", what, name) }

@@ -28,10 +28,11 @@ const diagnosticPages = `/help        this list
 /stackdump   what each goroutine does
 `
 
-// diagnosticTime bounds how long a client may take for its request, and for reading the answer.
+// diagnosticTime is the diagnostic server's timeout for reading a request, and also for writing a response.
 const diagnosticTime = 30 * time.Second
 
-// StartDiagnostic implements NetworkController.
+// StartDiagnostic implements NetworkController. It starts the diagnostic HTTP server on 127.0.0.1:port, unless the
+// server is already running.
 func (c *controller) StartDiagnostic(port int) {
 	d := &c.diagnostic
 	d.mu.Lock()
@@ -55,7 +56,7 @@ func (c *controller) StartDiagnostic(port int) {
 	}()
 }
 
-// StopDiagnostic implements NetworkController.
+// StopDiagnostic implements NetworkController. It closes the diagnostic HTTP server, if that is running.
 func (c *controller) StopDiagnostic() {
 	d := &c.diagnostic
 	d.mu.Lock()
@@ -66,7 +67,7 @@ func (c *controller) StopDiagnostic() {
 	}
 }
 
-// IsDiagnosticEnabled implements NetworkController.
+// IsDiagnosticEnabled implements NetworkController. It reports whether the diagnostic HTTP server is running.
 func (c *controller) IsDiagnosticEnabled() bool {
 	c.diagnostic.mu.Lock()
 	defer c.diagnostic.mu.Unlock()
@@ -107,7 +108,7 @@ func (c *controller) diagnosticHandler() http.Handler {
 	})
 }
 
-// Stop implements NetworkController.
+// Stop implements NetworkController. It stops the diagnostic server and closes the engine.
 func (c *controller) Stop() {
 	c.StopDiagnostic()
 	c.Close()

@@ -12,10 +12,11 @@
 //
 // Networks, endpoints and sandboxes are records in a store. Links, addresses, routes and firewall rules are derived
 // from those records. Each operation describes which records change, and a single commit path reserves their resources,
-// stores them, applies them to the kernel and publishes them. If a step fails, the earlier steps are rolled back.
+// stores them, applies them to the kernel and makes them visible to readers. If a step fails, the earlier steps are
+// rolled back.
 //
-// After a crash, the next controller completes records that lack their links, and deletes links that carry its mark but
-// have no record. See docs/internals/design.md for details.
+// After a crash, the next controller creates the links that are missing for its records, and deletes links that are
+// marked as its own but have no record. See docs/internals/design.md for details.
 //
 // # Concurrency
 //

@@ -18,7 +18,8 @@ type endpoint struct {
 	n *network
 	// last is the most recently seen record, so that the handle still works after the endpoint is deleted.
 	last atomic.Pointer[cnm.Endpoint]
-	// draft is true while storing the endpoint is deferred until it joins a sandbox.
+	// draft is true while the endpoint exists only in memory, because CreateOptionRecordWithJoin has deferred storing
+	// it until it joins a sandbox.
 	draft atomic.Bool
 }
 
@@ -108,7 +109,8 @@ func (ep *endpoint) Sandbox() Sandbox {
 	return nil
 }
 
-// LoadBalancer implements EndpointInfo. It is true for a service, which holds VIPs and never joins a sandbox.
+// LoadBalancer implements EndpointInfo. It reports whether the endpoint represents a service; such an endpoint holds
+// virtual IPs and never joins a sandbox.
 func (ep *endpoint) LoadBalancer() bool { return ep.record().Balanced }
 
 func (ep *endpoint) SrcName() string { return ep.record().Interface }
@@ -138,7 +140,7 @@ func (ep *endpoint) JoinContext(ctx context.Context, public Sandbox, options ...
 		Endpoint: ep.last.Load(), NewEndpoint: ep.draft.Load(), Sandbox: sb.last.Load(), NewSandbox: sb.draft.Load(), Priorities: map[string]int{ep.ID(): spec.priority},
 		Edit: func(rec *cnm.Endpoint) {
 			edited := endpointSpec{record: *rec}
-			_ = edited.apply(options) // it succeeded for the same options above
+			_ = edited.apply(options) // cannot fail: the same options were applied without error above
 			*rec = edited.record
 		},
 	})
@@ -149,7 +151,7 @@ func (ep *endpoint) JoinContext(ctx context.Context, public Sandbox, options ...
 	return published(err)
 }
 
-// ours returns the sandbox behind the interface, if this controller made it.
+// ours converts a Sandbox to its concrete type. It returns ErrInvalidJoin unless this controller created the sandbox.
 func (c *controller) ours(public Sandbox) (*sandbox, error) {
 	sb, ok := public.(*sandbox)
 	if !ok || sb == nil || sb.c != c {

@@ -9,8 +9,9 @@ import (
 	"github.com/docker/libnetwork/types"
 )
 
-// published wraps err in the marker type of package types that matches its kind, as legacy callers expect, while
-// errors.Is keeps working. Every public method passes its error through it last.
+// published converts err for callers of the legacy API. It wraps err in the error type of package types that matches
+// its kind, such as types.NotFoundError, and errors.Is keeps working. Every public method passes its error through this
+// function last.
 func published(err error) error {
 	switch {
 	case err == nil:
@@ -48,7 +49,8 @@ func marked(err error) bool {
 	return false
 }
 
-// joinErrors is errors.Join that keeps the kind of the first error.
+// joinErrors combines the non-nil errors as errors.Join does, and prefixes them with op. The result has the error kind
+// of the first one.
 func joinErrors(op string, errs []error) error {
 	errs = slices.DeleteFunc(errs, func(err error) bool { return err == nil })
 	if len(errs) == 0 {
@@ -65,7 +67,7 @@ type (
 	ErrNoSuchEndpoint = cnm.ErrNoSuchEndpoint
 	// ErrInvalidNetworkDriver is returned when a network type is not a valid driver name.
 	ErrInvalidNetworkDriver = cnm.ErrInvalidNetworkDriver
-	// ErrNoContainer is the error for an endpoint that is in no sandbox.
+	// ErrNoContainer is returned when an endpoint is not attached to any sandbox.
 	ErrNoContainer = cnm.ErrNoContainer
 	// ErrInvalidID is returned for a malformed ID.
 	ErrInvalidID = cnm.ErrInvalidID
@@ -75,11 +77,11 @@ type (
 	InvalidContainerIDError = cnm.InvalidContainerIDError
 	// NetworkTypeError is the error for a network type that no driver provides.
 	NetworkTypeError = cnm.NetworkTypeError
-	// NetworkNameError is the error for a network name in use.
+	// NetworkNameError is returned when a network's name is already in use.
 	NetworkNameError = cnm.NetworkNameError
-	// UnknownNetworkError is the error for a network handle that outlived its network.
+	// UnknownNetworkError is returned when a Network value is used after its network has been deleted.
 	UnknownNetworkError = cnm.UnknownNetworkError
-	// UnknownEndpointError is the error for an endpoint handle that outlived its endpoint.
+	// UnknownEndpointError is returned when an Endpoint value is used after its endpoint has been deleted.
 	UnknownEndpointError = cnm.UnknownEndpointError
 	// ActiveEndpointsError is the error for deleting a network that has endpoints.
 	ActiveEndpointsError = cnm.ActiveEndpointsError
@@ -93,13 +95,13 @@ type (
 	ActiveContainerError = cnm.ActiveContainerError
 )
 
-// ErrInvalidJoin is the error for a join without a sandbox.
+// ErrInvalidJoin is returned when the sandbox passed to an endpoint is nil, or was not created by the same controller.
 type ErrInvalidJoin struct{}
 
 // Error implements error.
 func (ij ErrInvalidJoin) Error() string { return "join: no sandbox given, or not one of ours" }
 
-// BadRequest marks the error as one of types.BadRequestError.
+// BadRequest is the marker method that makes the error a types.BadRequestError.
 func (ij ErrInvalidJoin) BadRequest() {}
 
 // Is makes errors.Is(err, cnm.Invalid) true.
@@ -113,8 +115,8 @@ func (cf ErrInvalidConfigFile) Error() string {
 	return fmt.Sprintf("configuration file %q: cannot be read", string(cf))
 }
 
-// operationError prefixes err with the operation and adds its marker type. An error that already has a marker is
-// returned unchanged, because callers match it without unwrapping.
+// operationError prefixes err with the operation, and wraps it in the matching error type of package types. An error
+// that already has such a type is returned unchanged, because callers match it without unwrapping.
 func operationError(op string, err error) error {
 	if err == nil || marked(err) {
 		return err

@@ -13,7 +13,7 @@ import (
 // ExternalKey passes a container's network namespace to a controller in another process on this machine. The sandbox
 // must have been created with OptionUseExternalKey. Within the controller's own process, use Sandbox.SetKey.
 type ExternalKey struct {
-	// ControllerID is what NetworkController.ID returns, or its first 12 digits.
+	// ControllerID is the result of NetworkController.ID, or its first 12 characters.
 	ControllerID string
 	ContainerID  string
 	// Key is the absolute path of a network namespace, as the controller sees it, such as

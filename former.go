@@ -129,8 +129,8 @@ func (c *controller) former(ctx context.Context) (found []*formerNetwork, err er
 	return found, errors.Join(append(errs, err)...)
 }
 
-// adopting reports whether Docker has containers still running from before this start, possibly set up by the legacy
-// library. Their interfaces need the existing bridges.
+// adopting reports whether Docker has containers that were already running before this controller started. The legacy
+// library may have set them up, in which case their interfaces need the existing bridges.
 func (c *controller) adopting() bool { return len(c.Config().ActiveSandboxes) > 0 }
 
 // isDefault reports whether n is Docker's default bridge network.
@@ -180,13 +180,13 @@ func (c *controller) takeOverNetwork(ctx context.Context, n *formerNetwork) erro
 	return c.Store.Update(ctx, func(tx cnm.Tx) error { return tx.Put(keyTaken+n.ID, value) })
 }
 
-// taken is the stored mark of a migrated legacy network.
+// taken is the stored value that marks a legacy network as migrated.
 type taken struct {
 	Version int `json:"version"`
 }
 
-// checkTaken returns an error if this release cannot read a migration mark. The network is not migrated again either
-// way.
+// checkTaken returns an error if this release cannot read the stored value that marks a network as migrated. Even then,
+// the network is not migrated again.
 func checkTaken(value []byte) error {
 	if len(value) == 0 {
 		return nil
@@ -204,8 +204,9 @@ func (n *formerNetwork) options() []NetworkOption {
 	if n.Internal {
 		options = append(options, NetworkOptionInternalNetwork())
 	}
-	// A network that uses a config-only network cannot have settings of its own. If that configuration names no subnet,
-	// copy the settings instead, to keep the allocated subnet.
+	// A network that takes its configuration from a config-only network cannot have settings of its own. If that
+	// configuration names no subnet, copy the settings instead of referring to it, so that the network keeps the subnet
+	// it was allocated.
 	if n.ConfigFrom != "" && slices.ContainsFunc(n.IpamV4Config.is, func(conf IpamConf) bool { return conf.PreferredPool != "" }) {
 		return append(options, NetworkOptionConfigFrom(n.ConfigFrom))
 	}

@@ -8,8 +8,9 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// handles keeps one handle per object, so that callers can compare handles with == and use them as map keys.
-// The references are weak because objects are also deleted without a handle: by a repair, or by another host.
+// handles caches one handle (the value behind a Network, Endpoint or Sandbox interface) per object, so that callers can
+// compare handles with == and use them as map keys. The references are weak because a repair or another host can delete
+// an object without going through its handle.
 type handles[K comparable, H any] struct {
 	mu   sync.Mutex
 	live map[K]weak.Pointer[H]
@@ -33,7 +34,7 @@ func (h *handles[K, H]) get(key K, create func() *H) *H {
 func (h *handles[K, H]) forget(key K) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.live[key].Value() == nil { // a new handle may have taken the key
+	if h.live[key].Value() == nil { // the key may already refer to a newer handle, which must stay
 		delete(h.live, key)
 	}
 }

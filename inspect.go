@@ -16,14 +16,15 @@ import (
 type Inspector interface {
 	// Records returns a snapshot of the current records. It never shows an operation half applied.
 	Records() Records
-	// Events streams the events that follow the one numbered after, until ctx is done or the controller stops. Zero
-	// starts with the oldest buffered event, and a number in the future starts with the next new event. Events that are
-	// no longer buffered, or belonged to an earlier controller, are replaced by one with the action EventMissed.
+	// Events streams events with a sequence number greater than the after argument, until ctx is done or the controller
+	// stops. Zero starts with the oldest buffered event, and a number in the future starts with the next new event.
+	// Events that are no longer buffered, or belonged to an earlier controller, are replaced by a single event with the
+	// action EventMissed.
 	Events(ctx context.Context, after uint64) iter.Seq[Event]
 	// RepairWith reconciles the kernel state with the records, as New does on an existing data directory. It restores
-	// whatever differs, deletes sandboxes whose namespace is gone, and removes objects that carry the controller's mark
-	// but have no record. It returns the differences sorted by subject, even on error. Sysctls are rewritten without
-	// comparison and are not reported.
+	// whatever differs, deletes sandboxes whose namespace is gone, and removes kernel objects that are marked as this
+	// controller's but have no record. It returns the differences sorted by subject, even on error. Sysctls are
+	// rewritten without comparison and are not reported.
 	RepairWith(ctx context.Context, options RepairOptions) ([]Difference, error)
 	// Resolve reports how a DNS query from the sandbox would be answered; for an IP address, the reverse lookup. It
 	// does not contact upstream servers.
@@ -38,11 +39,11 @@ type Inspector interface {
 type (
 	// Records is a snapshot of a controller's networks, endpoints and sandboxes.
 	Records = engine.Records
-	// Event describes a change that has been stored and applied.
+	// Event reports something that has happened to a network, endpoint or sandbox, or to the controller.
 	Event = engine.Event
 	// EventType is the type of object that an event is about.
 	EventType = event.Type
-	// EventAction says what has happened.
+	// EventAction is the action that an event reports, such as create or delete.
 	EventAction = event.Action
 	// RepairOptions configures Inspector.RepairWith.
 	RepairOptions = engine.RepairOptions
@@ -50,13 +51,13 @@ type (
 	//
 	// Deprecated: Use RepairOptions.
 	MendOptions = RepairOptions
-	// Difference is a difference between the kernel's state and the records.
+	// Difference is a mismatch between the kernel state and the stored records.
 	Difference = engine.Difference
 	// Resolution describes how a DNS name resolves in a sandbox.
 	Resolution = engine.Resolution
 	// SubnetUse describes the address usage of one subnet.
 	SubnetUse = engine.SubnetUse
-	// AddressHolder identifies what an allocated address is used by.
+	// AddressHolder identifies the gateway, auxiliary address or endpoint that uses an allocated IP address.
 	AddressHolder = engine.AddressHolder
 	// Statistics holds a controller's counters.
 	Statistics = engine.Statistics

@@ -14,11 +14,12 @@ import (
 type IpamConf struct {
 	// PreferredPool is the subnet in CIDR form.
 	PreferredPool string
-	// SubPool, in CIDR form, limits automatic addresses to a part of the pool. Its host bits are ignored.
+	// SubPool is the range within the subnet, in CIDR form, from which addresses are allocated automatically. Its host
+	// bits are ignored.
 	SubPool string
 	// Gateway is the gateway's address.
 	Gateway string
-	// AuxAddresses are reserved addresses that endpoints never get, by caller-chosen name.
+	// AuxAddresses maps caller-chosen names to reserved addresses, which are never allocated to endpoints.
 	AuxAddresses map[string]string
 }
 
@@ -36,7 +37,7 @@ func (c *IpamConf) CopyTo(dstC *IpamConf) error {
 	return nil
 }
 
-// parse turns the text into a cnm.PoolConfig.
+// parse validates c's subnets and addresses, and returns them as a cnm.PoolConfig.
 func (c *IpamConf) parse() (cnm.PoolConfig, error) {
 	return cnm.ParsePoolConfig(c.PreferredPool, c.SubPool, c.Gateway, c.AuxAddresses)
 }
@@ -54,7 +55,8 @@ type IpamInfo struct {
 	driverapi.IPAMData
 }
 
-// ipamInfoJSON nests the data as text, as stored by the first releases.
+// ipamInfoJSON is the JSON form of IpamInfo. Meta and IPAMData are JSON documents nested in strings, as the first
+// releases stored them.
 type ipamInfoJSON struct {
 	PoolID   string
 	Meta     string

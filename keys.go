@@ -2,7 +2,7 @@ package libnetwork
 
 import "github.com/docker/libnetwork/types"
 
-// ByTime sorts keys by when they were made, the oldest first.
+// ByTime sorts encryption keys by their Lamport time, oldest first.
 type ByTime []*types.EncryptionKey
 
 // Len implements sort.Interface.

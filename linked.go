@@ -1,6 +1,7 @@
 package libnetwork
 
-// New accepts every store and a cluster provider without a further import. Package engine links none of these.
+// These blank imports register gossip and all remote stores, so that callers of New need no imports of their own to use
+// them. Package engine, in contrast, links none of them.
 import (
 	_ "github.com/docker/libnetwork/gossip"           // for SetClusterProvider
 	_ "github.com/docker/libnetwork/stores/consul"    // provider "consul"

@@ -14,8 +14,8 @@ import (
 )
 
 // inEngine is true when the library is built into Docker Engine. MAC addresses are then derived from IP addresses,
-// because Docker users rely on that to find containers in switch tables, and containers that Docker does not list as
-// active are taken to have exited with its previous process.
+// because Docker users rely on that to find containers in switch tables. Also, containers that Docker does not list as
+// active are assumed to have exited along with the previous Docker daemon.
 const inEngine = true
 
 // firewall returns the firewall backend to use, given the bridge driver's settings. It prefers iptables if that is

@@ -4,7 +4,7 @@ package libnetwork
 
 import "context"
 
-// inEngine is true in a Docker Engine.
+// inEngine reports whether the library is built into Docker Engine, which is not the case in this build.
 const inEngine = false
 
 // firewall returns the configured firewall backend unchanged.

@@ -131,7 +131,8 @@ func ipamInfos(space string, subnets []cnm.Subnet) []*IpamInfo {
 	return out
 }
 
-// DriverOptions implements NetworkInfo. It never returns nil, which callers would encode as JSON null.
+// DriverOptions implements NetworkInfo. It returns a copy of the options, and never nil, because callers would encode a
+// nil map as JSON null.
 func (n *network) DriverOptions() map[string]string {
 	options := make(map[string]string)
 	maps.Copy(options, n.record().Options)

@@ -133,7 +133,8 @@ func openDiscovery(cfg *config.Config) (_ *discovery.Membership, err error) {
 // watcher2017 adapts a legacy config.Watcher to discovery.Watcher.
 type watcher2017 struct{ config.Watcher }
 
-// Watch implements discovery.Watcher.
+// Watch implements discovery.Watcher. It turns the node lists of the legacy watcher into a stream of membership
+// changes.
 func (w watcher2017) Watch(ctx context.Context) iter.Seq2[discovery.Change, error] {
 	return func(yield func(discovery.Change, error) bool) {
 		stop := make(chan struct{})
@@ -171,7 +172,7 @@ func changeFrom(before []discovery.Node, entries config.Entries) (discovery.Chan
 	return discovery.Difference(before, now), now
 }
 
-// SetClusterProvider implements NetworkController.
+// SetClusterProvider implements NetworkController. It adapts the legacy provider and passes it to the engine.
 func (c *controller) SetClusterProvider(provider cluster.Provider) {
 	if provider == nil {
 		c.Cluster().SetProvider(nil)
@@ -183,7 +184,7 @@ func (c *controller) SetClusterProvider(provider cluster.Provider) {
 // provider2021 adapts a legacy cluster.Provider to the engine's provider interface.
 type provider2021 struct{ cluster.Provider }
 
-// Watch calls changed for each of the provider's cluster events, until ctx is done.
+// Watch calls the changed callback for each of the provider's cluster events, until ctx is done.
 func (p provider2021) Watch(ctx context.Context, changed func()) {
 	events := p.ListenClusterEvents()
 	for {
@@ -199,10 +200,10 @@ func (p provider2021) Watch(ctx context.Context, changed func()) {
 	}
 }
 
-// AgentInitWait implements NetworkController.
+// AgentInitWait implements NetworkController. It blocks until this node has joined the cluster.
 func (c *controller) AgentInitWait() { c.Cluster().Wait() }
 
-// AgentStopWait implements NetworkController.
+// AgentStopWait implements NetworkController. It blocks until this node has left the cluster.
 func (c *controller) AgentStopWait() { c.Cluster().WaitStopped() }
 
 // Subsystems of cluster encryption keys: gossip traffic, and IPsec for the networks' own traffic.
@@ -211,7 +212,8 @@ const (
 	subsystemIPSec  = "networking:ipsec"
 )
 
-// SetKeys implements NetworkController.
+// SetKeys implements NetworkController. It splits the keys into gossip keys and IPsec keys, and passes both lists to
+// the engine.
 func (c *controller) SetKeys(keys []*types.EncryptionKey) error {
 	var gossip, channels []hosts.Key
 	for _, key := range keys {

@@ -24,7 +24,8 @@ type endpointSpec struct {
 	priority int // set by JoinOptionPriority
 	// recordWithJoin is set by CreateOptionRecordWithJoin.
 	recordWithJoin bool
-	// managed is true if a swarm manager created the network, and ingress if it is the swarm's ingress network.
+	// managed is true if a swarm manager created the endpoint's network. ingress is true if that network is the swarm's
+	// ingress network.
 	managed, ingress bool
 	errs             []error
 }
@@ -40,7 +41,8 @@ func (ep *endpointSpec) apply(options []EndpointOption) error {
 	return joinErrors("", ep.errs)
 }
 
-// CreateOptionIpam requests addresses and passes options to the IPAM driver, which chooses any address that is nil.
+// CreateOptionIpam requests specific addresses for the endpoint, and passes options to the IPAM driver. If ipV4 or ipV6
+// is nil, the IPAM driver chooses that address.
 func CreateOptionIpam(ipV4, ipV6 net.IP, llIPs []net.IP, ipamOptions map[string]string) EndpointOption {
 	ipamOptions = maps.Clone(ipamOptions)
 	return func(ep *endpointSpec) {
@@ -156,13 +158,14 @@ func CreateOptionRecordWithJoin() EndpointOption {
 	return func(ep *endpointSpec) { ep.recordWithJoin = true }
 }
 
-// CreateOptionMACFromIP derives the MAC address from the IP address instead of choosing it at random, unless one is
-// requested.
+// CreateOptionMACFromIP derives the MAC address from the IP address instead of choosing it at random. An explicitly
+// requested MAC address takes precedence.
 func CreateOptionMACFromIP() EndpointOption {
 	return func(ep *endpointSpec) { ep.record.MACFromIP = true }
 }
 
-// CreateOptionAlias makes alias resolve to the endpoint called name, in this endpoint's sandbox only.
+// CreateOptionAlias adds a DNS alias for another endpoint, identified by name. Only this endpoint's sandbox can resolve
+// the alias.
 func CreateOptionAlias(name string, alias string) EndpointOption {
 	return func(ep *endpointSpec) {
 		if ep.record.Aliases == nil {

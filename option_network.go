@@ -44,8 +44,8 @@ func (n *networkSpec) options(given any) {
 }
 
 // NetworkOptionScope sets the network's scope: "local" for this host, "global" for all hosts that share a store, or
-// "swarm". By default the driver decides. Drivers with a parent interface support both local and wider scopes, because
-// their containers share a LAN segment across hosts.
+// "swarm". By default the driver decides. Drivers that attach to a parent interface, such as macvlan, support both
+// local and wider scopes, because their containers share a LAN segment across hosts.
 func NetworkOptionScope(scope string) NetworkOption {
 	swarm := scope == datastore.SwarmScope
 	if swarm {
@@ -134,14 +134,14 @@ func NetworkOptionDynamic() NetworkOption {
 	return func(n *networkSpec) { n.record.Dynamic = true }
 }
 
-// NetworkOptionPersist with false makes the network temporary: the next controller on the same data directory deletes
-// it, unless containers are still attached.
+// NetworkOptionPersist sets whether the network survives a restart. If persist is false, the next controller on the
+// same data directory deletes the network, unless containers are still attached.
 func NetworkOptionPersist(persist bool) NetworkOption {
 	return func(n *networkSpec) { n.record.Temporary = !persist }
 }
 
-// NetworkOptionDeferIPv6Alloc with true puts the MAC address of an endpoint into its IPv6 address, as the last 48 bits.
-// The subnet must leave them free: its length is 80 at most.
+// NetworkOptionDeferIPv6Alloc sets whether each endpoint's MAC address is used as the last 48 bits of its IPv6 address.
+// If so, the subnet's prefix length must be 80 or less.
 func NetworkOptionDeferIPv6Alloc(enable bool) NetworkOption {
 	return func(n *networkSpec) { n.record.IPv6FromMAC = enable }
 }

@@ -50,13 +50,13 @@ func OptionDomainname(name string) SandboxOption {
 }
 
 // OptionHostsPath sets the path of the sandbox's hosts file; by default the controller chooses one. Symbolic links in
-// its directory path are resolved once, now, and never followed later.
+// its directory path are resolved once, when the sandbox is configured, and never followed later.
 func OptionHostsPath(path string) SandboxOption {
 	return func(sb *sandboxSpec) { sb.record.HostsPath = path }
 }
 
-// OptionOriginHostsPath names a file, of 1 MiB at most, whose content the hosts file starts
-// with. Symbolic links to it are followed now, and none later.
+// OptionOriginHostsPath names a file of at most 1 MiB that provides the initial content of the sandbox's hosts file.
+// Symbolic links in the path are resolved once, when the sandbox is configured, and never followed later.
 func OptionOriginHostsPath(path string) SandboxOption {
 	return func(sb *sandboxSpec) { sb.record.OriginHostsPath = path }
 }
@@ -80,8 +80,8 @@ func hostNames(names string) []string {
 	return []string{names}
 }
 
-// OptionParentUpdate adds a line to the hosts file of another container, by its id,
-// whenever this sandbox's addresses change. An empty ip means this sandbox's own.
+// OptionParentUpdate maintains an entry that maps name to ip in the hosts file of another container, whose ID is cid.
+// The entry is updated whenever this sandbox's addresses change. An empty ip means this sandbox's own address.
 func OptionParentUpdate(cid string, name, ip string) SandboxOption {
 	return func(sb *sandboxSpec) {
 		for _, one := range hostNames(name) {
@@ -96,23 +96,23 @@ func OptionResolvConfPath(path string) SandboxOption {
 	return func(sb *sandboxSpec) { sb.record.ResolvConfPath = path }
 }
 
-// OptionOriginResolvConfPath names the file that resolv.conf starts from, in place
-// of the host's.
+// OptionOriginResolvConfPath names the file from which the sandbox's resolv.conf is generated, instead of the host's
+// resolv.conf.
 func OptionOriginResolvConfPath(path string) SandboxOption {
 	return func(sb *sandboxSpec) { sb.record.OriginResolvConfPath = path }
 }
 
-// OptionDNS adds a name server; the first one given replaces the host's.
+// OptionDNS adds a name server. If any is given, the sandbox does not inherit the host's name servers.
 func OptionDNS(dns string) SandboxOption {
 	return func(sb *sandboxSpec) { sb.record.DNS = append(sb.record.DNS, dns) }
 }
 
-// OptionDNSSearch adds a search domain; the first one given replaces the host's.
+// OptionDNSSearch adds a search domain. If any is given, the sandbox does not inherit the host's search domains.
 func OptionDNSSearch(search string) SandboxOption {
 	return func(sb *sandboxSpec) { sb.record.DNSSearch = append(sb.record.DNSSearch, search) }
 }
 
-// OptionDNSOptions adds a resolver option; the first one given replaces the host's.
+// OptionDNSOptions adds a resolv.conf option. If any is given, the sandbox does not inherit the host's options.
 func OptionDNSOptions(options string) SandboxOption {
 	return func(sb *sandboxSpec) { sb.record.DNSOptions = append(sb.record.DNSOptions, options) }
 }
@@ -142,9 +142,9 @@ func OptionNamespace(path string) SandboxOption {
 	return func(sb *sandboxSpec) { sb.setNamespace(cnm.Namespace{Kind: cnm.Given, Path: path}) }
 }
 
-// OptionRecordWithJoin defers storing a sandbox created with OptionNamespace until its first join, which saves a
-// commit; see CreateOptionRecordWithJoin. Other sandboxes have kernel state before any join, so they are always stored
-// immediately.
+// OptionRecordWithJoin defers storing a sandbox created with OptionNamespace until an endpoint first joins it, which
+// saves a store transaction; see CreateOptionRecordWithJoin. Other sandboxes have kernel state before any join, so they
+// are always stored immediately.
 func OptionRecordWithJoin() SandboxOption {
 	return func(sb *sandboxSpec) { sb.recordWithJoin = true }
 }
@@ -170,9 +170,9 @@ func OptionExposedPorts(exposedPorts []types.TransportPort) SandboxOption {
 	return func(sb *sandboxSpec) { sb.record.ExposedPorts = ports }
 }
 
-// OptionPortMapping publishes ports of the container on the host, through the endpoint
-// that gives the default route for IPv4, or if there is none, for IPv6. When that changes
-// the host's ports stay the same.
+// OptionPortMapping publishes container ports on the host. They are forwarded to the endpoint that provides the
+// sandbox's IPv4 default route or, if there is none, its IPv6 default route. If another endpoint takes over that route,
+// the host ports stay the same.
 func OptionPortMapping(portBindings []types.PortBinding) SandboxOption {
 	bindings, err := bindingsFrom(portBindings)
 	return func(sb *sandboxSpec) {
@@ -183,8 +183,8 @@ func OptionPortMapping(portBindings []types.PortBinding) SandboxOption {
 	}
 }
 
-// OptionGeneric sets values that Sandbox.Labels returns. They are stored as JSON, so after a restart they have JSON's
-// types.
+// OptionGeneric sets values that Sandbox.Labels returns. They are stored as JSON, so after a restart they have the
+// types that JSON decoding yields, such as float64 for numbers.
 func OptionGeneric(generic map[string]interface{}) SandboxOption {
 	generic = maps.Clone(generic)
 	return func(sb *sandboxSpec) {

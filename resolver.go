@@ -20,14 +20,15 @@ const dnsPort = 53
 
 // Resolver is a standalone DNS server. A controller starts one for each sandbox by itself.
 type Resolver interface {
-	// SetupFunc returns a function that opens the UDP and TCP sockets. Run it in the namespace to serve; Start returns
-	// its error. Port 0 means 53.
+	// SetupFunc returns a function that opens the UDP and TCP sockets. Call that function inside the network namespace
+	// to be served; if it fails, Start returns the error. Port 0 means 53.
 	SetupFunc(port int) func()
 	Start() error
 	// Stop closes the sockets. To start again, run SetupFunc first.
 	Stop()
-	// NameServer and ResolverOptions return the values to write into the clients' resolv.conf.
+	// NameServer returns the address for the nameserver line of the clients' resolv.conf.
 	NameServer() string
+	// ResolverOptions returns the values for the options line of the clients' resolv.conf.
 	ResolverOptions() []string
 	// SetExtServers sets the upstream servers for queries that the backend does not answer.
 	SetExtServers([]ExtDNSEntry)
@@ -35,9 +36,10 @@ type Resolver interface {
 
 // ExtDNSEntry is an upstream name server.
 type ExtDNSEntry struct {
-	// IPStr is an IP address, with a port unless that is 53.
+	// IPStr is the server's IP address, optionally with a port. The default port is 53.
 	IPStr string
-	// HostLoopback queries the server from the process's namespace instead of through DNSBackend.ExecFunc.
+	// HostLoopback is true if the server must be queried from this process's network namespace, instead of from the
+	// clients' namespace through DNSBackend.ExecFunc.
 	HostLoopback bool
 }
 
@@ -120,7 +122,8 @@ func (r *dnsServer) Stop() {
 	r.stop()
 }
 
-// stop ignores the errors of Close: nothing is buffered, and a running server closes its sockets itself.
+// stop shuts down the server and closes its sockets. It ignores errors from Close: nothing is buffered, and a running
+// server closes its sockets itself.
 func (r *dnsServer) stop() {
 	if r.server != nil {
 		_, _ = r.server.Close(), r.forwarder.Close()

@@ -9,17 +9,17 @@ import (
 	"github.com/docker/libnetwork/types"
 )
 
-// DNSBackend supplies the names of a Resolver. Its methods are called concurrently and must not block.
-// They get names in lower case, with the final dot.
+// DNSBackend answers a Resolver's lookups of local names. Its methods are called concurrently and must not block. Names
+// are passed to them in lower case, with the trailing dot.
 type DNSBackend interface {
-	// ResolveName returns a name's addresses of the family types.IPv4 or types.IPv6. If it returns none and true, the
-	// name exists, and the query is not forwarded.
+	// ResolveName returns a name's addresses of the family types.IPv4 or types.IPv6. An empty list together with true
+	// means that the name exists but has no such address, so the query is not forwarded.
 	ResolveName(name string, family int) ([]net.IP, bool)
 	// ResolveIP returns the name for a reversed address, such as "2.0.0.10" for 10.0.0.2, or "".
 	ResolveIP(reversed string) string
 	// ResolveService returns a service's targets, and the address of each.
 	ResolveService(name string) ([]*net.SRV, []net.IP)
-	// ExecFunc runs a function in the clients' namespace.
+	// ExecFunc runs f in the network namespace of the resolver's clients.
 	ExecFunc(f func()) error
 	// NdotsSet reports whether the user has set ndots. If so, unknown names without a dot are not forwarded.
 	NdotsSet() bool
@@ -27,7 +27,7 @@ type DNSBackend interface {
 	HandleQueryResp(name string, ip net.IP)
 }
 
-// dnsAdapter implements resolver.Backend.
+// dnsAdapter adapts a legacy DNSBackend to the resolver.Backend interface.
 type dnsAdapter struct{ DNSBackend }
 
 func (b dnsAdapter) Answer(header dns.RR_Header) (answer, extra []dns.RR, known bool) {

@@ -17,7 +17,8 @@ type sandbox struct {
 	c *controller
 	// last is the most recently seen record, so that the handle still works after the sandbox is deleted.
 	last atomic.Pointer[cnm.Sandbox]
-	// draft is true while storing the sandbox is deferred until its first join.
+	// draft is true while the sandbox exists only in memory, because OptionRecordWithJoin has deferred storing it until
+	// an endpoint joins it.
 	draft atomic.Bool
 }
 
