@@ -18,8 +18,8 @@ import (
 
 // Options configure a Server. Routes whose function or handler is nil return an error.
 type Options struct {
-	// Controller is required, and must come from libnetwork.New. If it is a wrapper, Inspector must be the controller
-	// that it wraps: requests go to that one directly.
+	// Controller is required, and must come from libnetwork.New. If it is a wrapper around such a controller, set
+	// Inspector to the wrapped controller; requests then bypass the wrapper.
 	Controller libnetwork.NetworkController
 	Inspector  libnetwork.Inspector
 	// Version, Kernel and Started are reported by GET /info.
@@ -36,11 +36,11 @@ type Options struct {
 	State   func() any
 	Metrics http.Handler
 	Health  func(context.Context) httpapi.Health
-	// Log may be nil.
+	// Log is the server's logger. It may be nil.
 	Log *slog.Logger
 }
 
-// Labels of a sandbox that is tied to a process.
+// Labels of a sandbox that is deleted when a given process exits.
 const (
 	LabelLifetime   = httpserver.LabelLifetime
 	LabelOwnerPID   = httpserver.LabelOwnerPID
@@ -48,7 +48,7 @@ const (
 )
 
 type (
-	// Lifetimes ties sandboxes to processes.
+	// Lifetimes deletes sandboxes when the processes that they are tied to exit.
 	Lifetimes = httpserver.Lifetimes
 	// Owner identifies the process that a sandbox is tied to.
 	Owner = httpserver.Owner
