@@ -28,7 +28,7 @@ type Handle struct {
 	app, id string
 	bits    uint64
 	set     spans
-	// next is where a serial allocation starts searching.
+	// next is where SetAny starts searching if serial is true.
 	next uint64
 
 	store  datastore.DataStore // nil if the allocations are kept only in memory
@@ -122,7 +122,7 @@ func (h *Handle) SetAny(serial bool) (uint64, error) {
 	return h.SetAnyInRange(0, h.Bits()-1, serial)
 }
 
-// SetAnyInRange is SetAny for the numbers from start to end.
+// SetAnyInRange allocates a free number from start to end inclusive, choosing it as SetAny does.
 func (h *Handle) SetAnyInRange(start, end uint64, serial bool) (uint64, error) {
 	var given uint64
 	err := h.change(func() error {
@@ -151,8 +151,8 @@ func (h *Handle) SetAnyInRange(start, end uint64, serial bool) (uint64, error) {
 	return given, nil
 }
 
-// change applies do to the handle and writes the result to the store. If another process wrote first, it reloads and
-// retries. If the store fails, the handle is unchanged.
+// change runs the given function to modify the handle, and writes the result to the store. If another writer has
+// changed the stored record first, it reloads and retries. If the store fails, the handle is unchanged.
 func (h *Handle) change(do func() error) error {
 	h.Lock()
 	defer h.Unlock()

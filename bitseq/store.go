@@ -7,13 +7,13 @@ import (
 
 // The methods in this file let a datastore.DataStore persist a Handle.
 
-// Key implements datastore.KVObject.
+// Key implements datastore.KVObject. The key consists of the handle's application name and ID.
 func (h *Handle) Key() []string { return []string{h.app, h.id} }
 
 // KeyPrefix implements datastore.KVObject.
 func (h *Handle) KeyPrefix() []string { return []string{h.app} }
 
-// Value implements datastore.KVObject.
+// Value implements datastore.KVObject. It returns the allocations as JSON.
 func (h *Handle) Value() []byte {
 	// Encoding numbers cannot fail.
 	value, _ := h.MarshalJSON()
@@ -29,21 +29,21 @@ func (h *Handle) ToByteArray() ([]byte, error) { return h.MarshalJSON() }
 // FromByteArray restores allocations serialized by ToByteArray. It fails like UnmarshalJSON.
 func (h *Handle) FromByteArray(ba []byte) error { return h.UnmarshalJSON(ba) }
 
-// Index implements datastore.KVObject.
+// Index implements datastore.KVObject. It returns the store revision that was last read or written.
 func (h *Handle) Index() uint64 {
 	h.Lock()
 	defer h.Unlock()
 	return h.index
 }
 
-// SetIndex implements datastore.KVObject.
+// SetIndex implements datastore.KVObject. It records the store revision, and marks the handle as stored.
 func (h *Handle) SetIndex(index uint64) {
 	h.Lock()
 	defer h.Unlock()
 	h.index, h.exists = index, true
 }
 
-// Exists implements datastore.KVObject.
+// Exists implements datastore.KVObject. It reports whether the handle has been read from or written to the store.
 func (h *Handle) Exists() bool {
 	h.Lock()
 	defer h.Unlock()
@@ -61,7 +61,7 @@ func (h *Handle) DataScope() string {
 	return h.store.Scope()
 }
 
-// New implements datastore.KVConstructor.
+// New implements datastore.KVConstructor. It returns an empty handle with the same application name and store.
 func (h *Handle) New() datastore.KVObject { return &Handle{app: h.app, store: h.store} }
 
 // CopyTo implements datastore.KVConstructor.
