@@ -17,8 +17,8 @@ func (c *Client) Apply(ctx context.Context, declaration httpapi.Apply, dryRun bo
 	return ask[httpapi.ApplyReport](ctx, c, r)
 }
 
-// Declaration exports the current state in the form that Apply accepts: the objects of one owner, or all objects if
-// owner is empty.
+// Declaration exports the current state in the form that Apply accepts. It includes the objects that were applied under
+// the given owner name, or all objects if owner is empty.
 func (c *Client) Declaration(ctx context.Context, owner string) (httpapi.Declaration, error) {
 	out, err := ask[httpapi.Declaration](ctx, c, get("apply").where("owner", owner))
 	if errors.Is(err, cnm.Unsupported) { // retry with egress=true, which is not sent at first because older daemons reject it
@@ -27,8 +27,8 @@ func (c *Client) Declaration(ctx context.Context, owner string) (httpapi.Declara
 	return out, err
 }
 
-// Confirm makes permanent a declaration that owner applied with ConfirmSeconds. NotFound means that it has already been
-// rolled back.
+// Confirm makes permanent a declaration that was applied under the given owner name with ConfirmSeconds, so that it is
+// not rolled back. A NotFound error means that the rollback has already happened.
 func (c *Client) Confirm(ctx context.Context, owner string) error {
 	return c.execute(ctx, post(nil, "apply", owner, "confirm"))
 }

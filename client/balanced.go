@@ -32,8 +32,8 @@ func (c *Client) DeleteBalancedService(ctx context.Context, service string) erro
 	return c.execute(ctx, remove("balanced-services", service))
 }
 
-// DrainMember stops sending new service connections to an endpoint, and resets those still open after limit. It does
-// not wait; call Endpoint to follow the progress.
+// DrainMember stops sending new service connections to an endpoint, and resets those still open once limit has elapsed.
+// It does not wait; call Endpoint to follow the progress.
 func (c *Client) DrainMember(ctx context.Context, endpoint string, limit time.Duration) error {
 	return c.execute(ctx, post(httpapi.MemberDrain{Seconds: limit.Seconds()}, "endpoints", endpoint, "drain"))
 }
@@ -43,7 +43,7 @@ func (c *Client) DisableMember(ctx context.Context, endpoint string) error {
 	return c.execute(ctx, post(nil, "endpoints", endpoint, "disable"))
 }
 
-// EnableMember undoes DisableMember and DrainMember.
+// EnableMember lets an endpoint receive new service connections again, after DisableMember or DrainMember.
 func (c *Client) EnableMember(ctx context.Context, endpoint string) error {
 	return c.execute(ctx, post(nil, "endpoints", endpoint, "enable"))
 }

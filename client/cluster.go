@@ -22,12 +22,14 @@ func (c *Client) JoinCluster(ctx context.Context, r httpapi.ClusterJoin) (httpap
 	return ask[httpapi.ClusterJoined](ctx, c, post(r, "cluster", "join"))
 }
 
-// InviteHosts creates a join token that is valid for life, rounded up to whole seconds. Zero means one hour.
+// InviteHosts creates a join token. The life argument is how long the token is valid, rounded up to whole seconds; zero
+// means one hour.
 func (c *Client) InviteHosts(ctx context.Context, life time.Duration) (httpapi.ClusterInvitation, error) {
 	return ask[httpapi.ClusterInvitation](ctx, c, post(httpapi.ClusterInvite{Seconds: int(math.Ceil(life.Seconds()))}, "cluster", "tokens"))
 }
 
-// InviteWorkers is InviteHosts for hosts that may write only their own records.
+// InviteWorkers creates a join token for workers: hosts that may write only their own records in the cluster store. The
+// life argument is how long the token is valid, as for InviteHosts.
 func (c *Client) InviteWorkers(ctx context.Context, life time.Duration) (httpapi.ClusterInvitation, error) {
 	asked := httpapi.ClusterInvite{Seconds: int(math.Ceil(life.Seconds())), Role: httpapi.RoleWorker}
 	out, err := ask[httpapi.ClusterInvitation](ctx, c, post(asked, "cluster", "tokens"))
@@ -73,8 +75,8 @@ func (c *Client) ClusterReach(ctx context.Context) (httpapi.ClusterReach, error)
 	return ask[httpapi.ClusterReach](ctx, c, get("cluster", "reach"))
 }
 
-// SetClusterManager joins the daemon's host to an externally managed cluster, such as a swarm, that the caller has
-// joined. It is idempotent, and must be called again after the daemon restarts.
+// SetClusterManager joins the daemon's host to an externally managed cluster, such as a swarm. The caller must already
+// be a member of that cluster. The call is idempotent, and must be repeated after the daemon restarts.
 func (c *Client) SetClusterManager(ctx context.Context, r httpapi.ClusterManager) error {
 	return c.execute(ctx, request{method: http.MethodPut, path: []string{"cluster", "manager"}, body: r})
 }

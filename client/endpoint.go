@@ -8,14 +8,15 @@ import (
 
 // EndpointFilter selects the endpoints to list. Empty fields are ignored.
 type EndpointFilter struct {
-	// Network is a network's ID, ID prefix or name. Only Endpoints and Services use it.
+	// Network is a network's ID, ID prefix or name. Only Client.Endpoints and Client.Services use this field.
 	Network string
 	// Name must match exactly; PartialID is an ID prefix.
 	Name, PartialID string
-	// Container and Labels are used only by Endpoints. Each label is "key" or "key=value", and an endpoint must have
-	// all of them.
+	// Container selects the endpoints of one container. Only Client.Endpoints uses this field.
 	Container string
-	Labels    []string
+	// Labels selects the endpoints that have all of these labels, each "key" or "key=value". Only Client.Endpoints uses
+	// this field.
+	Labels []string
 }
 
 // Endpoints lists the endpoints of all networks.
@@ -24,7 +25,7 @@ func (c *Client) Endpoints(ctx context.Context, filter EndpointFilter) ([]httpap
 		"network", filter.Network, "name", filter.Name, "partial-id", filter.PartialID, "container", filter.Container))
 }
 
-// Endpoint returns an endpoint of any network.
+// Endpoint looks up an endpoint by ID, ID prefix or name, in all networks.
 func (c *Client) Endpoint(ctx context.Context, endpoint string) (httpapi.Endpoint, error) {
 	return ask[httpapi.Endpoint](ctx, c, get("endpoints", endpoint))
 }
@@ -51,7 +52,7 @@ func (c *Client) CreateEndpoint(ctx context.Context, network string, endpoint ht
 	return ask[string](ctx, c, post(endpoint, "networks", network, "endpoints"))
 }
 
-// DeleteNetworkEndpoint deletes an endpoint that is in no sandbox.
+// DeleteNetworkEndpoint deletes an endpoint of a network. The endpoint must not be attached to a sandbox.
 func (c *Client) DeleteNetworkEndpoint(ctx context.Context, network, endpoint string) error {
 	return c.execute(ctx, remove("networks", network, "endpoints", endpoint))
 }
@@ -61,7 +62,7 @@ func (c *Client) Join(ctx context.Context, network, endpoint string, join httpap
 	return ask[string](ctx, c, post(join, "networks", network, "endpoints", endpoint, "sandboxes"))
 }
 
-// Leave takes an endpoint out of a sandbox.
+// Leave detaches an endpoint from a sandbox.
 func (c *Client) Leave(ctx context.Context, network, endpoint, sandbox string) error {
 	return c.execute(ctx, remove("networks", network, "endpoints", endpoint, "sandboxes", sandbox))
 }

@@ -81,9 +81,11 @@ func (c *Client) Events(ctx context.Context, options EventOptions) iter.Seq2[htt
 	}
 }
 
-// errEnough means that the caller stopped reading events. errBroken means that an established stream ended.
+// Errors that end an event stream.
 var (
+	// errEnough means that the caller has stopped reading events.
 	errEnough = errors.New("no more events are wanted")
+	// errBroken means that the stream ended after it had been established.
 	errBroken = errors.New("the event stream ended")
 )
 
@@ -106,7 +108,8 @@ func (c *Client) started(ctx context.Context) (time.Time, error) {
 	return info.Started, err
 }
 
-// stream reads one connection's events; seen reports whether there was any.
+// stream opens one connection to the event stream and passes each event to yield. The result seen reports whether any
+// event arrived.
 func (c *Client) stream(ctx context.Context, after *uint64, options EventOptions, yield func(httpapi.Event) bool) (seen bool, err error) {
 	text := strconv.FormatUint(*after, 10)
 	r := get("events").where("after", text, "type", options.Type, "action", options.Action)

@@ -12,18 +12,20 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// FlowFilter selects flows. Zero fields select all.
+// FlowFilter selects the flows to report. Fields with their zero value are ignored.
 type FlowFilter struct {
-	// Container, For and Network match either end of a flow: by container name or ID, by labels, and by network name.
+	// Container selects flows whose source or destination is the container with this name or ID.
 	Container string
-	For       map[string]string
-	Network   string
+	// For selects flows whose source or destination is a container with these labels.
+	For map[string]string
+	// Network selects flows whose source or destination is in the network with this name.
+	Network string
 	// Verdict is httpapi.FlowAllowed, FlowDropped or FlowAudited.
 	Verdict string
-	// Policy is NAME or NAME.NETWORK.
+	// Policy selects the flows whose verdict this policy decided. It has the form NAME or NAME.NETWORK.
 	Policy string
 	Port   uint16
-	// Since leaves out flows whose last connection is older.
+	// Since omits flows whose most recent connection is older than this duration.
 	Since time.Duration
 	// After is the Cursor of an earlier report. Only flows that changed since then are returned.
 	After string
@@ -64,7 +66,8 @@ func (c *Client) flowPage(ctx context.Context, f FlowFilter) (httpapi.FlowReport
 	return ask[httpapi.FlowReport](ctx, c, r.local(f.Local))
 }
 
-// RecordFlows starts or renews a recording, on all hosts unless local is set. Hosts that do not record have an Error.
+// RecordFlows starts or renews a recording of containers' connections, on all hosts unless local is set. It returns the
+// status of each host, with Error set for a host that failed to record.
 func (c *Client) RecordFlows(ctx context.Context, recording httpapi.FlowRecording, local bool) ([]httpapi.FlowHost, error) {
 	return ask[[]httpapi.FlowHost](ctx, c, post(recording, "flows", "recordings").local(local))
 }
@@ -75,12 +78,13 @@ func (c *Client) StopRecordingFlows(ctx context.Context, name string, local bool
 }
 
 const (
-	// followLease is how long, in seconds, the hosts keep recording after a follower is killed.
+	// followLease is the duration, in seconds, of the recording that FollowFlows keeps renewing. If the client is
+	// killed, the hosts stop recording within this time.
 	followLease = 20
-	// followPause is the polling interval on a single host. In a cluster it is four times as long, because reports pass
-	// through the store.
+	// followPause is how often FollowFlows polls a single host. In a cluster the interval is four times as long,
+	// because reports pass through the cluster store.
 	followPause = 250 * time.Millisecond
-	// stopTime bounds the request that ends a follower's recording.
+	// stopTime is the timeout for the request that stops the recording when FollowFlows ends.
 	stopTime = 5 * time.Second
 )
 
@@ -119,8 +123,9 @@ type follower struct {
 	client    *Client
 	filter    FlowFilter
 	recording httpapi.FlowRecording
-	// asked is when the recording was last requested, and refusals are the hosts' errors then, by their IDs.
-	asked    time.Time
+	// asked is when the recording was last requested.
+	asked time.Time
+	// refusals maps each host's ID to the error that it returned for the last recording request.
 	refusals map[string]string
 	// lapsed is true if a host has lost the recording, as after a restart.
 	lapsed bool

@@ -32,7 +32,8 @@ type NetworkCli struct {
 // NewNetworkCli returns commands that print results to out and usage messages to err.
 func NewNetworkCli(out, err io.Writer, call CallFunc) *NetworkCli { return &NetworkCli{out, err, call} }
 
-// Cmd runs a command such as "network", "create", "web".
+// Cmd runs the command named by args, such as "network", "create", "web". The chain argument is the command line so
+// far, for usage messages.
 func (c *NetworkCli) Cmd(chain string, args ...string) error {
 	return c.dispatch(chain, args, subcommands{"network": c.CmdNetwork, "service": c.CmdService})
 }
@@ -51,7 +52,7 @@ func (c *NetworkCli) dispatch(chain string, args []string, commands subcommands)
 	return cnm.E(chain, cnm.Invalid, fmt.Errorf("unknown command %q: want %s", args[0], names))
 }
 
-// cliCommand is the flags of one command, and the names of its arguments.
+// cliCommand holds the flags of one command, and the names of its positional arguments.
 type cliCommand struct {
 	*flag.FlagSet
 	operands []string
@@ -149,7 +150,7 @@ type cliObject struct {
 	Endpoints               []cliObject
 }
 
-// find looks a name up with each query in turn, until one has a result.
+// find looks up an object by name. It tries each query URL in turn, until one returns a result.
 func (c *NetworkCli) find(kind, name string, queries ...string) (cliObject, error) {
 	op := fmt.Sprintf("%s %q", kind, name)
 	if name == "" {

@@ -13,10 +13,11 @@ func (c *Client) Policies(ctx context.Context, network string) ([]httpapi.Policy
 	return ask[[]httpapi.Policy](ctx, c, get("policies").where("network", network))
 }
 
-// EgressPolicies is Policies for egress policies. A daemon of an earlier release has none.
+// EgressPolicies lists the egress policies of a network, or of all networks if network is empty. The list is empty if
+// the daemon is too old to support them.
 func (c *Client) EgressPolicies(ctx context.Context, network string) ([]httpapi.Policy, error) {
 	found, err := ask[[]httpapi.Policy](ctx, c, get("egress-policies").where("network", network))
-	if errors.Is(err, cnm.NotFound) { // the route is missing; an unknown network would return an empty list
+	if errors.Is(err, cnm.NotFound) { // an older daemon lacks this API path; an unknown network would give an empty list, not NotFound
 		return []httpapi.Policy{}, nil
 	}
 	return found, err

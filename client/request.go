@@ -15,27 +15,29 @@ import (
 	"github.com/docker/libnetwork/internal/util/apiconn"
 )
 
-// errorLimit bounds how many bytes of an error or discarded response are read. jsonType is the API's media type.
+// Constants for requests and responses.
 const (
+	// errorLimit is the maximum number of bytes read from an error response or a discarded response.
 	errorLimit = 64 << 10
-	jsonType   = "application/json"
+	// jsonType is the API's media type.
+	jsonType = "application/json"
 )
 
 // request describes one HTTP request to the daemon.
 type request struct {
 	method string
-	// path has elements that are escaped one by one.
+	// path holds the segments of the URL path. Each is escaped separately.
 	path  []string
 	query url.Values
 	// body is sent as JSON unless it is nil.
 	body any
-	// accept is application/json if it is empty.
+	// accept is the value of the Accept header. Empty means application/json.
 	accept string
 	header map[string]string
 }
 
-// send sends a request. A status of 400 or above is returned as an error, unless it is listed in also. The caller
-// closes the response body.
+// send sends a request. A status of 400 or above is returned as an error, unless the caller lists it as an extra
+// argument. The caller closes the response body.
 func (c *Client) send(ctx context.Context, r request, also ...int) (*http.Response, error) {
 	address := c.base
 	escaped := make([]string, len(r.path))
@@ -65,7 +67,7 @@ func (c *Client) send(ctx context.Context, r request, also ...int) (*http.Respon
 	}
 	asked.Header.Set("Accept", jsonType)
 	if r.accept != "" {
-		// Errors should be JSON, whatever the type of a successful response.
+		// Accept JSON too, so that errors arrive as JSON even if a successful response has another type.
 		asked.Header.Set("Accept", r.accept+", "+jsonType)
 	}
 	if r.body != nil {
@@ -90,7 +92,7 @@ func (c *Client) send(ctx context.Context, r request, also ...int) (*http.Respon
 	return nil, responseError(answer)
 }
 
-// ask sends a request and decodes the answer.
+// ask sends a request and decodes the JSON response into a T.
 func ask[T any](ctx context.Context, c *Client, r request, also ...int) (out T, err error) {
 	answer, err := c.send(ctx, r, also...)
 	if err != nil {
@@ -103,7 +105,7 @@ func ask[T any](ctx context.Context, c *Client, r request, also ...int) (out T, 
 	return out, nil
 }
 
-// execute sends a request whose answer has no content.
+// execute sends a request and discards the response body.
 func (c *Client) execute(ctx context.Context, r request) error {
 	answer, err := c.send(ctx, r)
 	if err != nil {
@@ -123,7 +125,7 @@ func post(body any, path ...string) request {
 
 func remove(path ...string) request { return request{method: http.MethodDelete, path: path} }
 
-// forced adds the parameter that deletes an object although it is in use.
+// forced adds the "force" query parameter if force is true. It makes the daemon delete an object that is in use.
 func (r request) forced(force bool) request {
 	if !force {
 		return r
@@ -144,7 +146,7 @@ func (r request) where(pairs ...string) request {
 	return r
 }
 
-// labelled adds a parameter for each label.
+// labelled adds a "label" query parameter for each label.
 func (r request) labelled(labels []string) request {
 	for _, label := range labels {
 		r = r.where("label", label)

@@ -20,13 +20,13 @@ func (c *Client) Sandboxes(ctx context.Context, filter SandboxFilter) ([]httpapi
 		"partial-container-id", filter.PartialContainerID, "partial-id", filter.PartialID))
 }
 
-// Sandbox returns a sandbox.
+// Sandbox looks up a sandbox by its ID, an ID prefix or its container's ID.
 func (c *Client) Sandbox(ctx context.Context, sandbox string) (httpapi.Sandbox, error) {
 	return ask[httpapi.Sandbox](ctx, c, get("sandboxes", sandbox))
 }
 
-// CreateSandbox creates a sandbox for a container and returns its ID. With httpapi.LifetimeProcess, the sandbox is
-// deleted when this process exits, or the process OwnerPID if that is set.
+// CreateSandbox creates a sandbox for a container and returns its ID. If Lifetime is httpapi.LifetimeProcess, the
+// sandbox is deleted when the process OwnerPID exits; that defaults to the calling process.
 func (c *Client) CreateSandbox(ctx context.Context, sandbox httpapi.SandboxCreate) (id string, err error) {
 	return ask[string](ctx, c, post(sandbox, "sandboxes"))
 }
@@ -37,8 +37,8 @@ func (c *Client) DeleteSandbox(ctx context.Context, sandbox string, force bool) 
 	return c.execute(ctx, remove("sandboxes", sandbox).forced(force))
 }
 
-// SetSandboxKey binds an external sandbox to the network namespace at key, such as /proc/PID/ns/net, and returns the
-// sandbox's own namespace path.
+// SetSandboxKey binds a sandbox to a network namespace that another program has created. The key argument is the
+// namespace's path, such as /proc/PID/ns/net. It returns the path at which the daemon keeps that namespace.
 func (c *Client) SetSandboxKey(ctx context.Context, sandbox, key string) (own string, err error) {
 	return ask[string](ctx, c, post(httpapi.SandboxKey{Key: key}, "sandboxes", sandbox, "key"))
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Info describes the daemon.
+// Info returns the daemon's version, drivers and main settings.
 func (c *Client) Info(ctx context.Context) (httpapi.Info, error) {
 	return ask[httpapi.Info](ctx, c, get("info"))
 }
@@ -67,7 +67,8 @@ func (c *Client) Doctor(ctx context.Context) ([]httpapi.Finding, error) {
 	return ask[[]httpapi.Finding](ctx, c, get("doctor"))
 }
 
-// CheckFirewall is Doctor for the host's firewall alone. A daemon of an earlier release may return other findings too.
+// CheckFirewall runs only the diagnostic checks of the host's firewall, and returns the findings. An older daemon may
+// return the findings of other checks too.
 func (c *Client) CheckFirewall(ctx context.Context) ([]httpapi.Finding, error) {
 	return ask[[]httpapi.Finding](ctx, c, get("doctor").where("only", "firewall"))
 }
@@ -78,16 +79,15 @@ func (c *Client) Explain(ctx context.Context, from, to string, port uint16, prot
 	return c.ExplainOn(ctx, "", from, to, port, protocol)
 }
 
-// ExplainOn is like Explain, but for a sender on the cluster host with the given name or ID; empty means the daemon's
-// own. Another host can answer for its containers on cluster networks, "host" and "outside". The request reaches it
-// through the cluster store.
+// ExplainOn is like Explain, but traces the packet on the cluster host with the given name or ID; empty means the
+// daemon's own host. On another host, the sender must be one of that host's containers on a cluster network, "host" or
+// "outside". The request reaches that host through the cluster store.
 func (c *Client) ExplainOn(ctx context.Context, host, from, to string, port uint16, protocol string) (httpapi.Explanation, error) {
 	return ask[httpapi.Explanation](ctx, c, get("why").where(
 		"host", host, "from", from, "to", to, "port", strconv.Itoa(int(port)), "protocol", protocol))
 }
 
-// State returns the daemon's records and statistics, for debugging: its form may change
-// at any time.
+// State returns the daemon's records and statistics as JSON, for debugging. The format may change at any time.
 func (c *Client) State(ctx context.Context) (json.RawMessage, error) {
 	return ask[json.RawMessage](ctx, c, get("debug", "state"))
 }
@@ -106,7 +106,7 @@ func (c *Client) Bundle(ctx context.Context, to io.Writer) error {
 	return c.copy(ctx, r, to)
 }
 
-// copy sends a request and streams the response body to to.
+// copy sends a request and streams the response body to the given writer.
 func (c *Client) copy(ctx context.Context, r request, to io.Writer) error {
 	answer, err := c.send(ctx, r)
 	if err != nil {
