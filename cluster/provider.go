@@ -17,8 +17,8 @@ const (
 	EventNetworkKeysAvailable
 )
 
-// Provider is the cluster manager, as the library sees it. Addresses have the form
-// host or host:port, and are empty where there is none.
+// Provider is the interface through which the library queries the cluster manager. Addresses have the form host or
+// host:port; an empty string means none.
 type Provider interface {
 	// IsManager reports whether this node takes part in managing the cluster.
 	IsManager() bool
@@ -26,7 +26,7 @@ type Provider interface {
 	IsAgent() bool
 	// GetLocalAddress returns this node's own address.
 	GetLocalAddress() string
-	// GetListenAddress returns where this node listens.
+	// GetListenAddress returns the address on which this node listens for gossip.
 	GetListenAddress() string
 	// GetAdvertiseAddress returns the address at which other nodes reach this one.
 	GetAdvertiseAddress() string
@@ -38,14 +38,14 @@ type Provider interface {
 	// ListenClusterEvents returns a channel that receives an event whenever the result of another Provider method may
 	// have changed.
 	ListenClusterEvents() <-chan ConfigEventType
-	// AttachNetwork makes a cluster network available on this node for a container
-	// that wants the given addresses. Arguments: network, container, addresses.
+	// AttachNetwork makes a cluster network available on this node for a container. Its arguments are the network, the
+	// container, and the addresses that the container requests.
 	AttachNetwork(string, string, []string) (*NetworkingConfig, error)
 	// DetachNetwork undoes AttachNetwork. Arguments: network, container.
 	DetachNetwork(string, string) error
 	// UpdateAttachment reports a container's allocated settings to the cluster. Arguments: network, container.
 	UpdateAttachment(string, string, *NetworkingConfig) error
-	// WaitForDetachment returns when the attachment is gone. Arguments: network id,
-	// network name, task id, container id.
+	// WaitForDetachment blocks until a container's attachment to a network is gone. Its arguments after the context are
+	// the network ID, the network name, the task ID and the container ID.
 	WaitForDetachment(context.Context, string, string, string, string) error
 }
