@@ -1,6 +1,6 @@
-// Command dnet-cni-client is a small CNI plugin for hosts that run the daemon. It accepts the configurations of dnet-cni, and starts
-// in less than half the time because it links no engine. It execs dnet-cni for a configuration that names no daemon, and for
-// attachments that were created without one.
+// Command dnet-cni-client is a small CNI plugin for hosts that run the daemon. It accepts the same configurations as
+// dnet-cni, and starts in less than half the time because it does not link the engine. It execs dnet-cni if the
+// configuration names no daemon, or if the attachment was created without a daemon.
 package main
 
 import (
@@ -16,9 +16,11 @@ import (
 	"github.com/docker/libnetwork/internal/runtimes/cni"
 )
 
-// whole is the name of the full plugin. It is looked up beside this binary, and then in folder, where packages install it.
+// Name and location of the full CNI plugin.
 const (
-	whole  = "dnet-cni"
+	// whole is the name of the full plugin's binary.
+	whole = "dnet-cni"
+	// folder is where packages install the full plugin. It is searched after this binary's own directory.
 	folder = "/usr/libexec/dnet"
 )
 
@@ -38,7 +40,7 @@ func become(input []byte) error {
 	}
 	for _, in := range []string{filepath.Dir(self), folder} {
 		path := filepath.Join(in, whole)
-		// This binary may be installed under that name, and must not exec itself in a loop.
+		// This binary may itself be installed as dnet-cni, and must not exec itself in a loop.
 		if found, err := os.Stat(path); err == nil && !sameFile(found, self) {
 			return process.Become(path, input)
 		}
