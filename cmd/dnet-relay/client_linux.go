@@ -18,17 +18,19 @@ import (
 )
 
 const (
-	// checkEach is how often a client sends itself a keepalive frame. It reconnects after silentChecks intervals without any frame.
-	checkEach    = 500 * time.Millisecond
+	// checkEach is how often a client sends itself a keepalive frame through the relay server.
+	checkEach = 500 * time.Millisecond
+	// silentChecks is how many keepalive intervals may pass without any frame before the client reconnects.
 	silentChecks = 5
-	// udpLead is UDP's head start over TLS when connecting, and connectTime is the timeout for both.
-	udpLead     = 700 * time.Millisecond
+	// udpLead is UDP's head start over TLS when connecting.
+	udpLead = 700 * time.Millisecond
+	// connectTime is the timeout for connecting, over either UDP or TLS.
 	connectTime = 3 * time.Second
-	// udpAgain is how often a client that uses TLS tries UDP.
+	// udpAgain is how often a client that is connected over TLS tries to switch to UDP.
 	udpAgain = 30 * time.Second
 )
 
-// client keeps this host connected to one server.
+// client keeps this host connected to one relay server.
 type client struct {
 	node       string
 	membership membership.Directory
@@ -63,7 +65,7 @@ type session struct {
 }
 
 func (s *session) close() {
-	_ = s.socket.Close() // the server drops the allocation when the host makes another
+	_ = s.socket.Close() // the server frees the TURN allocation when this host requests a new one
 	s.turn.Close()
 }
 
@@ -173,7 +175,8 @@ func dialUDP(at netip.AddrPort) (net.PacketConn, error) {
 	return connected{udpbatch.New(conn)}, nil
 }
 
-// use relays frames over a session. It returns a better session if it finds one, and nil when the session fails or ctx is done.
+// use relays frames over a session until it fails or ctx is done, and then returns nil. If the session uses TLS and a
+// UDP connection becomes possible, it returns the new UDP session instead.
 func (c *client) use(ctx context.Context, s *session) *session {
 	ctx, cancel := context.WithCancel(ctx)
 	var group sync.WaitGroup

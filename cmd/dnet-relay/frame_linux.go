@@ -11,15 +11,18 @@ const (
 	headerBytes = 12
 	// longestFrame is the largest payload that pion/turn carries, in bytes.
 	longestFrame = 1536
-	// queued is how many frames may wait for one host. More are dropped, so that a slow host holds up no other.
+	// queued is how many frames may wait for one host. Further frames are dropped, so that a slow host does not delay
+	// the others.
 	queued = 512
 	realm  = "dnet"
 )
 
-// hubAddress is the only TURN peer of every client, so that each needs one permission and one channel. No packet has this address.
+// hubAddress returns the placeholder address that every client uses as its only TURN peer, so that each client needs
+// just one TURN permission and one channel. No IP packet is ever sent to this address.
 func hubAddress() *net.UDPAddr { return &net.UDPAddr{IP: net.IPv4(192, 0, 0, 8), Port: relay.Port} }
 
-// frame is a header and a WireGuard packet. The header names the receiver on the way to the server, and the sender on the way from it.
+// frame is a WireGuard packet preceded by a relay header. On the way to the server the header names the receiving host;
+// on the way from the server it names the sending host.
 type frame []byte
 
 func (f frame) host() relay.HostID { return relay.HostID(f[:8]) }

@@ -12,8 +12,8 @@ import (
 	"github.com/docker/libnetwork/internal/cluster/nat/relay"
 )
 
-// hub switches frames between the allocations of hosts. They are in memory only, so the server needs no further port and forwards
-// only to its clients. It implements turn.RelayAddressGenerator.
+// hub forwards frames between the TURN allocations of hosts. The allocations are in-memory queues rather than sockets,
+// so the server needs no extra ports and can forward only to its own clients. It implements turn.RelayAddressGenerator.
 type hub struct {
 	mu        sync.RWMutex // guards what follows
 	passwords map[string]string
@@ -33,7 +33,8 @@ func (h *hub) admit(passwords map[string]string) {
 	h.passwords = passwords
 }
 
-// authenticate is a turn.AuthHandler.
+// authenticate is a turn.AuthHandler. It returns the TURN key of the requesting host, and reports whether that host is
+// authorized.
 func (h *hub) authenticate(request *turn.RequestAttributes) (user string, key []byte, ok bool) {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
@@ -41,7 +42,8 @@ func (h *hub) authenticate(request *turn.RequestAttributes) (user string, key []
 	return request.Username, turn.GenerateAuthKey(request.Username, realm, password), password != ""
 }
 
-// AllocatePacketConn implements turn.RelayAddressGenerator. A host's new allocation ends its last one.
+// AllocatePacketConn implements turn.RelayAddressGenerator. It creates an in-memory allocation for a host, and closes
+// the host's previous one.
 func (h *hub) AllocatePacketConn(c turn.AllocateListenerConfig) (net.PacketConn, net.Addr, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -57,15 +59,15 @@ func (h *hub) AllocatePacketConn(c turn.AllocateListenerConfig) (net.PacketConn,
 	return p, p.address, nil
 }
 
-// Validate implements turn.RelayAddressGenerator.
+// Validate implements turn.RelayAddressGenerator. The hub has no settings to validate.
 func (*hub) Validate() error { return nil }
 
-// AllocateListener implements turn.RelayAddressGenerator. TCP is not relayed.
+// AllocateListener implements turn.RelayAddressGenerator. It always fails, because TCP is not relayed.
 func (*hub) AllocateListener(turn.AllocateListenerConfig) (net.Listener, net.Addr, error) {
 	return nil, nil, errors.ErrUnsupported
 }
 
-// AllocateConn implements turn.RelayAddressGenerator.
+// AllocateConn implements turn.RelayAddressGenerator. It always fails, because TCP is not relayed.
 func (*hub) AllocateConn(turn.AllocateConnConfig) (net.Conn, error) {
 	return nil, errors.ErrUnsupported
 }
@@ -121,11 +123,11 @@ func (p *port) Close() error {
 // LocalAddr implements net.PacketConn.
 func (p *port) LocalAddr() net.Addr { return p.address }
 
-// SetDeadline implements net.PacketConn.
+// SetDeadline implements net.PacketConn. Deadlines are not supported.
 func (*port) SetDeadline(time.Time) error { return errors.ErrUnsupported }
 
-// SetReadDeadline implements net.PacketConn.
+// SetReadDeadline implements net.PacketConn. Deadlines are not supported.
 func (*port) SetReadDeadline(time.Time) error { return errors.ErrUnsupported }
 
-// SetWriteDeadline implements net.PacketConn.
+// SetWriteDeadline implements net.PacketConn. Deadlines are not supported.
 func (*port) SetWriteDeadline(time.Time) error { return errors.ErrUnsupported }

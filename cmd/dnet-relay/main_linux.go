@@ -31,14 +31,14 @@ func main() {
 
 // complain replaces the contents of stderr, a file that the daemon reads, with err. A nil error empties it.
 func complain(err error) {
-	_ = os.Stderr.Truncate(0) // it fails for a terminal
+	_ = os.Stderr.Truncate(0) // this fails harmlessly if stderr is a terminal
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "dnet-relay:", err)
 	}
 }
 
-// silent returns a logger that discards pion's errors about single connections. On stderr, the daemon would take them for a lasting
-// fault.
+// silent returns a logger factory that discards pion's errors about individual connections. If they went to stderr, the
+// daemon would mistake them for a persistent failure.
 func silent() logging.LoggerFactory { return &logging.DefaultLoggerFactory{Writer: io.Discard} }
 
 func run(directory relay.Directory) error {
@@ -63,7 +63,7 @@ func run(directory relay.Directory) error {
 		} else if err != nil {
 			return err
 		}
-		// Retry, because an address may appear or a port become free later.
+		// Configure the server on every pass, because a listen address may appear or a port become free later.
 		if err := server.configure(config); fmt.Sprint(err) != complaint {
 			complaint = fmt.Sprint(err)
 			complain(err)

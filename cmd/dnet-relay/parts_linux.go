@@ -12,13 +12,14 @@ const (
 	// partMark identifies a fragment. WireGuard has no message of this type.
 	partMark        = 0xff
 	partHeaderBytes = 5
-	// partBytes keeps a fragment's frame within IPv6's minimum path MTU.
+	// partBytes is the payload size of a fragment. It keeps the fragment's frame within IPv6's minimum path MTU.
 	partBytes = 1200
-	// mostParts is enough for the longest UDP datagram.
+	// mostParts is the maximum number of fragments per packet, enough for the longest UDP datagram.
 	mostParts = 1<<16/partBytes + 1
 )
 
-// split returns the frames of a packet, with their headers still to be set.
+// split puts a packet into one frame, or fragments it into several if it is too large. The caller fills in the frame
+// headers.
 func split(packet []byte, serial uint16) (out []frame) {
 	if headerBytes+len(packet) <= longestFrame {
 		return []frame{append(make(frame, headerBytes, headerBytes+len(packet)), packet...)}

@@ -14,7 +14,8 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/udpbatch"
 )
 
-// proxy is the loopback socket at which WireGuard reaches all relayed peers.
+// proxy connects the local WireGuard interface to the relay servers. WireGuard sends the packets for all relayed peers
+// to its loopback socket.
 type proxy struct {
 	socket *udpbatch.Conn
 	routes atomic.Pointer[routes]
@@ -23,7 +24,7 @@ type proxy struct {
 
 // routes is an immutable snapshot of the proxy's forwarding tables.
 type routes struct {
-	clients map[string]*client // by the id of the server
+	clients map[string]*client // keyed by the relay server's ID
 	out     map[netip.Addr]route
 	in      map[route]netip.Addr
 }
@@ -65,7 +66,7 @@ func (p *proxy) configure(c *relay.Config) {
 		}
 	}
 	p.routes.Store(now)
-	p.parts.forget() // their senders may be gone
+	p.parts.forget() // drop incomplete packets, whose senders may have been removed
 	for id, c := range before.clients {
 		if now.clients[id] == nil {
 			c.stop()
@@ -92,10 +93,12 @@ func (p *proxy) forward() {
 	}
 }
 
-// wireGuardData is the first byte of a WireGuard packet with data. Only these are batched: the path finder reads its pings from a raw socket.
+// wireGuardData is the first byte of a WireGuard data packet. Only data packets are sent in batches, because NAT path
+// discovery reads its probe packets from a raw socket.
 const wireGuardData = 4
 
-// deliver passes a frame from a server to WireGuard, from the address at which WireGuard reaches the sender.
+// deliver passes a frame from a relay server to the local WireGuard interface. Its source address is the one that
+// WireGuard uses as the sending peer's endpoint.
 func (p *proxy) deliver(via *client, f frame) {
 	from, to := f.ports()
 	sender := route{via, f.host(), from}

@@ -14,7 +14,7 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/udpbatch"
 )
 
-// mostStreams bounds the TLS connections at one address.
+// mostStreams is the maximum number of TLS connections per listen address.
 const mostStreams = 1024
 
 // server relays packets for other hosts. It has a socket for each address, so that replies come from the address that the client used.
@@ -64,7 +64,7 @@ func (s *server) listen(at string, folder membership.Directory) (*turn.Server, e
 	}
 	onlyHub := func(_ net.Addr, peer net.IP) bool { return peer.Equal(hubAddress().IP) }
 	one, err := turn.NewServer(turn.ServerConfig{
-		Realm: realm, AuthHandler: s.hub.authenticate, StrictAddressFamily: true, // the hub has an IPv4 address at IPv6 sockets too
+		Realm: realm, AuthHandler: s.hub.authenticate, StrictAddressFamily: true, // the hub's address is IPv4 even for clients that connect over IPv6
 		LoggerFactory:     silent(),
 		PacketConnConfigs: []turn.PacketConnConfig{{PacketConn: udp, RelayAddressGenerator: s.hub, PermissionHandler: onlyHub}},
 		ListenerConfigs: []turn.ListenerConfig{

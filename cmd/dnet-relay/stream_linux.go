@@ -14,13 +14,13 @@ const streamSilence = 15 * time.Second
 // stream is a TLS connection that ends when its peer stalls.
 type stream struct{ net.Conn }
 
-// Read implements net.Conn.
+// Read implements net.Conn. It times out after streamSilence.
 func (s stream) Read(data []byte) (int, error) {
-	_ = s.SetReadDeadline(time.Now().Add(streamSilence)) // the read fails if this does
+	_ = s.SetReadDeadline(time.Now().Add(streamSilence)) // if setting the deadline fails, so does the read
 	return s.Conn.Read(data)
 }
 
-// Write implements net.Conn.
+// Write implements net.Conn. It times out after streamSilence, and closes the connection on any error.
 func (s stream) Write(data []byte) (int, error) {
 	_ = s.SetWriteDeadline(time.Now().Add(streamSilence))
 	n, err := s.Conn.Write(data)
@@ -30,13 +30,15 @@ func (s stream) Write(data []byte) (int, error) {
 	return n, err
 }
 
-// streams accepts TLS connections. pion/turn would not close a bare tls.Conn whose handshake fails.
+// streams is a TLS listener that wraps each connection in a stream, because pion/turn would not close a bare tls.Conn
+// whose handshake fails.
 type streams struct {
 	net.Listener
 	config *tls.Config
 }
 
-// Accept implements net.Listener. pion/turn stops accepting at the first error.
+// Accept implements net.Listener. It retries after errors until the listener is closed, because pion/turn stops
+// accepting at the first error.
 func (l streams) Accept() (net.Conn, error) {
 	for {
 		conn, err := l.Listener.Accept()
@@ -46,7 +48,7 @@ func (l streams) Accept() (net.Conn, error) {
 		if errors.Is(err, net.ErrClosed) {
 			return nil, err
 		}
-		time.Sleep(time.Second) // there are no descriptors left
+		time.Sleep(time.Second) // probably out of file descriptors; wait for some to be freed
 	}
 }
 
