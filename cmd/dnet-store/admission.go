@@ -20,12 +20,14 @@ import (
 	"github.com/docker/libnetwork/internal/cluster/membership/worker"
 )
 
-// gate authorizes etcd requests. It rejects hosts that have been removed from the cluster, whose certificates are still valid, and
-// limits workers to their role. It checks every request and stream message, because a host can keep a connection open indefinitely.
+// gate authorizes etcd requests. It rejects hosts that have been removed from the cluster but whose certificates are
+// still valid, and lets hosts with the worker role write only their own records. It checks every request and stream
+// message, because a host can keep a connection open indefinitely.
 type gate struct {
-	// own is this host's certificate. Its key is always admitted, because it writes the first admission records.
+	// own is this host's certificate. Its key is always accepted, because this host must write the first records that
+	// list the admitted hosts.
 	own *x509.Certificate
-	// member is nil until the member has started.
+	// member is the local etcd server; nil until it has started.
 	member atomic.Pointer[etcdserver.EtcdServer]
 }
 
@@ -78,7 +80,7 @@ func (g *gate) check(ctx context.Context) (host ca.Host, err error) {
 			return host, nil
 		}
 	}
-	// This member may be behind the others.
+	// The local copy may lag behind the other etcd members, so confirm with a linearizable read.
 	latest, err := member.Range(ctx, &pb.RangeRequest{Key: key})
 	switch {
 	case err != nil && ctx.Err() != nil:
@@ -105,7 +107,7 @@ type gatedStream struct {
 // Context implements grpc.ServerStream.
 func (s *gatedStream) Context() context.Context { return s.ctx }
 
-// SendMsg implements grpc.ServerStream.
+// SendMsg implements grpc.ServerStream. It checks that the host is still authorized before sending.
 func (s *gatedStream) SendMsg(message any) error {
 	if err := s.check(); err != nil {
 		return err
@@ -113,7 +115,7 @@ func (s *gatedStream) SendMsg(message any) error {
 	return s.ServerStream.SendMsg(message)
 }
 
-// RecvMsg implements grpc.ServerStream.
+// RecvMsg implements grpc.ServerStream. It checks that the host is still authorized after receiving.
 func (s *gatedStream) RecvMsg(message any) error {
 	if err := s.ServerStream.RecvMsg(message); err != nil {
 		return err

@@ -16,11 +16,11 @@ func harmless() []string {
 		"simple token is not cryptographically signed",
 		"Failed to detect schema version",
 		"failed to update storage version",
-		"prober detected unhealthy status", // until the first probe; the Raft streams report a member that is lost
+		"prober detected unhealthy status", // logged until the first probe; the Raft streams already report unreachable members
 	}
 }
 
-// logger returns a logger that writes warnings and errors, one a line. The daemon adds the timestamps.
+// logger returns a logger that writes warnings and errors to stderr, one per line. The daemon adds the timestamps.
 func logger() *zap.Logger {
 	encoder := zapcore.NewConsoleEncoder(zapcore.EncoderConfig{MessageKey: "message", ConsoleSeparator: " "})
 	return zap.New(quiet{zapcore.NewCore(encoder, zapcore.Lock(os.Stderr), zapcore.WarnLevel)})
@@ -32,7 +32,7 @@ type quiet struct{ zapcore.Core }
 // With implements zapcore.Core.
 func (q quiet) With(fields []zapcore.Field) zapcore.Core { return quiet{q.Core.With(fields)} }
 
-// Check implements zapcore.Core.
+// Check implements zapcore.Core. It drops the entry if its message is listed by harmless.
 func (q quiet) Check(entry zapcore.Entry, checked *zapcore.CheckedEntry) *zapcore.CheckedEntry {
 	if !q.Enabled(entry.Level) || slices.Contains(harmless(), entry.Message) {
 		return checked

@@ -22,13 +22,16 @@ import (
 // peerSocket is the Unix socket on which etcd receives peer traffic. It is in the membership directory, which only root can enter.
 const peerSocket = "peers.sock"
 
-// Limits of peer connections: their total number (each member opens several), the handshake timeout, the write timeout, and the buffer
-// size.
+// Limits of connections between etcd members.
 const (
-	mostPeers   = 256
-	greetTime   = 10 * time.Second
+	// mostPeers is the maximum number of peer connections. Each member opens several.
+	mostPeers = 256
+	// greetTime is the timeout for the TLS handshake.
+	greetTime = 10 * time.Second
+	// peerSilence is the timeout for each write.
 	peerSilence = 5 * time.Second
-	peerBuffer  = 32 << 10
+	// peerBuffer is the size of the copy buffer, in bytes.
+	peerBuffer = 32 << 10
 )
 
 // peerDoor is a proxy in front of etcd's peer port. etcd would accept any host with a cluster certificate; the proxy admits only etcd
@@ -56,7 +59,7 @@ func openPeerDoor(folder membership.Directory, address netip.Addr, member *etcds
 			if errors.Is(err, net.ErrClosed) {
 				return
 			} else if err != nil {
-				time.Sleep(time.Second) // there are no descriptors left
+				time.Sleep(time.Second) // probably out of file descriptors; wait for some to be freed
 				continue
 			}
 			go d.serve(conn)
@@ -77,7 +80,8 @@ func (d *peerDoor) serve(raw net.Conn) {
 		return
 	}
 	if host.Worker || !d.keeps(host.Address) {
-		// 410 Gone makes a removed member stop. It accepts the reply only with a compatible server version.
+		// Reply with 410 Gone, which makes a removed etcd member stop. The member accepts that reply only if it carries
+		// a compatible server version.
 		if _, err := http.ReadRequest(bufio.NewReader(io.LimitReader(conn, peerBuffer))); err == nil {
 			_, _ = io.WriteString(conn, "HTTP/1.1 410 Gone\r\nX-Server-Version: "+version.Version+"\r\nContent-Length: 0\r\nConnection: close\r\n\r\n")
 		}
@@ -120,8 +124,9 @@ func (d *peerDoor) pass(to, from net.Conn, host netip.Addr) {
 	}
 }
 
-// keeps reports whether a host is in etcd's member list. After an outage the local list may be stale, but it has the leader: while one
-// of three members is down, the others can change the list only by removing that member.
+// keeps reports whether a host is in etcd's member list. After an outage the local list may be stale, but it still
+// contains the current leader: while one of three members is down, the others can change the list only by removing that
+// member.
 func (d *peerDoor) keeps(host netip.Addr) bool {
 	url := at(host, membership.PeerPort)[0].String()
 	for _, m := range d.member.Cluster().Members() {

@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	// spaceCheck is how often the size of the database is read, which takes no I/O.
+	// spaceCheck is how often the database size is checked. The check needs no I/O.
 	spaceCheck = time.Second
-	// reclaimTime bounds the steps of a check that need quorum.
+	// reclaimTime is the timeout for one size check, including the steps to reclaim space, which need quorum.
 	reclaimTime = time.Minute
 )
 
@@ -43,13 +43,14 @@ func keepSpace(ctx context.Context, member *etcdserver.EtcdServer) {
 	}
 }
 
-// maintenance replaces Defragment of etcd's in-process client, which panics for want of a health notifier.
+// maintenance overrides the Defragment method of etcd's in-process client, which panics because that client has no
+// health notifier.
 type maintenance struct {
 	clientv3.Maintenance
 	member *etcdserver.EtcdServer
 }
 
-// Defragment implements clientv3.Maintenance.
+// Defragment implements clientv3.Maintenance. It defragments the local member's database directly.
 func (m maintenance) Defragment(context.Context, string) (*clientv3.DefragmentResponse, error) {
 	return &clientv3.DefragmentResponse{}, m.member.Defragment()
 }

@@ -21,22 +21,24 @@ import (
 	"github.com/docker/libnetwork/internal/datastore/remotestore"
 )
 
-// The etcd methods that a worker may call. Only the last one writes.
+// The etcd methods that a host with the worker role may call. Only txnMethod can write.
 const (
 	rangeMethod = "/etcdserverpb.KV/Range"
 	watchMethod = "/etcdserverpb.Watch/Watch"
 	txnMethod   = "/etcdserverpb.KV/Txn"
 )
 
-// root is the key prefix of records, and slots the prefix of commit markers; see package datastore/etcd.
+// Key prefixes in etcd; see package datastore/etcd.
 const (
-	root  = remotestore.DefaultPrefix + "/"
+	// root is the key prefix of records.
+	root = remotestore.DefaultPrefix + "/"
+	// slots is the key prefix of the markers that clients write to find out whether a transaction was committed.
 	slots = remotestore.DefaultPrefix + ".commits/"
 )
 
 var errWorker = status.Error(codes.PermissionDenied, "this host is a worker and may not make this request to etcd; use an administrator host")
 
-// serveWorker authorizes and runs a worker's request.
+// serveWorker authorizes and runs a request from a host with the worker role, which may write only its own records.
 func (g *gate) serveWorker(ctx context.Context, w worker.Worker, method string, request any, handle grpc.UnaryHandler) (any, error) {
 	if method == rangeMethod || method == members.ListMethod {
 		return handle(ctx, request)
@@ -45,7 +47,7 @@ func (g *gate) serveWorker(ctx context.Context, w worker.Worker, method string, 
 	if !ok || method != txnMethod {
 		return nil, errWorker
 	}
-	// The failure branch also runs when a guard fails, so it must be harmless in any state.
+	// The failure branch also runs when one of the revision checks added below fails, so it must not write any record.
 	writes, plain := recordWrites(w, txn.Success)
 	if onFailure, plainToo := recordWrites(w, txn.Failure); !plain || !plainToo || len(onFailure) > 0 {
 		return nil, errWorker
@@ -61,7 +63,8 @@ func (g *gate) serveWorker(ctx context.Context, w worker.Worker, method string, 
 	if !errors.Is(verdict, cnm.Forbidden) {
 		return nil, status.Error(codes.Unavailable, verdict.Error())
 	}
-	// A worker that has only lost a race, as for a free address, gets the usual answer and tries again.
+	// The write is forbidden, but perhaps only because the worker lost a race, for example for a free address. Evaluate
+	// its own conditions: if they fail, it gets the usual conflict response and tries again.
 	answer, err := handle(ctx, &pb.TxnRequest{Compare: txn.Compare, Failure: txn.Failure})
 	if response, ok := answer.(*pb.TxnResponse); err != nil || ok && !response.Succeeded {
 		return answer, err
@@ -69,8 +72,9 @@ func (g *gate) serveWorker(ctx context.Context, w worker.Worker, method string, 
 	return nil, status.Error(codes.PermissionDenied, verdict.Error())
 }
 
-// recordWrites returns the writes to records in all branches. Plain is false if there is an operation that the daemon's client
-// never sends: one on a range, with a lease, or on a key outside the records and the worker's own slots.
+// recordWrites collects the writes to records from the operations, including nested transactions. The result plain is
+// false if there is an operation that the daemon's client never sends: a write to a key range, with a lease, or to a
+// key that is neither a record nor one of the worker's own commit markers.
 func recordWrites(w worker.Worker, operations []*pb.RequestOp) (writes []remotestore.Write, plain bool) {
 	for _, op := range operations {
 		var write remotestore.Write
@@ -122,7 +126,8 @@ func (s *snapshot) fetch(key string, end []byte) (*pb.RangeResponse, error) {
 	return response, err
 }
 
-// Get implements remotestore.Reader.
+// Get implements remotestore.Reader. It reads a key at the snapshot's revision, and remembers the key's modification
+// revision for guards.
 func (s *snapshot) Get(key string) ([]byte, bool, error) {
 	response, err := s.fetch(root+key, nil)
 	if s.read[key] = 0; err != nil || len(response.Kvs) == 0 {
@@ -132,7 +137,8 @@ func (s *snapshot) Get(key string) ([]byte, bool, error) {
 	return response.Kvs[0].Value, true, nil
 }
 
-// List implements remotestore.Reader.
+// List implements remotestore.Reader. It reads all keys with the prefix at the snapshot's revision, and caches the
+// result.
 func (s *snapshot) List(prefix string) (out []cnm.KeyValue, err error) {
 	if out, known := s.lists[prefix]; known {
 		return out, nil
@@ -148,7 +154,7 @@ func (s *snapshot) List(prefix string) (out []cnm.KeyValue, err error) {
 	return out, nil
 }
 
-// guards make a transaction fail if a key that Get has read changes before it is applied.
+// guards returns etcd comparisons that make a transaction fail if any key read by Get has changed since.
 func (s *snapshot) guards() (out []*pb.Compare) {
 	for key, revision := range s.read {
 		out = append(out, &pb.Compare{
