@@ -7,25 +7,28 @@ import (
 	"golang.zx2c4.com/wireguard/conn"
 )
 
-// fragmenting sends datagrams that exceed the path MTU. wireguard-go passes a batch to the kernel as one segmented
-// datagram, which the kernel refuses to fragment: with EMSGSIZE, or EINVAL in older versions.
+// fragmenting is a conn.Bind that can send datagrams larger than the path MTU, by sending them one at a time.
+// wireguard-go passes a batch to the kernel as one GSO datagram, which the kernel refuses to fragment: it returns
+// EMSGSIZE, or EINVAL in older versions.
 type fragmenting struct{ conn.Bind }
 
-// Send implements conn.Bind. An endpoint remembers the local address and interface that the peer last sent to. wireguard-go
-// follows route changes only for its own type of Bind, so these are ignored here once the kernel refuses them.
+// Send implements conn.Bind. If sending fails, it retries without the source address and interface that the endpoint
+// has cached from the peer's last packet. They can be stale, because wireguard-go follows route changes only for its
+// own Bind type.
 func (b fragmenting) Send(packets [][]byte, to conn.Endpoint) error {
 	err := b.send(packets, to)
 	if err == nil {
 		return nil
 	}
 	unpinned, parseErr := b.ParseEndpoint(to.DstToString())
-	if parseErr != nil || errors.As(err, new(conn.ErrUDPGSODisabled)) { // which reports a retry, not a failure
+	if parseErr != nil || errors.As(err, new(conn.ErrUDPGSODisabled)) { // ErrUDPGSODisabled reports that wireguard-go has already retried, not a failure
 		return err
 	}
 	return b.send(packets, unpinned)
 }
 
-// send may repeat packets of a batch that was sent in part. The peer's replay filter drops these.
+// send sends a batch, and falls back to one packet at a time if the kernel rejects its size. If the batch was partly
+// sent, some packets are sent twice; the peer's replay filter drops the duplicates.
 func (b fragmenting) send(packets [][]byte, to conn.Endpoint) error {
 	err := b.Bind.Send(packets, to)
 	if len(packets) == 1 || !errors.Is(err, syscall.EMSGSIZE) && !errors.Is(err, syscall.EINVAL) {

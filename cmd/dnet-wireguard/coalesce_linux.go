@@ -6,7 +6,7 @@ import (
 	"syscall"
 )
 
-// Between hosts, frames travel in VXLAN (RFC 7348) over IPv6, without a UDP checksum.
+// Header offsets and flags of a packet between hosts, which is VXLAN (RFC 7348) over IPv6 without a UDP checksum.
 const (
 	outerUDPAt  = ipv6Size
 	vxlanAt     = outerUDPAt + udpSize
@@ -14,13 +14,14 @@ const (
 	vxlanHasVNI = 0x08
 )
 
-// segment is a packet with TCP data in VXLAN.
+// segment is a VXLAN packet whose inner packet is a TCP segment with data.
 type segment struct {
 	packet       []byte
-	tcp, payload int // offsets
+	tcp, payload int // offsets of the inner TCP header and its payload in packet
 }
 
-// parseSegment accepts what receive offload can merge: plain headers, data, and no flag but ACK and PSH.
+// parseSegment parses p as TCP in VXLAN, and reports whether it can be coalesced with other segments. It must have
+// plain IP headers, a payload, and no TCP flags other than ACK and PSH.
 func parseSegment(p []byte) (s segment, ok bool) {
 	if len(p) < innerIPAt+ipv4Size+tcpSize || p[0]>>4 != 6 || p[6] != syscall.IPPROTO_UDP || p[vxlanAt] != vxlanHasVNI ||
 		int(get16(p[outerUDPAt+4:])) != len(p)-outerUDPAt || get16(p[outerUDPAt+6:]) != 0 {
@@ -56,13 +57,15 @@ func (s segment) pseudoHeaderSum() uint16 {
 	return sum(s.packet[addresses:s.tcp], uint32(syscall.IPPROTO_TCP+len(s.packet)-s.tcp))
 }
 
-// intact verifies the checksums, because the kernel does not after a merge. WireGuard does not vouch for them: the other host
-// forwards packets of outside clients as they came.
+// intact reports whether the inner IP and TCP checksums are valid. The kernel does not verify them after segments are
+// coalesced. WireGuard's authentication is no substitute, because the other host forwards packets from external clients
+// unchanged.
 func (s segment) intact() bool {
 	return (!s.is4() || sum(s.packet[innerIPAt:s.tcp], 0) == 0xffff) && sum(s.packet[s.tcp:], uint32(s.pseudoHeaderSum())) == 0xffff
 }
 
-// follows reports whether s continues the previous segment, with headers that segmenting both would produce again.
+// follows reports whether s directly continues the previous segment. Their headers must match closely enough that
+// splitting the coalesced packet would reproduce both segments.
 func (s segment) follows(previous segment) bool {
 	same := func(from, to int) bool { return bytes.Equal(s.packet[from:to], previous.packet[from:to]) }
 	if s.tcp != previous.tcp || s.payload != previous.payload || previous.packet[s.tcp+tcpFlags] != flagACK ||
@@ -72,7 +75,7 @@ func (s segment) follows(previous segment) bool {
 	const ip = innerIPAt
 	sameIP := same(ip, ip+4) && same(ip+6, s.tcp)
 	if s.is4() {
-		const dontFragment = 0x40 // which makes the ID meaningless (RFC 6864)
+		const dontFragment = 0x40 // with DF set, the IP ID is meaningless (RFC 6864)
 		sameIP = same(ip, ip+2) && same(ip+6, ip+10) && same(ip+12, s.tcp) &&
 			(s.packet[ip+6]&dontFragment != 0 || get16(s.packet[ip+4:]) == get16(previous.packet[ip+4:])+1)
 	}
@@ -80,7 +83,8 @@ func (s segment) follows(previous segment) bool {
 		same(s.tcp+tcpAck, s.tcp+tcpFlags) && same(s.tcp+tcpFlags+1, s.tcp+tcpChecksum) && same(s.tcp+tcpChecksum+2, s.payload)
 }
 
-// coalesce copies the first packet into the buffer, with the data of those that continue it. It returns how many it took.
+// coalesce copies the first packet into buffer, and appends the TCP payload of the following packets that continue the
+// same stream. It returns the virtio header, the combined packet and the number of packets consumed.
 func coalesce(buffer []byte, packets [][]byte, offset int) (h header, packet []byte, taken int) {
 	packet, taken = append(buffer[:0], packets[0][offset:]...), 1
 	first, ok := parseSegment(packets[0][offset:])

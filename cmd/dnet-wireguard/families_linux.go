@@ -8,8 +8,9 @@ import (
 	"golang.zx2c4.com/wireguard/conn"
 )
 
-// families is wireguard-go's default Bind with a second instance for sending by IPv6. That Bind takes the destination of both IP
-// families from one pool, and after an IPv4 packet writes only four bytes of an IPv6 address: the packet goes to another host.
+// families wraps two instances of wireguard-go's default Bind, one for sending over IPv4 and one for IPv6. This works
+// around a bug: a single instance reuses pooled destination addresses across both families, and after an IPv4 packet it
+// overwrites only four bytes of an IPv6 address, so the packet goes to the wrong host.
 type families struct {
 	conn.Bind // for the methods that need no socket
 	open      atomic.Pointer[[2]conn.Bind]
@@ -17,8 +18,8 @@ type families struct {
 
 func newFamilies() *families { return &families{Bind: conn.NewStdNetBind()} }
 
-// Open implements conn.Bind. The second instance is a copy of the first, made before either has used its pools, so they share
-// only the sockets.
+// Open implements conn.Bind. It opens the IPv4 instance and copies it to make the IPv6 one. The copy is made before
+// either has used its buffer pools, so the two share only the sockets.
 func (f *families) Open(port uint16) ([]conn.ReceiveFunc, uint16, error) {
 	if f.open.Load() != nil {
 		return nil, 0, conn.ErrBindAlreadyOpen

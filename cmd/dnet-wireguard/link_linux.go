@@ -11,18 +11,19 @@ import (
 	"golang.zx2c4.com/wireguard/tun"
 )
 
-// TUN_F_CSUM, TUN_F_TSO4, TUN_F_TSO6 and TUN_F_UDP_TUNNEL_GSO of include/uapi/linux/if_tun.h. The last is new in Linux 6.17.
+// tunnelOffloads combines TUN_F_CSUM, TUN_F_TSO4, TUN_F_TSO6 and TUN_F_UDP_TUNNEL_GSO of include/uapi/linux/if_tun.h.
+// The last is new in Linux 6.17.
 const tunnelOffloads = 0x01 | 0x02 | 0x04 | 0x80
 
-// link is a TUN interface that carries VXLAN, which wireguard-go's own offloads do not look into. Where the kernel can, it
-// exchanges up to 64 KiB of TCP as one packet. These are segmented before encryption and coalesced after decryption, so
-// peers see no difference.
+// link is a TUN device with segmentation offload for TCP inside VXLAN, which wireguard-go's own offloads do not handle.
+// If the kernel supports it, up to 64 KiB of TCP data crosses the device as one packet. Such packets are segmented
+// before encryption and coalesced after decryption, so peers see no difference.
 type link struct {
 	tun.Device
 	file    syscall.RawConn
 	offload bool
 
-	// Only one goroutine reads.
+	// in is the read buffer. It needs no lock, because only one goroutine reads.
 	in      [tunnelHeaderSize + largestPacket + 1]byte
 	pending segmenter
 
@@ -30,7 +31,7 @@ type link struct {
 	out     [tunnelHeaderSize + largestPacket]byte
 }
 
-// newLink enables the offloads if the kernel has them, and otherwise none.
+// newLink wraps a TUN device and enables the given offloads. If the kernel rejects them, it disables all offloads.
 func newLink(device tun.Device, offloads uintptr) (*link, error) {
 	file, err := device.File().SyscallConn()
 	if err != nil {
@@ -53,8 +54,8 @@ func newLink(device tun.Device, offloads uintptr) (*link, error) {
 	return l, err
 }
 
-// Read implements tun.Device. It waits for the first packet only, and returns all that are queued: one at a time costs
-// three tenths more.
+// Read implements tun.Device. It blocks for the first packet only, and then returns all that are queued, because
+// returning one packet per call costs 30% more.
 func (l *link) Read(packets [][]byte, sizes []int, offset int) (count int, err error) {
 	headerSize := plainHeaderSize
 	if l.offload {
@@ -87,7 +88,8 @@ func (l *link) Read(packets [][]byte, sizes []int, offset int) (count int, err e
 	return count, errors.Join(err, waited)
 }
 
-// Write implements tun.Device.
+// Write implements tun.Device. If offloads are enabled, it coalesces consecutive TCP segments before passing them to
+// the kernel.
 func (l *link) Write(packets [][]byte, offset int) (int, error) {
 	if !l.offload {
 		return l.Device.Write(packets, offset)

@@ -18,9 +18,9 @@ import (
 )
 
 const (
-	// carrying is the environment variable that marks the second process.
+	// carrying is the environment variable that marks the background process, which forwards the packets.
 	carrying = "DNET_WIREGUARD_CARRIES"
-	// report is the file descriptor on which the second process reports readiness or its error.
+	// report is the file descriptor on which the background process reports readiness or its error.
 	report = 3
 	ready  = "ready"
 )
@@ -40,7 +40,7 @@ func main() {
 	}
 }
 
-// begin starts the second process, in a session of its own, and waits until it is ready.
+// begin starts the background process that forwards packets, in a session of its own, and waits until it is ready.
 func begin(name string) error {
 	own, err := os.Executable()
 	if err != nil {
@@ -117,14 +117,14 @@ func open(name string) (*device.Device, error) {
 	}
 	go func() {
 		<-d.Wait()
-		_ = listener.Close() // which deletes the socket
+		_ = listener.Close() // closing the listener also removes the socket file
 		os.Exit(0)
 	}()
 	go func() {
 		for {
 			client, err := listener.Accept()
 			if err != nil {
-				d.Close() // without the socket, peers could no longer be removed
+				d.Close() // shut down: without the control socket, peers could no longer be removed
 				return
 			}
 			go d.IpcHandle(client)

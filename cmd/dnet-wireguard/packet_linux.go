@@ -16,7 +16,7 @@ const (
 	gsoInTunnel                = gsoInTunnel4 | gsoInTunnel6
 )
 
-// Sizes, offsets and flags of RFC 791, RFC 8200, RFC 768 and RFC 9293.
+// Header sizes, field offsets and flags of IPv4 (RFC 791), IPv6 (RFC 8200), UDP (RFC 768) and TCP (RFC 9293).
 const (
 	largestPacket                        = 1<<16 - 1 + ipv6Size
 	ipv4Size, ipv6Size, udpSize, tcpSize = 20, 40, 8, 20
@@ -25,12 +25,13 @@ const (
 	flagFIN, flagPSH, flagACK, flagCWR                    = 0x01, 0x08, 0x10, 0x80
 )
 
-// header precedes each packet on the TUN interface. Offsets count from the start of the packet.
+// header is the decoded virtio_net_hdr that precedes each packet on the TUN interface. Offsets count from the start of
+// the packet.
 type header struct {
 	flags, gsoType byte
-	// headers is where the TCP payload starts, and segmentSize how much of it goes into one segment.
+	// headers is the offset of the TCP payload. segmentSize is the number of payload bytes per segment.
 	headers, segmentSize int
-	// The checksum covers all from checksumStart, and is stored checksumOffset bytes after it.
+	// The checksum covers the packet from checksumStart to its end, and is stored at checksumStart+checksumOffset.
 	checksumStart, checksumOffset int
 	outerUDP, innerIP             int
 }
@@ -57,7 +58,8 @@ func (h header) put(b []byte) {
 func get16(b []byte) uint16        { return binary.BigEndian.Uint16(b) }
 func put16(b []byte, value uint16) { binary.BigEndian.PutUint16(b, value) }
 
-// ipHeaderSize returns the size of the IP header, without IPv6 extensions, or 0 if b does not hold all of one.
+// ipHeaderSize returns the size of the IP header at the start of b, excluding IPv6 extension headers. It returns 0 if b
+// does not hold a complete header.
 func ipHeaderSize(b []byte) int {
 	size := 0
 	switch {
@@ -73,7 +75,8 @@ func ipHeaderSize(b []byte) int {
 	return size
 }
 
-// resizeIP writes the packet's length into its header, and advances the ID of IPv4.
+// resizeIP writes the packet's length into its IP header. For IPv4, it also adds advance to the ID field and recomputes
+// the header checksum.
 func resizeIP(packet []byte, advance int) {
 	if packet[0]>>4 == 6 {
 		put16(packet[4:], uint16(len(packet)-ipv6Size))
@@ -85,7 +88,8 @@ func resizeIP(packet []byte, advance int) {
 	put16(packet[10:], ^sum(packet[:ipHeaderSize(packet)], 0))
 }
 
-// sum is the one's complement sum of RFC 1071, not inverted. It adds in little-endian order, which the sum permits.
+// sum returns the one's complement sum of RFC 1071, not inverted. It adds little-endian words, which is valid because
+// the sum does not depend on byte order.
 func sum(b []byte, initial uint32) uint16 {
 	total, carry := uint64(bits.ReverseBytes32(initial)), uint64(0)
 	for ; len(b) >= 32; b = b[32:] {

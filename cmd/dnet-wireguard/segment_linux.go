@@ -14,7 +14,9 @@ type segmenter struct {
 	done int
 }
 
-// newSegmenter drops packets that do not fit their header. A container with CAP_NET_RAW chooses most of both.
+// newSegmenter returns a segmenter for a packet from the kernel. If the packet is inconsistent with its virtio header,
+// the segmenter yields nothing. Neither can be trusted, because a container with CAP_NET_RAW controls most of their
+// content.
 func newSegmenter(h header, packet []byte) segmenter {
 	if h.gsoType == 0 {
 		if h.flags&needsChecksum != 0 {
@@ -22,7 +24,7 @@ func newSegmenter(h header, packet []byte) segmenter {
 			if at+2 > len(packet) {
 				return segmenter{}
 			}
-			put16(packet[at:], cmp.Or(^sum(packet[h.checksumStart:], 0), 0xffff)) // to UDP, zero means none
+			put16(packet[at:], cmp.Or(^sum(packet[h.checksumStart:], 0), 0xffff)) // in UDP, a zero checksum means "no checksum"
 		}
 		return segmenter{header: h, packet: packet}
 	}
@@ -34,14 +36,14 @@ func newSegmenter(h header, packet []byte) segmenter {
 	if h.gsoType&gsoInTunnel != 0 && (h.outerUDP+udpSize > h.innerIP || ipHeaderSize(packet[:h.outerUDP]) == 0) {
 		return segmenter{}
 	}
-	// The kernel's own value may include payload.
+	// Recompute the length of the headers, because the kernel's value may include payload.
 	if h.headers = tcp + int(packet[tcp+tcpOffset]>>4)*4; h.headers < tcp+tcpSize || h.headers > len(packet) {
 		return segmenter{}
 	}
 	return segmenter{header: h, packet: packet}
 }
 
-// next writes one packet and returns its size, or 0 when there is none left.
+// next writes the next segment into the buffer and returns its size, or 0 when there is none left.
 func (s *segmenter) next(to []byte) int {
 	whole := s.packet
 	if s.gsoType == 0 || whole == nil {
@@ -75,7 +77,8 @@ func (s *segmenter) next(to []byte) int {
 	} else {
 		s.packet = nil
 	}
-	// The field holds the sum of the pseudo-header, with the length of the whole, which is replaced here.
+	// The checksum field holds the pseudo-header sum for the unsegmented packet. Replace that packet's length in the
+	// sum with this segment's.
 	put16(tcp[tcpChecksum:], ^sum(tcp, uint32(^uint16(len(whole)-s.checksumStart))+uint32(len(tcp))))
 	return size
 }
