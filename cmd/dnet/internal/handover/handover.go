@@ -17,11 +17,14 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Name is the daemon's binary and Compose the Compose reader. Folder is where packages install them, outside $PATH.
+// Names and location of the programs that dnet runs.
 const (
-	Name    = "dnetd"
+	// Name is the daemon's binary.
+	Name = "dnetd"
+	// Compose is the binary that reads Compose files.
 	Compose = "dnet-compose"
-	Folder  = "/usr/libexec/dnet"
+	// Folder is where packages install these binaries, outside $PATH.
+	Folder = "/usr/libexec/dnet"
 )
 
 // Daemon runs the daemon's commands by exec of dnetd. Run, Check and Serve return only if that fails. The error is then of kind
