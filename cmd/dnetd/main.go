@@ -27,14 +27,14 @@ func main() {
 	}))
 }
 
-// background implements command.Daemon.
+// background implements command.Daemon by running the daemon in this process.
 type background struct{}
 
 func (background) Run(ctx context.Context, flags settings.Flags) error {
 	return daemon.Run(ctx, daemon.Options{Flags: flags, Version: version.Version()})
 }
 
-// enginePlugin implements command.Plugin.
+// enginePlugin implements command.Plugin by running the Docker plugin in this process.
 type enginePlugin struct{}
 
 func (enginePlugin) Serve(ctx context.Context, flags settings.Plugin) error {
