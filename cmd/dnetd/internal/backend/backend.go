@@ -71,7 +71,7 @@ func engineConfig(f *configfile.File) (engine.Config, error) {
 		return out, err
 	}
 	if f.Dnet.DNS != "" {
-		out.DNS, _ = netip.ParseAddr(f.Dnet.DNS) // it was checked
+		out.DNS, _ = netip.ParseAddr(f.Dnet.DNS) // cannot fail: the configuration has been validated
 	}
 	if f.Cluster.Discovery != "" {
 		options := engine.NodeOptions{Self: f.Cluster.Address, Heartbeat: time.Duration(f.Cluster.Heartbeat) * time.Second}
@@ -132,7 +132,7 @@ func MakeFolder(path string) error {
 	if err := os.MkdirAll(path, 0o755); err != nil {
 		return err
 	}
-	return os.Chmod(path, 0o755) // whatever the umask is
+	return os.Chmod(path, 0o755) // MkdirAll's mode was reduced by the umask
 }
 
 // SetLog creates the configured logger and makes it slog's default, which the library uses. A nil writer means stderr.

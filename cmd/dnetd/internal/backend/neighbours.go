@@ -8,8 +8,9 @@ import (
 	"github.com/docker/libnetwork/internal/kernel"
 )
 
-// GrowNeighborTables waits for the first container, and then raises the machine's limits on ARP and NDP entries: n containers that
-// all talk need n(n-1), so the default suffices for 32. It returns early if ctx is done.
+// GrowNeighborTables waits for the first container, and then raises the machine's limits on ARP and NDP entries. If n
+// containers all talk to each other they need n(n-1) entries, so the kernel's default is enough for only 32 containers.
+// It returns early if ctx is done.
 func GrowNeighborTables(ctx context.Context, e *engine.Engine, log *slog.Logger) {
 	if !awaitContainer(ctx, e) {
 		return
