@@ -16,7 +16,7 @@ import (
 func passedFiles() ([]*os.File, error) {
 	ours, count := os.Getenv("LISTEN_PID") == strconv.Itoa(os.Getpid()), os.Getenv("LISTEN_FDS")
 	files := activation.Files(true)
-	if ours && len(files) == 0 && count != "0" { // the library ignores a bad count
+	if ours && len(files) == 0 && count != "0" { // activation.Files silently ignores a malformed $LISTEN_FDS
 		return nil, cnm.E("systemd sockets", cnm.Invalid, fmt.Errorf("$LISTEN_FDS is %q; want a number", count))
 	}
 	return files, nil

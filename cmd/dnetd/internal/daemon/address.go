@@ -15,7 +15,7 @@ import (
 	"github.com/docker/libnetwork/internal/configfile"
 )
 
-// defaultTCP is what tcp:// without an address means.
+// defaultTCP is the listen address used for a bare "tcp://".
 const defaultTCP = "127.0.0.1:2385"
 
 // maxSocketPath is the longest path of a Unix socket: the size of sun_path in unix(7), without the NUL.

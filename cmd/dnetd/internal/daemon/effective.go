@@ -28,7 +28,8 @@ func fillDefaults(cfg *configfile.File) {
 	cfg.Daemon.DefaultDriver = cmp.Or(cfg.Daemon.DefaultDriver, defaultDriver)
 	d := &cfg.Dnet
 	if d.Plugin != "" {
-		// Docker's FORWARD policy drops packets that no iptables rule has accepted.
+		// Default to iptables when serving Docker, because Docker's FORWARD policy drops packets that no iptables rule
+		// has accepted.
 		cfg.Daemon.FirewallBackend = cmp.Or(cfg.Daemon.FirewallBackend, "iptables")
 	}
 	if !d.NoDefaultNetwork {
@@ -47,7 +48,7 @@ func logLevel(cfg *configfile.File) slog.Level {
 		return slog.LevelDebug
 	}
 	var level slog.Level
-	_ = level.UnmarshalText([]byte(cfg.Dnet.LogLevel)) // it was validated
+	_ = level.UnmarshalText([]byte(cfg.Dnet.LogLevel)) // cannot fail: the configuration has been validated
 	return level
 }
 

@@ -10,11 +10,13 @@ import (
 	"github.com/docker/libnetwork/engine"
 )
 
-// handOverTime bounds the question to systemd, and the release of the addresses.
+// handOverTime is the total timeout for asking systemd whether the host is shutting down and for releasing the floating
+// addresses.
 const handOverTime = 5 * time.Second
 
-// handOverFloating releases this host's floating addresses if the host or its networks are shutting down. Its kernel would go on answering for
-// them after the firewall and the tunnels have stopped. A daemon that merely stops keeps them.
+// handOverFloating releases this host's floating addresses if the host or its networks are shutting down. Otherwise the
+// kernel would keep answering for those addresses after the firewall and the tunnels have stopped. If only the daemon
+// stops, the host keeps the addresses.
 func (d *daemon) handOverFloating() {
 	e := d.engine()
 	if !slices.ContainsFunc(e.FloatingAddresses(), func(a engine.FloatingAddress) bool { return a.HostID == e.ID() }) {
@@ -30,11 +32,11 @@ func (d *daemon) handOverFloating() {
 	}
 }
 
-// hostIsStopping reports whether the daemon runs under systemd, and that is shutting down.
+// hostIsStopping reports whether the daemon runs under systemd and the system is shutting down.
 func (d *daemon) hostIsStopping(ctx context.Context) bool {
 	if d.notifier.socket == "" {
 		return false
 	}
-	state, _ := exec.CommandContext(ctx, "systemctl", "is-system-running").Output() // it fails in any state but "running"
+	state, _ := exec.CommandContext(ctx, "systemctl", "is-system-running").Output() // ignore the error: systemctl exits non-zero in any state but "running"
 	return strings.TrimSpace(string(state)) == "stopping"
 }

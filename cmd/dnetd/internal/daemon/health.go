@@ -13,11 +13,12 @@ import (
 	"github.com/docker/libnetwork/internal/dns/resolver"
 )
 
-// Upstream DNS counts as failing if all queries of a window have failed. A window needs fewQuestions queries, and lasts at least
-// judgedTime.
+// Upstream DNS counts as failing if all queries in an observation window have failed.
 const (
+	// fewQuestions is the minimum number of queries in a window for it to count as failing.
 	fewQuestions = 5
-	judgedTime   = time.Minute
+	// judgedTime is the minimum length of a window.
+	judgedTime = time.Minute
 )
 
 // health checks the resources that the daemon depends on.
@@ -25,9 +26,10 @@ type health struct {
 	engine *engine.Engine
 
 	mu sync.Mutex // guards what follows
-	// before holds the DNS forwarder's counters at the start of the window, which is since.
+	// before holds the DNS forwarder's counters at the start of the current observation window.
 	before resolver.ForwarderStatistics
-	since  time.Time
+	// since is when the current observation window started.
+	since time.Time
 }
 
 func newHealth(e *engine.Engine) *health { return &health{engine: e, since: time.Now()} }

@@ -38,7 +38,7 @@ type lifetimes struct {
 	stopped  bool
 }
 
-// mortality is the part of the engine that lifetimes uses.
+// mortality is the subset of the engine's methods that the lifetimes type needs.
 type mortality interface {
 	View() *engine.View
 	Events(ctx context.Context, after uint64) iter.Seq[engine.Event]
@@ -52,7 +52,7 @@ func newLifetimes(ctx context.Context, e mortality, log *slog.Logger) *lifetimes
 	return l
 }
 
-// forget stops watching the owners of sandboxes as these are deleted.
+// forget follows the engine's events, and stops watching a sandbox's owner process when the sandbox is deleted.
 func (l *lifetimes) forget() {
 	for event := range l.engine.Events(l.ctx, math.MaxUint64) {
 		switch {
@@ -75,7 +75,8 @@ func (l *lifetimes) end(which func(id string) bool) {
 	}
 }
 
-// Owner implements httpserver.Lifetimes.
+// Owner implements httpserver.Lifetimes. It identifies the process with the given PID or, if pid is zero, the process
+// that sent the request in ctx. It works only for requests on a Unix socket.
 func (l *lifetimes) Owner(ctx context.Context, pid int) (httpserver.Owner, error) {
 	conn, ok := httpserver.Connection(ctx)
 	if limited, is := conn.(*limitedConn); is {
@@ -96,7 +97,8 @@ func (l *lifetimes) Owner(ctx context.Context, pid int) (httpserver.Owner, error
 	return httpserver.Owner{PID: p.PID, Start: p.Start}, p.Close()
 }
 
-// Follow implements httpserver.Lifetimes.
+// Follow implements httpserver.Lifetimes. It watches the owner process in the background, and deletes the sandbox when
+// that process exits or if it has already exited.
 func (l *lifetimes) Follow(sandboxID string, owner httpserver.Owner) error {
 	p, err := process.Open(owner.PID)
 	switch {
@@ -116,12 +118,13 @@ func (l *lifetimes) Follow(sandboxID string, owner httpserver.Owner) error {
 		if p != nil {
 			return p.Close()
 		}
-		return nil // the next daemon finds it by its record
+		return nil // the next daemon resumes the watch from the sandbox's record
 	}
 	ctx, cancel := context.WithCancel(l.ctx)
 	l.followed[sandboxID] = cancel
 	l.group.Go(func() {
-		// No event comes for a sandbox that was deleted before the watch began.
+		// Remove the watch here too, because no delete event arrives for a sandbox that was deleted before the watch
+		// began.
 		defer l.end(func(id string) bool { return id == sandboxID })
 		if p != nil {
 			err := p.Wait(ctx)
@@ -142,7 +145,7 @@ func (l *lifetimes) Follow(sandboxID string, owner httpserver.Owner) error {
 
 // delete deletes the sandbox. After a failure, as on a full disk, it retries until the daemon exits; the next daemon then tries again.
 func (l *lifetimes) delete(sandboxID string, owner httpserver.Owner) {
-	failure := "" // the last one, which has been logged
+	failure := "" // the last error that was logged, to avoid repeating it
 	for retry := (backoff.Backoff{First: firstRetry, Max: lastRetry}); ; {
 		sb := l.engine.View().Sandbox(sandboxID)
 		if sb == nil {
@@ -165,7 +168,7 @@ func (l *lifetimes) delete(sandboxID string, owner httpserver.Owner) {
 	}
 }
 
-// restore resumes watching the owners that an earlier daemon recorded.
+// restore resumes watching the sandboxes' owner processes, which an earlier daemon recorded.
 func (l *lifetimes) restore() {
 	for _, rec := range l.engine.View().Sandboxes() {
 		owner, ok := httpserver.OwnerOf(rec.Labels)

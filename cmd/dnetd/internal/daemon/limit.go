@@ -11,8 +11,8 @@ import (
 // refusalTime is the timeout for telling a client that the connection limit is reached.
 const refusalTime = 100 * time.Millisecond
 
-// clientsPart limits API connections to 1/clientsPart of the file descriptors. Half are for published ports, and the rest for
-// containers.
+// clientsPart limits API connections to 1/clientsPart of the process's file descriptors. Half of all descriptors are
+// reserved for published ports, and the remainder is left for containers.
 const clientsPart = 8
 
 // mostClients returns the limit on concurrent API connections.
@@ -23,9 +23,10 @@ func mostClients(configured, descriptors int) int {
 	return min(configured, max(1, descriptors/clientsPart))
 }
 
-// limitedListener enforces the connection limit that all listeners share. At the limit, a listener or client with more connections
-// loses one, so TCP clients cannot lock out the Unix socket; otherwise the new connection is refused. A plain HTTP client is told why,
-// and a TLS connection is just closed.
+// limitedListener enforces the connection limit that all listeners share. At the limit, a new connection evicts one
+// from a listener or client that has more connections, so TCP clients cannot lock out the Unix socket. If there is no
+// such listener or client, the new connection is refused: a plain HTTP client is told why, and a TLS connection is just
+// closed.
 type limitedListener struct {
 	net.Listener
 	level *connlimit.Level
@@ -33,7 +34,7 @@ type limitedListener struct {
 	plain bool
 }
 
-// Accept implements net.Listener.
+// Accept implements net.Listener. It returns the next connection that gets a slot, and refuses those that do not.
 func (l limitedListener) Accept() (net.Conn, error) {
 	for {
 		conn, err := l.Listener.Accept()

@@ -17,7 +17,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// socketMode lets root, and the group if there is one, use a Unix socket.
+// socketMode is the file mode of the API's Unix socket. It gives access to root, and to the socket's group.
 const socketMode = 0o660
 
 // unixListener removes its socket file on Close, unless another process has replaced it.

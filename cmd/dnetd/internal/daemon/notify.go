@@ -33,20 +33,21 @@ func newNotifier() (notifier, error) {
 // sendTime is the timeout for a notification, since systemd may be busy.
 const sendTime = 10 * time.Second
 
-// send sends a state, with one assignment a line, and an optional control message that passes descriptors. Package net treats a socket
-// name with a leading @ as abstract. SdNotify is not used because it passes no descriptors, has no deadline, and needs $NOTIFY_SOCKET
-// to stay set.
+// send sends a state message, with one KEY=VALUE assignment per line, and an optional control message that passes
+// descriptors. Package net treats a socket name with a leading @ as abstract. go-systemd's SdNotify is not used because
+// it passes no descriptors, has no deadline, and needs $NOTIFY_SOCKET to stay set.
 func (n notifier) send(state string, control ...byte) error {
 	if n.socket == "" {
 		return nil
 	}
-	// A connected socket cannot send control messages in Go. The kernel names this one (unix(7), autobind).
+	// Use an unconnected socket, because in Go a connected one cannot send control messages. The kernel assigns its
+	// address (unix(7), autobind).
 	conn, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Net: "unixgram"})
 	if err != nil {
 		return cnm.E("notify systemd", cnm.Unavailable, err)
 	}
 	defer conn.Close()                                  //nolint:errcheck // nothing is buffered
-	_ = conn.SetWriteDeadline(time.Now().Add(sendTime)) // it is open
+	_ = conn.SetWriteDeadline(time.Now().Add(sendTime)) // cannot fail: the socket is open
 	if _, _, err := conn.WriteMsgUnix([]byte(state), control, &net.UnixAddr{Name: n.socket, Net: "unixgram"}); err != nil {
 		return cnm.E("notify systemd", cnm.Unavailable, err)
 	}

@@ -10,7 +10,8 @@ import (
 	"github.com/docker/libnetwork/internal/runtimes"
 )
 
-// startPlugin serves Docker and follows the containers of Docker and podman, until stop is called.
+// startPlugin serves the Docker plugin and watches the containers of Docker and podman, until the returned stop
+// function is called.
 func (d *daemon) startPlugin(ctx context.Context) (stop func(), err error) {
 	options := runtimes.Options{
 		Engine: d.engine().Engine, Plugin: d.config.Dnet.Plugin, Docker: runtimes.DockerSocket(), Podman: cnm.PodmanSocket,
@@ -35,8 +36,9 @@ func (d *daemon) containerd() runtimes.Containerd {
 	return runtimes.Containerd{Socket: runtimes.ContainerdSocket(), DistrustImages: d.config.Dnet.DistrustImageLabels}
 }
 
-// servePlugin serves the Docker plugin, if one is configured, until stop is called. Docker retries for 30 s, so it does not notice a
-// restart of the daemon. It sets the follower's RemoveEnded.
+// servePlugin serves the Docker plugin, if one is configured, until the returned stop function is called. Docker
+// retries plugin calls for 30 s, so it does not notice a restart of the daemon. servePlugin also sets
+// follower.RemoveEnded, through which the container watcher removes the endpoints of exited containers.
 func (d *daemon) servePlugin(ctx context.Context, follower *runtimes.Options) (stop func(), err error) {
 	name := d.config.Dnet.Plugin
 	if name == "" {

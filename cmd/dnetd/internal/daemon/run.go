@@ -58,7 +58,7 @@ type daemon struct {
 // signalBacklog is how many signals can be queued, as during startup. Further ones are dropped.
 const signalBacklog = 8
 
-// errHurried is what Run returns after a second signal.
+// errHurried is returned by Run when a second signal interrupts the shutdown.
 var errHurried = cnm.E("end", cnm.Unavailable, errors.New("interrupted by a second signal; the next start repairs unfinished changes"))
 
 // Run runs the daemon until ctx is done or it receives SIGTERM or SIGINT. Containers stay connected, unless shutdownclean is set. A
@@ -105,17 +105,17 @@ func Run(ctx context.Context, o Options) (err error) {
 	return d.serve(ctx, listeners)
 }
 
-// start resumes the cluster membership, and opens the first session.
+// start resumes this host's cluster membership, if any, and opens the engine.
 func (d *daemon) start(ctx context.Context) error {
 	dirs, store := &d.config.Daemon, d.config.Scopes.Global.Client
 	var chosen engine.Config
 	chosen.SetAddress(d.config.Cluster.Address)
 	o := manager.Options{Daemon: d, DataDir: dirs.DataDir, ExecRoot: dirs.ExecRoot, Address: chosen.Address, Log: d.log}
-	o.ServiceMask, _ = configfile.ParseServiceMask(d.config.Dnet.ServiceMask) // it was checked
+	o.ServiceMask, _ = configfile.ParseServiceMask(d.config.Dnet.ServiceMask) // cannot fail: the configuration has been validated
 	if store.Provider != "" {
 		o.ExternalStore = store.Provider + "://" + store.Address
 	}
-	_ = backend.MakeFolder(dirs.ExecRoot) // opening the engine reports a failure
+	_ = backend.MakeFolder(dirs.ExecRoot) // if this fails, opening the engine reports the error
 	d.cluster = manager.New(o)
 	return d.cluster.Start(func() error { return d.open(ctx) })
 }
@@ -131,8 +131,8 @@ func (d *daemon) close() error {
 	})
 }
 
-// unlessHurried runs do and waits for it. A termination signal ends the wait with errHurried, and do keeps running until the process
-// exits.
+// unlessHurried runs the given function and waits for it. If a termination signal arrives first, it returns errHurried,
+// and the function keeps running until the process exits.
 func (d *daemon) unlessHurried(do func()) error {
 	done := make(chan struct{})
 	go func() {
@@ -243,8 +243,7 @@ func (d *daemon) listen(ctx context.Context, files []*os.File) (_ []listener, er
 	return all, nil
 }
 
-// passedOn reports whether systemd has already opened the socket that the configuration
-// names.
+// passedOn reports whether one of the listeners passed by systemd is the Unix socket at path.
 func passedOn(passed []net.Listener, path string) bool {
 	return slices.ContainsFunc(passed, func(l net.Listener) bool {
 		return l.Addr().Network() == string(unixNetwork) && l.Addr().String() == path

@@ -54,7 +54,7 @@ func (d *daemon) serve(ctx context.Context, listeners []listener) error {
 		d.shutDown(servers)
 	})
 	for _, s := range servers {
-		_ = s.Close() // they are still open only after an interrupted shutdown
+		_ = s.Close() // a server is still open here only if the shutdown was interrupted
 	}
 	return errors.Join(err, hurried)
 }

@@ -22,11 +22,11 @@ type session struct {
 	handler *httpserver.Server
 	// stopPlugin stops the Docker plugin.
 	stopPlugin func()
-	// stopGoingBack stops the worker that rolls back unconfirmed applies.
+	// stopGoingBack stops the goroutine that rolls back declarations which were applied but not confirmed in time.
 	stopGoingBack func()
 }
 
-// Engine implements manager.Daemon.
+// Engine implements manager.Daemon. It returns the current engine, or nil if none has been opened yet.
 func (d *daemon) Engine() *engine.Engine {
 	if s := d.gate.current.Load(); s != nil {
 		return s.engine
@@ -71,7 +71,8 @@ func (d *daemon) open(ctx context.Context) error {
 	return err
 }
 
-// goBack starts the worker that rolls back unconfirmed applies. It runs until the session ends.
+// goBack starts the goroutine that rolls back declarations which were applied but not confirmed in time. It runs until
+// the session ends.
 func (s *session) goBack(ctx context.Context) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	var group sync.WaitGroup
@@ -87,15 +88,15 @@ func (s *session) close() {
 	s.engine.Close()
 }
 
-// gate routes requests to the current session, and holds them while the session is replaced.
+// gate routes API requests to the current session, and makes them wait while the session is being replaced.
 type gate struct {
 	current atomic.Pointer[session]
 	// requests is read-locked by each request, and write-locked while there is no session.
 	requests sync.RWMutex
-	// ending is set once no new stream may start.
+	// ending is set during shutdown, when new streaming requests must be refused.
 	ending atomic.Bool
 
-	mu     sync.Mutex // is held while the session changes, and guards closed
+	mu     sync.Mutex // held while the session is replaced; also guards closed
 	closed bool       // the daemon is shutting down
 }
 
@@ -105,7 +106,8 @@ var errEnding = cnm.E("", cnm.Unavailable, errors.New("the daemon is shutting do
 // passKey is the context key of the function that releases a request's read lock.
 type passKey struct{}
 
-// ServeHTTP implements http.Handler.
+// ServeHTTP implements http.Handler. It passes the request to the current session, and holds a read lock so that the
+// session is not replaced meanwhile.
 func (g *gate) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	g.requests.RLock()
 	leave := sync.OnceFunc(g.requests.RUnlock)
@@ -116,7 +118,7 @@ func (g *gate) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // endStreams closes open streams, such as events, and refuses new ones.
 func (g *gate) endStreams() {
 	g.ending.Store(true)
-	_ = g.current.Load().handler.Close() // it is always nil
+	_ = g.current.Load().handler.Close() // Close always returns nil
 }
 
 // close closes the last session. It does not wait for requests, whose grace period has passed.
@@ -129,8 +131,9 @@ func (g *gate) close() {
 	}
 }
 
-// Reopen implements manager.Daemon. It waits for all requests but the one of ctx, and completes even if that request's client has
-// gone. If the new engine does not open, the daemon exits.
+// Reopen implements manager.Daemon. It closes the engine, calls the change function if it is not nil, and opens a new
+// engine. It first waits for all API requests except the one that ctx belongs to, and completes even if that request's
+// client has disconnected. If the new engine does not open, the daemon exits.
 func (d *daemon) Reopen(ctx context.Context, change func(context.Context) error) error {
 	if leave, ok := ctx.Value(passKey{}).(func()); ok {
 		leave()
