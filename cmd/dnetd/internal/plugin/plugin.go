@@ -31,8 +31,10 @@ type Setup struct {
 	Socket string
 	// Engine holds the networks. The addresses allocated for Docker are also stored in its data directory.
 	Engine *engine.Engine
-	// EngineSocket and HasContainer are as in server.Options.
+	// EngineSocket is the path of Docker's API socket, if the daemon watches containers through it; otherwise empty.
 	EngineSocket string
+	// HasContainer reports whether Docker still has a container, running or not. If it is nil, a restarted container
+	// may get any address.
 	HasContainer func(ctx context.Context, id string) bool
 	Log          *slog.Logger
 }
@@ -83,7 +85,8 @@ func (p *Plugin) open(ctx context.Context) error {
 	return err
 }
 
-// pools returns the engine's address pools, which the plugin's IPAM shares: a network gets its subnet from only one of the two.
+// pools returns the engine's address pools as the configuration of the plugin's IPAM driver. The two can share the
+// pools, because each network gets its subnet from either the engine or the plugin.
 func pools(config engine.Config, id string) builtin.Config {
 	out := builtin.Config{ULA: builtin.ULAFor(id), NeverUse: config.NeverUse}
 	for _, pool := range config.Pools {
@@ -117,7 +120,8 @@ func (p *Plugin) Serve(ctx context.Context, grace time.Duration) error {
 	return server.Serve(ctx, p.listener, p.handler, grace, p.setup.Log)
 }
 
-// RemoveEnded is server.Server.RemoveEnded.
+// RemoveEnded removes the endpoints of an exited container, and reports whether it tried. It does so only if Docker has
+// confirmed the exit or the container's veth pairs are gone; see server.Server.RemoveEnded.
 func (p *Plugin) RemoveEnded(ctx context.Context, sb *cnm.Sandbox, confirmed bool) (bool, error) {
 	return p.handler.RemoveEnded(ctx, sb, confirmed)
 }

@@ -44,7 +44,7 @@ func (o *Options) config() (f *configfile.File, err error) {
 		flags.DataDir = filepath.Join(configfile.DefaultDataDir, "plugin", o.Name)
 	}
 	if flags.DataDir != "" {
-		f.Scopes.Local = configfile.Scope{} // that store belongs to the daemon
+		f.Scopes.Local = configfile.Scope{} // do not use the configured local store, which belongs to the daemon
 	}
 	f.Override(flags)
 	f.Daemon.FirewallBackend = cmp.Or(f.Daemon.FirewallBackend, "iptables")
