@@ -19,15 +19,15 @@ import (
 
 // Options holds the arguments, standard streams and dependencies of the CLI.
 type Options struct {
-	// Args excludes the program's name.
+	// Args are the command-line arguments, without the program's name.
 	Args                  []string
 	Stdin, Stdout, Stderr *os.File
 	Getenv                func(string) string
 	Version               string
-	// Daemon is required to run commands.
+	// Daemon implements "dnet daemon" and "dnet config". It may be nil only if no command is run.
 	Daemon Daemon
 	Plugin Plugin
-	// Compose is required to read declarations.
+	// Compose reads Compose files. Commands that read declarations require it.
 	Compose declaration.Compose
 }
 
@@ -45,7 +45,7 @@ type app struct {
 	Options
 	// out is the standard output.
 	out *output
-	// host and the rest are global flags.
+	// The fields from host to configFile hold the values of the global flags.
 	host                       string
 	tlsCA, tlsCert, tlsKey     string
 	tokenFile                  string
@@ -84,8 +84,8 @@ func (a *app) notef(format string, args ...any) {
 
 func (a *app) interactive() bool { return a.Stdin != nil && term.IsTerminal(int(a.Stdin.Fd())) }
 
-// confirm asks a question at a terminal, and reports whether the answer is yes. If the standard
-// input is no terminal, it does not ask, and the answer is yes.
+// confirm asks a yes/no question at a terminal, and reports whether the answer is yes. If the standard input is not a
+// terminal, it returns true without asking.
 func (a *app) confirm(question string) bool {
 	if !a.interactive() {
 		return true
@@ -110,7 +110,7 @@ func RunDaemon(ctx context.Context, options Options) int {
 	return a.execute(ctx, root, normalize(root, options.Args, daemonName))
 }
 
-// Root returns the commands, for programs that document them.
+// Root returns dnet's command tree, for programs that generate documentation from it.
 func Root(options Options) *cobra.Command { return newApp(options).root() }
 
 func (a *app) execute(ctx context.Context, root *cobra.Command, args []string) int {

@@ -87,7 +87,8 @@ func (a *app) diffCommand() *cobra.Command {
 	return cmd
 }
 
-// apply reads the declaration that the flags name, and passes it to declare.
+// apply reads the declaration from the files that the flags name, and sends it to the daemon. It reports whether the
+// current state differed from the declaration.
 func (a *app) apply(ctx context.Context, c *client.Client, flags declarationFlags, dryRun bool, form *formatter) (differs bool, err error) {
 	if len(flags.files) == 0 {
 		if flags.files = a.defaultFiles(flags); flags.files == nil {
@@ -122,7 +123,8 @@ func (a *app) apply(ctx context.Context, c *client.Client, flags declarationFlag
 	return differs, err
 }
 
-// approve asks before a plan disconnects a container or removes a policy.
+// approve does a dry run of the declaration, and asks the user for confirmation if it would disconnect a container or
+// remove a policy.
 func (a *app) approve(ctx context.Context, c *client.Client, declared httpapi.Apply) error {
 	plan, err := sendDeclaration(ctx, c, declared, true)
 	if err != nil || !slices.ContainsFunc(plan.Steps, func(step httpapi.ApplyStep) bool { return step.Disruptive }) {
@@ -136,8 +138,9 @@ func (a *app) approve(ctx context.Context, c *client.Client, declared httpapi.Ap
 	return nil
 }
 
-// sendDeclaration also works with a daemon that records no sources. That daemon cannot tell whose objects it removes, so it
-// gets a declaration only if the owner is explicit or nothing is removed.
+// sendDeclaration sends a declaration to the daemon, with a fallback for older daemons that do not record which file an
+// object came from. Such a daemon might remove another file's objects, so it gets the declaration only if the user
+// named the owner explicitly or nothing would be removed.
 func sendDeclaration(ctx context.Context, c *client.Client, declared httpapi.Apply, dryRun bool) (httpapi.ApplyReport, error) {
 	report, err := c.Apply(ctx, declared, dryRun)
 	if !errors.Is(err, cnm.Invalid) || !strings.Contains(err.Error(), "json: unknown field") {

@@ -17,7 +17,8 @@ type declarationFlags struct {
 	files   []string
 	owner   string
 	compose declaration.ComposeOptions
-	// within is the time limit for confirming the apply; zero means no confirmation.
+	// within is how long the user has to confirm the apply before it is rolled back; zero means that no confirmation is
+	// needed.
 	within time.Duration
 	yes    bool
 }
@@ -35,7 +36,8 @@ func (a *app) source(f declarationFlags) declaration.Source {
 	return declaration.Source{Files: f.files, Owner: f.owner, Stdin: a.Stdin, Compose: a.Compose, ComposeOptions: f.compose}
 }
 
-// defaultFiles stands in for -f: the current directory if Compose settings are given, or else redirected input.
+// defaultFiles returns the input to read when -f is not given: the current directory if Compose settings are given, or
+// else the standard input if it is redirected. Otherwise it returns nil.
 func (a *app) defaultFiles(f declarationFlags) []string {
 	if a.Getenv("COMPOSE_FILE") != "" || f.compose.ProjectName != "" || len(f.compose.Profiles)+len(f.compose.EnvFiles) > 0 {
 		a.notef("note: no -f: using the Compose project of the current directory\n")
@@ -47,12 +49,12 @@ func (a *app) defaultFiles(f declarationFlags) []string {
 	return nil
 }
 
-// applyLine returns the command that carries out a previewed plan.
+// applyLine returns the "dnet apply" command line that would make the changes shown by a dry run.
 func (a *app) applyLine(f declarationFlags) string {
 	if slices.ContainsFunc(slices.Concat(f.files, f.compose.EnvFiles), declaration.IsPipe) {
 		return `give the same input and flags to "apply", without --dry-run`
 	}
-	// Variables may have been set for this one command.
+	// Repeat the Compose environment variables, because the user may have set them for this invocation only.
 	line := ""
 	for _, name := range []string{"COMPOSE_FILE", "COMPOSE_PATH_SEPARATOR", "COMPOSE_PROJECT_NAME", "COMPOSE_PROFILES", "COMPOSE_ENV_FILES", "COMPOSE_DISABLE_ENV_FILE"} {
 		if value := a.Getenv(name); value != "" {
@@ -63,8 +65,8 @@ func (a *app) applyLine(f declarationFlags) string {
 		Flag("-p", f.compose.ProjectName).Flag("--profile", f.compose.Profiles...).Flag("--env-file", f.compose.EnvFiles...))
 }
 
-// commandLine returns the command with the flags that select the daemon which this command uses.
+// commandLine formats c as a shell command, adding the flags that make it reach the same daemon as this invocation.
 func (a *app) commandLine(c shellcmd.Command) string {
-	host := cmp.Or(a.host, a.Getenv("DNET_HOST")) // the variable may have been set for this one command
+	host := cmp.Or(a.host, a.Getenv("DNET_HOST")) // include $DNET_HOST, which may have been set for this invocation only
 	return c.Flag("-H", host).Flag("--tlscacert", a.tlsCA).Flag("--tlscert", a.tlsCert).Flag("--tlskey", a.tlsKey).Flag("--token-file", a.tokenFile).String()
 }

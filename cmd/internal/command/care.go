@@ -132,7 +132,7 @@ func (a *app) showFindings(findings []httpapi.Finding, all bool) {
 				continue
 			}
 		}
-		// A terminal shows a note only beside a problem of the same check.
+		// On a terminal, hide an informational finding unless the same check also reported a warning or an error.
 		if f.Level == httpapi.LevelInfo && a.outTerminal && !all && !troubled[f.Check] {
 			hidden++
 			continue

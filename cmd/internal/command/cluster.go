@@ -128,7 +128,8 @@ In a cluster created by "dnet cluster init", STORE shows which hosts are etcd me
 // rotationPause is the polling interval while waiting for a key rotation.
 const rotationPause = 300 * time.Millisecond
 
-// quietTime is how long a command waits for a silent host. The oldest release sends a heartbeat every 30 seconds.
+// quietTime is how long a command waits for a host that sends no heartbeats. The oldest dnet release sends one every 30
+// seconds.
 const quietTime = 90 * time.Second
 
 func (a *app) clusterRotateCommand() *cobra.Command {

@@ -16,7 +16,7 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 )
 
-// shortestReach is the minimum interval between two measurements of cluster top.
+// shortestReach is the minimum interval between two connectivity measurements in "dnet cluster top".
 const shortestReach = time.Second
 
 func (a *app) clusterTopCommand() *cobra.Command {
@@ -98,7 +98,8 @@ func (a *app) reachPictures(ctx context.Context, c *client.Client, reach httpapi
 	return nil
 }
 
-// reachPicture renders the connectivity view within width and height, where 0 means unlimited. Problems have priority for the space.
+// reachPicture renders the connectivity view within width and height, where 0 means unlimited. If space is short, the
+// list of problems takes priority over the hosts and the matrix.
 func (a *app) reachPicture(r httpapi.ClusterReach, width, height int) []string {
 	var problems []string
 	for _, p := range r.Problems {
@@ -126,7 +127,7 @@ func (a *app) reachPicture(r httpapi.ClusterReach, width, height int) []string {
 	return lines
 }
 
-// reachHosts returns a table of hosts.
+// reachHosts renders the table of hosts in the connectivity view, as lines.
 func reachHosts(r httpapi.ClusterReach, width int) []string {
 	var text strings.Builder
 	table := tabwriter.NewWriter(&text, 0, 1, 2, ' ', 0)

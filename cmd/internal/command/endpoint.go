@@ -64,7 +64,8 @@ func endpointView() view[httpapi.Endpoint] {
 	}
 }
 
-// containerColumn shows an endpoint's container by the name that it has in its runtime.
+// containerColumn returns the table cell for an endpoint's container: its name in the container runtime, or else its
+// ID.
 func containerColumn(e httpapi.Endpoint, whole bool) string {
 	return cutName(cmp.Or(e.ContainerName, e.Container), whole)
 }

@@ -10,7 +10,8 @@ import (
 	"unicode"
 )
 
-// rendered is text whose control characters are intended: colours and line breaks of this program.
+// rendered is text that must not be escaped, because its control characters are this program's own colours and line
+// breaks.
 type rendered string
 
 // isControl reports whether a character moves the cursor, starts an escape sequence or reorders text.
@@ -49,7 +50,7 @@ func escapeArguments(args []any) []any {
 	return args
 }
 
-// escapeJSON escapes the control characters that encoding/json leaves as they are.
+// escapeJSON escapes the control characters that encoding/json leaves unescaped, except for newlines.
 func escapeJSON(text []byte) []byte {
 	var out bytes.Buffer
 	for _, r := range string(text) {

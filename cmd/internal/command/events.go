@@ -80,7 +80,7 @@ per line.`,
 	return cmd
 }
 
-// follow prints events.
+// follow streams the daemon's events and prints those that pass the filters.
 func (a *app) follow(ctx context.Context, c *client.Client, v view[httpapi.Event], f *eventFlags) error {
 	options := client.EventOptions{After: f.since, Lost: func(err error) {
 		a.notef("dnet: lost the connection to the daemon, reconnecting: %s\n", err)
@@ -119,7 +119,7 @@ func (a *app) showEvent(form *formatter, e httpapi.Event) error {
 	return form.print(e)
 }
 
-// eventLine formats an event for people.
+// eventLine formats an event as one human-readable line.
 func eventLine(e httpapi.Event) string {
 	words := []string{e.Time.Local().Format("2006-01-02T15:04:05.000Z07:00"), e.Type, e.Action}
 	if e.Name != "" {

@@ -11,7 +11,7 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 )
 
-// answer is what one container gets for a name, and where the answer comes from.
+// answer is the result of resolving a DNS name in one container, including where the answer comes from.
 type answer struct {
 	Container string `json:"container"`
 	httpapi.Resolution

@@ -19,12 +19,13 @@ func needsOpening(f httpapi.Finding) bool {
 	return f.Level == httpapi.LevelWarning && (f.Check == "foreign-chains" || f.Check == "cluster-ports")
 }
 
-// fixFirewall runs the fixes of such findings, and returns the findings after that. It runs nothing for a daemon on another
-// machine or in another network namespace: the commands would change the wrong firewall.
+// fixFirewall runs the suggested shell commands for findings that say the host's firewall drops traffic, and returns
+// the updated findings. It runs nothing for a daemon on another machine or in another network namespace, because the
+// commands would change the wrong firewall.
 func (a *app) fixFirewall(ctx context.Context, c *client.Client, findings []httpapi.Finding) ([]httpapi.Finding, error) {
 	var commands []string
 	for _, f := range findings {
-		if !needsOpening(f) || slices.Contains(commands, f.Fix) { // ufw has one command for both families
+		if !needsOpening(f) || slices.Contains(commands, f.Fix) { // skip duplicates: ufw uses the same command for IPv4 and IPv6
 			continue
 		}
 		if !strings.HasPrefix(c.Address(), "unix://") || f.RunIn == "" || f.RunIn != apiconn.Namespace() {
@@ -46,7 +47,7 @@ func (a *app) fixFirewall(ctx context.Context, c *client.Client, findings []http
 	return c.Doctor(ctx)
 }
 
-// adviceTime bounds the checks that follow another command.
+// adviceTime is the timeout for the firewall check that adviseFirewall runs after another command.
 const adviceTime = 10 * time.Second
 
 // adviseFirewall prints the firewall rules that a cluster needs on this host. It prints nothing if the daemon reports none.

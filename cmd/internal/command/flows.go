@@ -87,11 +87,11 @@ func (a *app) listFlows(ctx context.Context, c *client.Client, filter client.Flo
 	return nil
 }
 
-// mostFollowed bounds the flows whose counts a follower remembers.
+// mostFollowed is the maximum number of flows whose connection counts are remembered while following flows.
 const mostFollowed = 1 << 17
 
 func (a *app) followFlows(ctx context.Context, c *client.Client, filter client.FlowFilter, form *formatter) error {
-	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM) // so that the recording ends at once
+	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM) // catch signals so that the recording is stopped on exit
 	defer stop()
 	shown, connected := make(map[string]httpapi.Flow), false
 	var hosts []httpapi.FlowHost
@@ -170,7 +170,7 @@ func (a *app) warnOfFlowHosts(before, hosts []httpapi.FlowHost) {
 	}
 }
 
-// flowLine formats a flow for people.
+// flowLine formats a flow as one human-readable line.
 func flowLine(f httpapi.Flow, count uint64) string {
 	verdict := f.Verdict
 	if len(f.Policies) > 0 {
@@ -182,7 +182,7 @@ func flowLine(f httpapi.Flow, count uint64) string {
 	return fmt.Sprintf("%s  %s  %s", f.Last.Local().Format("2006-01-02T15:04:05"), flowWay(f), verdict)
 }
 
-// flowWay returns the ends of a flow, as in "web -> db:5432".
+// flowWay formats a flow's source and destination, as in "web -> db:5432".
 func flowWay(f httpapi.Flow) string {
 	to := f.To.Name
 	var notes []string
@@ -209,7 +209,7 @@ func flowWay(f httpapi.Flow) string {
 	return from + " -> " + to
 }
 
-// recordingPrefix starts the names of the recordings of "flows record".
+// recordingPrefix is the name prefix of the recordings that "dnet flows record" starts.
 const recordingPrefix = "record-"
 
 func (a *app) flowsRecordCommand() *cobra.Command {
@@ -227,7 +227,7 @@ func (a *app) flowsRecordCommand() *cobra.Command {
 		if duration < time.Second || duration > 7*24*time.Hour {
 			return invalid("duration", duration.String(), "want 1s to 168h")
 		}
-		sum := sha256.Sum256([]byte(filter.Container + " " + cnm.FormatSelector(filter.For))) // the same command renews it
+		sum := sha256.Sum256([]byte(filter.Container + " " + cnm.FormatSelector(filter.For))) // derive the name from the filter, so that repeating the command renews the same recording
 		hosts, err := c.RecordFlows(ctx, httpapi.FlowRecording{
 			Name: fmt.Sprintf("%s%x", recordingPrefix, sum[:4]), Container: filter.Container, For: filter.For, Seconds: int(duration.Seconds()),
 		}, filter.Local)

@@ -21,7 +21,7 @@ import (
 // shortID is how many characters of an id are shown.
 const shortID = 12
 
-// cut truncates an ID, unless whole is set.
+// cut truncates an ID for display, unless the whole argument is true.
 func cut(id string, whole bool) string {
 	if whole || len(id) <= shortID {
 		return id
@@ -29,7 +29,8 @@ func cut(id string, whole bool) string {
 	return id[:shortID]
 }
 
-// cutName is like cut for container IDs, which may be names. It truncates only long hexadecimal ones.
+// cutName truncates a container ID for display, unless the whole argument is true. Such an ID may be a name, so only
+// long hexadecimal ones are truncated.
 func cutName(name string, whole bool) string {
 	if whole {
 		return name
@@ -37,8 +38,8 @@ func cutName(name string, whole bool) string {
 	return cnm.ShortenID(name)
 }
 
-// formatter prints values in the format given by --format. It is the flag's value, so an invalid format is refused before the command
-// runs.
+// formatter prints values in the format given by --format. It implements pflag.Value, so an invalid format is rejected
+// before the command runs.
 type formatter struct {
 	app *app
 	// text is "table", "json", "yaml" or a template.
@@ -46,7 +47,7 @@ type formatter struct {
 	template *template.Template
 	// heading is the header line of a "table TEMPLATE" format, or empty.
 	heading string
-	// of is the type of the template's data.
+	// of is the type of the values that the template is executed with.
 	of reflect.Type
 }
 
@@ -150,7 +151,7 @@ func (f *formatter) execute(out io.Writer, value any) error {
 		}
 		return invalid("format", f.text, err.Error())
 	}
-	_, _ = fmt.Fprintln(out) // the output remembers its errors
+	_, _ = fmt.Fprintln(out) // a write error is remembered by app.out
 	return nil
 }
 
@@ -211,7 +212,7 @@ func restyle(node *yaml.Node) {
 	}
 }
 
-// tabs returns a tabwriter with the column widths of the original dnet.
+// tabs returns a tabwriter with the same column widths as the dnet of moby/libnetwork.
 func (a *app) tabs() *tabwriter.Writer { return tabwriter.NewWriter(a.out, 20, 1, 3, ' ', 0) }
 
 // table prints rows under a heading.

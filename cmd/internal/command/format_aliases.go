@@ -13,8 +13,8 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 )
 
-// This file lets templates use Docker's and podman's field names. Each alias is a function of our type, and returns a value with the
-// nested fields that Docker has.
+// This file lets --format templates use Docker's and podman's field names. Each such alias is a function that takes one
+// of dnet's API types, and returns a value with the nested fields that Docker has.
 
 // dockerFields returns the alias functions, by receiver type and field name.
 func dockerFields() map[reflect.Type]map[string]any {
@@ -176,8 +176,9 @@ func dockerFunctions() template.FuncMap {
 
 func dockerFunction(of reflect.Type, field string) string { return "docker" + of.Name() + "_" + field }
 
-// otherwise rewrites a field chain that starts with a Docker alias as a call: (function receiver).Rest. The receiver is the dot or a
-// variable. It returns a nil node if the first name is not an alias.
+// otherwise rewrites a template field chain, such as .IPAM.Config, whose first name is a Docker alias. The result is a
+// call of the alias function: (function receiver).Rest, where the receiver is the dot or a variable. It returns a nil
+// node if the first name is not an alias.
 func otherwise(of reflect.Type, receiver string, names []string) (node parse.Node, rest []string, result reflect.Type) {
 	for of != nil && of.Kind() == reflect.Pointer {
 		of = of.Elem()

@@ -57,7 +57,8 @@ func (c *fieldChecker) list(list *parse.ListNode, dot reflect.Type) {
 	}
 }
 
-// pipe returns the type of the pipe's value, if it is a field or the dot.
+// pipe checks the fields in a template pipeline. It returns the type of the pipeline's value if that is a field or the
+// dot, and otherwise nil.
 func (c *fieldChecker) pipe(pipe *parse.PipeNode, dot reflect.Type) reflect.Type {
 	var value reflect.Type
 	for _, command := range pipe.Cmds {
@@ -74,8 +75,8 @@ func (c *fieldChecker) pipe(pipe *parse.PipeNode, dot reflect.Type) reflect.Type
 	return value
 }
 
-// argument returns the type of an argument. If the argument is a Docker alias, it replaces the node at place with a call of the alias
-// function.
+// argument returns the type of an argument in a template. If the argument uses a Docker field alias, it overwrites
+// *place with a call of the alias function.
 func (c *fieldChecker) argument(place *parse.Node, node parse.Node, dot reflect.Type) reflect.Type {
 	own := func(receiver string, of reflect.Type, names []string) reflect.Type {
 		if !hasField(of, names[0]) {

@@ -26,7 +26,8 @@ func acceptNames(flags *pflag.FlagSet) {
 	})
 }
 
-// acceptHabits adds Docker's flags that have no effect here, because a command always shares the terminal and is always cleaned up.
+// acceptHabits adds hidden no-op flags for Docker's -i, -t, --rm and similar. They are unnecessary here, because a
+// command always shares the terminal and is always cleaned up.
 func acceptHabits(flags *pflag.FlagSet) {
 	for name, letter := range map[string]string{"interactive": "i", "tty": "t", "quiet": "q", "rm": "", "init": "", "sig-proxy": ""} {
 		acceptSwitch(flags, name, letter)
@@ -34,7 +35,7 @@ func acceptHabits(flags *pflag.FlagSet) {
 	acceptNames(flags)
 }
 
-// acceptSwitch adds a flag without an effect.
+// acceptSwitch adds a hidden boolean flag that has no effect, for compatibility with Docker.
 func acceptSwitch(flags *pflag.FlagSet, name, letter string) {
 	flags.BoolP(name, letter, true, "")
 	flags.Lookup(name).Hidden = true

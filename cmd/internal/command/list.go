@@ -116,8 +116,8 @@ func bindInspect[T any](a *app, cmd *cobra.Command, form *formatter) {
 	acceptSwitch(cmd.Flags(), "verbose", "v")
 }
 
-// inspect prints what find returns for each of the arguments: a list in JSON or YAML, or a
-// template for each.
+// inspect looks up each argument with find, and prints the results: as one list in JSON or YAML, or each through the
+// template.
 func inspect[T any](form *formatter, args []string, find func(string) (T, error)) error {
 	if form.text == "table" {
 		return invalid("format", form.text, "not supported for a single object; want json, yaml or a template")
@@ -133,7 +133,7 @@ func inspect[T any](form *formatter, args []string, find func(string) (T, error)
 	return printList(form, found)
 }
 
-// eachOf calls do for every argument. It returns the first error and prints the others.
+// eachOf calls the given function for every argument. It returns the first error and prints any later ones.
 func (a *app) eachOf(args []string, do func(string) error) error {
 	var first error
 	for _, arg := range args {
@@ -149,7 +149,7 @@ func (a *app) eachOf(args []string, do func(string) error) error {
 	return first
 }
 
-// hasLabel reports whether labels have key or key=value.
+// hasLabel reports whether labels match wanted, which has the form "key" or "key=value".
 func hasLabel(labels map[string]string, wanted string) bool {
 	key, value, given := strings.Cut(wanted, "=")
 	got, found := labels[key]

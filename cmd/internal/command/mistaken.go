@@ -43,7 +43,7 @@ func otherCommand(cmd *cobra.Command, word string) string {
 	return "available: " + strings.Join(here, ", ")
 }
 
-// mostCommands is the maximum number of commands of one name to suggest.
+// mostCommands is the maximum number of suggestions when several commands have the name that the user typed.
 const mostCommands = 3
 
 // commandsCalled returns the full paths of all commands with the given name or alias. Those for containers, networks and endpoints

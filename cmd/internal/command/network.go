@@ -54,7 +54,7 @@ func (a *app) networkRemoveCommand() *cobra.Command {
 	return cmd
 }
 
-// networkView lists networks with the original dnet's columns.
+// networkView describes the table of networks, with the same columns as the dnet of moby/libnetwork.
 func networkView() view[httpapi.Network] {
 	return view[httpapi.Network]{
 		id: func(n httpapi.Network) string { return n.ID },

@@ -232,7 +232,7 @@ func (f *networkFlags) pools() ([]*pool, error) {
 	return pools, f.auxiliaries(find)
 }
 
-// auxiliaries puts each auxiliary address into its subnet.
+// auxiliaries parses the auxiliary addresses, and adds each to the configuration of the subnet that contains it.
 func (f *networkFlags) auxiliaries(find func(what, text string, address netip.Addr) (*httpapi.IPAMConfig, error)) error {
 	for _, text := range f.auxiliary {
 		name, value, found := strings.Cut(text, "=")

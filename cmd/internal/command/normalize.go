@@ -8,12 +8,14 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// program is the annotation of commands whose trailing arguments belong to another program.
+// program is the cobra annotation key that marks commands, such as run and exec, whose trailing arguments belong to
+// another program.
 const program = "program"
 
-// normalize rewrites the original dnet's syntax for cobra. Long flags may have one dash (-no-trunc), and -d before any command means
-// the command daemon, which also gets the preceding flags. Flag values and arguments after "--" are unchanged. If no command is named,
-// it inserts bare, unless that is empty.
+// normalize rewrites arguments in the syntax of moby/libnetwork's dnet into the syntax that cobra expects. In the old
+// syntax, long flags may have one dash (-no-trunc), and -d before any command selects the "daemon" command, which also
+// gets the preceding flags. Flag values and arguments after "--" are unchanged. If args name no command, the default
+// command given as bare is inserted, unless it is empty.
 func normalize(root *cobra.Command, args []string, bare string) []string {
 	if len(args) > 0 && strings.HasPrefix(args[0], cobra.ShellCompRequestCmd) {
 		return args
@@ -43,15 +45,15 @@ func normalize(root *cobra.Command, args []string, bare string) []string {
 type normalizer struct {
 	command *cobra.Command
 	out     []string
-	// daemon is set if the arguments select the daemon. first is the index in out of the first command, or negative before there is
-	// one.
+	// daemon is set if the arguments select the "daemon" command.
 	daemon bool
-	first  int
+	// first is the index in out of the first command name, or negative if none has been seen yet.
+	first int
 	// words is set once a positional argument has been seen.
 	words bool
 }
 
-// next consumes one argument, with its value if it has one, and returns the rest.
+// next consumes one argument, with its value if it has one, and returns the remaining arguments.
 func (n *normalizer) next(args []string) []string {
 	arg, rest := args[0], args[1:]
 	switch {
@@ -100,7 +102,7 @@ func (n *normalizer) word(arg string, rest []string) []string {
 	return rest
 }
 
-// flagged is an argument that sets a flag.
+// flagged is the result of parsing one command-line argument that sets a flag.
 type flagged struct {
 	// arg is the argument with the right number of dashes, or empty if it held only -d.
 	arg string
@@ -112,7 +114,7 @@ type flagged struct {
 
 func (n *normalizer) flag(arg string) flagged {
 	n.command.InitDefaultHelpFlag()
-	n.command.InheritedFlags() // adds them to Flags
+	n.command.InheritedFlags() // called for its side effect: it merges the inherited flags into Flags()
 	flags := n.command.Flags()
 	name, value, given := strings.Cut(strings.TrimLeft(arg, "-"), "=")
 	long := flags.Lookup(name)
@@ -134,7 +136,7 @@ func (n *normalizer) flag(arg string) flagged {
 	return n.letters(flags, flagged{arg: arg})
 }
 
-// daemonFlag returns a flag of the daemon, or nil.
+// daemonFlag returns the flag of the "daemon" command with the given name, or nil.
 func daemonFlag(root *cobra.Command, name string) *pflag.Flag {
 	for _, below := range root.Commands() {
 		if below.Name() == daemonName {

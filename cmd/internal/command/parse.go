@@ -18,7 +18,8 @@ func invalid(what, given, want string) error {
 	return cnm.E("", cnm.Invalid, fmt.Errorf("%s %q: %s", what, given, want))
 }
 
-// checkName checks a name that is looked up. Existing objects may have names that cnm.CheckNewName refuses.
+// checkName validates the name of an existing object. It rejects only blank names and control characters, because
+// existing objects may have names that cnm.CheckNewName refuses.
 func checkName(what, name string) error {
 	if strings.TrimSpace(name) == "" || strings.ContainsFunc(name, unicode.IsControl) {
 		return cnm.CheckNewName(what, name)
@@ -26,7 +27,7 @@ func checkName(what, name string) error {
 	return nil
 }
 
-// checkNewNames checks names that are about to be created.
+// checkNewNames validates the names of objects that are about to be created.
 func checkNewNames(what string, names ...string) error {
 	for _, name := range names {
 		if err := cnm.CheckNewName(what, name); err != nil {
@@ -36,7 +37,7 @@ func checkNewNames(what string, names ...string) error {
 	return nil
 }
 
-// checkNames checks several names of one kind.
+// checkNames validates the names of several existing objects, as checkName does.
 func checkNames(what string, names []string) error {
 	for _, name := range names {
 		if err := checkName(what, name); err != nil {
@@ -74,7 +75,7 @@ func parseAddresses(what string, texts []string) (v4, v6 netip.Addr, err error) 
 	return v4, v6, nil
 }
 
-// checkServers checks the addresses of name servers.
+// checkServers returns an error unless each name server is a valid IP address.
 func checkServers(texts []string) error {
 	for _, text := range texts {
 		if _, err := parseAddress("name server", text); err != nil {
@@ -121,8 +122,9 @@ func parsePairs(what string, texts []string) (map[string]string, error) {
 	return out, nil
 }
 
-// splitOptions splits options at commas, as the original dnet did: a=1,b=2. A piece without "=" continues the previous value, and so
-// does a sysctl (net.ipv4...), since no option has such a name.
+// splitOptions splits options at commas, as in a=1,b=2, like the dnet of moby/libnetwork. A piece without "=" is
+// treated as part of the previous value. So is a piece that names a sysctl (net.ipv4...), since no option has such a
+// name.
 func splitOptions(texts []string) (out []string) {
 	for _, text := range texts {
 		for i, piece := range strings.Split(text, ",") {
@@ -136,7 +138,7 @@ func splitOptions(texts []string) (out []string) {
 	return out
 }
 
-// parsePorts reads ports to publish.
+// parsePorts parses port mappings such as 8080:80.
 func parsePorts(texts []string) (out []httpapi.PortMapping, err error) {
 	for _, text := range texts {
 		port, err := httpapi.ParsePortMapping(text)
@@ -225,7 +227,7 @@ func parseTarget(text string) (target, error) {
 	return target{host, uint16(number), protocol}, checkName("destination", host)
 }
 
-// splitService splits SERVICE[.NETWORK] at the last dot, as the original dnet did.
+// splitService splits SERVICE[.NETWORK] at the last dot, like the dnet of moby/libnetwork.
 func splitService(text string) (service, network string, err error) {
 	service = text
 	if i := strings.LastIndexByte(text, '.'); i >= 0 {

@@ -90,7 +90,7 @@ command and is not stored. Each peer has its own UDP port, which must be open on
 	return cmd
 }
 
-// parseEndpoint reads a host with an optional port. Both are empty for an empty text.
+// parseEndpoint parses HOST[:PORT]. If text is empty, so are both results.
 func parseEndpoint(text string) (host, port string, err error) {
 	if host, port, err = net.SplitHostPort(text); err != nil {
 		host, port = strings.TrimSuffix(strings.TrimPrefix(text, "["), "]"), ""
@@ -110,7 +110,8 @@ func isDNSName(text string) bool {
 	})
 }
 
-// peerConfiguration returns a file for wg-quick(8). Networks become search domains if their names can be one.
+// peerConfiguration returns the peer's configuration file for wg-quick(8). Each network whose name is a valid DNS name
+// becomes a search domain.
 func peerConfiguration(p httpapi.Peer, privateKey, endpoint string) string {
 	key := "PrivateKey = " + privateKey
 	if privateKey == "" {

@@ -192,7 +192,7 @@ func (a *app) showPruned(reply manage.PruneReply, force bool) {
 	}
 }
 
-// inspection is what `docker network inspect` prints of a network.
+// inspection holds the needed fields of one network in the output of `docker network inspect`.
 type inspection struct {
 	ID   string `json:"Id"`
 	IPAM struct {
@@ -204,11 +204,11 @@ type inspection struct {
 	Containers map[string]struct{ EndpointID, IPv4Address, IPv6Address string }
 }
 
-// maxInspection is the size limit of that input, in bytes.
+// maxInspection is the maximum number of bytes read from the output of `docker network inspect`.
 const maxInspection = 64 << 20
 
-// readInspection reads the output of `docker network inspect`. It refuses anything but a list of networks, because every network would
-// otherwise look leaked.
+// readInspection reads the output of `docker network inspect`. It refuses anything but a non-empty list of networks,
+// because otherwise all of the plugin's networks would appear to be unknown to Docker, and so leaked.
 func (a *app) readInspection(file string) ([]manage.KeptNetwork, error) {
 	var from io.Reader = a.Stdin
 	if file != "-" {

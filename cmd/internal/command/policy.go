@@ -68,7 +68,7 @@ func (a *app) policyCreateCommand() *cobra.Command {
 			return invalid("policy", args[0], "specify the allowed sources: --from app=web, --from 10.0.0.0/8, --from all or --from none")
 		}
 		if slices.Equal(create.From, []string{cnm.PolicyNobody}) {
-			create.From = []string{} // the form that daemons of all releases accept
+			create.From = []string{} // send an empty list, which daemons of all releases accept
 		}
 		made, err := c.CreatePolicy(ctx, create)
 		if err != nil {
@@ -132,8 +132,8 @@ func allPolicies(ctx context.Context, c *client.Client, network string) ([]httpa
 	return append(ingress, egress...), err
 }
 
-// shownPolicy is a policy in the columns of a table. An egress policy's traffic is from the containers that it selects, and to its
-// destinations, which have their own ports.
+// shownPolicy holds the table cells of a policy. For an egress policy, the from cell is the selector of the containers
+// that it restricts, and the to cell lists the allowed destinations, each with its own ports.
 type shownPolicy struct{ kind, to, from, ports string }
 
 func showPolicy(p httpapi.Policy) shownPolicy {

@@ -84,7 +84,7 @@ func (a *app) suggest(ctx context.Context, c *client.Client, in suggest.Input, f
 		return form.print(out.Declaration)
 	}
 	for _, note := range out.Notes {
-		quoted := strconv.QuoteToASCII(note) // YAML has line breaks beyond ASCII
+		quoted := strconv.QuoteToASCII(note) // escape non-ASCII characters, some of which YAML treats as line breaks
 		a.printf("# %s\n", quoted[1:len(quoted)-1])
 	}
 	return form.print(out.Declaration)

@@ -87,9 +87,10 @@ func (a *app) backgroundPipe() *os.File {
 	return os.NewFile(backgroundDescriptor, "background")
 }
 
-// released sends the container's name to the foreground process, which prints it and exits.
+// released tells the foreground dnet process that the detached command has started, by sending it the container's name.
+// That process prints the name and exits.
 func (a *app) released(pipe *os.File, name string) {
-	_, _ = io.WriteString(pipe, name+"\n") // it may have been killed
+	_, _ = io.WriteString(pipe, name+"\n") // the foreground process may have been killed
 	_ = pipe.Close()
 	if nowhere, err := os.OpenFile(os.DevNull, os.O_WRONLY, 0); err == nil {
 		a.Stderr = nowhere // the foreground process, which relayed errors, exits now

@@ -59,8 +59,8 @@ func (a *app) psCommand() *cobra.Command {
 	return cmd
 }
 
-// portsOf returns a container's ports, each once: the reserved ones if it has
-// endpoints, else the requested ones.
+// portsOf formats a container's published ports, without duplicates. It shows the reserved host ports if the container
+// has endpoints, and otherwise the requested ones.
 func portsOf(s httpapi.Sandbox) string {
 	var out []string
 	for _, e := range s.Endpoints {

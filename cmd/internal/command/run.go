@@ -101,8 +101,8 @@ The host is reachable as host.docker.internal and host.containers.internal.`,
 	return cmd
 }
 
-// bodies validates the flags, and returns the requests that create the sandbox and connect it to each network. The name "" stands for
-// the default network.
+// bodies validates the flags, and returns the requests that create the sandbox and connect it to each network. The
+// connect map is keyed by network name, with "" for the default network.
 func (f *runFlags) bodies() (s httpapi.SandboxCreate, connect map[string]httpapi.NetworkConnect, err error) {
 	f.name, err = nameOrRandom(f.name)
 	if err != nil {
@@ -156,7 +156,7 @@ func (f *runFlags) bodies() (s httpapi.SandboxCreate, connect map[string]httpapi
 	return s, connect, nil
 }
 
-// exposed returns the mappings that publish the exposed ports.
+// exposed returns port mappings for the --expose ports if --publish-all is set, and otherwise nil.
 func (f *runFlags) exposed() ([]httpapi.PortMapping, error) {
 	ports, err := parsePorts(f.expose)
 	switch {
@@ -170,7 +170,8 @@ func (f *runFlags) exposed() ([]httpapi.PortMapping, error) {
 	return ports, nil
 }
 
-// withMachine adds host.docker.internal and host.containers.internal, unless the user has set them.
+// withMachine adds hosts file entries that resolve host.docker.internal and host.containers.internal to the host,
+// unless the user has set them.
 func withMachine(hosts []httpapi.ExtraHost) []httpapi.ExtraHost {
 	for _, name := range []string{"host.docker.internal", "host.containers.internal"} {
 		if !slices.ContainsFunc(hosts, func(h httpapi.ExtraHost) bool { return strings.EqualFold(h.Name, name) }) {

@@ -17,8 +17,8 @@ import (
 // bridgeNetwork is Docker's name for its default network.
 const bridgeNetwork = "bridge"
 
-// none reports whether the flags ask for --network none. It refuses flags that conflict with that, and container:NAME, for which there
-// is dnet exec.
+// none reports whether the flags ask for --network none. It returns an error for flags that conflict with that. It also
+// rejects --network container:NAME, because "dnet exec" serves that purpose.
 func (f *runFlags) none() (bool, error) {
 	for _, network := range f.networks {
 		if name, container, found := strings.Cut(network, ":"); found && strings.EqualFold(name, httpapi.ContainerNetwork) {
@@ -73,7 +73,8 @@ func chooseNetworks(ctx context.Context, c *client.Client, create *httpapi.Sandb
 	return byDefault, nil
 }
 
-// onHost changes the requests to use the host's network namespace. It refuses addresses, ports and other networks.
+// onHost changes the requests to use the host's network namespace. It returns an error if they also ask for addresses,
+// published ports or other networks.
 func onHost(create *httpapi.SandboxCreate, connect map[string]httpapi.NetworkConnect) error {
 	if len(connect) > 1 {
 		return cnm.E("", cnm.Invalid, errors.New("network host cannot be combined with others; omit one of them"))

@@ -114,7 +114,7 @@ func (a *app) sandboxListCommand() *cobra.Command {
 	return a.sandboxes(&cobra.Command{Use: "ls", Aliases: []string{"list"}, Short: "List sandboxes"}, sandboxView())
 }
 
-// sandboxes makes cmd list sandboxes with the given view.
+// sandboxes sets up cmd as a command that lists sandboxes, with the columns and filters of v.
 func (a *app) sandboxes(cmd *cobra.Command, v view[httpapi.Sandbox]) *cobra.Command {
 	var flags listFlags
 	cmd.Args, cmd.ValidArgsFunction = exactly(), cobra.NoFileCompletions

@@ -29,8 +29,8 @@ func (a *app) openScreen(ctx context.Context) (*screen, context.Context) {
 	ctx, cancel := context.WithCancel(ctx)
 	asBefore := func() {}
 	if a.Stdin != nil && term.IsTerminal(int(a.Stdin.Fd())) {
-		if state, err := term.MakeRaw(int(a.Stdin.Fd())); err == nil { // otherwise keys arrive only after Enter
-			asBefore = func() { _ = term.Restore(int(a.Stdin.Fd()), state) } // nothing else can be done
+		if state, err := term.MakeRaw(int(a.Stdin.Fd())); err == nil { // without raw mode, key presses arrive only after Enter
+			asBefore = func() { _ = term.Restore(int(a.Stdin.Fd()), state) } // there is no way to recover if this fails
 			go func() {
 				defer cancel()
 				awaitEnd(a.Stdin)

@@ -181,7 +181,7 @@ func findPair(ctx context.Context, c *client.Client, args []string) (httpapi.San
 	}
 	sandbox, err := c.Sandbox(ctx, args[0])
 	if errors.Is(err, cnm.NotFound) && service.Host != "" && isPrefix(service.Container, args[0]) {
-		return httpapi.Sandbox{ID: args[0]}, service, nil // the service's host resolves the container
+		return httpapi.Sandbox{ID: args[0]}, service, nil // pass the argument on: the service's host will look up the container
 	}
 	return sandbox, service, err
 }
@@ -203,7 +203,8 @@ func (a *app) serviceDetachCommand() *cobra.Command {
 	}
 }
 
-// serviceView lists endpoints with the columns of the original dnet service ls.
+// serviceView describes the table of "dnet service ls", which lists endpoints. It extends the columns of
+// moby/libnetwork's dnet.
 func serviceView() view[httpapi.Endpoint] {
 	v := endpointView()
 	v.columns = []column[httpapi.Endpoint]{

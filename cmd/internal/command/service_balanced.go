@@ -17,7 +17,7 @@ const nameWidth = 24
 
 const floatingUsage = "keep each IP address of --publish on one live host, which announces it"
 
-// floatingHolders returns text such as "192.0.2.100 on rack1".
+// floatingHolders formats each floating address with the host that currently has it, as in "192.0.2.100 on rack1".
 func floatingHolders(addresses []httpapi.FloatingAddress) string {
 	var out []string
 	for _, a := range addresses {
@@ -52,7 +52,8 @@ func (a *app) listBalanced(ctx context.Context, c *client.Client, flags *listFla
 	return nil
 }
 
-// balancedTable fits in lineWidth and shows one VIP per service, unless whole is set.
+// balancedTable renders the table of load-balanced services. Unless the whole argument is true, it shortens cells to
+// fit in lineWidth and shows only one VIP per service.
 func balancedTable(services []httpapi.BalancedService, whole bool) string {
 	shorten := func(text string, width int) string {
 		if runes := []rune(text); !whole && len(runes) > width {

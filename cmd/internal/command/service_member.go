@@ -23,7 +23,7 @@ func findMembers(ctx context.Context, c *client.Client, argument string) ([]http
 		if len(sandbox.Endpoints) == 0 {
 			return nil, cnm.E("", cnm.NotFound, fmt.Errorf("container %q: is not connected to any network", argument))
 		}
-		// Runtimes name endpoints by ID, which says nothing in a message.
+		// Container runtimes name endpoints by ID, so use the container's name to make messages readable.
 		for i, endpoint := range sandbox.Endpoints {
 			sandbox.Endpoints[i].Name = cmp.Or(sandbox.RuntimeName, endpoint.Name)
 		}
@@ -43,7 +43,8 @@ func findMembers(ctx context.Context, c *client.Client, argument string) ([]http
 	return nil, err
 }
 
-// findMember finds an endpoint by its name in a service's list of backends, which is an alias for other runtimes' containers.
+// findMember finds an endpoint by the name under which a service lists it as a backend. For containers of other
+// runtimes, such as Docker, that name is an alias and not the endpoint's own name.
 func findMember(ctx context.Context, c *client.Client, argument string) ([]httpapi.Endpoint, error) {
 	services, err := c.BalancedServices(ctx, "")
 	if err != nil {
@@ -64,7 +65,7 @@ func findMember(ctx context.Context, c *client.Client, argument string) ([]httpa
 	return nil, nil
 }
 
-// memberCommand makes cmd call do for each endpoint that its arguments name.
+// memberCommand sets up cmd to call the given function for each endpoint that the command's arguments name.
 func (a *app) memberCommand(cmd *cobra.Command, do func(context.Context, *client.Client, httpapi.Endpoint) error) *cobra.Command {
 	cmd.Args, cmd.ValidArgsFunction = atLeast(memberArgument), a.completeSandboxes
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, args []string) error {

@@ -110,7 +110,8 @@ func (a *app) setupContainerdCommand() *cobra.Command {
 	return cmd
 }
 
-// carryOut prints a plan, and applies it unless this is a dry run. If failed is not nil, it only returns that error.
+// carryOut prints a setup plan, and applies it unless this is a dry run. The failed argument is the error from building
+// the plan; if it is not nil, carryOut just returns it.
 func (a *app) carryOut(ctx context.Context, f setupFlags, plan *setup.Plan, failed error) error {
 	if failed != nil {
 		return failed

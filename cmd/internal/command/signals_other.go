@@ -13,7 +13,7 @@ func programSignals(bool) (passOn, here []os.Signal) { return []os.Signal{os.Int
 // sentSignals returns os.Kill, the only portable signal to send.
 func sentSignals() map[string]os.Signal { return map[string]os.Signal{"KILL": os.Kill} }
 
-// ownSession and keepFromPrograms do nothing here: detached commands need Unix.
+// ownSession returns nil on this system, because detached commands need Unix.
 func ownSession() *syscall.SysProcAttr { return nil }
 
 func keepFromPrograms(int) {}

@@ -17,12 +17,14 @@ func programSignals(atTerminal bool) (passOn, here []os.Signal) {
 	return append(passOn, keys...), nil
 }
 
-// sentSignals returns the signals of dnet kill by name: those that dnet run always forwards, and KILL.
+// sentSignals returns the signals that "dnet kill" can send, by name: KILL, and those that "dnet run" always forwards
+// to its child.
 func sentSignals() map[string]os.Signal {
 	return map[string]os.Signal{"KILL": os.Kill, "TERM": syscall.SIGTERM, "HUP": syscall.SIGHUP, "USR1": syscall.SIGUSR1, "USR2": syscall.SIGUSR2}
 }
 
-// ownSession starts a process in a new session, so that it outlives the terminal and gets none of its signals.
+// ownSession returns attributes that start a process in a new session, so that it outlives the terminal and gets none
+// of its signals.
 func ownSession() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setsid: true} }
 
 // keepFromPrograms sets close-on-exec on a descriptor.

@@ -23,7 +23,7 @@ import (
 // stopWait is the default grace period of dnet stop, in seconds, as in Docker.
 const stopWait = 10
 
-// killWait is how long the daemon gets to remove a killed container unasked.
+// killWait is how long to wait for the daemon to remove a killed container by itself, before asking it to.
 const killWait = 2 * time.Second
 
 func (a *app) stopCommand() *cobra.Command {
@@ -132,7 +132,7 @@ func stop(ctx context.Context, c *client.Client, name string, wait time.Duration
 		signal os.Signal
 		wait   time.Duration
 	}{{syscall.SIGTERM, wait}, {os.Kill, killWait}} {
-		// If the process has already exited, its sandbox is deleted too.
+		// A process that has already exited is not an error: the daemon deletes its sandbox in that case too.
 		if err := runner.Signal(step.signal); err != nil && !errors.Is(err, os.ErrProcessDone) {
 			return cnm.E(fmt.Sprintf("stop container %q", name), cnm.Forbidden, err)
 		}
@@ -140,7 +140,8 @@ func stop(ctx context.Context, c *client.Client, name string, wait time.Duration
 			return nil
 		}
 	}
-	// The daemon's own attempt is slow or has failed. A request waits for it, or returns the cause.
+	// The daemon's automatic deletion is slow or has failed. An explicit delete request either waits for it, or returns
+	// the cause of the failure.
 	ctx, cancel := context.WithTimeout(ctx, cleanWait)
 	defer cancel()
 	if err := c.DeleteSandbox(ctx, id, true); !errors.Is(err, cnm.NotFound) {
@@ -166,7 +167,8 @@ func runnerOf(ctx context.Context, c *client.Client, name string) (id string, ru
 	if err != nil {
 		return "", nil, refuse(err.Error())
 	}
-	// The handle pins the process, so checking its name now is safe from PID reuse. The deb also installs dnet as libnetwork-dnet.
+	// The os.Process handle refers to this exact process, so checking its name now is safe from PID reuse. The Debian
+	// package also installs dnet under the name libnetwork-dnet.
 	called, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(s.OwnerPID), "comm"))
 	if program := strings.TrimSpace(string(called)); err == nil && program != "dnet" && program != "libnetwork-dnet" {
 		return "", nil, refuse(fmt.Sprintf("it is managed by %q (PID %d); stop it there", program, s.OwnerPID))

@@ -42,7 +42,7 @@ func (a *app) configCommand() *cobra.Command {
 			}
 			err := a.Daemon.Check(path, a.out)
 			if errors.Is(err, cnm.Unavailable) {
-				return err // dnetd, which checks it, is not installed
+				return err // the file was not checked, because dnetd is not installed
 			}
 			return advise(err, "correct the file, and check it again")
 		},
@@ -123,7 +123,7 @@ func (a *app) versionCommand() *cobra.Command {
 	bindFormat[versions](a, cmd, &form, "table", "f")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if form.text == "table" {
-			a.printf("Client: %s\n", a.Version) // this needs no daemon
+			a.printf("Client: %s\n", a.Version) // print this first, so that it appears even without a daemon
 		}
 		return a.asking(func(ctx context.Context, c *client.Client, _ []string) error {
 			version, err := c.Version(ctx)

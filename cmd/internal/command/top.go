@@ -23,7 +23,8 @@ type rate struct {
 	Container string `json:"container"`
 	Interface string `json:"interface"`
 	Network   string `json:"network"`
-	// Bytes and packets a second, received and sent by the container.
+	// RxBytes, TxBytes, RxPackets and TxPackets are the bytes and packets per second that the container received and
+	// sent.
 	RxBytes   float64 `json:"rx_bytes_per_second"`
 	TxBytes   float64 `json:"tx_bytes_per_second"`
 	RxPackets float64 `json:"rx_packets_per_second"`
@@ -58,7 +59,7 @@ a terminal the table refreshes in place; otherwise tables are printed one after 
 	return cmd
 }
 
-// measure prints a table after each interval.
+// measure prints a table of the containers' traffic rates after each interval.
 func (a *app) measure(ctx context.Context, c *client.Client, form *formatter, count int, interval time.Duration) error {
 	before, err := c.Statistics(ctx)
 	if err != nil {

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// tracer logs each request.
+// tracer is an http.RoundTripper that logs each API request to stderr.
 type tracer struct {
 	next http.RoundTripper
 	app  *app
@@ -13,7 +13,7 @@ type tracer struct {
 
 func (a *app) traced(next http.RoundTripper) http.RoundTripper { return tracer{next, a} }
 
-// RoundTrip implements http.RoundTripper.
+// RoundTrip implements http.RoundTripper. It sends the request, and logs its status and duration.
 func (t tracer) RoundTrip(asked *http.Request) (*http.Response, error) {
 	start := time.Now()
 	answer, err := t.next.RoundTrip(asked)

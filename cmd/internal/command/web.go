@@ -21,10 +21,12 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// headerTime is the timeout for a request's headers, and idleTime for an idle connection.
+// Timeouts of the web view's HTTP server.
 const (
+	// headerTime is the timeout for reading a request.
 	headerTime = 10 * time.Second
-	idleTime   = 2 * time.Minute
+	// idleTime is the timeout for an idle connection.
+	idleTime = 2 * time.Minute
 )
 
 func (a *app) webCommand() *cobra.Command {
@@ -59,7 +61,8 @@ machine, use a tunnel: ssh -L 2390:127.0.0.1:2390 HOST`,
 	return cmd
 }
 
-// serveWeb serves the web view until ctx is done. Host is the name given to --listen.
+// serveWeb serves the web view until ctx is done. The host argument is the host name given to --listen, which requests
+// may use in their Host header.
 func (a *app) serveWeb(ctx context.Context, c *client.Client, listener net.Listener, host string) error {
 	address := netip.MustParseAddrPort(listener.Addr().String())
 	who := ""
