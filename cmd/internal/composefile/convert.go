@@ -21,7 +21,7 @@ import (
 // converter converts a Compose project to a declaration.
 type converter struct {
 	*types.Project
-	places   map[string]string // as in sources
+	places   map[string]string // maps keys such as "networks/web" to positions such as "compose.yaml:3"
 	notes    []string
 	problems []error
 }
@@ -100,7 +100,7 @@ func (c *converter) containersOf(service types.ServiceConfig) (names []string) {
 	return names
 }
 
-// service declares the containers of a service.
+// service adds the containers of a Compose service to the declaration in out.
 func (c *converter) service(out *httpapi.Apply, service types.ServiceConfig) {
 	place := "services/" + service.Name
 	if _, is := service.Extensions[declaration.ExtensionKey]; is {
@@ -150,7 +150,7 @@ func (c *converter) extensions() (out []json.RawMessage) {
 	return out
 }
 
-// disabled reports whether a network has switched off the family of an address.
+// disabled reports whether the network explicitly disables the IP family of the address.
 func disabled(n types.NetworkConfig, address netip.Addr) bool {
 	enabled := n.EnableIPv4
 	if address.Is6() {
@@ -159,7 +159,8 @@ func disabled(n types.NetworkConfig, address netip.Addr) bool {
 	return address.IsValid() && enabled != nil && !*enabled
 }
 
-// links returns the links that give a container another name.
+// links returns the service's links and external links that define an alias, that is, those of the form name:alias with
+// two different names.
 func links(service types.ServiceConfig) []string {
 	return slices.DeleteFunc(slices.Concat(service.Links, service.ExternalLinks), func(link string) bool {
 		name, alias, renamed := strings.Cut(link, ":")
@@ -221,7 +222,8 @@ func (c *converter) network(place string, n types.NetworkConfig) httpapi.Declare
 	return out
 }
 
-// attachments returns the networks of a service's containers by their real names, with the published ports where the default route is.
+// attachments returns the network attachments of a service's containers, keyed by the network's actual name rather than
+// its Compose key. The published ports go on the attachment that provides the default route.
 func (c *converter) attachments(service types.ServiceConfig) map[string]httpapi.DeclaredAttachment {
 	switch mode := service.NetworkMode; {
 	case service.Provider != nil, mode == "none":

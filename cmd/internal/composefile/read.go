@@ -66,7 +66,7 @@ func unread(services types.Services) (notes []string, err error) {
 				service.Deploy = nil // it has only replicas, which dnet reads
 			}
 		}
-		service.Ports = nil // a range is thousands of entries
+		service.Ports = nil // skip the ports: the loader expands a range into thousands of entries
 		text, err := yaml.Marshal(service)
 		if err != nil {
 			return nil, err

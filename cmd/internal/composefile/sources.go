@@ -39,7 +39,8 @@ type sources struct {
 	notes                        []string
 }
 
-// projectDirectory returns the directory that relative paths and the default name come from.
+// projectDirectory returns the directory against which relative paths are resolved. It also provides the default
+// project name.
 func (s *sources) projectDirectory() string {
 	if len(s.Files) == 0 || declaration.IsPipe(s.Files[0].Path) {
 		return "."
@@ -74,7 +75,7 @@ func (s *sources) prepare() error {
 	return nil
 }
 
-// useFiles replaces the directory's default files by those of COMPOSE_FILE.
+// useFiles replaces the directory's default Compose files with those in list, the value of $COMPOSE_FILE.
 func (s *sources) useFiles(list string) error {
 	var files []declaration.File
 	for path := range strings.SplitSeq(list, cmp.Or(s.environment[consts.ComposePathSeparator], string(os.PathListSeparator))) {
@@ -133,7 +134,7 @@ func (s *sources) readEnvironment(directory string) error {
 	return nil
 }
 
-// inspect parses a file and those that it refers to, whose paths are relative to the directory.
+// inspect parses a Compose file and the files that it includes or extends. Their paths are relative to directory.
 func (s *sources) inspect(file declaration.File, directory string) ([]*yaml.Node, error) {
 	name := inputfile.Name(file.Path)
 	s.paths = append(s.paths, file.Path)
@@ -178,7 +179,8 @@ func references(top map[string]*yaml.Node) (out []*yaml.Node) {
 	return out
 }
 
-// expand substitutes the variables in a path. The loader reports malformed ones.
+// expand substitutes environment variables in a path. It ignores malformed variable references, which the Compose
+// loader reports later.
 func (s *sources) expand(path string) string {
 	path, _ = template.SubstituteWithOptions(path, s.environment.Resolve, template.WithoutLogging)
 	return path
@@ -206,7 +208,8 @@ func (s *sources) checkIncludedEnvironment(directory string, include *yaml.Node)
 	return nil
 }
 
-// follow inspects a referenced file. The loader reports malformed references and missing files.
+// follow reads and inspects a file that a Compose file includes or extends. It ignores malformed references and missing
+// files, which the Compose loader reports later.
 func (s *sources) follow(directory, reference string) error {
 	reference = s.expand(reference)
 	path := within(directory, reference)
@@ -242,7 +245,8 @@ func (s *sources) load(ctx context.Context) (*types.Project, error) {
 	p, err := loader.LoadWithContext(ctx, details, func(o *loader.Options) {
 		name := cmp.Or(s.ProjectName, s.environment[consts.ComposeProjectName])
 		o.SetProjectName(cmp.Or(name, loader.NormalizeProjectName(filepath.Base(details.WorkingDir))), name != "")
-		// The files that only the containers' processes need may be missing.
+		// Do not resolve the services' environment and label files: networking does not need them, so they may be
+		// missing.
 		o.Profiles, o.SkipResolveEnvironment, o.SkipResolveLabels = s.Profiles, true, true
 	})
 	if err != nil {
