@@ -22,37 +22,40 @@ const ExtensionKey = "x-dnet"
 
 // Compose reads Compose files.
 type Compose interface {
-	// ReadCompose returns the networking of a project as a declaration whose owner is the project.
+	// ReadCompose returns the networking of a Compose project as a declaration. The project's name becomes the
+	// declaration's Owner.
 	ReadCompose(context.Context, ComposeRequest) (ComposeProject, error)
 }
 
-// ComposeOptions are the flags that Docker Compose has too.
+// ComposeOptions holds the flags that dnet shares with Docker Compose.
 type ComposeOptions struct {
 	ProjectName        string
 	Profiles, EnvFiles []string
 }
 
-// File is a file that has been read, since a pipe cannot be read again.
+// File holds the path and content of an input file. The content is kept because a pipe cannot be read twice.
 type File struct {
 	Path string
 	Text []byte
 }
 
-// ComposeRequest names a project.
+// ComposeRequest describes the Compose project to read: its files and options.
 type ComposeRequest struct {
 	ComposeOptions
 	Files []File
-	// Directory is set if the project was named by its directory. COMPOSE_FILE then replaces the first Defaults of Files.
+	// Directory is set if the user gave the project's directory instead of its files.
 	Directory string
-	Defaults  int
+	// Defaults is the number of leading Files that were found in Directory by their default names. $COMPOSE_FILE, if
+	// set, replaces them.
+	Defaults int
 }
 
-// ComposeProject is a project as a declaration.
+// ComposeProject is a Compose project converted to a declaration.
 type ComposeProject struct {
 	Declared
 	// Files are the paths of all files that were read, the main one first.
 	Files []string `json:"files,omitempty"`
-	// NetworkNames maps the keys of networks to their names.
+	// NetworkNames maps each network's key in the Compose file to its actual name.
 	NetworkNames map[string]string `json:"network_names,omitempty"`
 	// Extensions are the x-dnet sections, each as a declaration.
 	Extensions []json.RawMessage `json:"extensions,omitempty"`
@@ -96,7 +99,7 @@ func (from Source) readCompose(ctx context.Context, f found) (Declared, error) {
 		p.Files = append(p.Files, d.Path)
 	}
 	if f.directory == "" && p.Source != "" {
-		beside, _, _ := loadDirectory(filepath.Dir(p.Files[0])) // the directory need not be readable
+		beside, _, _ := loadDirectory(filepath.Dir(p.Files[0])) // ignore errors: the directory may be unreadable
 		f.others = append(f.others, slices.DeleteFunc(beside, func(d document) bool {
 			return !isDeclaration(d) && !slices.Contains(composeChanges, filepath.Base(d.Path))
 		})...)
@@ -105,17 +108,19 @@ func (from Source) readCompose(ctx context.Context, f found) (Declared, error) {
 	return p.Declared, nil
 }
 
-// dropLines removes the traces of the JSON that an extension was passed in.
+// dropLines clears the line numbers of nodes parsed from an x-dnet section. The section arrives as generated JSON, so
+// its line numbers would not match the user's file.
 func dropLines(nodes []*yaml.Node) {
 	for _, node := range nodes {
 		if node.Line = 0; node.Tag == "!!null" {
-			node.Value = "" // as for a key without a value
+			node.Value = "" // treat JSON null like a YAML key without a value
 		}
 		dropLines(node.Content)
 	}
 }
 
-// skip names the files beside the project that were not applied, and keeps the policies that they declare.
+// skip adds a note for each file in the project's directory that was not applied. It lists the policies of those files
+// in p.Keep, so that applying the project does not delete them.
 func (p *ComposeProject) skip(others []document) {
 	read := make(map[string]bool)
 	for _, path := range p.Files {
@@ -134,7 +139,7 @@ func (p *ComposeProject) skip(others []document) {
 	}
 }
 
-// networkName resolves the key of one of the project's networks. Other names stay.
+// networkName returns the actual name of the network with the given Compose key. Any other name is returned unchanged.
 func (p *ComposeProject) networkName(key string) string { return cmp.Or(p.NetworkNames[key], key) }
 
 // merge adds a declaration to the project.
@@ -192,7 +197,8 @@ func (p *ComposeProject) mergeNetwork(name string, n httpapi.DeclaredNetwork, pl
 	return nil
 }
 
-// insert adds an entry to a map, which may be nil, unless it has the key already.
+// insert adds an entry to *into, allocating the map if it is nil. It returns false and changes nothing if the key
+// already exists.
 func insert[V any](into *map[string]V, key string, value V) bool {
 	if _, has := (*into)[key]; has {
 		return false

@@ -42,9 +42,10 @@ func (d document) top() map[string]*yaml.Node {
 // found holds the files that a Source's paths resolve to.
 type found struct {
 	compose, declarations []document
-	// directory is set if the Compose project was named by its directory. Its default files come first in compose.
+	// directory is set if the user gave the Compose project's directory instead of its files.
 	directory string
-	defaults  int
+	// defaults is the number of leading entries in compose that were found there by their default names.
+	defaults int
 	// others are the remaining files in the directories of a project.
 	others []document
 	notes  []string
@@ -126,9 +127,9 @@ func loadDirectory(path string) (files []document, subdirectories []string, err 
 // setsComposeFile reports whether an environment file names Compose files, which can then have any name.
 func setsComposeFile(directory string, envFiles []string) bool {
 	if len(envFiles) > 0 {
-		return true // the flag is for Compose only, and its file may be a pipe
+		return true // --env-file implies Compose; do not read the file, which may be a pipe
 	}
-	text, _ := inputfile.Read(filepath.Join(directory, ".env"), nil, inputfile.MaxSize) // most directories have none
+	text, _ := inputfile.Read(filepath.Join(directory, ".env"), nil, inputfile.MaxSize) // ignore errors: most directories have no .env
 	for line := range strings.Lines(string(text)) {
 		if strings.HasPrefix(strings.TrimPrefix(strings.TrimSpace(line), "export "), "COMPOSE_FILE") {
 			return true
@@ -163,7 +164,8 @@ func sourcePath(path string) string {
 	return filepath.Join(directory, name)
 }
 
-// The names of Compose files and of their overrides, in Docker Compose's order of preference. It uses one of each.
+// The default names of Compose files and of their override files, in Docker Compose's order of preference. Compose uses
+// the first match from each list.
 var (
 	composeNames   = []string{"compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"}
 	composeChanges = []string{"compose.override.yml", "compose.override.yaml", "docker-compose.override.yml", "docker-compose.override.yaml"}
@@ -184,7 +186,7 @@ func projectIn(all []document) (out []document) {
 				continue
 			}
 			if out == nil && !isCompose(all[i]) {
-				return nil // a declaration may have the same name
+				return nil // the file has a Compose name, but holds a dnet declaration
 			}
 			out = append(out, all[i])
 			break
@@ -212,7 +214,8 @@ func isDeclaration(d document) bool {
 // onlyPolicies reports whether a file adds policies to networks that it does not define.
 func onlyPolicies(d document) bool { return isDeclaration(d) && onlyNetworkNames(d) }
 
-// brokenPolicies returns the mistakes of what looks like a damaged policy file. Skipping it would remove its policies.
+// brokenPolicies returns the parse errors of a file that looks like a damaged policy file, and otherwise nil. Silently
+// skipping such a file would delete the policies that it declared before.
 func brokenPolicies(d document) error {
 	if d.err != nil && bytes.Contains(d.Text, []byte("policies")) && bytes.Contains(d.Text, []byte("networks")) {
 		return d.err

@@ -45,7 +45,7 @@ func (r *reader) policyField(p *httpapi.DeclaredPolicy, e entry, path string) bo
 	return true
 }
 
-// egressField is policyField for the fields of an egress policy.
+// egressField decodes one field of an egress policy. It returns false for fields that it does not handle.
 func (r *reader) egressField(p *httpapi.EgressRule, e entry, path string) bool {
 	node := inputfile.Resolved(e.value)
 	switch e.key.Value {
@@ -68,7 +68,8 @@ func (r *reader) egressField(p *httpapi.EgressRule, e entry, path string) bool {
 	return true
 }
 
-// checkEach refuses bad items of a list at their own lines. The daemon knows only the line of the network.
+// checkEach validates each item of a list, and reports errors with the item's own line number. The daemon would reject
+// them too, but knows only the line of the network.
 func (r *reader) checkEach(node *yaml.Node, path string, check func(text string) error) {
 	for _, item := range inputfile.Items(node) {
 		if item = inputfile.Resolved(item); item.Kind != yaml.ScalarNode {
@@ -80,7 +81,7 @@ func (r *reader) checkEach(node *yaml.Node, path string, check func(text string)
 	}
 }
 
-// destinations reads one destination or a list of them.
+// destinations decodes an egress policy's allowed destinations, given as one value or a list.
 func (r *reader) destinations(node *yaml.Node, path string) (out []string) {
 	all := inputfile.Items(node)
 	for i, item := range all {
@@ -137,7 +138,7 @@ func (r *reader) selector(node *yaml.Node, path string) (out map[string]string) 
 	return out
 }
 
-// sources reads one source or a list of them.
+// sources decodes an ingress policy's allowed sources, given as one value or a list.
 func (r *reader) sources(node *yaml.Node, path string) (out []string) {
 	all := inputfile.Items(node)
 	for i, item := range all {
@@ -165,8 +166,8 @@ func (r *reader) checkSplit(a, b *yaml.Node, path string) {
 	}
 }
 
-// splitSelector reports whether two list items were written like one selector, as in [app=web,tier=front]. YAML makes them
-// alternatives, which allows more than the same text does as a flag.
+// splitSelector reports whether two list items look like one selector that YAML has split at the comma, as in
+// [app=web,tier=front]. As list items they match either label, whereas the same text in a flag requires both.
 func splitSelector(a, b *yaml.Node) bool {
 	keyA, _, labelA := strings.Cut(a.Value, "=")
 	keyB, _, labelB := strings.Cut(b.Value, "=")
@@ -178,8 +179,8 @@ func adjacent(a, b *yaml.Node) bool {
 	return a.Style == 0 && b.Style == 0 && a.Line == b.Line && a.Column+utf8.RuneCountInString(a.Value)+1 == b.Column
 }
 
-// CheckExtensions refuses the ambiguous sources in the x-dnet sections of a Compose file. They cannot be detected once the
-// Compose loader has parsed it.
+// CheckExtensions rejects ambiguous policy lists, such as [app=web,tier=front], in the x-dnet sections of a Compose
+// file. They cannot be detected once the Compose loader has parsed the file.
 func CheckExtensions(file string, node *yaml.Node) error {
 	r := reader{file: file}
 	top := inputfile.Fields(node)

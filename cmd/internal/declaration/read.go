@@ -26,7 +26,8 @@ const Stdin = inputfile.Stdin
 type Source struct {
 	// Files are paths of files or directories, at least one. Later Compose files override earlier ones.
 	Files []string
-	// Owner defaults to the name of the first path without its extension, or to the name of the Compose project.
+	// Owner is the name with which the declared objects are labelled, so that a later apply can update or delete them.
+	// It defaults to the name of the first path without its extension, or to the name of the Compose project.
 	Owner string
 	Stdin io.Reader
 	// Compose reads Compose files.
@@ -65,7 +66,7 @@ func Read(ctx context.Context, from Source) (out Declared, err error) {
 	return out, err
 }
 
-// OwnerOf returns the owner of the declaration, as Read does. Files need not exist.
+// OwnerOf returns the owner name that Read would give the declaration; see Source.Owner. The files need not exist.
 func OwnerOf(ctx context.Context, from Source) (string, error) {
 	if from.Owner != "" {
 		return from.Owner, nil
@@ -91,7 +92,7 @@ func invalid(format string, args ...any) error {
 	return cnm.E("", cnm.Invalid, fmt.Errorf(format, args...))
 }
 
-// readAll decodes declarations, and reports their mistakes together.
+// readAll decodes the documents into one declaration, and reports all their errors together.
 func readAll(documents []document) (out httpapi.Apply, err error) {
 	out.Places = make(map[string]string)
 	r := reader{places: out.Places}
@@ -115,7 +116,8 @@ func hasSection(node *yaml.Node) bool {
 	return slices.ContainsFunc([]string{"networks", "services", "containers"}, func(key string) bool { return top[key] != nil && top[key].Tag != "!!null" })
 }
 
-// errEmpty refuses a file that declares nothing: an interrupted download must not delete everything.
+// errEmpty returns the error for a file that declares nothing. Such a file is rejected so that an interrupted download
+// cannot delete everything.
 func errEmpty(path string) error {
 	return invalid("%s: is empty or declares nothing; to delete all that it has declared, write \"networks: {}\"", inputfile.Name(path))
 }

@@ -18,12 +18,12 @@ import (
 // reader decodes one file. It continues after an invalid value, so that the user sees all mistakes at once.
 type reader struct {
 	file     string
-	places   map[string]string // as in httpapi.Apply
+	places   map[string]string // maps paths such as "networks/web" to their file and line
 	problems []error
-	refused  int // may exceed maxProblems
+	refused  int // counts all errors, including those beyond maxProblems
 }
 
-// maxProblems is the number of mistakes that are listed.
+// maxProblems is the maximum number of errors listed to the user.
 const maxProblems = 10
 
 // place returns a node's file and line. Generated nodes have no line.
@@ -86,7 +86,7 @@ func (r *reader) entries(node *yaml.Node, path string) (out []entry) {
 	return out
 }
 
-// value decodes a node. Path is where it is, as "networks/web".
+// value decodes a YAML node into a Go value. The path argument locates the node in the document, as in "networks/web".
 func (r *reader) value(node *yaml.Node, into reflect.Value, path string) {
 	if node = inputfile.Resolved(node); node.Tag == "!!null" {
 		return // as in "web:", which declares a network with default settings
