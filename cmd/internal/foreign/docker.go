@@ -59,7 +59,7 @@ func (n *network) docker(text []byte) error {
 	for _, key := range slices.Sorted(maps.Keys(in.Options)) {
 		switch {
 		case key == "com.docker.network.driver.overlay.vxlanid_list": // each engine allocates its own VNIs
-		case key == "encrypted" && in.Options[key] == "": // which is the default here
+		case key == "encrypted" && in.Options[key] == "": // drop it: dnet encrypts overlay networks by default
 		default:
 			n.DriverOpts[key] = in.Options[key]
 		}
@@ -92,7 +92,7 @@ func (n *network) dockerSubnet(in dockerSubnet) error {
 	return nil
 }
 
-// withoutOwn returns the labels without dnet's own.
+// withoutOwn returns a copy of labels without the reserved "dnet." keys.
 func withoutOwn(labels map[string]string) map[string]string {
 	out := maps.Clone(labels)
 	maps.DeleteFunc(out, func(key, _ string) bool { return strings.HasPrefix(key, "dnet.") })

@@ -140,7 +140,7 @@ type plugin struct {
 	ignored []string
 }
 
-// UnmarshalJSON implements json.Unmarshaler.
+// UnmarshalJSON implements json.Unmarshaler. It also records the keys that are set but not imported.
 func (p *plugin) UnmarshalJSON(text []byte) error {
 	type plain plugin
 	var sections struct{ IPAM, DNS json.RawMessage }
@@ -169,14 +169,14 @@ func otherKeys(text []byte, prefix, known string) (out []string) {
 	return out
 }
 
-// noteIgnored names the settings of a plugin that are not imported.
+// noteIgnored adds a note that lists the CNI plugin's settings that are not imported.
 func (n *network) noteIgnored(p plugin) {
 	if len(p.ignored) > 0 {
 		n.note("plugin %q: not imported: %s", p.Type, inputfile.Shorten(strings.Join(p.ignored, ", ")))
 	}
 }
 
-// hostLocal is a range of the plugin host-local.
+// hostLocal is an address range in the configuration of the CNI IPAM plugin "host-local".
 type hostLocal struct {
 	Subnet  string `json:"subnet"`
 	First   string `json:"rangeStart"`
@@ -184,7 +184,7 @@ type hostLocal struct {
 	Gateway string `json:"gateway"`
 }
 
-// cni reads a configuration list, or the older configuration of a single plugin.
+// cni imports a network from a CNI configuration list, or from the older single-plugin format.
 func (n *network) cni(text []byte) error {
 	var in struct {
 		Name    string   `json:"name"`
@@ -211,7 +211,7 @@ func (n *network) cni(text []byte) error {
 	}
 	for _, p := range in.Plugins[1:] {
 		switch {
-		case slices.Contains([]string{"portmap", "firewall", "dnsname"}, p.Type): // every dnet network does their work
+		case slices.Contains([]string{"portmap", "firewall", "dnsname"}, p.Type): // every dnet network has these plugins' functions built in
 			n.noteIgnored(p)
 		case p.Type == "tuning" && len(p.Sysctl) == 0 && p.MTU == 0:
 			n.noteIgnored(p)
@@ -222,7 +222,7 @@ func (n *network) cni(text []byte) error {
 	return nil
 }
 
-// interfaces reads the plugin that gives containers their interfaces.
+// interfaces imports the settings of the main CNI plugin, the one that creates the containers' interfaces.
 func (n *network) interfaces(p plugin) error {
 	if n.known(p.Type); n.left {
 		return nil
@@ -268,7 +268,8 @@ func (n *network) interfaces(p plugin) error {
 	return nil
 }
 
-// routes decides whether a bridge network is internal: egress needs both a default route and a gateway on the bridge.
+// routes imports a CNI plugin's routes, and decides from them whether a bridge network is internal. External
+// connectivity needs both a default route and a gateway on the bridge.
 func (n *network) routes(p plugin) {
 	out := p.IsDefaultGateway
 	for _, route := range p.IPAM.Routes {

@@ -38,8 +38,8 @@ type Networks struct {
 	Notes []string
 }
 
-// Read adds the networks in text, which has one or more JSON values: the output of "docker network inspect" or "podman network
-// inspect", a CNI configuration or list, or a netavark file. Place names the input in errors.
+// Read adds the networks in text, which has one or more JSON values: the output of "docker network inspect" or "podman
+// network inspect", a CNI configuration or list, or a netavark file. The place argument names the input in errors.
 func (n *Networks) Read(place string, text []byte) error {
 	if err := inputfile.CheckUTF8(place, text); err != nil {
 		return err
@@ -66,7 +66,7 @@ func (n *Networks) Read(place string, text []byte) error {
 			}
 		}
 	}
-	if found == 0 { // as in a lock file, or the output of a failed command
+	if found == 0 { // no network found, as in a lock file or the output of a failed command
 		n.Notes = append(n.Notes, place+": has no networks")
 	}
 	return nil
@@ -115,7 +115,7 @@ func (n *Networks) one(place string, text []byte) error {
 	}
 	if strings.HasPrefix(in.DriverOpts["ipvlan_mode"], "l3") {
 		for i := range in.IPAM.Config {
-			in.IPAM.Config[i].Gateway = netip.Addr{} // containers send to the link itself
+			in.IPAM.Config[i].Gateway = netip.Addr{} // ipvlan L3 modes have no gateway: the default route is on-link
 		}
 	}
 	if before, twice := n.Places[in.name]; twice {
@@ -161,7 +161,8 @@ func (n *network) refuse(format string, args ...any) error {
 	return invalid("network %q: %s", n.name, fmt.Sprintf(format, args...))
 }
 
-// subnet adds a subnet. The other arguments are optional; first and last bound the range of automatic addresses.
+// subnet adds a subnet to the network. The gateway, first and last arguments may be empty; the last two bound the range
+// of automatically allocated addresses.
 func (n *network) subnet(subnet, gateway, first, last string) error {
 	pool, err := netip.ParsePrefix(subnet)
 	if err != nil {
@@ -181,7 +182,7 @@ func (n *network) subnet(subnet, gateway, first, last string) error {
 			return n.refuse("address range from %s to %s: is not in %s", first, last, pool)
 		}
 		part, whole := subnets.Covering(from, to, pool)
-		if !whole && from != pool.Addr() { // podman writes 10.0.0.128/25 as the addresses from 10.0.0.129 on
+		if !whole && from != pool.Addr() { // podman writes 10.0.0.128/25 as a range that starts at 10.0.0.129
 			part, whole = subnets.Covering(from.Prev(), to, pool)
 		}
 		if !whole {
