@@ -93,10 +93,10 @@ func withHint(err error, text []byte) error {
 	return err
 }
 
-// expansion counts what a file expands to.
+// expansion counts the values and bytes of a YAML file with all its aliases expanded.
 type expansion struct {
 	values, bytes int
-	open          map[*yaml.Node]bool // the anchors around the current node
+	open          map[*yaml.Node]bool // the anchored nodes that enclose the current node
 }
 
 func (e *expansion) walk(node *yaml.Node, depth int) error {
@@ -180,7 +180,8 @@ func Items(node *yaml.Node) []*yaml.Node {
 	return []*yaml.Node{node}
 }
 
-// Fields returns the values of a mapping by key, merged mappings included. Anything else has no fields.
+// Fields returns the values of a YAML mapping by key, including those merged in with "<<". It returns nil for any other
+// kind of node.
 func Fields(node *yaml.Node) map[string]*yaml.Node {
 	if node = Resolved(node); node == nil || node.Kind != yaml.MappingNode {
 		return nil

@@ -17,14 +17,15 @@ import (
 const (
 	// MaxSize applies to declarations, Compose files and environment files.
 	MaxSize = 4 << 20
-	// MaxImportSize is larger because "docker network inspect" lists every container.
+	// MaxImportSize applies to the input of "dnet import". It is larger because "docker network inspect" lists every
+	// container.
 	MaxImportSize = 16 << 20
 )
 
 // Stdin is the path that stands for the standard input.
 const Stdin = "-"
 
-// Name returns what messages call a path.
+// Name returns how to refer to a path in messages: "standard input" for Stdin, and otherwise the path itself.
 func Name(path string) string {
 	if path == Stdin {
 		return "standard input"
