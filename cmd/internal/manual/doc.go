@@ -1,3 +1,3 @@
-// Package manual checks the settings and flags that the manual names against the programs. It has
-// tests only.
+// Package manual contains only tests. They check that the settings and flags mentioned in the manual exist in the
+// programs.
 package manual
