@@ -19,7 +19,7 @@ type Plugin struct {
 	// DataDir defaults to plugin/NAME in the daemon's data directory. The other fields are as in config.DaemonCfg, except that
 	// FirewallBackend defaults to iptables, because Docker drops packets that no iptables rule has accepted.
 	DataDir, ExecRoot, HostNamespace, FirewallBackend string
-	// LogFormat is as in config.DnetCfg.
+	// LogFormat is "text" or "json".
 	LogFormat string
 	// Debug enables debug logging.
 	Debug bool

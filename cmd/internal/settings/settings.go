@@ -28,17 +28,17 @@ const (
 	DefaultExecRoot = defaultpath.ExecRoot
 )
 
-// Flags are the daemon's settings on the command line. Zero fields are left to the
-// configuration file, and then to the defaults.
+// Flags holds the daemon's command-line settings. A field with its zero value takes its setting from the configuration
+// file, or else the default.
 type Flags struct {
 	// ConfigFile is the configuration file, in which unknown keys are errors. Empty means $LIBNETWORK_CFG, or else DefaultConfigFile;
 	// only the latter may be missing.
 	ConfigFile string
-	// Hosts are where to listen: unix:///path, tcp://address:port, or fd:// for the
-	// sockets that systemd has opened. Empty means $DNET_HOST, then the file's.
+	// Hosts are the API's listen addresses: unix:///path, tcp://address:port, or fd:// for the sockets that systemd has
+	// opened. Empty means $DNET_HOST or, if that is not set, the addresses in the configuration file.
 	Hosts []string
-	// SocketGroup, AllowedHosts, TLSCACert, TLSCert, TLSKey, TokenFile, LogFormat, LogLevel,
-	// PIDFile, DefaultBridge and DefaultSubnet are as in config.DnetCfg.
+	// SocketGroup and the following fields, up to DefaultSubnet, override the configuration file's settings of the same
+	// names; see config.DnetCfg.
 	SocketGroup                string
 	AllowedHosts               []string
 	TLSCACert, TLSCert, TLSKey string
@@ -47,19 +47,23 @@ type Flags struct {
 	PIDFile                    string
 	DefaultBridge              string
 	DefaultSubnet              string
-	// Plugin is as in config.DnetCfg. PluginSocket is its socket; empty means Docker's default path for that name.
+	// Plugin, if set, is the name under which the daemon also serves as a Docker plugin. PluginSocket is the plugin's
+	// socket; empty means Docker's default path for that name.
 	Plugin, PluginSocket string
-	// DNS is as in config.DnetCfg.
+	// DNS is a host address at which the daemon answers DNS queries for container names; see config.DnetCfg.
 	DNS string
-	// ClusterStore is the store of scopes.global in the file: its provider, "://" and its address.
+	// ClusterStore is the cluster store, as PROVIDER://ADDRESS. It overrides scopes.global in the configuration file.
 	ClusterStore string
-	// DataDir, ExecRoot and ConntrackLimit are as in config.DaemonCfg.
+	// DataDir, ExecRoot and ConntrackLimit override the configuration file's settings of the same names; see
+	// config.DaemonCfg.
 	DataDir, ExecRoot, ConntrackLimit string
-	// Debug, Insecure, NoDefaultNetwork and ShutdownClean are left to the file if nil.
+	// Debug, Insecure, NoDefaultNetwork and ShutdownClean are nil if the flag is not given, in which case the
+	// configuration file decides.
 	Debug, Insecure, NoDefaultNetwork, ShutdownClean *bool
 }
 
-// BindFlags adds the flags that fill f. It skips names that the set already has; the caller fills those fields.
+// BindFlags adds the daemon's flags to the flag set, bound to f's fields. It skips flags that the set already has; the
+// caller must fill those fields itself.
 func (f *Flags) BindFlags(flags *pflag.FlagSet) {
 	own := pflag.NewFlagSet("daemon", pflag.ContinueOnError)
 	own.StringVarP(&f.ConfigFile, "cfg-file", "c", "", "configuration `file` (default $"+ConfigVariable+", then "+DefaultConfigFile+")")

@@ -36,7 +36,7 @@ func ReadToken(path string) (string, error) {
 	if err != nil {
 		return fail("%w", err)
 	}
-	// Systems without Unix owners protect files in other ways.
+	// Skip the permission checks on systems without Unix file owners, which protect files in other ways.
 	if owner, _, known := fileowner.Of(info); known {
 		const others = 0o077
 		if info.Mode().Perm()&others != 0 {
@@ -54,7 +54,7 @@ func ReadToken(path string) (string, error) {
 	if len(token) < leastToken || len(token) > mostToken {
 		return fail("has %d characters; want a token of %d to %d", len(token), leastToken, mostToken)
 	}
-	// The form of b64token in RFC 6750, section 2.1.
+	// The token must match the b64token syntax of RFC 6750, section 2.1.
 	if !regexp.MustCompile(`^[A-Za-z0-9._~+/-]+=*$`).MatchString(token) {
 		return fail(`want letters, digits, "-", ".", "_", "~", "+" and "/" only, and "=" at the end`)
 	}
