@@ -20,13 +20,13 @@ const marker = "# dnet setup"
 // Plan lists the changes of a setup or its undo. It has none if the host is already configured.
 type Plan struct {
 	Changes []Change
-	// Notes say what is left to the user.
+	// Notes tell the user what remains to be done by hand.
 	Notes []string
 	// Activate are the commands that put the changes into effect.
 	Activate [][]string
 }
 
-// Change replaces a file's content. Empty content stands for no file.
+// Change replaces a file's content, Was, with Is. Empty content means that the file does not exist.
 type Change struct {
 	Path    string
 	Was, Is string
@@ -76,7 +76,7 @@ func (c Change) write(content string) error {
 	if content == "" {
 		err := os.Remove(c.Path)
 		if dir := filepath.Dir(c.Path); strings.Contains(dir, "/systemd/") && filepath.Ext(dir) == ".d" {
-			_ = os.Remove(dir) // a drop-in directory stays if it has other files
+			_ = os.Remove(dir) // this fails harmlessly if the drop-in directory has other files
 		}
 		return err
 	}
@@ -123,7 +123,8 @@ func (p *Plan) edit(path string, edit func(was string) (string, error)) error {
 	return nil
 }
 
-// file plans to write a whole file, or to remove it if undo is set. A file with other content belongs to the user.
+// file adds a change to the plan that writes a whole file, or removes it if undo is set. An existing file with
+// different content is assumed to be the user's, and is left alone.
 func (p *Plan) file(path, content string, undo bool) error {
 	return p.edit(path, func(was string) (string, error) {
 		switch {

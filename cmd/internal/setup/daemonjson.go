@@ -48,7 +48,7 @@ func setting[T any](settings daemonJSON, key string) (value T, _ error) {
 	return value, nil
 }
 
-// text returns the file's content, which is empty without settings.
+// text encodes the settings as the content of daemon.json. It returns "" if there are none.
 func (d daemonJSON) text() (string, error) {
 	if len(d) == 0 {
 		return "", nil

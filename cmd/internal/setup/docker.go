@@ -12,17 +12,17 @@ import (
 	"strings"
 )
 
-// Options say what to set up.
+// Options configures a setup command.
 type Options struct {
 	// Root is the directory that stands for "/".
 	Root string
 	Undo bool
 	// Config is the path of the daemon's configuration, below Root.
 	Config string
-	// DNS is where all of Docker's containers are to reach the daemon's DNS server. Zero chooses none for Docker 28 or later, and
-	// otherwise the address of docker0.
+	// DNS is the address at which all of Docker's containers reach the daemon's DNS server. If it is zero, no address
+	// is configured for Docker 28 or later, and docker0's address is used for older versions.
 	DNS netip.Addr
-	// NoDNS only takes that server out of Docker's settings.
+	// NoDNS makes setup do nothing but remove the daemon's DNS server from Docker's settings.
 	NoDNS bool
 	// DockerSocket is the path of Docker's API socket.
 	DockerSocket string
@@ -31,7 +31,8 @@ type Options struct {
 // live reports whether the files are those of the running system.
 func (o Options) live() bool { return filepath.Clean(cmp.Or(o.Root, "/")) == filepath.Clean("/") }
 
-// usersDNS is a line of the daemon's configuration. It records that undo must keep "dns" in daemon.json.
+// usersDNS is a comment line that setup adds to the daemon's configuration if the user had already pointed Docker at
+// the daemon's DNS address. It tells undo to keep the "dns" entry in daemon.json.
 const usersDNS = "# Docker was set to use this DNS address before " + marker
 
 // dockerSetup builds the plan for dnet setup docker.
@@ -39,16 +40,19 @@ type dockerSetup struct {
 	*Plan
 	Options
 	dockerd dockerd
-	// settings holds daemon.json, and servers its "dns" entry.
+	// settings holds the content of Docker's daemon.json.
 	settings daemonJSON
-	servers  []string
-	// address is the daemon's DNS address, or empty. theirs is true if the user, not setup, configured Docker to use it.
+	// servers is the "dns" entry of daemon.json.
+	servers []string
+	// address is the address of the daemon's DNS server, or empty.
 	address string
-	theirs  bool
+	// theirs is true if the user, and not setup, configured Docker to use that address.
+	theirs bool
 }
 
-// Docker has the daemon serve the plugin, and Docker accept published services. Before Docker 28, or on request, it also makes the
-// daemon the DNS server of all containers.
+// Docker returns the plan for "dnet setup docker". It configures the daemon to serve the Docker plugin, and Docker to
+// accept traffic to published services. For Docker before version 28, or on request, it also makes the daemon the DNS
+// server of all containers.
 func Docker(ctx context.Context, o Options) (*Plan, error) {
 	return planDocker(o, findDockerd(ctx, o))
 }
@@ -69,7 +73,7 @@ func planDocker(o Options, d dockerd) (*Plan, error) {
 	if !o.NoDNS {
 		s.Activate = append(s.Activate, []string{"systemctl", "try-restart", "dnet.service"})
 	}
-	// An earlier run may have changed daemon.json without a restart.
+	// Restart Docker if daemon.json changes now, or if an earlier run may have changed it without a restart.
 	if len(s.Changes) > own || o.NoDNS || s.wantsDNS() && !o.Undo && s.usesDaemon() || s.settings[markOption] != nil && s.usesNFTables() {
 		s.Activate = append(s.Activate, []string{"systemctl", "try-restart", "docker.service"})
 	}
@@ -142,7 +146,7 @@ func bridgeAddress() netip.Addr {
 	if err != nil {
 		return netip.Addr{}
 	}
-	addresses, _ := link.Addrs() // without them the user is asked
+	addresses, _ := link.Addrs() // on error, the caller asks the user for an address
 	for _, a := range addresses {
 		if prefix, err := netip.ParsePrefix(a.String()); err == nil && prefix.Addr().Is4() && prefix.Addr().IsPrivate() {
 			return prefix.Addr()
@@ -180,7 +184,7 @@ func (s *dockerSetup) setDNS() (changed bool) {
 				"to remove that setting, run: dnet setup docker --no-dns --restart")
 		}
 		return false
-	case len(s.servers) == 0 && flag == "": // Docker refuses an option that is both a flag and in the file
+	case len(s.servers) == 0 && flag == "": // Docker refuses to start if an option is set both by flag and in daemon.json
 		s.settings["dns"], changed = fmt.Appendf(nil, "[%q]", s.address), true
 	case flag != s.address && (len(s.servers) == 0 || s.servers[0] != s.address):
 		s.note("Docker has its own DNS servers, which are kept: give containers on dnet networks --dns %s", s.address)

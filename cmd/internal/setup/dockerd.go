@@ -20,26 +20,27 @@ import (
 type dockerd struct {
 	// arguments is the command line of the running process.
 	arguments []string
-	// directory is its working directory.
+	// directory is the working directory of the running dockerd.
 	directory string
 	// current is true for version 28 or later, which creates a container's namespace before it calls plugins.
 	current bool
-	// nftables is true if Docker reports that firewall backend.
+	// nftables is true if Docker reports nftables as its firewall backend.
 	nftables bool
-	// detached are its macvlan and ipvlan networks, whose containers cannot reach the host.
+	// detached lists Docker's macvlan and ipvlan networks, whose containers cannot reach the host.
 	detached []string
 }
 
-// findDockerd looks at the running Docker, or else the installed one. Below another root directory only the process is known.
+// findDockerd inspects the running Docker daemon or, if it does not answer, the installed binary. If o.Root is not "/",
+// only the process's command line and working directory are read.
 func findDockerd(ctx context.Context, o Options) (d dockerd) {
-	pid, _ := os.ReadFile(filepath.Join(o.Root, "/run/docker.pid")) // it may not be running
+	pid, _ := os.ReadFile(filepath.Join(o.Root, "/run/docker.pid")) // ignore errors: Docker may not be running
 	process := filepath.Join(o.Root, "/proc", strings.TrimSpace(string(pid)))
 	if all := processes(o, "dockerd"); len(all) > 0 && !slices.Contains(all, process) {
 		process = all[0]
 	}
 	if process != filepath.Join(o.Root, "/proc") {
 		d.arguments = argumentsOf(process)
-		d.directory, _ = os.Readlink(process + "/cwd") // it matters only for a relative path
+		d.directory, _ = os.Readlink(process + "/cwd") // ignore errors: only a relative --config-file path needs it
 	}
 	if !o.live() || o.Undo || o.NoDNS {
 		return d
@@ -55,7 +56,7 @@ func processes(o Options, program string) (out []string) {
 	if !o.live() {
 		return nil
 	}
-	own, _ := os.Readlink("/proc/self/ns/net")     // without /proc nothing is found
+	own, _ := os.Readlink("/proc/self/ns/net")     // ignore errors: without /proc, no process is found anyway
 	names, _ := filepath.Glob("/proc/[0-9]*/comm") // the pattern is valid
 	for _, name := range names {
 		if text, err := os.ReadFile(name); err != nil || string(text) != program+"\n" {
@@ -69,7 +70,7 @@ func processes(o Options, program string) (out []string) {
 }
 
 func argumentsOf(process string) []string {
-	text, _ := os.ReadFile(process + "/cmdline") // it may have ended
+	text, _ := os.ReadFile(process + "/cmdline") // ignore errors: the process may have exited
 	return strings.Split(string(text), "\x00")
 }
 
@@ -94,9 +95,9 @@ func (d dockerd) configFile() string {
 	return filepath.Join("/", d.directory, path)
 }
 
-// ask reads Docker's API.
+// ask queries Docker's API for its version, firewall backend and networks, and stores the results in d.
 func (d *dockerd) ask(ctx context.Context, socket string) error {
-	// Docker 28 has API version 1.48. Builds from source report no other version.
+	// Detect Docker 28 by its API version, 1.48, because builds from source report no other usable version.
 	const firstCurrent, patience = 48, 10 * time.Second
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()

@@ -6,11 +6,13 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// markOption makes Docker 29 and later accept packets with a firewall mark on its bridges. It is the only way past Docker's
-// nftables rules. Earlier versions refuse to start with it.
+// markOption is the daemon.json option that makes Docker 29 and later accept packets with a given firewall mark on its
+// bridges. It is the only way to get such packets past Docker's nftables rules. Earlier versions refuse to start if it
+// is set.
 const markOption = "bridge-accept-fwmark"
 
-// setMark makes Docker's nftables back end accept the mark of published services.
+// setMark sets or removes markOption in daemon.json, so that Docker's nftables backend accepts packets to published
+// services, which carry a firewall mark.
 func (s *dockerSetup) setMark() (changed bool, err error) {
 	mark, err := setting[string](s.settings, markOption)
 	if err != nil {
@@ -21,7 +23,7 @@ func (s *dockerSetup) setMark() (changed bool, err error) {
 		delete(s.settings, markOption)
 		return true, nil
 	case s.Undo || ours || !s.usesNFTables():
-	case mark != "" || flagValue(s.dockerd.arguments, markOption) != "": // Docker refuses an option that is both a flag and in the file
+	case mark != "" || flagValue(s.dockerd.arguments, markOption) != "": // Docker refuses to start if an option is set both by flag and in daemon.json
 		s.note("Docker has its own %s, which is kept: add a rule that gives that mark to packets marked %s", markOption, netstate.ServiceMarkText)
 	default:
 		s.settings[markOption] = fmt.Appendf(nil, "%q", netstate.ServiceMarkText)
@@ -30,7 +32,7 @@ func (s *dockerSetup) setMark() (changed bool, err error) {
 	return false, nil
 }
 
-// usesNFTables reports whether Docker has that firewall back end, or will after its next start.
+// usesNFTables reports whether Docker uses the nftables firewall backend, or will after its next start.
 func (s *dockerSetup) usesNFTables() bool {
 	const option = "firewall-backend"
 	return s.dockerd.nftables || string(s.settings[option]) == `"nftables"` || flagValue(s.dockerd.arguments, option) == "nftables"

@@ -25,7 +25,8 @@ func errNotInstalled(what string) error {
 	return cnm.E("", cnm.NotFound, fmt.Errorf("%s is not installed; install the package, or run make install", what))
 }
 
-// Podman starts podman's API socket with the daemon, which reads labels and health there, and orders Quadlet units after the daemon.
+// Podman returns the plan for "dnet setup podman". It makes systemd start podman's API socket along with the daemon,
+// which reads container labels and health from it, and start Quadlet units after the daemon.
 func Podman(o Options) (*Plan, error) {
 	p := &Plan{Activate: [][]string{{"systemctl", "daemon-reload"}}}
 	if !o.Undo {
@@ -43,7 +44,7 @@ func Podman(o Options) (*Plan, error) {
 	return p, err
 }
 
-// Network is a network of the daemon for containerd.
+// Network describes a dnet network for which a CNI configuration is written for containerd.
 type Network struct {
 	Name, Driver string
 	// Socket is the path of the daemon's socket.
@@ -52,7 +53,7 @@ type Network struct {
 
 func (n Network) conflist() string {
 	quoted := func(text string) []byte {
-		out, _ := json.Marshal(text) // a string cannot fail
+		out, _ := json.Marshal(text) // encoding a string cannot fail
 		return out
 	}
 	return fmt.Sprintf(`{"cniVersion": "0.4.0", "name": %s, "plugins": [{"type": "dnet-cni", "driver": %s, "socket": %s,
@@ -60,8 +61,8 @@ func (n Network) conflist() string {
 `, quoted(n.Name), quoted(n.Driver), quoted(n.Socket))
 }
 
-// Containerd links the CNI plugins into /opt/cni/bin, and writes a configuration for each network and a resolv.conf for ctr.
-// Undoing it removes the configurations of all networks.
+// Containerd returns the plan for "dnet setup containerd". It links the CNI plugins into /opt/cni/bin, and writes a CNI
+// configuration for each network and a resolv.conf for ctr. With o.Undo, it removes the configurations of all networks.
 func Containerd(o Options, networks []Network) (*Plan, error) {
 	p, dir := &Plan{}, filepath.Join(o.Root, "/etc/cni/net.d")
 	for _, name := range []string{"dnet-cni", "dnet-cni-client"} {
@@ -94,7 +95,8 @@ func Containerd(o Options, networks []Network) (*Plan, error) {
 	return p, err
 }
 
-// configured returns the networks whose configurations in a directory have the name and form that Containerd writes.
+// configured returns the networks for which Containerd has written a CNI configuration in dir. It recognises the files
+// by their name and structure.
 func configured(dir string) (out []Network) {
 	paths, _ := filepath.Glob(filepath.Join(dir, "dnet-*.conflist")) // the pattern is valid
 	for _, path := range paths {

@@ -13,7 +13,7 @@ import (
 	"syscall"
 )
 
-// portTaken reports whether the daemon could not bind port 53 of an address because a socket has it.
+// portTaken reports whether UDP or TCP port 53 is already bound on the address.
 func portTaken(address netip.Addr) bool {
 	at := netip.AddrPortFrom(address, 53).String()
 	packets, udpErr := net.ListenPacket("udp", at)
@@ -27,15 +27,17 @@ func portTaken(address netip.Addr) bool {
 	return errors.Is(errors.Join(udpErr, tcpErr), syscall.EADDRINUSE)
 }
 
-// daemonServes reports whether a running daemon has the address: by a flag, or from a configuration that undo has changed since.
+// daemonServes reports whether a running dnetd serves DNS on the address. It checks the process's flags and sockets
+// rather than the configuration file, which an undo may have changed since the daemon started.
 func daemonServes(o Options, address netip.Addr) bool {
-	sockets, _ := os.ReadFile("/proc/net/udp") // without it the port counts as another program's
+	sockets, _ := os.ReadFile("/proc/net/udp") // on error, the port is assumed to belong to another program
 	return slices.ContainsFunc(processes(o, "dnetd"), func(process string) bool {
 		return flagValue(argumentsOf(process), "dns") == address.String() || holdsPort53(process, string(sockets), address)
 	})
 }
 
-// holdsPort53 looks for a process's socket in the content of /proc/net/udp.
+// holdsPort53 reports whether a process has bound UDP port 53 on the address. The process argument is its /proc
+// directory, and sockets is the content of /proc/net/udp.
 func holdsPort53(process, sockets string, address netip.Addr) bool {
 	if !address.Is4() {
 		return false

@@ -9,15 +9,16 @@ import (
 
 // table is the [dnet] table of the daemon's configuration. It is edited by lines, which keeps the user's comments.
 type table struct {
-	// lines are the whole file's.
+	// lines holds all lines of the file, not only those of the table.
 	lines []string
-	// mark is the byte order mark before them, if there is one.
+	// mark is the byte order mark at the start of the file, if there is one.
 	mark string
-	// header is the index of "[dnet]", or -1.
+	// header is the index in lines of the "[dnet]" header, or -1.
 	header int
 }
 
-// split returns a line's key in lower case, and its value without quotes. A table's header is a key.
+// split returns a TOML line's key in lower case, and its value without quotes. A table header such as "[dnet]" is
+// returned as a key.
 func split(line string) (key, value string) {
 	line, _, _ = strings.Cut(line, "#")
 	key, value, _ = strings.Cut(line, "=")
@@ -43,7 +44,7 @@ func readTable(text string) (*table, error) {
 	return t, nil
 }
 
-// body returns the lines of the table behind its header.
+// body returns the table's lines, from after its header up to the next table.
 func (t *table) body() []string {
 	if t.header < 0 {
 		return nil
@@ -69,7 +70,7 @@ func (t *table) value(key string) string {
 	return value
 }
 
-// add sets a key that the table does not have.
+// add adds a key to the table, creating the table if necessary. A key that is already set keeps its value.
 func (t *table) add(key, value string) error {
 	if has, found := t.find(key); found && has == "" {
 		return fmt.Errorf("%s is set to an empty value; delete that line", key)
@@ -93,7 +94,8 @@ func (t *table) insert(line string) { t.lines = slices.Insert(t.lines, t.header+
 // String returns the whole file.
 func (t *table) String() string { return t.mark + strings.Join(t.lines, "\n") }
 
-// withoutOurs returns the file without the marked lines. The header stays if the user has added keys below it.
+// withoutOurs returns the file's content without the lines that setup added. The table's header stays if the user has
+// added keys below it.
 func (t *table) withoutOurs() string {
 	used := slices.ContainsFunc(t.body(), func(line string) bool {
 		key, _ := split(line)
