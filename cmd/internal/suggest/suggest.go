@@ -1,4 +1,4 @@
-// Package suggest turns recorded flows into the policies that allow them, and nothing else.
+// Package suggest generates policies that allow a set of recorded flows and no other traffic.
 package suggest
 
 import (
@@ -16,16 +16,18 @@ import (
 
 // Input holds the flows and context from which policies are suggested.
 type Input struct {
-	// For selects the containers, and Name starts the names of the policies.
-	For  map[string]string
+	// For is the label selector of the containers to suggest policies for.
+	For map[string]string
+	// Name is the prefix of the suggested policies' names.
 	Name string
-	// Flows are those of a request for that selector.
+	// Flows are the flows that the daemon reported for the selector For.
 	Flows []httpapi.Flow
-	// Dropped also allows the flows that policies have dropped.
+	// Dropped makes the suggested policies also allow flows that existing policies have dropped.
 	Dropped bool
-	// Networks are the names of those that this host has, and Egress its egress policies.
+	// Networks lists the names of this host's networks.
 	Networks []string
-	Egress   []httpapi.Policy
+	// Egress lists the existing egress policies.
+	Egress []httpapi.Policy
 	// Shared lists the cluster networks among Networks.
 	Shared []string
 }
@@ -33,7 +35,7 @@ type Input struct {
 // Suggestion holds the suggested policies. It has no networks if there were no flows.
 type Suggestion struct {
 	httpapi.Declaration
-	// Notes say what a reader should check. They have text that containers have chosen.
+	// Notes tell the user what to check. They may contain untrusted text from containers, such as DNS names.
 	Notes []string
 }
 
@@ -42,13 +44,15 @@ type set = map[string]bool
 
 type builder struct {
 	Input
-	// allow has the destinations, by network. Each network of a selected container is there.
+	// allow holds the destinations to allow, by network. Every network of a selected container has an entry, even if it
+	// is empty.
 	allow map[string]set
 	// sources holds the clients that have connected, by network and port.
 	sources map[string]map[string]set
-	// audits are the policies that have audited a flow, as NAME.NETWORK, and named the DNS names that are allowed.
+	// audits holds the policies that have audited a flow, as NAME.NETWORK. named holds the DNS names allowed so far,
+	// and notes the notes for the user.
 	audits, named, notes set
-	// keepOpen is the longest time of the audit policies that are included, by network.
+	// keepOpen holds, by network, the longest KeepOpen duration among the audit policies that the suggestion includes.
 	keepOpen map[string]time.Duration
 }
 
@@ -103,7 +107,8 @@ func (b *builder) add(f httpapi.Flow) {
 	}
 }
 
-// lookup allows a name that was asked for other records than addresses, unless a connection has allowed it.
+// lookup allows DNS queries for a name that was queried for non-address records, such as SRV. It does nothing if the
+// name is already allowed as the destination of a connection.
 func (b *builder) lookup(f httpapi.Flow) {
 	name := f.To.Name
 	if f.RecordType == "" || b.named[name] || !cnm.PlainDomain(name) {
@@ -114,12 +119,13 @@ func (b *builder) lookup(f httpapi.Flow) {
 	}
 }
 
-// selects reports whether a policy of the network can select the end.
+// selects reports whether a policy in the given network can select the container at one end of a flow.
 func (b *builder) selects(end httpapi.FlowEnd, network string) bool {
 	return slices.Contains(end.SelectedIn, network) && slices.Contains(b.Networks, network)
 }
 
-// home returns the network that has the egress policy of an end; empty if the selector does not select it.
+// home returns the network in which to put the egress policy for the container at one end of a flow. It returns "" if
+// the selector does not match that container in any of this host's networks.
 func (b *builder) home(end httpapi.FlowEnd) string {
 	for _, network := range append([]string{end.Network}, end.SelectedIn...) {
 		if b.selects(end, network) {
@@ -147,10 +153,11 @@ func portText(f httpapi.Flow) string {
 	return fmt.Sprintf("%d/%s", f.Port, f.Protocol)
 }
 
-// portsOf returns a flow's port as a policy's. It returns false for a protocol that policies cannot name.
+// portsOf converts a flow's protocol and port to the form used in policies. It returns false for a protocol that
+// policies cannot express.
 func portsOf(f httpapi.Flow) (cnm.PolicyPorts, bool) {
 	ports, err := cnm.ParsePolicyPorts(portText(f))
-	return ports, err == nil && ports.Port == f.Port // the number of a protocol would read as a port
+	return ports, err == nil && ports.Port == f.Port // a bare protocol number would be parsed as a port
 }
 
 const dnsPort = 53
@@ -170,19 +177,21 @@ func (b *builder) outbound(home string, f httpapi.Flow) {
 		b.permit(home, address)
 		b.note("%s is allowed by its address %s, which may change", to.Name, to.Address)
 	case f.Port == dnsPort:
-		// These are mostly the embedded server's own queries. A container that reaches a DNS server can send data through it.
+		// Do not allow port 53: these flows are mostly the embedded DNS server's own upstream queries, and a container
+		// that can reach a DNS server directly can leak data through it.
 		b.note("not allowed: the DNS server %s; allowed names resolve without it", address)
 	default:
 		byName := false
 		for _, name := range to.Domains {
-			// A container can look up "*.example.org", too.
+			// Accept only plain names: a container could query "*.example.org" literally, which a policy would treat as
+			// a wildcard.
 			if cnm.PlainDomain(name) && b.permit(home, cnm.Destination{Name: name, Ports: ports}) {
 				byName, b.named[name] = true, true
 			}
 		}
 		if _, public := cnm.PublicAddress(to.Address); !byName || !public || to.IsHost {
 			b.permit(home, address)
-		} else if f.Protocol == "udp" { // its sender gets no error, and often never resolves the name again
+		} else if f.Protocol == "udp" { // a UDP sender gets no error, and often never resolves the name again
 			b.note("restart %s after you apply this, unless it resolves %s again: earlier DNS answers open no address", f.From.Name, to.Name)
 		}
 	}
@@ -195,19 +204,22 @@ func peer(to httpapi.FlowEnd, ports cnm.PolicyPorts) cnm.Destination {
 	return cnm.Destination{Labels: to.Selector, Ports: ports}
 }
 
-// peerIn is peer for a policy of another network.
+// peerIn returns the policy destination for a container in another network than the policy's own. It names that network
+// as well as the container's service or labels.
 func peerIn(to httpapi.FlowEnd, ports cnm.PolicyPorts) cnm.Destination {
 	d := peer(to, ports)
 	d.Network = to.Network
 	return d
 }
 
-// mayName reports whether a policy of one network may name another.
+// mayName reports whether a policy in the home network may refer to the other network. A cluster network's policy may
+// refer only to cluster networks.
 func (b *builder) mayName(home, other string) bool {
 	return slices.Contains(b.Networks, other) && (slices.Contains(b.Shared, other) || !slices.Contains(b.Shared, home))
 }
 
-// permit adds a destination, unless its text would mean something else.
+// permit adds an allowed destination to a network's egress policy. It returns false and adds nothing if the
+// destination's text form would parse as something else.
 func (b *builder) permit(network string, d cnm.Destination) bool {
 	read, err := cnm.ParseDestination(d.String())
 	if err != nil || !reflect.DeepEqual(read, d) {
@@ -217,7 +229,8 @@ func (b *builder) permit(network string, d cnm.Destination) bool {
 	return true
 }
 
-// keepAudited adds what the containers' audit policies allow. Those connections are not recorded, and an enforced policy overrides them.
+// keepAudited adds the destinations that the containers' existing audit policies allow. Connections to them are not
+// recorded as flows, and the suggested policy would otherwise block them once it is enforced.
 func (b *builder) keepAudited() {
 	for _, p := range b.Egress {
 		title := p.Name + "." + p.Network
@@ -256,7 +269,7 @@ func (b *builder) inbound(f httpapi.Flow) {
 
 // ingress returns a policy for each set of sources, with the ports that they have connected to.
 func (b *builder) ingress(network string) map[string]httpapi.DeclaredPolicy {
-	const many = 16 // sources, which look like the clients of a public service
+	const many = 16 // with more sources than this, the port looks like a public service
 	out, names := make(map[string]httpapi.DeclaredPolicy), make(map[string]string)
 	for _, port := range sorted(b.sources[network]) {
 		from := sorted(b.sources[network][port])
