@@ -13,12 +13,14 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Overview is a Topology with its health and policies, and without the gateway networks. Two are equal while nothing changes.
+// Overview is a Topology with health and policies added, and the gateway networks hidden. It has no constantly changing
+// fields, so two successive overviews are equal unless something has changed.
 type Overview struct {
 	Topology
-	// LastView says that the cluster store does not answer: the hosts' states are current, but their containers may not be.
+	// LastView is true if the cluster store does not answer. The hosts' states are then current, but their lists of
+	// containers may be stale.
 	LastView bool `json:"last_view"`
-	// Problems has the worst first.
+	// Problems lists the current problems, the most severe first.
 	Problems []Problem        `json:"problems"`
 	Policies []httpapi.Policy `json:"policies"`
 }
@@ -28,19 +30,22 @@ const (
 	StateUp = "up"
 	// StateDown is for a host that answers no probes.
 	StateDown = "down"
-	// StateSilent is for one whose daemon is not heard. Its containers may still work.
+	// StateSilent is for a host whose daemon sends no heartbeats. Its containers may still work.
 	StateSilent = "silent"
-	// StateUnknown is for one that is not probed, and whose heartbeats cannot be read.
+	// StateUnknown is for a host that is not probed, and whose heartbeats cannot be read.
 	StateUnknown = "unknown"
 )
 
 const (
-	// heardTime is longer than the 10 seconds between heartbeats, and silentTime than the 30 of the oldest release.
-	heardTime  = 15 * time.Second
+	// heardTime is the age up to which a heartbeat counts as recent. It exceeds the 10 seconds between heartbeats.
+	heardTime = 15 * time.Second
+	// silentTime is the time without heartbeats after which a host is StateSilent. It exceeds the 30 seconds between
+	// heartbeats in the oldest release.
 	silentTime = 45 * time.Second
 )
 
-// ReadOverview asks the daemon. A list of hosts that cannot be read is a Problem, not an error.
+// ReadOverview builds an Overview from several requests to the daemon. If the list of hosts cannot be read, that is
+// reported as a Problem, not as an error.
 func ReadOverview(ctx context.Context, c *client.Client) (Overview, error) {
 	var b builder
 	if err := b.read(ctx, c); err != nil {
@@ -68,7 +73,8 @@ func ReadOverview(ctx context.Context, c *client.Client) (Overview, error) {
 	return out, nil
 }
 
-// overview builds everything but the policies. Unlisted is why the hosts could not be read.
+// overview builds the Overview, except for its policies. The unlisted argument is the error from listing the hosts, if
+// any.
 func (b *builder) overview(health httpapi.Health, unlisted error) Overview {
 	b.hideGateways()
 	b.distinguishHosts()
@@ -86,13 +92,15 @@ func (b *builder) overview(health httpapi.Health, unlisted error) Overview {
 		if i > 0 {
 			host.State = stateOf(h, out.LastView)
 		}
-		// The daemon of a host whose tunnel is blocked is still heard.
+		// Record when an unresponsive host was last heard. Skip a host that is down but still sends heartbeats, as one
+		// with a blocked tunnel does.
 		if host.State == StateSilent || host.State == StateDown && time.Since(h.Seen) > heardTime {
 			host.Silent = h.Seen.Truncate(time.Second)
 		}
 		down[host.Name] = host.State == StateDown
 	}
-	// The daemon keeps the last backends of a service in use when their hosts are down.
+	// Show the backends on hosts that are down as failing. The daemon may not, because it keeps using a service's last
+	// backends even then.
 	for _, s := range out.Services {
 		for i := range s.Members {
 			if m := &s.Members[i]; down[m.Host] {
@@ -107,7 +115,8 @@ func (b *builder) overview(health httpapi.Health, unlisted error) Overview {
 // hostDown is the Reason of a Member whose host is down.
 const hostDown = "its host is down"
 
-// stateOf judges another host. Probes need no store; heartbeats do.
+// stateOf returns the state of another host. With lastView the cluster store is unreachable, so heartbeats cannot be
+// read and only probe results count.
 func stateOf(h httpapi.Host, lastView bool) string {
 	switch {
 	case h.Status == httpapi.HostDown:
@@ -120,8 +129,8 @@ func stateOf(h httpapi.Host, lastView bool) string {
 	return StateUp
 }
 
-// hideGateways removes the gateway endpoints, and shows their published ports at another endpoint of the container. A gateway
-// network stays only for containers that have no other.
+// hideGateways removes the endpoints on gateway networks, and shows their published ports on another endpoint of the
+// same container. A gateway network stays visible only for containers that have no other network.
 func (b *builder) hideGateways() {
 	gateway := func(network string) bool { return (&cnm.Network{Name: network}).IsGateway() }
 	first := make(map[string]*httpapi.Endpoint)
@@ -145,7 +154,8 @@ func (b *builder) hideGateways() {
 	b.networks = slices.DeleteFunc(b.networks, func(n httpapi.Network) bool { return gateway(n.Name) && !needed[n.Name] })
 }
 
-// distinguishHosts adds their IDs to hosts with the same name, so that one that is up does not hide one that is down.
+// distinguishHosts appends the host ID to host names that are not unique, so that a host that is up does not hide a
+// down host of the same name.
 func (b *builder) distinguishHosts() {
 	uses := make(map[string]int)
 	for _, h := range b.hosts {

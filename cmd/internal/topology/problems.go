@@ -10,13 +10,15 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// Problem is something that an operator should see first.
+// Problem describes a fault in the cluster that needs an operator's attention.
 type Problem struct {
 	// Level is httpapi.LevelError or httpapi.LevelWarning.
 	Level string `json:"level"`
-	// Title names what has failed, Detail says what follows from it, and Command is what to run next, if anything.
-	Title   string `json:"title"`
-	Detail  string `json:"detail"`
+	// Title names what has failed.
+	Title string `json:"title"`
+	// Detail describes the consequences.
+	Detail string `json:"detail"`
+	// Command suggests a command to run next, if there is one.
 	Command string `json:"command,omitempty"`
 }
 
@@ -66,7 +68,7 @@ func (o *Overview) subject(hosts []Host, one, many string) string {
 	return fmt.Sprintf("%d of %d hosts %s: %s", len(hosts), len(o.Hosts), many, some(names))
 }
 
-// impact says what is lost with the hosts that are down.
+// impact describes how the hosts that are down affect containers and services.
 func (o *Overview) impact(down []Host) string {
 	containers := make(map[[2]string]bool)
 	for _, h := range down {
@@ -136,7 +138,7 @@ func serviceProblem(s Service) (p Problem, has bool) {
 	return p, len(reasons) > 0
 }
 
-// some joins the first few of a list, and counts the rest.
+// some joins the first few items with commas, and appends "and N more" if there are others.
 func some(items []string) string {
 	const most = 5
 	if len(items) > most {

@@ -1,5 +1,5 @@
-// Package topology combines the REST API's lists into one tree of hosts, their networks and containers, and the services that these
-// belong to.
+// Package topology combines the REST API's lists into one tree of hosts, their networks and containers, and the
+// services that those containers belong to.
 package topology
 
 import (
@@ -29,17 +29,20 @@ type Host struct {
 	// ID is empty for a host that is known only by its containers.
 	ID   string `json:"id,omitempty"`
 	Name string `json:"name"`
-	// Address is where other hosts reach it; invalid if there are no others.
+	// Address is where other hosts reach this one; zero if there are no other hosts.
 	Address netip.Addr `json:"address,omitzero"`
 	// Away is true if the host's daemon has not been heard for a while. Its containers may still work.
 	Away bool `json:"away"`
-	// State is one of the State constants, and Silent when a host that is not up was last heard. Etcd says that it is an etcd member,
-	// and Relay names the host that relays packets to it. Only an Overview has these.
-	State  string    `json:"state,omitempty"`
+	// State is one of the State constants. It and the next three fields are set only in an Overview.
+	State string `json:"state,omitempty"`
+	// Silent is when the host was last heard, if it is not up.
 	Silent time.Time `json:"silent,omitzero"`
-	Etcd   bool      `json:"etcd,omitempty"`
-	Relay  string    `json:"relay,omitempty"`
-	// Networks are all that the daemon has, or for another host those that it has containers in, sorted by name.
+	// Etcd is true if the host runs an etcd member.
+	Etcd bool `json:"etcd,omitempty"`
+	// Relay names the host that relays packets to this one.
+	Relay string `json:"relay,omitempty"`
+	// Networks lists the host's networks, sorted by name. For the daemon's own host these are all networks; for another
+	// host, only those in which it has containers.
 	Networks []Network `json:"networks"`
 	// Apart lists the containers without a network.
 	Apart []Container `json:"apart"`
@@ -50,8 +53,9 @@ type Network struct {
 	ID     string `json:"id"`
 	Name   string `json:"name"`
 	Driver string `json:"driver"`
-	// Shared is true for a cluster network, and Internal for one without external connectivity.
-	Shared   bool           `json:"shared"`
+	// Shared is true for a cluster network.
+	Shared bool `json:"shared"`
+	// Internal is true for a network without external connectivity.
 	Internal bool           `json:"internal"`
 	Subnets  []netip.Prefix `json:"subnets"`
 	// Containers are sorted by name.
@@ -60,18 +64,21 @@ type Network struct {
 
 // Container is a container's presence in one network. An endpoint without a container is a Container with an empty ID.
 type Container struct {
-	// ID identifies the container to other commands. Name is for display, and prefers a name that a user chose.
-	ID   string `json:"id"`
+	// ID identifies the container to other commands.
+	ID string `json:"id"`
+	// Name is for display. A name that a user chose is preferred to an ID.
 	Name string `json:"name"`
-	// Endpoint is the ID of its endpoint in the network, and Policies are the names of those that select it there.
-	Endpoint string   `json:"endpoint,omitempty"`
+	// Endpoint is the ID of the container's endpoint in the network.
+	Endpoint string `json:"endpoint,omitempty"`
+	// Policies names the network's policies that select the container.
 	Policies []string `json:"policies,omitempty"`
 	// Interface is the interface's name in the container. It is empty for other hosts' containers.
 	Interface string       `json:"interface,omitempty"`
 	Addresses []netip.Addr `json:"addresses"`
-	// Ports are published on the host. Exposed lists other declared ports, such as "80/tcp".
-	Ports   []httpapi.PortMapping `json:"ports"`
-	Exposed []string              `json:"exposed"`
+	// Ports lists the ports that are published on the host.
+	Ports []httpapi.PortMapping `json:"ports"`
+	// Exposed lists the other ports that the container declares, such as "80/tcp".
+	Exposed []string `json:"exposed"`
 	// Service names the service that the container is a backend of, if any.
 	Service string `json:"service,omitempty"`
 }
@@ -85,7 +92,7 @@ type Service struct {
 	// Ports are published on all hosts, or on those named in PortHosts.
 	Ports     []httpapi.PortMapping `json:"ports"`
 	PortHosts []string              `json:"port_hosts"`
-	// Floating has the floating addresses of Ports, with their holders.
+	// Floating lists the floating addresses of Ports, each with the host that currently has it.
 	Floating []httpapi.FloatingAddress `json:"floating,omitempty"`
 	// Members are sorted by name.
 	Members []Member `json:"members"`
@@ -95,10 +102,11 @@ type Service struct {
 type Member struct {
 	Name     string `json:"name"`
 	Endpoint string `json:"endpoint"`
-	// Host is the name of the host that it is on; empty if there is one host only.
+	// Host is the name of the backend's host; empty if there is only one host.
 	Host string `json:"host,omitempty"`
-	// State is as in httpapi.Membership, and so is Reason.
-	State  string `json:"state"`
+	// State is the backend's state, such as "ready" or "draining"; see httpapi.Membership.
+	State string `json:"state"`
+	// Reason may explain why the backend is not ready.
 	Reason string `json:"reason,omitempty"`
 }
 
@@ -115,7 +123,7 @@ func Read(ctx context.Context, c *client.Client) (Topology, error) {
 	return b.build(), nil
 }
 
-// read asks for everything that the daemon knows without the cluster store.
+// read fetches the networks, endpoints, sandboxes and services, which the daemon can list without the cluster store.
 func (b *builder) read(ctx context.Context, c *client.Client) (err error) {
 	if b.networks, err = c.Networks(ctx, client.NetworkFilter{}); err != nil {
 		return err
@@ -130,8 +138,8 @@ func (b *builder) read(ctx context.Context, c *client.Client) (err error) {
 	return err
 }
 
-// apart returns all sandboxes if any has no network, and otherwise nil. That avoids the daemon's largest reply when the endpoints tell
-// as much.
+// apart fetches all sandboxes if at least one has no network, and otherwise returns nil. The sandbox list is the
+// daemon's largest reply, and is not needed when every sandbox appears in the list of endpoints.
 func apart(ctx context.Context, c *client.Client, endpoints []httpapi.Endpoint) ([]httpapi.Sandbox, error) {
 	info, err := c.Info(ctx)
 	if err != nil {
@@ -149,7 +157,7 @@ func apart(ctx context.Context, c *client.Client, endpoints []httpapi.Endpoint) 
 	return c.Sandboxes(ctx, client.SandboxFilter{})
 }
 
-// builder has the daemon's answers.
+// builder holds the daemon's responses, from which a Topology is built.
 type builder struct {
 	networks  []httpapi.Network
 	endpoints []httpapi.Endpoint
@@ -160,7 +168,7 @@ type builder struct {
 
 func (b *builder) build() Topology {
 	out := Topology{Hosts: b.places(), Services: b.balanced()}
-	// Services are endpoints too, but not containers.
+	// Collect the IDs of services, to skip them below: they are listed as endpoints, but are not containers.
 	service := make(map[string]bool)
 	for _, s := range b.services {
 		service[s.ID] = true
@@ -178,7 +186,7 @@ func (b *builder) build() Topology {
 			names[key] = one.Name
 		}
 		if one.ID != "" {
-			one.Name = names[key] // the same one in each of its networks
+			one.Name = names[key] // show the container under the same name in all its networks
 		}
 		at := place{e.Host, e.NetworkID}
 		within[at] = append(within[at], one)
@@ -186,7 +194,7 @@ func (b *builder) build() Topology {
 	for i := range out.Hosts {
 		host, key := &out.Hosts[i], out.Hosts[i].Name
 		if i == 0 {
-			key = "" // the daemon's own containers have no host name
+			key = "" // endpoints on the daemon's own host have an empty Host field
 		}
 		for _, n := range b.networks {
 			containers := within[place{key, n.ID}]
@@ -208,7 +216,7 @@ func (b *builder) build() Topology {
 // quietTime is the silence after which a host counts as away. The oldest release sends a heartbeat every 30 seconds.
 const quietTime = 90 * time.Second
 
-// places returns the hosts, still without networks.
+// places returns the list of hosts, with the daemon's own first. Their networks are not filled in yet.
 func (b *builder) places() []Host {
 	own := Host{}
 	var others []Host
@@ -317,14 +325,16 @@ func name(e httpapi.Endpoint) string {
 	return short(cmp.Or(e.Container, e.Name))
 }
 
-// shortID is the displayed length of an ID, and longID the minimum length at which a name is taken for an ID.
+// Lengths of IDs.
 const (
+	// shortID is the displayed length of an ID.
 	shortID = 12
-	longID  = 32
+	// longID is the minimum length at which a name is assumed to be an ID.
+	longID = 32
 )
 
 func isID(name string) bool {
-	name = strings.TrimPrefix(name, "docker-") // the plugin's sandboxes
+	name = strings.TrimPrefix(name, "docker-") // the Docker plugin adds this prefix to its sandboxes' names
 	return len(name) >= longID && strings.Trim(name, "0123456789abcdef") == ""
 }
 
@@ -337,7 +347,7 @@ func shown(name string) string {
 	return name
 }
 
-// list returns a copy that is never nil, which JSON would encode as null.
+// list returns a copy of items that is never nil, so that JSON encodes an empty list as [] and not null.
 func list[T any](items []T) []T { return append([]T{}, items...) }
 
 // natural compares names as people sort them: web2 comes before web10.
