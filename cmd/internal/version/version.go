@@ -1,4 +1,4 @@
-// Package version has the version of the programs.
+// Package version reports the version of dnet's programs.
 package version
 
 import "runtime/debug"
