@@ -20,10 +20,11 @@ const (
 	flowsFor = 2 * time.Second
 )
 
-// recentFlows is the answer of /flows.
+// recentFlows is the response of GET /flows.
 type recentFlows struct {
-	// Flows has drops first, and then the most frequent. Total counts those that were left out, too.
-	Flows []httpapi.Flow     `json:"flows"`
+	// Flows lists dropped flows first, and then the most frequent ones.
+	Flows []httpapi.Flow `json:"flows"`
+	// Total counts all recent flows, including those omitted from Flows.
 	Total int                `json:"total"`
 	Hosts []httpapi.FlowHost `json:"hosts"`
 }

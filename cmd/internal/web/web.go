@@ -42,8 +42,8 @@ type server struct {
 	recent            flowCache
 }
 
-// Handler returns the handler for the page and its API. The Host header must be an IP address, localhost or name. Event streams end
-// when ctx is done.
+// Handler returns the handler for the page and its API. A request's Host header must be an IP address, "localhost" or
+// the given name. Event streams end when ctx is done.
 func Handler(ctx context.Context, c *client.Client, name string) http.Handler {
 	s := &server{client: c, asking: make(chan struct{}, atOnce), following: make(chan struct{}, streams)}
 	page, err := fs.Sub(files, "page")
