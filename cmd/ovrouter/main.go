@@ -36,7 +36,7 @@ const usage = `usage: ovrouter INTERFACE NEIGHBOR PROVIDER URL
 
 const (
 	networkName = "testnetwork"
-	// storeTime bounds the wait for the store, at the start and at the end.
+	// storeTime is the timeout for the cluster store, both when joining the network and when leaving it.
 	storeTime = time.Minute
 )
 
@@ -98,7 +98,8 @@ func addressOf(link string) (netip.Addr, error) {
 	return netip.Addr{}, errors.New("has no address that other hosts can reach")
 }
 
-// run stays in the network until ctx is done.
+// run attaches a container to the test network, prints its address and namespace, and keeps it attached until ctx is
+// done.
 func run(ctx context.Context, config engine.Config, out io.Writer) error {
 	e, err := engine.Open(ctx, config)
 	if err != nil {
