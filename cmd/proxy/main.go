@@ -1,10 +1,10 @@
 // Command proxy relays one port of the host to a container, as a process of its own.
 //
-// The library does not need it: its proxies are goroutines. It is for programs that start
-// a proxy by its name and flags.
+// The library does not need it, because its own proxies are goroutines. It exists for programs that run a proxy binary
+// with these flags.
 //
-// When it listens it writes "0\n" to file descriptor 3, if there is one; when it cannot,
-// "1\n" and the reason. It ends on SIGINT and SIGTERM.
+// Once it is listening, it writes "0\n" to file descriptor 3, if that is open. If it cannot listen, it writes "1\n" and
+// the reason. It exits on SIGINT and SIGTERM.
 package main
 
 import (
@@ -26,7 +26,7 @@ import (
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	// The parent's pipe; without a parent, writing to it fails harmlessly.
+	// Descriptor 3 is the parent's status pipe. If it is not open, writing to it fails harmlessly.
 	report := os.NewFile(3, "report")
 	os.Exit(run(ctx, os.Args[1:], os.Stderr, report))
 }
@@ -94,7 +94,7 @@ func start(args []string, errOut io.Writer) (proxy.Listener, netip.AddrPort, err
 }
 
 func listen(protocol string, at netip.AddrPort) (proxy.Listener, error) {
-	// Without the version, 0.0.0.0 would listen on IPv6 too.
+	// Name the IP version, as in "tcp4"; otherwise Go would make 0.0.0.0 listen on IPv6 too.
 	version := ""
 	switch {
 	case at.Addr().Is4():
