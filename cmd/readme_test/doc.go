@@ -1,4 +1,3 @@
-// Command readme_test is the first program of the README, as it stands there: a bridge
-// network with one container. It needs root, and a controller of its own: no dnet daemon
-// may run with the same data.
+// Command readme_test is a verbatim copy of the README's first program, which creates a bridge network with one
+// container. It needs root, and no dnet daemon may be using the same data directory.
 package main
