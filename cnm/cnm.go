@@ -72,7 +72,8 @@ type AddressPlan struct {
 	Host                   bool
 }
 
-// E returns an error of a kind. With a nil cause, the kind is the cause.
+// E returns an error of the given kind that wraps cause and is prefixed with op. If cause is nil, the kind itself is
+// used as the cause.
 func E(op string, kind Kind, cause error) error { return cnm.E(op, kind, cause) }
 
 // Wrap adds an operation to err and keeps its kind. It returns nil for nil.
@@ -84,5 +85,6 @@ func Kinds() []Kind { return cnm.Kinds() }
 // KindOf returns the kind of an error, or Internal if it has none.
 func KindOf(err error) Kind { return cnm.KindOf(err) }
 
-// ParentOwner returns the owner that marks a parent link shared by networks.
+// ParentOwner returns the owner name under which a parent link, such as a VLAN interface, is tracked when several
+// networks share it.
 func ParentOwner(link string) string { return cnm.ParentOwner(link) }
