@@ -43,8 +43,8 @@ const (
 type Config struct {
 	Daemon  DaemonCfg
 	Cluster ClusterCfg
-	// Scopes holds the store of each scope, by datastore.LocalScope or
-	// datastore.GlobalScope. See LoadDefaultScopes for the defaults.
+	// Scopes configures the store of each scope, keyed by datastore.LocalScope or datastore.GlobalScope. See
+	// LoadDefaultScopes for the defaults.
 	Scopes map[string]*datastore.ScopeCfg
 	// ActiveSandboxes holds the sandboxes to keep after a restart, by ID, with their options. Nil keeps all recorded
 	// sandboxes.
@@ -62,7 +62,7 @@ type Config struct {
 	problems []error
 }
 
-// SocketStore keeps sockets open for the next controller on the same data dir.
+// SocketStore keeps containers' DNS sockets open across a restart of the controller.
 type SocketStore = cnm.SocketStore
 
 // DaemonCfg configures the controller itself.
@@ -86,8 +86,8 @@ type DaemonCfg struct {
 	DefaultDriver string
 	// Labels have the form key=value and start with netlabel.Prefix.
 	Labels []string
-	// DriverCfg holds the options of drivers, by network type; each is a
-	// map[string]interface{} by label.
+	// DriverCfg holds the drivers' options, keyed by network type. Each value is a map[string]interface{} keyed by
+	// option label.
 	DriverCfg map[string]interface{}
 	// DefaultAddressPools are the address ranges from which subnets are allocated automatically. Empty means the
 	// built-in ranges.
@@ -103,8 +103,8 @@ type DaemonCfg struct {
 	// DisableFastPath sends every packet between containers through the bridge and the
 	// firewall, not only the start of each connection.
 	DisableFastPath bool
-	// ConntrackLimit is how many connections one container can have open in the host's conntrack
-	// table: a number from 100 on, or "off" or "0" for no limit. Empty means half of the table.
+	// ConntrackLimit is how many connections one container can have open in the host's conntrack table: a number of at
+	// least 100, or "off" or "0" for no limit. Empty means half of the table.
 	ConntrackLimit string
 	// Transient is for processes that exit after a single operation. New then only loads the records: it repairs and
 	// watches nothing, and the process serves neither DNS nor ports. Repair can still be called.
@@ -133,15 +133,14 @@ type PluginsCfg struct {
 	// SpecFolders are searched for NAME.spec and NAME.json. Empty means
 	// /etc/docker/plugins and /usr/lib/docker/plugins on Linux.
 	SpecFolders []string
-	// CallTimeout bounds the wait for an answer; zero means 30 s.
+	// CallTimeout is how long to wait for a plugin's response; zero means 30 s.
 	CallTimeout time.Duration
 	// RetryFor is how long to retry a plugin that is not listening. Zero means 30 s, and a negative value disables
 	// retries.
 	RetryFor time.Duration
 }
 
-// AnnounceCfg configures unsolicited ARP and neighbour advertisements. In the zero
-// value nothing is announced.
+// AnnounceCfg configures gratuitous ARPs and neighbour advertisements for new addresses. The zero value sends none.
 type AnnounceCfg struct {
 	// Count is the number of announcements per address, from 0 to 3.
 	Count int

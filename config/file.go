@@ -15,9 +15,9 @@ import (
 // ParseConfig reads a TOML file and returns its settings applied over the defaults. Keys are case-insensitive; the
 // package's example lists them.
 //
-// A file that does not exist is a types.NotFoundError, one that cannot be read a types.InternalError. Bad syntax, an
-// unknown key or a bad value is a types.BadRequestError that names the key, the line where it can, and for an unknown
-// key the nearest known one.
+// It returns a types.NotFoundError if the file does not exist, and a types.InternalError if it cannot be read. Bad
+// syntax, an unknown key or a bad value returns a types.BadRequestError that names the key and, if known, the line. For
+// an unknown key it also suggests the closest valid one.
 func ParseConfig(tomlCfgFile string) (*Config, error) {
 	f, err := configfile.Read(tomlCfgFile)
 	switch {
@@ -103,8 +103,7 @@ func (d *DaemonCfg) Pools() (pools []PoolPrefix, never []netip.Prefix, err error
 	return pools, never, badRequest(err)
 }
 
-// DnetCfg configures the daemon dnet. In the zero value each setting is the daemon's
-// default.
+// DnetCfg configures the dnet daemon. Zero fields select the daemon's defaults.
 type DnetCfg = configfile.Dnet
 
 // OrchestrationCfg configures dnet as a node of its own cluster.

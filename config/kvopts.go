@@ -17,14 +17,13 @@ const (
 	kvCertificate = "kv.certfile"
 	kvKey         = "kv.keyfile"
 	kvPath        = "kv.path"
-	// discoveryPrefix starts the keys for the caller's own discovery watcher.
+	// discoveryPrefix is the prefix of keys that are meant for the caller's discovery watcher.
 	discoveryPrefix = "discovery."
 )
 
-// OptionKVOpts sets further options of the global scope's store: "kv.cacertfile",
-// "kv.certfile" and "kv.keyfile" name PEM files for TLS, and come together or not
-// at all. "kv.path" and keys that start with "discovery." are for the watcher of
-// OptionDiscoveryWatcher and ignored here; others are refused.
+// OptionKVOpts sets additional options for the global scope's store. "kv.cacertfile", "kv.certfile" and "kv.keyfile"
+// name PEM files for TLS; set all three or none. "kv.path" and keys that start with "discovery." are meant for the
+// watcher passed to OptionDiscoveryWatcher, and are ignored here. Any other key is an error.
 func OptionKVOpts(opts map[string]string) Option {
 	opts = maps.Clone(opts)
 	return func(c *Config) {

@@ -39,8 +39,8 @@ func OptionDefaultDriver(dd string) Option {
 	return func(c *Config) { c.Daemon.DefaultDriver = strings.TrimSpace(dd) }
 }
 
-// OptionDriverConfig sets the options of a network type's driver, by label. Those
-// set before for the same type are replaced.
+// OptionDriverConfig sets the options of a network type's driver, keyed by label. It replaces any options set earlier
+// for the same type.
 func OptionDriverConfig(networkType string, config map[string]interface{}) Option {
 	return func(c *Config) {
 		networkType := strings.TrimSpace(networkType)
@@ -55,8 +55,8 @@ func OptionDriverConfig(networkType string, config map[string]interface{}) Optio
 	}
 }
 
-// OptionLabels adds labels of the form key=value. Those that do not start with
-// netlabel.Prefix belong to another program and are left out.
+// OptionLabels adds labels of the form key=value. Labels that do not start with netlabel.Prefix are meant for other
+// programs, and are ignored.
 func OptionLabels(labels []string) Option {
 	labels = slices.DeleteFunc(slices.Clone(labels), func(label string) bool {
 		return !strings.HasPrefix(label, netlabel.Prefix)
@@ -111,8 +111,8 @@ func OptionDefaultAddressPoolConfig(addressPool []*ipamutils.NetworkToSplit) Opt
 	return OptionDefaultAddressPools(pools)
 }
 
-// OptionNetworkControlPlaneMTU sets the maximum size of gossip packets in bytes, including headers. A value below 576,
-// which every host accepts, is raised to 576. Zero assumes a path MTU of 1500.
+// OptionNetworkControlPlaneMTU sets the maximum size of gossip packets in bytes, including headers. Smaller values are
+// raised to 576, the size that every IPv4 host must accept. Zero assumes a path MTU of 1500.
 func OptionNetworkControlPlaneMTU(mtu int) Option {
 	return func(c *Config) {
 		if mtu < 0 || mtu > 65000 {
@@ -141,12 +141,14 @@ func OptionAcceptMark(mark string) Option {
 	return func(c *Config) { c.Daemon.AcceptMark = mark }
 }
 
-// OptionConntrackLimit sets DaemonCfg.ConntrackLimit.
+// OptionConntrackLimit sets how many conntrack entries one container may use. See DaemonCfg.ConntrackLimit for the
+// accepted values.
 func OptionConntrackLimit(limit string) Option {
 	return func(c *Config) { c.Daemon.ConntrackLimit = limit }
 }
 
-// OptionDisableFastPath sets DaemonCfg.DisableFastPath.
+// OptionDisableFastPath sets whether every packet between containers goes through the bridge and the firewall, instead
+// of only the start of each connection.
 func OptionDisableFastPath(disable bool) Option {
 	return func(c *Config) { c.Daemon.DisableFastPath = disable }
 }
@@ -167,8 +169,7 @@ func OptionDiscoveryWatcher(watcher Watcher) Option {
 	return func(c *Config) { c.Cluster.Watcher = watcher }
 }
 
-// OptionDiscoveryAddress sets the address that other nodes reach this one at. Space
-// around it is dropped.
+// OptionDiscoveryAddress sets the address at which other nodes reach this one. Surrounding spaces are trimmed.
 func OptionDiscoveryAddress(address string) Option {
 	return func(c *Config) { c.Cluster.Address = strings.TrimSpace(address) }
 }
@@ -190,24 +191,23 @@ func OptionActiveSandboxes(sandboxes map[string]interface{}) Option {
 	return func(c *Config) { c.ActiveSandboxes = sandboxes }
 }
 
-// OptionKVProvider sets the provider of the global scope's store, such as "etcd".
-// Space around it is dropped; empty changes nothing.
+// OptionKVProvider sets the provider of the global scope's store, such as "etcd". Surrounding spaces are trimmed, and
+// an empty value changes nothing.
 func OptionKVProvider(provider string) Option {
 	return withProvider(datastore.GlobalScope, provider)
 }
 
-// OptionKVProviderURL sets the address of the global scope's store. Space around it
-// is dropped; empty changes nothing.
+// OptionKVProviderURL sets the address of the global scope's store. Surrounding spaces are trimmed, and an empty value
+// changes nothing.
 func OptionKVProviderURL(url string) Option { return withAddress(datastore.GlobalScope, url) }
 
-// OptionLocalKVProvider is OptionKVProvider for the local scope, where it is
-// datastore.ProviderBolt or datastore.ProviderMemory.
+// OptionLocalKVProvider sets the provider of the local scope's store: datastore.ProviderBolt or
+// datastore.ProviderMemory. An empty value changes nothing.
 func OptionLocalKVProvider(provider string) Option {
 	return withProvider(datastore.LocalScope, provider)
 }
 
-// OptionLocalKVProviderURL is OptionKVProviderURL for the local scope, where it is
-// a path.
+// OptionLocalKVProviderURL sets the file path of the local scope's store. An empty value changes nothing.
 func OptionLocalKVProviderURL(url string) Option { return withAddress(datastore.LocalScope, url) }
 
 // OptionLocalKVProviderConfig sets further settings of the local scope's store; nil

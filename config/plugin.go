@@ -7,8 +7,8 @@ import "net"
 // Watcher reports the nodes of a cluster. With the build tag dockerengine, this and the plugin types are aliases of
 // Docker's.
 type Watcher interface {
-	// Watch delivers the complete list of nodes at each change, until stopCh is
-	// closed, and errors on the second channel.
+	// Watch returns two channels. The first delivers the complete list of nodes whenever it changes, and the second
+	// delivers errors. Watching ends when stopCh is closed.
 	Watch(stopCh <-chan struct{}) (<-chan Entries, <-chan error)
 }
 
@@ -35,7 +35,7 @@ type PluginGetter interface {
 	Handle(capability string, callback func(name string, client PluginClient))
 }
 
-// Plugin is a plugin that was found.
+// Plugin is a plugin returned by a PluginGetter.
 type Plugin interface {
 	Name() string
 	// BasePath returns the prefix for paths that the plugin reports; empty for plugins that share the host's file
