@@ -19,8 +19,8 @@ const root = "docker/network/v1.0/"
 
 // Errors returned by stores. Do not reassign them.
 var (
-	// ErrKeyModified says that another program changed the value meanwhile. It is a
-	// types.RetryError and cnm.Conflict.
+	// ErrKeyModified means that another writer has changed the value since it was read. It is a types.RetryError, and
+	// matches cnm.Conflict.
 	ErrKeyModified = types.RetryErrorf("store: the key was changed meanwhile; read it again and retry")
 	// ErrKeyNotFound says that there is no such key. It is a types.NotFoundError and
 	// cnm.NotFound.
@@ -30,8 +30,7 @@ var (
 	ErrNotImplmented = types.NotImplementedErrorf("store: this kind of store cannot do that")
 )
 
-// Key joins elements to a store's key: "docker/network/v1.0/network/ID/". Elements
-// must not hold slashes.
+// Key joins elements into a store key, such as "docker/network/v1.0/network/ID/". Elements must not contain slashes.
 func Key(key ...string) string {
 	return root + strings.Join(key, "/") + "/"
 }

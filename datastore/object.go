@@ -12,15 +12,17 @@ type KVObject interface {
 	Key() []string
 	// KeyPrefix returns the key elements shared by all objects of this type.
 	KeyPrefix() []string
-	// Value serializes the object, and SetValue deserializes it.
+	// Value serializes the object.
 	Value() []byte
+	// SetValue deserializes the object.
 	SetValue([]byte) error
-	// Index is the revision of the object that was read or written last, 0 for a new one. The store sets it.
+	// Index returns the store revision at which the object was last read or written, or 0 for a new object.
 	Index() uint64
+	// SetIndex records that revision. The store calls it.
 	SetIndex(uint64)
 	// Exists reports whether the object was read from or written to the store, that is, whether SetIndex was called.
 	Exists() bool
-	// DataScope is the scope of the store that is to keep the object.
+	// DataScope returns the scope of the store in which the object belongs.
 	DataScope() string
 	// Skip reports whether the object should not be stored.
 	Skip() bool
@@ -36,7 +38,7 @@ type KVConstructor interface {
 
 // DataStore stores KVObjects. It is safe for concurrent use. Open one with NewDataStore.
 type DataStore interface {
-	// GetObject reads the object at a key that Key has made. If there is none, the error is ErrKeyNotFound.
+	// GetObject reads the object at a key built by Key into o. If there is none, it returns ErrKeyNotFound.
 	GetObject(key string, o KVObject) error
 	// PutObject writes an object unconditionally.
 	PutObject(kvObject KVObject) error

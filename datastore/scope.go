@@ -19,7 +19,7 @@ const (
 
 // Names of stores, as in ScopeClientCfg.Provider.
 const (
-	// ProviderBolt is a file of package go.etcd.io/bbolt; its address is the path.
+	// ProviderBolt is a local go.etcd.io/bbolt database file. Its address is the file's path.
 	ProviderBolt = "boltdb"
 	// ProviderEtcd, ProviderConsul and ProviderZooKeeper are remote stores shared by many hosts. Their address is
 	// host:port/prefix; separate several servers with commas.
@@ -35,8 +35,7 @@ const (
 	DefaultDataDir = defaultpath.DataDir
 	// DefaultBucket is the bucket of the local store.
 	DefaultBucket = "libnetwork"
-	// DefaultConnectionTimeout bounds the wait for a local store that another
-	// process has open.
+	// DefaultConnectionTimeout is how long to wait for the local store file while another process has it locked.
 	DefaultConnectionTimeout = time.Second
 	// localFile is the path of the local store relative to the data directory. Legacy callers rely on it.
 	localFile = "network/files/local-kv.db"
@@ -51,20 +50,19 @@ type ScopeCfg struct {
 type ScopeClientCfg struct {
 	// Provider names the kind of store, such as ProviderBolt.
 	Provider string
-	// Address is a path, or host:port/prefix, as the provider wants it.
+	// Address is a file path for a local store, or host:port/prefix for a remote one.
 	Address string
 	// Config holds further settings; nil means none.
 	Config *StoreConfig
 }
 
-// StoreConfig holds the settings that stores have in common. A store ignores what
-// it has no use for.
+// StoreConfig holds settings for all kinds of store. Each store ignores the settings that do not apply to it.
 type StoreConfig struct {
 	// TLS configures TLS for the connection. Nil disables TLS.
 	TLS *tls.Config
 	// ConnectionTimeout bounds the opening of the store; 0 means the store's default.
 	ConnectionTimeout time.Duration
-	// Bucket is the part of a bolt file to use; empty means DefaultBucket.
+	// Bucket is the bbolt bucket to use; empty means DefaultBucket.
 	Bucket string
 	// PersistConnection keeps the store open between operations.
 	PersistConnection bool
@@ -93,8 +91,7 @@ func (cfg *ScopeCfg) Clone() *ScopeCfg {
 	return &out
 }
 
-// IsValid reports whether cfg names a store and, unless that is ProviderMemory, an
-// address. Nil is not valid.
+// IsValid reports whether cfg has a provider and an address. ProviderMemory needs no address. A nil cfg is not valid.
 func (cfg *ScopeCfg) IsValid() bool {
 	if cfg == nil {
 		return false

@@ -94,8 +94,8 @@ func get(tx cnm.Tx, key string) (entry, error) {
 	return decode(key, content)
 }
 
-// put writes an object if allowed accepts the current entry. Revisions are based on the clock, so that a re-created
-// object never reuses a revision of the old one.
+// put writes an object, unless the allowed function returns an error for the currently stored entry. Revisions are
+// based on the clock, so that a re-created object never reuses a revision of the old one.
 func (s *store) put(o KVObject, allowed func(entry) error) error {
 	if o == nil {
 		return types.BadRequestErrorf("write to store: there is no object")
@@ -142,10 +142,11 @@ func unchanged(o KVObject) func(entry) error {
 	}
 }
 
-// PutObject implements DataStore.
+// PutObject implements DataStore. It writes the object unconditionally.
 func (s *store) PutObject(o KVObject) error { return s.put(o, always) }
 
-// PutObjectAtomic implements DataStore.
+// PutObjectAtomic implements DataStore. It writes the object only if the stored revision has not changed since it was
+// read.
 func (s *store) PutObjectAtomic(o KVObject) error { return s.put(o, unchanged(o)) }
 
 func (s *store) delete(o KVObject, allowed func(entry) error) error {
@@ -165,7 +166,7 @@ func (s *store) delete(o KVObject, allowed func(entry) error) error {
 	})
 }
 
-// DeleteObject implements DataStore.
+// DeleteObject implements DataStore. It deletes the object unconditionally.
 func (s *store) DeleteObject(o KVObject) error { return s.delete(o, always) }
 
 // DeleteObjectAtomic implements DataStore. If there is no such object, the error is ErrKeyNotFound.
@@ -179,7 +180,7 @@ func (s *store) DeleteObjectAtomic(o KVObject) error {
 	})
 }
 
-// DeleteTree implements DataStore.
+// DeleteTree implements DataStore. It deletes all objects under o's key prefix.
 func (s *store) DeleteTree(o KVObject) error {
 	if o == nil {
 		return types.BadRequestErrorf("delete from store: there is no object")
@@ -217,7 +218,7 @@ func fill(o KVObject, from entry) error {
 	return nil
 }
 
-// Map implements DataStore.
+// Map implements DataStore. It returns the objects under key, by their own keys.
 func (s *store) Map(key string, o KVObject) (map[string]KVObject, error) {
 	out := make(map[string]KVObject)
 	err := s.each(key, o, func(key string, object KVObject) { out[key] = object })
@@ -227,7 +228,7 @@ func (s *store) Map(key string, o KVObject) (map[string]KVObject, error) {
 	return out, nil
 }
 
-// List implements DataStore.
+// List implements DataStore. It returns the objects under key.
 func (s *store) List(key string, o KVObject) ([]KVObject, error) {
 	var out []KVObject
 	err := s.each(key, o, func(_ string, object KVObject) { out = append(out, object) })
@@ -267,18 +268,18 @@ func (s *store) each(key string, o KVObject, visit func(key string, object KVObj
 // Scope implements DataStore.
 func (s *store) Scope() string { return s.scope }
 
-// Watchable implements DataStore.
+// Watchable implements DataStore. It always returns false.
 func (*store) Watchable() bool { return false }
 
-// Watch implements DataStore.
+// Watch implements DataStore. It always fails, because watches are not supported.
 func (*store) Watch(KVObject, <-chan struct{}) (<-chan KVObject, error) {
 	return nil, ErrNotImplmented
 }
 
-// RestartWatch implements DataStore.
+// RestartWatch implements DataStore. It does nothing.
 func (*store) RestartWatch() {}
 
-// Active implements DataStore.
+// Active implements DataStore. It reports whether a read transaction succeeds.
 func (s *store) Active() bool {
 	return s.kv.View(context.Background(), func(cnm.Tx) error { return nil }) == nil
 }
