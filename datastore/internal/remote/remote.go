@@ -12,14 +12,15 @@ import (
 	"github.com/docker/libnetwork/internal/datastore/remotestore"
 )
 
-// Options are engine.StoreOptions in the form of the first release, which was comparable.
+// Options holds the settings of engine.StoreOptions that the first release had. It is a separate type so that it stays
+// comparable with ==.
 type Options struct {
 	// TLS configures TLS for the connection. Nil disables TLS.
 	TLS                *tls.Config
 	Username, Password string
 	// Timeout bounds how long an operation waits for the servers. Zero means 10 seconds.
 	Timeout time.Duration
-	// Log may be nil.
+	// Log is the store's logger. It may be nil.
 	Log *slog.Logger
 }
 
@@ -40,7 +41,7 @@ func (o Options) CheckLogin() error { return o.convert().CheckLogin() }
 // Share returns the part of Timeout that a single attempt may take.
 func (o Options) Share() time.Duration { return o.convert().AttemptTimeout() }
 
-// Ask retries request while it is Unavailable, until Timeout has passed.
+// Ask calls request, and retries it while it returns an Unavailable error, until Timeout has passed.
 func (o Options) Ask(ctx context.Context, store string, request func(context.Context) error) error {
 	complete, err := o.convert().Complete()
 	if err != nil {
@@ -49,7 +50,7 @@ func (o Options) Ask(ctx context.Context, store string, request func(context.Con
 	return complete.Ask(ctx, store, request)
 }
 
-// Race retries attempt while it is a Conflict, until ctx is done.
+// Race calls attempt, and retries it while it returns a Conflict error, until ctx is done.
 func (o Options) Race(ctx context.Context, store string, attempt func(context.Context) error) error {
 	complete, err := o.convert().Complete()
 	if err != nil {
@@ -69,10 +70,10 @@ type watchable interface {
 	cnm.Watcher
 }
 
-// Store has the methods of cnm.Store and cnm.Watcher, and no others.
+// Store wraps a remote store, and exposes only the methods of cnm.Store and cnm.Watcher.
 type Store struct{ watchable }
 
-// Open opens a store with the function of its internal package.
+// Open opens a store by calling the given open function, and wraps the result in a Store.
 func Open[S watchable](open func(string, remotestore.Options) (S, error), address string, options Options) (*Store, error) {
 	store, err := open(address, options.convert())
 	if err != nil {
