@@ -1,4 +1,4 @@
-// Package diag gives the metrics, the doctor, the packet explanations and the support bundle of a controller.
+// Package diag provides a controller's metrics, diagnostic checks, packet traces and support bundle.
 //
 // Deprecated: Run dnetd, and use client.Client or GET /metrics.
 package diag
@@ -21,11 +21,11 @@ type Options struct {
 	// Controller or Inspector must come from libnetwork.New.
 	Controller libnetwork.NetworkController
 	Inspector  libnetwork.Inspector
-	// Version is the program's, and may be empty.
+	// Version is the calling program's version. It may be empty.
 	Version string
 	// Bus is the D-Bus address of firewalld. Empty means the system bus.
 	Bus string
-	// ResolvConf is the host's file. Empty means /etc/resolv.conf.
+	// ResolvConf is the path of the host's resolv.conf. Empty means /etc/resolv.conf.
 	ResolvConf string
 	// PerContainer adds traffic metrics for each container.
 	PerContainer bool
@@ -45,7 +45,7 @@ func Doctor(ctx context.Context, o Options) ([]httpapi.Finding, error) {
 	return diag.Doctor(ctx, options)
 }
 
-// Explain says whether a packet arrives, and why.
+// Explain traces a packet from a source to a destination port, and reports whether it arrives and why.
 func Explain(ctx context.Context, o Options, from, to string, port int, protocol string) (httpapi.Explanation, error) {
 	options, err := o.convert()
 	if err != nil {
@@ -63,7 +63,8 @@ func Dump(ctx context.Context, o Options, to io.Writer) error {
 	return diag.Dump(ctx, options, to)
 }
 
-// State returns the controller's state, to be encoded as JSON. For any other inspector it returns its records.
+// State returns the controller's state, to be encoded as JSON. If inspector does not come from libnetwork.New, State
+// returns only its records.
 func State(inspector libnetwork.Inspector) any {
 	e, err := unwrap.Engine(nil, inspector)
 	if err != nil {
