@@ -41,7 +41,8 @@ func HTTPReply(w http.ResponseWriter, r *HTTPResult, format *JSONOutput) (int, e
 	return io.WriteString(w, out.String())
 }
 
-// StringInterface is the payload of a result: String gives its text form, and encoding/json the other.
+// StringInterface is the payload of a result. Its String method provides the text form, and encoding/json the JSON
+// form.
 type StringInterface interface{ String() string }
 
 // HTTPResult is the response to a command.
