@@ -7,21 +7,21 @@ type DiscoveryType int
 
 // Types of discovery data.
 const (
-	// NodeDiscovery comes with NodeDiscoveryData.
+	// NodeDiscovery means that the notification's data is a NodeDiscoveryData.
 	NodeDiscovery = iota + 1
-	// DatastoreConfig comes with DatastoreConfigData.
+	// DatastoreConfig means that the notification's data is a DatastoreConfigData.
 	DatastoreConfig
-	// EncryptionKeysConfig comes with DriverEncryptionConfig.
+	// EncryptionKeysConfig means that the notification's data is a DriverEncryptionConfig.
 	EncryptionKeysConfig
-	// EncryptionKeysUpdate comes with DriverEncryptionUpdate.
+	// EncryptionKeysUpdate means that the notification's data is a DriverEncryptionUpdate.
 	EncryptionKeysUpdate
 )
 
 // Discover is implemented by drivers to receive cluster notifications.
 type Discover interface {
-	// DiscoverNew reports something new, such as a node that joined.
+	// DiscoverNew notifies the driver of an addition, such as a node that has joined.
 	DiscoverNew(dType DiscoveryType, data interface{}) error
-	// DiscoverDelete reports something gone, such as a node that left.
+	// DiscoverDelete notifies the driver of a removal, such as a node that has left.
 	DiscoverDelete(dType DiscoveryType, data interface{}) error
 }
 
