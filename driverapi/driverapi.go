@@ -19,7 +19,7 @@ type Capability struct {
 	ConnectivityScope string
 }
 
-// EventType says what happened to an entry of a table.
+// EventType identifies the kind of change to an entry in one of the cluster's gossip tables.
 type EventType uint8
 
 // Types of event.
@@ -32,7 +32,7 @@ const (
 	Delete
 )
 
-// ObjectType says what the entries of a table are about.
+// ObjectType identifies the kind of object that the entries of a gossip table describe.
 type ObjectType int
 
 // Types of object.
@@ -55,8 +55,8 @@ func IsValidType(objType ObjectType) bool {
 type Driver interface {
 	discoverapi.Discover
 
-	// NetworkAllocate reserves what a network of global scope needs in the cluster,
-	// and returns the options to create it with on each node.
+	// NetworkAllocate reserves the cluster-wide resources of a global-scope network, and returns the options with which
+	// each node must create it.
 	NetworkAllocate(nid string, options map[string]string, ipV4Data, ipV6Data []IPAMData) (map[string]string, error)
 	// NetworkFree releases what NetworkAllocate reserved.
 	NetworkFree(nid string) error
@@ -70,8 +70,7 @@ type Driver interface {
 	// Join prepares the endpoint for the sandbox whose namespace is at sboxKey.
 	Join(nid, eid string, sboxKey string, jinfo JoinInfo, options map[string]interface{}) error
 	Leave(nid, eid string) error
-	// ProgramExternalConnectivity publishes the ports of the endpoint that became
-	// the gateway of its sandbox.
+	// ProgramExternalConnectivity publishes the ports of an endpoint that now provides its sandbox's default route.
 	ProgramExternalConnectivity(nid, eid string, options map[string]interface{}) error
 	// RevokeExternalConnectivity undoes ProgramExternalConnectivity.
 	RevokeExternalConnectivity(nid, eid string) error
@@ -88,7 +87,7 @@ type Driver interface {
 
 // DriverCallback is the interface through which drivers register themselves.
 type DriverCallback interface {
-	// GetPluginGetter returns nil if there are no plugins.
+	// GetPluginGetter returns the source of plugins, or nil if there is none.
 	GetPluginGetter() config.PluginGetter
 	// RegisterDriver returns ErrActiveRegistration for a name in use.
 	RegisterDriver(name string, driver Driver, capability Capability) error
@@ -107,8 +106,8 @@ type NetworkInfo interface {
 type InterfaceInfo interface {
 	// SetMacAddress sets the MAC address. It fails if one is already set.
 	SetMacAddress(mac net.HardwareAddr) error
-	// SetIPAddress sets the address of ip's family; it is forbidden if there is one
-	// already.
+	// SetIPAddress sets the endpoint's IPv4 or IPv6 address, depending on ip's family. It fails if that address is
+	// already set.
 	SetIPAddress(ip *net.IPNet) error
 	MacAddress() net.HardwareAddr
 	Address() *net.IPNet
@@ -126,10 +125,10 @@ type JoinInfo interface {
 	InterfaceName() InterfaceNameInfo
 	SetGateway(net.IP) error
 	SetGatewayIPv6(net.IP) error
-	// AddStaticRoute takes types.NEXTHOP or types.CONNECTED as routeType.
+	// AddStaticRoute adds a route to the sandbox. routeType is types.NEXTHOP or types.CONNECTED.
 	AddStaticRoute(destination *net.IPNet, routeType int, nextHop net.IP) error
 	// DisableGatewayService keeps the sandbox from getting a second interface on the default gateway network.
 	DisableGatewayService()
-	// AddTableEntry publishes an entry to the other nodes.
+	// AddTableEntry adds an entry to a gossip table, which replicates it to the other nodes.
 	AddTableEntry(tableName string, key string, value []byte) error
 }

@@ -32,7 +32,7 @@ func (ee ErrEndpointExists) Error() string {
 // Forbidden marks the error as a types.ForbiddenError.
 func (ee ErrEndpointExists) Forbidden() {}
 
-// Unwrap makes errors.Is(err, cnm.Exists) and cnm.Forbidden true.
+// Unwrap makes the error match both cnm.Exists and cnm.Forbidden with errors.Is.
 func (ee ErrEndpointExists) Unwrap() []error { return []error{cnm.Exists, cnm.Forbidden} }
 
 // ErrNoEndpoint is the error for an endpoint that the driver does not know; its
@@ -61,7 +61,7 @@ func (ar ErrActiveRegistration) Error() string {
 // Forbidden marks the error as a types.ForbiddenError.
 func (ar ErrActiveRegistration) Forbidden() {}
 
-// Unwrap makes errors.Is(err, cnm.Exists) and cnm.Forbidden true.
+// Unwrap makes the error match both cnm.Exists and cnm.Forbidden with errors.Is.
 func (ar ErrActiveRegistration) Unwrap() []error { return []error{cnm.Exists, cnm.Forbidden} }
 
 // ErrNotImplemented is returned, as a pointer, for an operation that a driver does not support.

@@ -49,8 +49,8 @@ func (i *IPAMData) MarshalJSON() ([]byte, error) {
 	return json.Marshal(out)
 }
 
-// UnmarshalJSON implements json.Unmarshaler; empty text means absent. On an error,
-// which for bad addresses is a types.BadRequestError, i stays as it was.
+// UnmarshalJSON implements json.Unmarshaler. An empty string means that the address is absent. A malformed address
+// returns a types.BadRequestError. On any error, the receiver is unchanged.
 func (i *IPAMData) UnmarshalJSON(data []byte) error {
 	var in ipamDataJSON
 	if err := json.Unmarshal(data, &in); err != nil {
@@ -76,8 +76,8 @@ func (i *IPAMData) UnmarshalJSON(data []byte) error {
 	return nil
 }
 
-// Validate returns a types.BadRequestError unless there is a pool, and gateway and
-// auxiliary addresses, if any, are in it.
+// Validate returns a types.BadRequestError if the pool is missing or invalid, or if the gateway or an auxiliary address
+// is outside it.
 func (i *IPAMData) Validate() error {
 	if i == nil || i.Pool == nil {
 		return types.BadRequestErrorf("address data: has no pool")
