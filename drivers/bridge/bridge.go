@@ -18,7 +18,8 @@ const (
 	EnableICC = netlabel.BridgeEnableICC
 	// InhibitIPv4 says that the bridge gets no IPv4 address; false if absent.
 	InhibitIPv4 = netlabel.BridgeInhibitIPv4
-	// DefaultBindingIP holds the host address that ports are published on unless they name one; absent means all.
+	// DefaultBindingIP holds the host address for published ports that do not specify one. If it is absent, they are
+	// published on all addresses.
 	DefaultBindingIP = netlabel.BridgeHostBindingIPv4
 	// DefaultBridge says that this is the default network.
 	DefaultBridge = netlabel.BridgeDefault
