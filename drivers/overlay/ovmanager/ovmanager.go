@@ -48,7 +48,8 @@ func Init(dc driverapi.DriverCallback, config map[string]interface{}) error {
 	return dc.RegisterDriver(networkType, d, driverapi.Capability{DataScope: datastore.GlobalScope, ConnectivityScope: datastore.GlobalScope})
 }
 
-// NetworkAllocate implements driverapi.Driver.
+// NetworkAllocate implements driverapi.Driver. It allocates a VNI for each IPv4 subnet, and returns the options with
+// those VNIs added.
 func (d *driver) NetworkAllocate(nid string, options map[string]string, ipV4Data, _ []driverapi.IPAMData) (map[string]string, error) {
 	if nid == "" {
 		return nil, types.BadRequestErrorf("allocate overlay network: it has no id")
@@ -101,7 +102,8 @@ func (d *driver) release(numbers []uint64) {
 	}
 }
 
-// NetworkFree implements driverapi.Driver. An unknown network is a types.NotFoundError.
+// NetworkFree implements driverapi.Driver. It releases the network's VNIs. An unknown network returns a
+// types.NotFoundError.
 func (d *driver) NetworkFree(nid string) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
