@@ -40,14 +40,14 @@ func (d *driver) Type() string { return d.name }
 // IsBuiltIn implements driverapi.Driver.
 func (*driver) IsBuiltIn() bool { return false }
 
-// NetworkAllocate implements driverapi.Driver.
+// NetworkAllocate implements driverapi.Driver by calling the plugin's AllocateNetwork method.
 func (d *driver) NetworkAllocate(nid string, options map[string]string, ipV4Data, ipV6Data []driverapi.IPAMData) (map[string]string, error) {
 	var answer api.AllocateNetworkResponse
 	err := d.call("AllocateNetwork", &api.AllocateNetworkRequest{NetworkID: nid, Options: options, IPv4Data: ipV4Data, IPv6Data: ipV6Data}, &answer)
 	return answer.Options, err
 }
 
-// NetworkFree implements driverapi.Driver.
+// NetworkFree implements driverapi.Driver by calling the plugin's FreeNetwork method.
 func (d *driver) NetworkFree(nid string) error {
 	return d.call("FreeNetwork", &api.FreeNetworkRequest{NetworkID: nid}, &api.FreeNetworkResponse{})
 }
@@ -87,7 +87,8 @@ func (d *driver) CreateEndpoint(nid, eid string, ifInfo driverapi.InterfaceInfo,
 	return nil
 }
 
-// take copies the addresses that a plugin chose into to. It parses all of them before it sets any.
+// take copies the addresses that a plugin chose into the endpoint's InterfaceInfo. It parses all of them before it sets
+// any.
 func take(to driverapi.InterfaceInfo, from *api.EndpointInterface) error {
 	if from == nil {
 		return nil
@@ -201,10 +202,10 @@ func (d *driver) RevokeExternalConnectivity(nid, eid string) error {
 	return d.call("RevokeExternalConnectivity", request, &api.RevokeExternalConnectivityResponse{})
 }
 
-// EventNotify implements driverapi.Driver: the protocol has no tables.
+// EventNotify implements driverapi.Driver. It does nothing, because the plugin protocol has no gossip tables.
 func (*driver) EventNotify(driverapi.EventType, string, string, string, []byte) {}
 
-// DecodeTableEntry implements driverapi.Driver: the protocol has no tables.
+// DecodeTableEntry implements driverapi.Driver. It returns nothing, because the plugin protocol has no gossip tables.
 func (*driver) DecodeTableEntry(string, string, []byte) (string, map[string]string) { return "", nil }
 
 // DiscoverNew implements discoverapi.Discover. Only node events are passed to plugins, never keys or store settings.
@@ -212,7 +213,7 @@ func (d *driver) DiscoverNew(dType discoverapi.DiscoveryType, data interface{}) 
 	return d.discover("DiscoverNew", dType, data)
 }
 
-// DiscoverDelete implements discoverapi.Discover.
+// DiscoverDelete implements discoverapi.Discover. It tells the plugin that a node has left.
 func (d *driver) DiscoverDelete(dType discoverapi.DiscoveryType, data interface{}) error {
 	return d.discover("DiscoverDelete", dType, data)
 }

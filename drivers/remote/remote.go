@@ -36,8 +36,9 @@ func Init(dc driverapi.DriverCallback, options map[string]interface{}) error {
 	return nil
 }
 
-// running returns the running network plugins. With Docker it lists only managed plugins, because the general lookup
-// also finds plugins by their sockets and waits for each one that does not answer. Docker registers those on first use.
+// running returns the running network plugins. With Docker's plugin getter it lists only managed plugins, because the
+// general lookup also finds plugins by their sockets and waits for each one that does not answer. Docker registers such
+// socket plugins on first use.
 func running(getter config.PluginGetter) ([]config.Plugin, error) {
 	type manager interface {
 		GetAllManagedPluginsByCap(capability string) []config.Plugin
@@ -48,7 +49,7 @@ func running(getter config.PluginGetter) ([]config.Plugin, error) {
 	return getter.GetAllByCap(driverapi.NetworkPluginEndpointType)
 }
 
-// caller has the methods of config.PluginClient.
+// caller is the interface for calling a plugin. It matches config.PluginClient.
 type caller interface {
 	Call(method string, args, ret interface{}) error
 }
