@@ -73,7 +73,7 @@ type DeleteNetworkResponse struct{ Response }
 // CreateEndpointRequest asks for an endpoint.
 type CreateEndpointRequest struct {
 	NetworkID, EndpointID string
-	// Interface has the addresses that are chosen already; nil means none.
+	// Interface holds the addresses that have already been allocated; nil means none.
 	Interface *EndpointInterface
 	Options   map[string]interface{}
 }
@@ -129,7 +129,7 @@ type InterfaceName struct {
 	SrcName string
 	// DstPrefix is the prefix of the interface's name in the container. The engine appends a number.
 	DstPrefix string
-	// DstName is the whole name in the container; empty leaves it to DstPrefix.
+	// DstName is the interface's full name in the container. If it is empty, the name is derived from DstPrefix.
 	DstName string
 }
 
