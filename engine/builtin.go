@@ -53,8 +53,8 @@ func (e opening) setDrivers(settings bridge.Config) {
 	}
 }
 
-// setFeatures creates the features in dependency order, and registers them with the core in the order in which they
-// process a change.
+// setFeatures creates the features (the cnm.Feature implementations, such as DNS and port publishing) in dependency
+// order. It registers them with the core in the order in which they are called during a commit.
 func (e opening) setFeatures(ctx context.Context) error {
 	e.claims, e.events = identity.NewClaims(), event.New()
 	e.identity = identity.New(e.claims, e.providers)
@@ -112,7 +112,8 @@ func (e opening) setFeatures(ctx context.Context) error {
 // defaultServiceMask selects connection mark bits that other software rarely uses.
 const defaultServiceMask = 0xff000000
 
-// setServiceFeatures creates the features for VIPs, published services and a swarm's routing mesh.
+// setServiceFeatures creates the components that implement services: virtual IPs, ports published on all hosts,
+// floating addresses and Swarm's routing mesh.
 func (e opening) setServiceFeatures(ctx context.Context) {
 	services := service.Options{Core: e.core, Container: e.host.Container(), Log: e.log}
 	if !e.config.Transient {

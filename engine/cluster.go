@@ -21,9 +21,9 @@ type Cluster struct{ *Engine }
 // Cluster returns the engine's multi-host operations.
 func (e *Engine) Cluster() Cluster { return Cluster{e} }
 
-// SetProvider joins the cluster that provider describes, for as long as the provider reports membership. Hosts then
-// exchange their endpoints on global-scope networks. A nil provider leaves the cluster. The program must import package
-// gossip.
+// SetProvider makes this host join the cluster that provider describes, and stay in it for as long as the provider
+// reports it as a member. Hosts then exchange their endpoints on global-scope networks. A nil provider makes the host
+// leave the cluster. The program must import package gossip.
 func (e Cluster) SetProvider(provider cluster.Provider) {
 	if err := e.needLinux("clusters"); err != nil && provider != nil {
 		e.log.Error("join a cluster", "error", err)
@@ -61,7 +61,7 @@ func (e Cluster) Matched(ctx context.Context) error {
 	}
 }
 
-// ClusterHost is a host that shares a store with others.
+// ClusterHost describes one of the hosts that share a cluster store.
 type ClusterHost = cluster.Host
 
 // Hosts returns the hosts that share this host's cluster store, sorted by name.
@@ -73,9 +73,10 @@ func (e Cluster) Hosts(ctx context.Context) ([]ClusterHost, error) {
 	return hosts, cnm.Wrap("list hosts", err)
 }
 
-// RemoveHost removes a host from the cluster and frees its names and addresses. This host takes over its services,
-// which keep their names and addresses. A host with a recent heartbeat is refused unless force is true. If the removed
-// host can still reach the store, as with a user-managed store, it publishes its endpoints again.
+// RemoveHost removes host h from the cluster and frees its names and addresses. The calling host takes over h's
+// services, which keep their names and addresses. If h has sent a heartbeat recently, the call fails unless force is
+// true. If h can still reach the cluster store, as it can with a user-managed store, it writes its endpoints there
+// again.
 func (e Cluster) RemoveHost(ctx context.Context, h ClusterHost, force bool) error {
 	err := e.MayRemove(h, force)
 	if err == nil {
@@ -87,8 +88,8 @@ func (e Cluster) RemoveHost(ctx context.Context, h ClusterHost, force bool) erro
 // releaseWait is how long to wait for this host to learn that another host has released a name or address.
 const releaseWait = 5 * time.Second
 
-// WhileTaken calls do, and retries for up to five seconds while it returns Exists. Use it for a name or address that
-// another host has just released.
+// WhileTaken calls the function do, and retries it for up to five seconds while it returns an Exists error. Use it to
+// claim a name or address that another host has just released.
 func (Inside) WhileTaken(ctx context.Context, do func() error) error {
 	for end := time.Now().Add(releaseWait); ; time.Sleep(releaseWait / 100) {
 		if err := do(); !errors.Is(err, cnm.Exists) || ctx.Err() != nil || time.Now().After(end) {
@@ -106,8 +107,8 @@ func (e Cluster) MayRemove(h ClusterHost, force bool) error {
 	return e.shared.MayRemove(h, force)
 }
 
-// MayLeave returns an error if this host still has endpoints on cluster networks. Services are ignored if another host
-// can take them over.
+// MayLeave checks whether this host can leave the cluster. It returns an error if the host still has endpoints on
+// cluster networks. Services are ignored if another host can take them over.
 func (e Cluster) MayLeave() error {
 	if e.shared == nil {
 		return nil
@@ -129,8 +130,8 @@ func (e Cluster) Leave(ctx context.Context) error {
 	return overlay.ForgetKeys(ctx, e.store)
 }
 
-// ForgetHost releases everything that the engine with the given ID has claimed in a cluster store. That engine must be
-// closed, or running without the store.
+// ForgetHost frees the names, addresses and other resources that the engine with the given ID has reserved in a cluster
+// store. That engine must be closed, or running without the store.
 func ForgetHost(ctx context.Context, in Store, id string) error {
 	replica := func() (cnm.IPAM, error) { return builtin.New(builtin.Config{}) }
 	addresses, err := shared.New(in, replica, shared.Options{Node: id})
@@ -158,7 +159,8 @@ func (e Cluster) SetChannelKeys(keys []cluster.Key) error {
 }
 
 // RotateKeys asks all hosts in the cluster to replace their keys for encrypted networks. It returns the rotation's
-// number once it has started. A host has finished when its Rotation is at least that number and it has a single key.
+// sequence number once the rotation has started. A host has finished when its ClusterHost.Rotation is at least that
+// number and it has a single key.
 func (e Cluster) RotateKeys(context.Context) (number int, err error) {
 	return e.overlay.Rotate(e.shared)
 }

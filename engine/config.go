@@ -15,7 +15,7 @@ import (
 	"github.com/docker/libnetwork/internal/util/defaultpath"
 )
 
-// Defaults of Config: /var/lib/libnetwork and /run/libnetwork on Linux.
+// Default values of Config.DataDir and Config.ExecRoot. On Linux they are /var/lib/libnetwork and /run/libnetwork.
 const (
 	DefaultDataDir  = defaultpath.DataDir
 	DefaultExecRoot = defaultpath.ExecRoot
@@ -42,13 +42,15 @@ type Config struct {
 	// Shared is the store shared by all hosts of a cluster; nil for a standalone host. The engine opens even if it is
 	// unreachable.
 	Shared Store
-	// Address is the address at which other hosts send overlay traffic to this host. If zero, the source address of the
-	// route to the other hosts is used, and they are updated when it changes.
+	// Address is the address at which other hosts send overlay traffic to this host. If it is zero, the source address
+	// of the route to the other hosts is used, and those hosts are told when that address changes.
 	Address netip.Addr
-	// Toward returns the address of another host in the cluster; the route to it determines Address when that is zero.
-	// If Toward is nil, a host from the shared store is used. If it returns the zero Addr, the default route is used.
+	// Toward returns the address of another host in the cluster. When Address is zero, the source address of the route
+	// to that host is used instead. If Toward is nil, a host from the shared store is chosen. If it returns the zero
+	// Addr, the default route is used.
 	Toward func() netip.Addr
-	// Site implements NAT traversal. Only the daemon sets it; other programs leave it nil.
+	// Site performs NAT traversal: it finds direct or relayed paths from this host to the other hosts. Only the daemon
+	// sets it; other programs leave it nil.
 	Site cluster.Site
 	// GossipMTU is the maximum size of gossip packets in bytes, including headers. Zero assumes a path MTU of 1500.
 	GossipMTU int
@@ -73,19 +75,20 @@ type Config struct {
 	// DisableFastPath sends every packet between containers through the bridge and the firewall, not only the start of each
 	// connection.
 	DisableFastPath bool
-	// ConntrackLimit is how many connections one container can have open in the host's conntrack table; the host drops its
-	// further ones. Zero means half of the table, and a negative value means no limit.
+	// ConntrackLimit is how many connections one container can have open in the host's conntrack table; the host drops
+	// the container's new connections beyond that. Zero means half of the table, and a negative value means no limit.
 	ConntrackLimit int
 	// ServiceMask selects the connection mark bits that published service ports may use: two or more contiguous bits.
 	// Other bits are left unchanged. Zero means 0xff000000, which is enough for a cluster of 128 hosts.
 	ServiceMask uint32
-	// Pools are the address ranges from which subnets are allocated automatically; nil means the built-in ranges. An
-	// automatic subnet never overlaps a prefix in NeverUse.
-	Pools    []Pool
+	// Pools are the address ranges from which subnets are allocated automatically; nil means the built-in ranges.
+	Pools []Pool
+	// NeverUse lists prefixes that an automatically allocated subnet must not overlap.
 	NeverUse []netip.Prefix
-	// AnnounceCount is how many gratuitous ARPs or neighbour advertisements are sent for a new address, and
-	// AnnounceInterval is the time between them. A count of zero sends none.
-	AnnounceCount    int
+	// AnnounceCount is how many gratuitous ARPs or neighbour advertisements are sent for a new address. Zero sends
+	// none.
+	AnnounceCount int
+	// AnnounceInterval is the time between those gratuitous ARPs or neighbour advertisements.
 	AnnounceInterval time.Duration
 	// Plugins configures plugin discovery and timeouts.
 	Plugins PluginOptions
@@ -98,18 +101,19 @@ type Config struct {
 	Transient bool
 	// Keep is called at start-up for each stored sandbox, and reports whether to keep it. Nil keeps all.
 	Keep func(sandboxID string) bool
-	// Sockets keeps the sockets of containers' DNS servers open for the next engine on the same records. If it is nil,
-	// DNS queries are refused while no engine runs.
+	// Sockets keeps the sockets of containers' DNS servers open across a restart of the engine. If it is nil, DNS
+	// queries are refused while no engine runs.
 	Sockets SocketStore
-	// Proxies keeps userland proxies running for the next engine in this process. Only the daemon sets it; other
-	// programs leave it nil.
+	// Proxies keeps the userland proxies of published ports running while this process closes and reopens its engine.
+	// Only the daemon sets it; other programs leave it nil.
 	Proxies *portmap.Standby
 	// Log is the engine's logger. Nil means slog.Default.
 	Log *slog.Logger
 
-	// Machine replaces the real kernel, for tests. ID is then the engine's ID.
+	// Machine, if not nil, replaces the real kernel. It is for tests.
 	Machine kernel.Host
-	ID      string
+	// ID, if not empty, is used as the engine's ID instead of the one in the store.
+	ID string
 }
 
 // Pool is an address range that is divided into subnets of equal size.

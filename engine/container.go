@@ -14,7 +14,7 @@ import (
 // (endpoints). Its methods always return the current state.
 type Container struct {
 	engine Inside
-	// sandbox is the record at the time the container was created or looked up.
+	// sandbox is the container's sandbox record, as it was when this handle was created.
 	sandbox *Sandbox
 }
 
@@ -87,7 +87,8 @@ func (c *Container) SetNamespace(ctx context.Context, path string) error {
 	return c.engine.SetNamespace(ctx, c.sandbox, path)
 }
 
-// Sandbox returns the record of the network stack. It is shared, and must not be changed.
+// Sandbox returns the current record of the container's network stack. It is shared with other callers, and must not be
+// modified.
 func (c *Container) Sandbox() *Sandbox {
 	if sb := c.engine.View().Sandbox(c.sandbox.ID); sb != nil {
 		return sb

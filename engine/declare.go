@@ -11,9 +11,11 @@ import (
 	"github.com/docker/libnetwork/internal/core"
 )
 
-// Types for Declare, which applies a desired state as one change.
+// Types for Inside.Declare, which applies a declaration (a desired set of networks, services and attachments)
+// atomically.
 type (
-	// Declared is the complete desired state of one owner.
+	// Declared is a declaration: the complete desired state of all objects that carry one owner label, such as those of
+	// a Compose project.
 	Declared = core.Declared
 	// DeclaredNetwork is a network in a declaration.
 	DeclaredNetwork = core.DeclaredNetwork
@@ -25,9 +27,9 @@ type (
 	DeclaredStep = core.Step
 )
 
-// Declare applies an owner's desired state atomically: if a step fails or the process is killed, nothing changes.
-// Objects of the owner that are no longer declared are deleted. It returns the steps taken or, with dryRun, the steps
-// it would take.
+// Declare makes the networks, services and attachments match the declaration d. It is atomic: if a step fails or the
+// process is killed, nothing changes. Objects that are labelled with d.Owner but no longer declared are deleted. It
+// returns the steps taken or, with dryRun, the steps it would take.
 func (e Inside) Declare(ctx context.Context, d Declared, dryRun bool) (_ []DeclaredStep, err error) {
 	defer e.begin("declare")(&err)
 	if err := d.Draft(e.View(), core.NewID, core.Now(), func(n *DeclaredNetwork) error { return e.draftNetwork(ctx, n) }); err != nil {
@@ -45,12 +47,12 @@ func (e Inside) Declare(ctx context.Context, d Declared, dryRun bool) (_ []Decla
 	if err := e.takeServices(ctx, &d, v, change); err != nil {
 		return nil, err
 	}
-	d.Warn = nil // the plan is computed again under locks
+	d.Warn = nil // avoid duplicate warnings: the plan is computed again under locks
 	return e.core.Declare(ctx, &d)
 }
 
-// takeServices moves to this host the other hosts' services that the planned change modifies, and removes the remaining
-// remote services from the declaration.
+// takeServices makes this host the owner of each service that the plan modifies and that another host owns. It then
+// removes from d the services that other hosts still own.
 func (e Inside) takeServices(ctx context.Context, d *Declared, v *cnm.View, change *cnm.Change) error {
 	for _, p := range change.Endpoints {
 		if p.Was != nil && p.Was.Balanced {

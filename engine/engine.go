@@ -56,7 +56,7 @@ import (
 
 // Record types and their components.
 type (
-	// Network is the record of a network.
+	// Network is the stored record of a network: its requested settings and allocated subnets.
 	Network = cnm.Network
 	// Endpoint is the record of an endpoint: a name and addresses on a network.
 	Endpoint = cnm.Endpoint
@@ -66,7 +66,7 @@ type (
 	Namespace = cnm.Namespace
 	// IPAMConfig is the address configuration requested for a network.
 	IPAMConfig = cnm.IPAMConfig
-	// PoolConfig asks for one subnet of a network.
+	// PoolConfig requests one subnet for a network.
 	PoolConfig = cnm.PoolConfig
 	// PortBinding publishes a container port on the host.
 	PortBinding = cnm.PortBinding
@@ -80,7 +80,7 @@ type (
 const (
 	// Awaited is a namespace that a container runtime creates later and passes to SetNamespace.
 	Awaited = cnm.Awaited
-	// Given namespaces exist already, at Namespace.Path. The engine does not remove them.
+	// Given is a namespace that already exists at Namespace.Path. The engine does not remove it.
 	Given = cnm.Given
 	// HostNamespace is the host's own network namespace.
 	HostNamespace = cnm.HostNamespace
@@ -88,7 +88,7 @@ const (
 	NoNamespace = cnm.NoNamespace
 )
 
-// Kinds of error.
+// Error kinds. Test for them with errors.Is.
 const (
 	Invalid     = cnm.Invalid
 	NotFound    = cnm.NotFound
@@ -115,15 +115,17 @@ type Engine struct {
 
 	providers *providers.Set
 	agent     *agent.Agent
-	// shared and member are the agent's tables: the first is nil without a cluster store, the second without gossip.
-	shared   *store.Table
+	// shared is the agent's view of the hosts, networks and endpoints in the cluster store; nil without such a store.
+	shared *store.Table
+	// member is this host's membership in a gossip cluster; nil without gossip.
 	member   cluster.Member
 	managed  managed.Cluster
 	nodeport *nodeport.Feature
 	floating *floating.Feature
 	swarm    *swarm.Feature
 
-	// The features, for the engine methods that call them directly.
+	// The components below implement one area of networking each, such as addresses or DNS. They are kept here because
+	// some engine methods call them directly.
 	claims    *identity.Claims
 	identity  *identity.Feature
 	addresses *address.Feature
@@ -155,7 +157,8 @@ type background struct {
 // run starts do in a goroutine. Close cancels its context and waits for it.
 func (b *background) run(do func(context.Context)) { b.group.Go(func() { do(b.ctx) }) }
 
-// await makes Close block until wait returns. Use it for goroutines that were started elsewhere.
+// await runs the wait function in the background, and makes Close block until it returns. Use it for goroutines that
+// were started elsewhere.
 func (b *background) await(wait func()) { b.group.Go(wait) }
 
 func newPaths(execRoot, id string) attach.Paths {

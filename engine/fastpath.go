@@ -7,7 +7,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// FastPaths returns the fast paths installed in the kernel, by link name, or an error that says why this host has none.
+// FastPaths returns the eBPF fast paths installed in the kernel, by link name. They let established connections between
+// containers bypass the bridge and the firewall. If this host cannot use them, the error says why.
 func (e Inside) FastPaths(ctx context.Context) (map[string]netstate.FastPath, error) {
 	if e.config.DisableFastPath {
 		return nil, errors.New("the setting disablefastpath is on")

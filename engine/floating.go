@@ -8,16 +8,18 @@ import (
 	"github.com/docker/libnetwork/internal/feature/floating"
 )
 
-// Floating addresses, which are those of published ports with PortBinding.Floating set.
+// Types for floating addresses. A floating address is a virtual IP of a published service port that fails over between
+// hosts; see PortBinding.Floating.
 type (
-	// FloatingAddress is a floating address with its current holder.
+	// FloatingAddress describes a floating address and the host that it is currently assigned to.
 	FloatingAddress = floating.Status
 	// FloatingService names a service that is published at a floating address.
 	FloatingService = floating.Service
 )
 
-// PublishFloating is PublishService for ports with an address, such as "192.0.2.100:443:443", and makes that a floating address: one
-// live host on its segment holds it, and another takes it over when that host fails.
+// PublishFloating publishes service ports at a floating address: a virtual IP that is assigned to one live host on its
+// LAN segment, and moves to another when that host fails. Ports are written as for PublishService, but start with the
+// address, as in "192.0.2.100:443:443".
 func PublishFloating(ports ...string) EndpointOption {
 	return func(draft *Endpoint) error {
 		var added []PortBinding
@@ -30,11 +32,13 @@ func PublishFloating(ports ...string) EndpointOption {
 	}
 }
 
-// FloatingAddresses returns the floating addresses of all services, sorted. It needs no quorum.
+// FloatingAddresses returns the floating addresses of all services, sorted. It works even if the cluster store has lost
+// quorum.
 func (e *Engine) FloatingAddresses() []FloatingAddress { return e.floating.Addresses() }
 
-// ReleaseFloatingAddresses hands this host's floating addresses to other hosts, and the engine takes none afterwards. Call it when
-// the host shuts down. Close alone keeps them, for the next engine.
+// ReleaseFloatingAddresses hands this host's floating addresses over to other hosts, and stops the engine from
+// acquiring new ones. Call it when the host shuts down. Close alone leaves the addresses on this host, for the next
+// engine.
 func (e *Engine) ReleaseFloatingAddresses(ctx context.Context) error {
 	return cnm.Wrap("release floating addresses", e.floating.Retire(ctx))
 }

@@ -35,12 +35,14 @@ func (e Inside) PublishedAt(protocol netstate.Protocol, port uint16, ipv6 bool) 
 	return e.PublishedAtAddress(protocol, port, netip.IPv4Unspecified())
 }
 
-// PublishedAtAddress is PublishedAt for an address, which may be a floating one.
+// PublishedAtAddress returns how this host handles connections to the given port at a specific address, such as a
+// floating address, and whether a service is published there.
 func (e Inside) PublishedAtAddress(protocol netstate.Protocol, port uint16, address netip.Addr) (PublishedService, bool) {
 	return e.nodeport.At(protocol, port, address)
 }
 
-// ServicePorts returns the ports of a protocol that are published for services, in order. It leaves out ranges.
+// ServicePorts returns the sorted host ports that are published for services with the given protocol. Port ranges are
+// omitted; see ServiceRanges.
 func (e Inside) ServicePorts(protocol netstate.Protocol) []uint16 {
 	return e.nodeport.HostPorts(protocol)
 }

@@ -56,7 +56,8 @@ type Records struct {
 	parts func(owner string) []Part
 }
 
-// Parts returns the desired kernel state of the network or endpoint whose Owner is owner.
+// Parts returns the desired kernel state of one network or endpoint. The owner argument identifies it, in the form
+// "network/ID" or "endpoint/ID".
 func (r Records) Parts(owner string) []Part {
 	if r.parts == nil {
 		return nil
@@ -85,13 +86,14 @@ func (e Inside) ResolverStatistics(sandboxID string) resolver.Statistics {
 // Address returns the host's source address for external traffic, or the zero Addr if there is no default route.
 func (e Inside) Address(ctx context.Context) netip.Addr { return e.agent.Underlay.Outside(ctx) }
 
-// Source returns the source address that this host uses to reach to, or the zero Addr if it has no route.
+// Source returns the source address that this host uses to reach the given destination, or the zero Addr if it has no
+// route.
 func (e Inside) Source(ctx context.Context, to netip.Addr) netip.Addr {
 	return e.agent.Underlay.Source(ctx, to)
 }
 
-// Failures returns the background tasks whose last attempt failed, except those that IngressTrouble and Statistics
-// report.
+// Failures returns the background tasks whose last attempt failed. It omits the tasks that publish service ports and
+// restore the firewall, because IngressTrouble and Statistics report those.
 func (e Inside) Failures() []core.Failure {
 	return slices.DeleteFunc(e.core.Queue.Failures(), func(f core.Failure) bool { return f.Kind == nodeport.Kind || f.Kind == core.KindFirewall })
 }
@@ -99,7 +101,7 @@ func (e Inside) Failures() []core.Failure {
 // WaitIdle waits until the queue of background work is empty. Tests call it before they compare the kernel with the records.
 func (e Inside) WaitIdle(ctx context.Context) error { return e.core.Queue.WaitIdle(ctx) }
 
-// Self returns the host record that this host publishes to the cluster.
+// Self returns the description of this host that it shares with the other hosts of the cluster.
 func (e Inside) Self() cluster.Host { return e.agent.Local.Record() }
 
 // CarriesMulticast reports whether n is an overlay network that copies multicast to all its hosts.
@@ -113,7 +115,7 @@ func (e Inside) Elsewhere(networkID string) []*cluster.Place {
 	return slices.Collect(maps.Values(e.agent.Places(networkID)))
 }
 
-// Places returns the endpoints that other hosts have in a network, by their ids.
+// Places returns the endpoints that other hosts have in a network, keyed by endpoint ID.
 func (e Inside) Places(networkID string) map[string]*cluster.Place { return e.agent.Places(networkID) }
 
 // Received returns the bytes received from other hosts over WireGuard, by public key. It returns nil if there are no
@@ -139,7 +141,8 @@ func (e Inside) Discard(ctx context.Context, addresses []netip.Addr) error {
 
 const discardPort = 9
 
-// Publishing returns the endpoint through which the sandbox's own ports are published, or nil.
+// Publishing returns the endpoint to which the sandbox's published ports are forwarded: the one with the IPv4 default
+// route, or else the IPv6 one. It returns nil if there is none.
 func (e Inside) Publishing(sandboxID string) *Endpoint {
 	v := e.View()
 	return core.Publishing(v, v.Members(sandboxID))
@@ -171,7 +174,8 @@ func (e Inside) EndpointInfo(ctx context.Context, ep *Endpoint) (map[string]any,
 	return info, named("driver info of "+subject(core.OfEndpoint(ep)), err)
 }
 
-// Parts returns the desired kernel state of a network or a joined endpoint, given its owner name.
+// Parts returns the desired kernel state of one network, or of one endpoint that is attached to a sandbox. The owner
+// argument identifies it, in the form "network/ID" or "endpoint/ID".
 func (e Inside) Parts(owner string) []Part {
 	v, change := e.View(), &cnm.Change{}
 	if n := v.Network(core.OwnerID("network", owner)); n != nil {
@@ -190,7 +194,8 @@ func (e Inside) Parts(owner string) []Part {
 	})
 }
 
-// Filter returns the desired and the installed firewall intents, by owner.
+// Filter returns the firewall rules that the records call for (wanted) and those installed in the kernel (held). Each
+// Part lists the rules of one object, such as a network or an endpoint.
 func (e Inside) Filter(ctx context.Context) (wanted, held []Part, err error) {
 	v := e.View()
 	all, err := e.core.Parts(v, core.All(v))
@@ -232,21 +237,24 @@ func (e Inside) InterfaceStatistics(ctx context.Context, sandboxID string) (map[
 	return counters, named("statistics of "+subject(core.OfSandbox(sb)), err)
 }
 
-// DraftEndpoint validates an endpoint draft and assigns it an ID.
+// DraftEndpoint validates the requested settings of a new endpoint and assigns it an ID. It does not store the
+// endpoint.
 func (e Inside) DraftEndpoint(draft Endpoint) (*Endpoint, error) {
 	ep, err := core.DraftEndpoint(draft)
 	return ep, e.notCreated(&draft, err)
 }
 
-// TakeEndpoint returns the draft for an endpoint that moves to this host. It keeps its ID and its addresses.
+// TakeEndpoint prepares the record of an endpoint that moves to this host from another one. The endpoint keeps its ID
+// and its addresses. Pass the result to KeepEndpoint.
 func (Inside) TakeEndpoint(was Endpoint) (*Endpoint, error) { return agent.DraftMoved(was) }
 
-// KeepEndpoint creates an unattached endpoint from a draft returned by TakeEndpoint.
+// KeepEndpoint stores an endpoint prepared by TakeEndpoint on this host, without attaching it to a sandbox.
 func (e Inside) KeepEndpoint(ctx context.Context, ep *Endpoint) error {
 	return e.notCreated(ep, e.core.CreateEndpoint(ctx, ep))
 }
 
-// DraftSandbox validates a sandbox draft, and assigns it an ID and the paths of its namespace and files.
+// DraftSandbox validates the requested settings of a new sandbox, and assigns it an ID and the paths of its namespace
+// and files. It does not store the sandbox.
 func (e Inside) DraftSandbox(ctx context.Context, draft Sandbox) (*Sandbox, error) {
 	sb, err := e.attach.DraftSandbox(ctx, draft)
 	return sb, named("create "+subject(core.OfSandbox(&draft)), err)

@@ -22,7 +22,7 @@ import (
 
 // Types returned by the engine's inspection methods.
 type (
-	// Event describes a change that has been stored and applied.
+	// Event reports something that has happened to a network, endpoint or sandbox, or to the engine.
 	Event = event.Event
 	// Resolution describes how a DNS name resolves in a sandbox.
 	Resolution = dns.Resolution
@@ -53,8 +53,8 @@ const (
 	EventMissed = event.Missed
 )
 
-// Events streams the events that follow the one numbered after, until ctx is done or the engine is closed. Zero starts
-// with the oldest buffered event, and a number in the future starts with the next new event.
+// Events streams events with a sequence number greater than the after argument, until ctx is done or the engine is
+// closed. Zero starts with the oldest buffered event, and a number in the future starts with the next new event.
 func (e *Engine) Events(ctx context.Context, after uint64) iter.Seq[Event] {
 	return e.events.Read(ctx, after)
 }
@@ -72,7 +72,7 @@ func (e *Engine) Resolve(sandboxID, name string) (Resolution, error) {
 type (
 	// SubnetUse describes the address usage of one subnet.
 	SubnetUse = address.SubnetUse
-	// AddressHolder identifies what an allocated address is used by.
+	// AddressHolder identifies the gateway, auxiliary address or endpoint that uses an allocated IP address.
 	AddressHolder = address.Holder
 )
 
@@ -101,8 +101,8 @@ type RepairOptions struct {
 }
 
 // Repair reconciles the kernel state with the records. It restores whatever differs, deletes sandboxes whose namespace
-// is gone, and removes objects that carry this engine's mark but have no record. It returns the differences sorted by
-// subject, even on error. Sysctls are rewritten without comparison and are not reported.
+// is gone, and removes kernel objects that are marked as this engine's but have no record. It returns the differences
+// sorted by subject, even on error. Sysctls are rewritten without comparison and are not reported.
 func (e *Engine) Repair(ctx context.Context, options RepairOptions) (_ []Difference, err error) {
 	defer e.begin("repair")(&err)
 	if options.Controller != "" {
@@ -135,8 +135,8 @@ func (e *Engine) repair(ctx context.Context, r *core.Repair) error {
 	return err
 }
 
-// noteRepair counts a repair and emits an event for each detail. It also restores the addresses opened by egress
-// policies, which are lost with the firewall rules.
+// noteRepair counts a repair and emits an event for each detail. It also re-adds to the firewall the addresses that
+// egress policies have allowed after DNS answers, because they are lost along with the firewall rules.
 func (e *Engine) noteRepair(details ...string) {
 	e.egress.Restore()
 	e.repaired.Add(1)

@@ -24,15 +24,16 @@ import (
 // lost groups the engine methods that clean up after controllers whose records are lost.
 type lost struct{ *Engine }
 
-// originSuffix is the suffix of the file, next to a controller's socket, that holds the path of its store.
+// originSuffix is the suffix of a controller's origin file. That file sits next to the controller's socket, and holds
+// the path of its store.
 const originSuffix = ".records"
 
 func originFile(execRoot, id string) string {
 	return strings.TrimSuffix(setkey.Socket(execRoot, id), ".sock") + originSuffix
 }
 
-// noteOrigin writes the path of this engine's store to its origin file. It returns the IDs of other controllers that
-// used the same path, whose records are therefore lost.
+// noteOrigin writes the path of this engine's store to a file next to its socket. It returns the IDs of other
+// controllers whose files name the same path: their store has been replaced, so their records are lost.
 func (e lost) noteOrigin() (lost []string, err error) {
 	own := originFile(e.config.ExecRoot, e.id)
 	files, err := filepath.Glob(filepath.Join(filepath.Dir(own), "*"+originSuffix))
@@ -93,7 +94,8 @@ func (e lost) closePorts(ctx context.Context, id string) error {
 	return other.host.Apply(ctx, netstate.Diff(published, nil))
 }
 
-// openLost opens a transient engine with another controller's ID and an empty store.
+// openLost opens a transient engine with a lost controller's ID and an empty store, so that all kernel objects of that
+// controller count as stale.
 func (e lost) openLost(ctx context.Context, id string) (*Engine, error) {
 	return Open(ctx, Config{
 		ID: id, Store: memory.New(), ExecRoot: e.config.ExecRoot, HostNamespace: e.config.HostNamespace,

@@ -14,7 +14,7 @@ type NodeOptions struct {
 	Self string
 	// Heartbeat is how often the registration is renewed; zero means 20 s.
 	Heartbeat time.Duration
-	// Store says how to reach the servers of a store.
+	// Store configures the connection to the store, if the nodes are discovered through one.
 	Store StoreOptions
 	// Watcher, if not nil, supplies the nodes instead of the source passed to OpenNodes.
 	Watcher discovery.Watcher

@@ -24,8 +24,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/defaultpath"
 )
 
-// readyNamespaces is the number of namespaces created in advance. It is enough for containers started one after
-// another; each costs about 100 KiB of kernel memory.
+// readyNamespaces is the number of network namespaces created in advance. That is enough when containers are started
+// one at a time; each namespace costs about 100 KiB of kernel memory.
 const readyNamespaces = 4
 
 // opening groups the methods that initialize an engine during Open.
@@ -106,7 +106,8 @@ func (e opening) open(ctx context.Context, settings bridge.Config) (err error) {
 	return nil
 }
 
-// assemble creates the core and the features, and loads the records.
+// assemble creates the core, which commits all changes, and the components that plug into it. It then loads the records
+// from the store.
 func (e opening) assemble(ctx context.Context) error {
 	e.paths = newPaths(e.config.ExecRoot, e.id)
 	e.paths.NoNamespaces = e.portable()
@@ -184,7 +185,7 @@ func (e opening) start(ctx context.Context) {
 	}
 	e.background.await(e.core.Queue.Start(e.background.ctx))
 	e.nodeport.Await(ctx)
-	e.floating.Start(e.background.ctx) // after the ports, which must be open when an address arrives
+	e.floating.Start(e.background.ctx) // must follow nodeport.Await: the ports must be open before a floating address moves here
 	if nodes := e.config.Nodes; nodes != nil {
 		e.background.run(func(ctx context.Context) {
 			nodes.Follow(ctx, func(change discovery.Change) { e.providers.NodesChanged(ctx, nodes.Self, change) })
@@ -204,8 +205,8 @@ func (e opening) dropTemporary(ctx context.Context) {
 		for _, ep := range endpoints {
 			err = errors.Join(err, e.core.DeleteEndpoint(ctx, ep, false))
 		}
-		// For a network in the cluster store, delete only this host's copy: other hosts keep it and its subnets. Any
-		// other network's subnets are freed.
+		// For a network in the cluster store, delete only this host's copy: other hosts keep the network and its
+		// subnets. For any other network, the deletion frees its subnets too.
 		shared := n.Scope == cnm.Global && e.shared != nil
 		if err = errors.Join(err, e.core.DeleteNetwork(ctx, n.ID, shared)); err != nil {
 			e.log.Error("restore: cannot delete a network that belonged to the previous engine", "network", n.Name, "error", err)

@@ -23,11 +23,11 @@ func named(op string, err error) error {
 	return cnm.Wrap(op, err)
 }
 
-// subject names a network, endpoint or sandbox in an error.
+// subject returns the description of a locked network, endpoint or sandbox for error messages, such as `network "web"`.
 func subject(l core.Lock) string { return l.Subject }
 
-// CreateNetwork creates a network from a draft. An empty Driver means the configured default, and an empty ID is
-// generated.
+// CreateNetwork creates a network with the settings in draft. An empty Driver means the configured default, and an
+// empty ID is replaced with a generated one.
 func (e Inside) CreateNetwork(ctx context.Context, draft Network) (_ *Network, err error) {
 	defer e.begin("create network")(&err)
 	n := &draft
@@ -124,8 +124,8 @@ func (e *Engine) DeleteNetwork(ctx context.Context, n *Network) (err error) {
 	return named("delete "+subject(core.OfNetwork(n)), err)
 }
 
-// CreateEndpoint creates an unattached endpoint from a draft. It reserves the addresses that the draft requests and
-// allocates the rest.
+// CreateEndpoint creates an endpoint with the settings in draft, without attaching it to a sandbox. It reserves the
+// addresses that draft requests, and allocates any others that the endpoint needs.
 func (e Inside) CreateEndpoint(ctx context.Context, draft Endpoint) (_ *Endpoint, err error) {
 	defer e.begin("create endpoint")(&err)
 	ep, err := e.DraftEndpoint(draft)
@@ -142,7 +142,7 @@ func (e *Engine) notCreated(draft *Endpoint, err error) error {
 	return named(fmt.Sprintf("create endpoint %q on %s", draft.Name, networkOf(e.View(), draft)), err)
 }
 
-// networkOf names an endpoint's network in an error.
+// networkOf describes an endpoint's network for error messages, by name or else by ID.
 func networkOf(v *View, ep *Endpoint) string {
 	if n := v.Network(ep.NetworkID); n != nil {
 		return subject(core.OfNetwork(n))
@@ -150,8 +150,8 @@ func networkOf(v *View, ep *Endpoint) string {
 	return fmt.Sprintf("network %q", ep.NetworkID)
 }
 
-// Attachment pairs an endpoint with the sandbox that it joins. If either is a draft, it is created in the same commit,
-// which syncs the disk only once.
+// Attachment pairs an endpoint with the sandbox that it joins. If either has not been stored yet, it is created in the
+// same transaction as the join, so that the disk is synced only once.
 type Attachment = core.Attachment
 
 // Join attaches an endpoint to a sandbox; the container has the interface when it returns. If the network's kernel
@@ -188,20 +188,20 @@ func (e Inside) Attach(ctx context.Context, sandbox Sandbox, endpoint Endpoint) 
 	return v.Sandbox(sb.ID), v.Endpoint(ep.ID), nil
 }
 
-// Leave takes an endpoint out of a sandbox.
+// Leave detaches an endpoint from a sandbox.
 func (e Inside) Leave(ctx context.Context, ep *Endpoint, sb *Sandbox) (err error) {
 	defer e.begin("leave endpoint")(&err)
 	return named(fmt.Sprintf("leave %s on %s from %s", subject(core.OfEndpoint(ep)), networkOf(e.View(), ep), subject(core.OfSandbox(sb))),
 		e.core.Leave(ctx, ep, sb.ID))
 }
 
-// DeleteEndpoint deletes an endpoint. One that is in a sandbox is refused, unless force is true.
+// DeleteEndpoint deletes an endpoint. It fails if the endpoint is attached to a sandbox, unless force is true.
 func (e Inside) DeleteEndpoint(ctx context.Context, ep *Endpoint, force bool) (err error) {
 	defer e.begin("delete endpoint")(&err)
 	return named(fmt.Sprintf("delete %s on %s", subject(core.OfEndpoint(ep)), networkOf(e.View(), ep)), e.core.DeleteEndpoint(ctx, ep, force))
 }
 
-// CreateSandbox creates a container's network stack from a draft.
+// CreateSandbox creates a container's network stack with the settings in draft.
 func (e Inside) CreateSandbox(ctx context.Context, draft Sandbox) (_ *Sandbox, err error) {
 	defer e.begin("create sandbox")(&err)
 	if err := e.core.Running(); err != nil {
@@ -223,7 +223,8 @@ func (e Inside) DeleteSandbox(ctx context.Context, sb *Sandbox) (err error) {
 	return named("delete "+subject(core.OfSandbox(sb)), e.core.DeleteSandbox(ctx, sb.ID))
 }
 
-// SetNamespace binds a sandbox that awaits its namespace to the one at path, such as /proc/PID/ns/net.
+// SetNamespace supplies the network namespace of a sandbox that was created with the namespace kind Awaited. The path
+// looks like /proc/PID/ns/net.
 func (e Inside) SetNamespace(ctx context.Context, sb *Sandbox, path string) (err error) {
 	defer e.begin("set key of sandbox")(&err)
 	op := fmt.Sprintf("set key %q of %s", path, subject(core.OfSandbox(sb)))

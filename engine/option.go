@@ -10,8 +10,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// NetworkOption configures a network for EnsureNetwork. It edits the draft record, so callers can write their own
-// options for fields that have none.
+// NetworkOption configures a network for EnsureNetwork. It edits the network's record before the network is created, so
+// callers can write their own options for fields that no With function covers.
 type NetworkOption func(draft *Network) error
 
 // WithDriver selects the network driver: "bridge" (the default), "macvlan", "ipvlan", "overlay", or the name of a
@@ -143,10 +143,11 @@ func PublishService(ports ...string) EndpointOption {
 	}
 }
 
-// ContainerDraft collects the settings that ContainerOptions make for AddContainer.
+// ContainerDraft collects the settings that ContainerOption values apply before AddContainer creates the container.
 type ContainerDraft struct {
 	Sandbox Sandbox
-	// Endpoints has one draft for each network to connect, identified by its NetworkID.
+	// Endpoints holds the settings of one endpoint for each network to connect to. Each endpoint's NetworkID selects
+	// the network.
 	Endpoints []Endpoint
 	// Replace deletes an existing container with the same ID first. The Replace option sets it.
 	Replace bool

@@ -16,7 +16,8 @@ func (e *Engine) Drivers() []string {
 // IPAMs returns the sorted names of the built-in IPAM drivers.
 func (e *Engine) IPAMs() []string { return slices.Sorted(maps.Keys(e.providers.IPAMs)) }
 
-// deliver routes an outbox message to the cluster store, an IPAM driver or a network plugin.
+// deliver sends a stored message from the outbox, the persistent retry queue, to its recipient: the cluster store, an
+// IPAM driver or a network plugin.
 func (e opening) deliver(ctx context.Context, m *cnm.Message) error {
 	switch {
 	case m.Claim != "":
@@ -27,7 +28,7 @@ func (e opening) deliver(ctx context.Context, m *cnm.Message) error {
 	return e.calls.Deliver(ctx, m)
 }
 
-// kindReplay is the queue kind for replaying allocations to an IPAM plugin.
+// kindReplay names the background task that re-sends the recorded pools and addresses to an IPAM plugin.
 const kindReplay = "the addresses of an IPAM plugin"
 
 // replayPlugins queues a replay of the recorded pools and addresses to each IPAM plugin that requires one.

@@ -28,7 +28,7 @@ func (e *Engine) needLinux(subject string) error {
 	return nokernel.Unsupported(subject)
 }
 
-// linuxDriver reports whether a name is that of a built-in driver which this system cannot run.
+// linuxDriver reports whether name refers to a built-in driver that needs Linux while this system is not Linux.
 func (e *Engine) linuxDriver(name string) bool {
 	return e.portable() && name != "null" && e.providers.Drivers[name] != nil
 }
@@ -82,11 +82,12 @@ func (c *Config) checkSystem() error {
 	return err
 }
 
-// systemCheck is a cnm.Feature that rejects records which need Linux. It runs before any feature that allocates
-// resources or calls a plugin.
+// systemCheck rejects networks, sandboxes and endpoints that need Linux when the engine runs on another system. It is a
+// cnm.Feature, and runs in each commit before any feature that allocates resources or calls a plugin.
 type systemCheck struct{ *Engine }
 
-// Reserve implements cnm.Feature. Records from a Linux host still load, and can be deleted.
+// Reserve implements cnm.Feature. Outside Linux, it returns an error for a new or modified record that needs Linux.
+// Records written on a Linux host still load, and can be deleted.
 func (s systemCheck) Reserve(_ context.Context, _ *undo.Stack, v *cnm.View, c *cnm.Change) error {
 	if !s.portable() || c.Repair {
 		return nil
@@ -115,10 +116,10 @@ func (s systemCheck) Reserve(_ context.Context, _ *undo.Stack, v *cnm.View, c *c
 	return nil
 }
 
-// Parts implements cnm.Feature.
+// Parts implements cnm.Feature. It returns nothing, because the check needs no kernel state.
 func (systemCheck) Parts(*cnm.View, *cnm.Change) ([]netstate.Part, error) { return nil, nil }
 
-// Follow implements cnm.Feature.
+// Follow implements cnm.Feature. It does nothing, because the check has no work after a commit.
 func (systemCheck) Follow(context.Context, *cnm.View, *cnm.Change) {}
 
 // network returns an error if n needs Linux and this system is not Linux.

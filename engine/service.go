@@ -11,7 +11,7 @@ import (
 	"github.com/docker/libnetwork/internal/feature/service"
 )
 
-// Services, which are endpoints with Balanced set.
+// Types for load-balanced services. A service is stored as an Endpoint whose Balanced field is set.
 type (
 	// ServiceStatus is the current state of a service and its backends.
 	ServiceStatus = service.Status
@@ -24,7 +24,7 @@ type (
 )
 
 // Services returns the services of a network on all hosts, sorted by name. It counts the connections to local backends,
-// so its cost grows with their number.
+// so its cost grows with the number of connections.
 func (e *Engine) Services(ctx context.Context, networkID string) []ServiceStatus {
 	return e.service.Services(ctx, networkID, "")
 }
@@ -38,7 +38,8 @@ func (e *Engine) Service(ctx context.Context, networkID, id string) (ServiceStat
 	return found[0], true
 }
 
-// Member returns the backend state of an endpoint that is in a sandbox. Reason is empty unless the backend is disabled.
+// Member returns the load-balancing state of an endpoint that is attached to a sandbox. The result's Reason is empty
+// unless the backend is disabled.
 func (e *Engine) Member(ctx context.Context, ep *Endpoint) ServiceMember {
 	return e.service.Member(ctx, ep)
 }
@@ -54,8 +55,9 @@ func (e *Engine) DisableMember(ctx context.Context, ep *Endpoint) error {
 	return e.setMember(ctx, "disable", ep, cnm.Membership{Disabled: true})
 }
 
-// DrainMember is like DisableMember, but also resets the connections that are still open after limit. It does not wait;
-// call Service to follow the progress. The backend stays drained until EnableMember.
+// DrainMember stops sending new service connections to a backend, and resets the connections that are still open once
+// limit has elapsed. It does not wait; call Service to follow the progress. The backend stays drained until
+// EnableMember.
 func (e *Engine) DrainMember(ctx context.Context, ep *Endpoint, limit time.Duration) error {
 	if limit < 0 {
 		return cnm.E("drain "+subject(core.OfEndpoint(ep)), cnm.Invalid, fmt.Errorf("the time %s is negative", limit))
@@ -69,7 +71,8 @@ func (e *Engine) setMember(ctx context.Context, verb string, ep *Endpoint, m cnm
 	return named(verb+" "+subject(core.OfEndpoint(ep)), err)
 }
 
-// OwnService returns the record of a service. If another host owns the service, this host takes it over first.
+// OwnService returns the record of a service so that this host can modify it. If the record belongs to another host, it
+// is moved to this host first.
 func (e Inside) OwnService(ctx context.Context, n *Network, id string) (*Endpoint, error) {
 	if e.shared != nil && e.shared.Places(n.ID)[id] != nil {
 		if err := e.shared.ForgetTaken(ctx); err != nil { // drop any stale local record of the service
@@ -92,7 +95,7 @@ func (e Inside) UpdateService(ctx context.Context, n *Network, id string, edit f
 		return err
 	}
 	return e.core.EditEndpoint(ctx, id, func(draft *cnm.Endpoint) error {
-		draft.Implied = false // an edited service is explicit, and outlives its backends
+		draft.Implied = false // once edited, an automatically created service is no longer deleted with its last backend
 		if err := edit(draft); err != nil {
 			return err
 		}
