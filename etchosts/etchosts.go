@@ -174,7 +174,7 @@ func edit(path string, change func(content string) string) error {
 		return err
 	}
 	return atomicfile.Edit(resolved, largest, 0o644, func(content []byte) ([]byte, error) {
-		if content == nil { // deleted since the Stat
+		if content == nil { // the file was deleted after the Stat above
 			return nil, &fs.PathError{Op: "edit", Path: path, Err: fs.ErrNotExist}
 		}
 		return []byte(change(string(content))), nil
