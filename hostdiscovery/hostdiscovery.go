@@ -13,13 +13,13 @@ import (
 	"github.com/docker/libnetwork/config"
 )
 
-// JoinCallback gets the addresses of nodes that are new.
+// JoinCallback is called with the addresses of nodes that have joined.
 type JoinCallback func(entries []net.IP)
 
 // ActiveCallback is called each time the watcher reports the nodes, before the join and leave callbacks.
 type ActiveCallback func()
 
-// LeaveCallback gets the addresses of nodes that are gone.
+// LeaveCallback is called with the addresses of nodes that have left.
 type LeaveCallback func(entries []net.IP)
 
 // HostDiscovery watches the nodes of a cluster. NewHostDiscovery returns one.
