@@ -28,7 +28,8 @@ type ClusterInvite struct {
 const (
 	// RoleAdministrator may change everything, and may become an etcd member.
 	RoleAdministrator = "administrator"
-	// RoleWorker may write only its own host record, endpoints and claims.
+	// RoleWorker may write only its own data in the cluster store: its host record, its endpoints, and the names and
+	// addresses that it reserves.
 	RoleWorker = "worker"
 )
 
@@ -47,9 +48,10 @@ type ClusterInvitation struct {
 	Token string `json:"token"`
 	// Expires is when the token becomes invalid.
 	Expires time.Time `json:"expires"`
-	// Role is "worker" for a token that admits workers. Older daemons ignore the role that is asked for, and omit it here.
+	// Role is "worker" if hosts that join with the token become workers. Older daemons ignore the requested role, and
+	// omit this field.
 	Role string `json:"role,omitempty"`
-	// Warning says what may keep hosts from joining a new cluster.
+	// Warning describes a problem that may prevent other hosts from joining the new cluster.
 	Warning string `json:"warning,omitempty"`
 }
 
@@ -68,19 +70,19 @@ type ClusterJoin struct {
 type ClusterJoined struct {
 	// Name is the name of the host that admitted this one.
 	Name string `json:"name"`
-	// Address is where other hosts reach this one. If NAT is true, they cannot connect to it, and this is its private
-	// address.
+	// Address is where other hosts reach this one. If this host is behind NAT, it is its private address.
 	Address netip.Addr `json:"address"`
-	NAT     bool       `json:"nat,omitempty"`
-	// Warning says what the test of the data path has found wrong, and how to fix it.
+	// NAT is true if this host is behind NAT, so that other hosts cannot connect to it.
+	NAT bool `json:"nat,omitempty"`
+	// Warning describes a problem that the connectivity test after joining has found, and how to fix it.
 	Warning string `json:"warning,omitempty"`
 }
 
 // ClusterRotation is the response of POST /cluster/keys, which asks all hosts to replace their keys for encrypted
 // networks.
 type ClusterRotation struct {
-	// Number identifies the rotation, and is higher than all earlier ones. A host has finished when its Rotation is at
-	// least Number and it has one key.
+	// Number identifies the rotation, and is higher than all earlier ones. A host has finished when its Host.Rotation
+	// is at least Number and its Host.Keys is 1.
 	Number int `json:"number"`
 }
 
@@ -98,8 +100,9 @@ type ClusterManager struct {
 	// Plugin is the calling program's plugin name. That plugin looks up the cluster's networks and gets addresses from
 	// the manager.
 	Plugin string `json:"plugin"`
-	// Address is where other hosts reach this one, and Managers are the addresses of those to join through.
-	Address  netip.Addr   `json:"address"`
+	// Address is where other hosts reach this one.
+	Address netip.Addr `json:"address"`
+	// Managers are the addresses of the manager nodes through which this host joins.
 	Managers []netip.Addr `json:"managers"`
 	// Port is the UDP port of the cluster's overlay networks; 0 means 4789.
 	Port uint16 `json:"port,omitempty"`
@@ -127,6 +130,6 @@ type ClusterKey struct {
 	// Time is the manager's Lamport time, which orders the keys. If there are several, the second oldest is used for
 	// sending.
 	Time uint64 `json:"time"`
-	// Secret has 16, 24 or 32 bytes.
+	// Secret is the key itself: 16, 24 or 32 bytes.
 	Secret []byte `json:"secret"`
 }

@@ -20,18 +20,20 @@ type Endpoint struct {
 	NetworkID string            `json:"network_id"`
 	Created   time.Time         `json:"created"`
 	Labels    map[string]string `json:"labels,omitempty"`
-	// SandboxID and Container are empty while the endpoint is in no sandbox.
+	// SandboxID is the ID of the sandbox that the endpoint is attached to; empty if there is none.
 	SandboxID string `json:"sandbox_id,omitempty"`
+	// Container is the ID of that sandbox's container; empty if the endpoint is not attached.
 	Container string `json:"container_id,omitempty"`
-	// ContainerName is what Docker, podman or containerd calls the container.
+	// ContainerName is the container's name in Docker, podman or containerd.
 	ContainerName string `json:"container_name,omitempty"`
 	// Policies are the names of the network's policies that select the container.
 	Policies []string `json:"policies,omitempty"`
 	// Interface is the name of the interface in the sandbox.
 	Interface string `json:"interface,omitempty"`
-	// Host is the name of the endpoint's host if that is another host; /services also lists such endpoints, with the
-	// fields that are known. HostID distinguishes hosts with the same name.
-	Host   string `json:"host,omitempty"`
+	// Host is the name of the endpoint's host, or empty for this host. /services also lists the endpoints of other
+	// hosts, with only the fields that this host knows.
+	Host string `json:"host,omitempty"`
+	// HostID is the ID of that other host. It distinguishes hosts with the same name.
 	HostID string `json:"host_id,omitempty"`
 	// HostLinks are the names of the endpoint's interfaces on the host, such as its end of the veth pair.
 	HostLinks []string `json:"host_links,omitempty"`
@@ -48,29 +50,30 @@ type Endpoint struct {
 	Gateways []netip.Addr `json:"gateways,omitempty"`
 	Routes   []Route      `json:"routes,omitempty"`
 	Priority int          `json:"priority,omitempty"`
-	// MyAliases are additional DNS names of the endpoint. Aliases maps link aliases, visible only to its container, to
-	// other endpoints' names.
-	MyAliases []string          `json:"my_aliases,omitempty"`
+	// MyAliases are additional DNS names of the endpoint.
+	MyAliases []string `json:"my_aliases,omitempty"`
+	// Aliases maps DNS aliases, which only this endpoint's container can resolve, to the names of other endpoints.
 	Aliases   map[string]string `json:"aliases,omitempty"`
 	Anonymous bool              `json:"anonymous,omitempty"`
-	// Service names the service that the endpoint is a backend of. If the endpoint is itself a service, Members lists
-	// the names of its backends instead, and Balance has their status.
-	Service string         `json:"service,omitempty"`
-	Members []string       `json:"members,omitempty"`
+	// Service names the service that the endpoint is a backend of.
+	Service string `json:"service,omitempty"`
+	// Members lists the names of the backends, if the endpoint is itself a service.
+	Members []string `json:"members,omitempty"`
+	// Balance holds the status of the backends, if the endpoint is itself a service.
 	Balance *ServiceStatus `json:"balance,omitempty"`
-	// Membership is set if the endpoint was disabled or drained as a backend.
+	// Membership is the endpoint's state as a service backend. It is set only if the endpoint was disabled or drained.
 	Membership *Membership `json:"membership,omitempty"`
 	// HealthCheck is the check that the service's backends must pass.
 	HealthCheck  string            `json:"health_check,omitempty"`
 	DNS          []string          `json:"dns,omitempty"`
 	DriverOpts   map[string]string `json:"driver_opts,omitempty"`
 	ExposedPorts []string          `json:"exposed_ports,omitempty"`
-	// Ports are the ports published through the endpoint, with the host ports actually reserved. While it is in no
-	// sandbox, they are the requested ones.
+	// Ports are the ports published through the endpoint, with the host ports actually reserved. While the endpoint is
+	// not attached to a sandbox, they are the requested ports.
 	Ports []PortMapping `json:"ports,omitempty"`
 	// IngressPorts are the ports published on all hosts for this service or, on a backend, for its service.
 	IngressPorts []PortMapping `json:"ingress_ports,omitempty"`
-	// Floating has the floating addresses of a service.
+	// Floating lists a service's floating addresses, the virtual IPs that fail over between hosts.
 	Floating []FloatingAddress `json:"floating,omitempty"`
 }
 
@@ -103,14 +106,16 @@ type EndpointCreate struct {
 	IPv6      netip.Addr        `json:"ipv6,omitzero"`
 	LinkLocal []netip.Addr      `json:"link_local,omitempty"`
 	IPAMOpts  map[string]string `json:"ipam_opts,omitempty"`
-	// MAC requests a MAC address. If it is empty, the driver chooses one or, with MACFromIP, derives it from the IP
-	// address, so that neighbours' ARP caches stay valid when the IP address is reused.
-	MAC        string            `json:"mac,omitempty"`
+	// MAC requests a MAC address. If it is empty, the driver chooses one.
+	MAC string `json:"mac,omitempty"`
+	// MACFromIP derives the MAC address from the IP address if MAC is empty, so that neighbours' ARP caches stay valid
+	// when the IP address is reused.
 	MACFromIP  bool              `json:"mac_from_ip,omitempty"`
 	DriverOpts map[string]string `json:"driver_opts,omitempty"`
 	Labels     map[string]string `json:"labels,omitempty"`
-	// Anonymous omits the endpoint's name from DNS. DisableResolution disables the sandbox's embedded DNS server.
-	Anonymous         bool     `json:"anonymous,omitempty"`
+	// Anonymous omits the endpoint's name from DNS.
+	Anonymous bool `json:"anonymous,omitempty"`
+	// DisableResolution disables the sandbox's embedded DNS server.
 	DisableResolution bool     `json:"disable_resolution,omitempty"`
 	DNS               []string `json:"dns,omitempty"`
 	// Ports are published whenever the endpoint is in a sandbox.
@@ -125,7 +130,7 @@ type EndpointCreate struct {
 // response is the sandbox's namespace path. The first two fields are from the legacy API.
 type EndpointJoin struct {
 	SandboxID string `json:"sandbox_id"`
-	// Aliases have the form container:alias, and are private to the sandbox.
+	// Aliases are DNS aliases for other containers, in the form container:alias. Only this sandbox can resolve them.
 	Aliases []string `json:"aliases,omitempty"`
 
 	Priority int `json:"priority,omitempty"`

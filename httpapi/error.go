@@ -32,7 +32,7 @@ func (e *Error) Error() string { return e.Message }
 // Unwrap returns the kind, for errors.Is and cnm.KindOf.
 func (e *Error) Unwrap() error { return e.Kind }
 
-// kind maps an error kind to its codes in other interfaces.
+// kind maps an error kind to its HTTP status, exit code and CNI error code.
 type kind struct {
 	kind cnm.Kind
 	// status is the HTTP status, matching the legacy API where it had this kind.
@@ -60,7 +60,7 @@ func kinds() []kind {
 	}
 }
 
-// Status returns the HTTP status of a kind.
+// Status returns the HTTP status for an error kind.
 func Status(k cnm.Kind) int {
 	for _, known := range kinds() {
 		if known.kind == k {
@@ -94,14 +94,14 @@ func CNICode(k cnm.Kind) uint {
 	return other
 }
 
-// KindOfStatus returns the kind that a status stands for, for servers that send no Error.
+// KindOfStatus returns the error kind for an HTTP status. Clients use it when a response has no Error body.
 func KindOfStatus(status int) cnm.Kind {
 	for _, known := range kinds() {
 		if known.status == status {
 			return known.kind
 		}
 	}
-	if status == unauthorized { // a token, or a password, is missing
+	if status == unauthorized { // the request lacks a token or a password
 		return cnm.Forbidden
 	}
 	if status >= badRequest && status < internalServerError {

@@ -9,20 +9,20 @@ import (
 
 // Verdicts of flows.
 const (
-	// FlowAllowed says that no policy dropped the flow, not that it was answered.
+	// FlowAllowed means that no policy dropped the flow. It does not imply that the destination answered.
 	FlowAllowed = "allowed"
 	FlowDropped = "dropped"
-	// FlowAudited is for flows that an audit policy would drop if it were enforced.
+	// FlowAudited means that the flow was let through, but a policy in audit mode would drop it if it were enforced.
 	FlowAudited = "audited"
 )
 
-// FlowLookup is the Protocol of a flow that represents a DNS query: one that policies do not allow, or one for a record
-// type other than an address.
+// FlowLookup is the Flow.Protocol of a DNS query. A query is reported as a flow if policies do not allow it, or if it
+// asks for a record type other than an address.
 const FlowLookup = "dns"
 
 // Flow aggregates the connections from one source to one destination and port that had the same verdict.
 type Flow struct {
-	// ID stays the same while Count grows.
+	// ID identifies the flow across reports. It stays the same as more connections are counted.
 	ID   string  `json:"id"`
 	From FlowEnd `json:"from"`
 	To   FlowEnd `json:"to"`
@@ -44,28 +44,30 @@ type Flow struct {
 type FlowEnd struct {
 	// Name is a container name, a DNS name, "host", or otherwise the address.
 	Name string `json:"name"`
-	// Address is the last one that was used. A lookup has none.
+	// Address is the IP address of this end in the flow's most recent connection. It is zero for a DNS lookup.
 	Address netip.Addr `json:"address,omitzero"`
 	// Domains are the DNS names that the source has resolved to the address, the latest first.
 	Domains []string `json:"domains,omitempty"`
-	// IsHost is true if the address belongs to the container's host. Allowing a DNS name never opens such an address.
+	// IsHost is true if the address belongs to the container's host. An egress policy that allows a DNS name never
+	// allows such an address, even if the name resolves to it.
 	IsHost bool `json:"is_host,omitempty"`
-	// Container and the following fields are set only for containers. In a cluster, Host names the container's host.
+	// Container is the container's ID. It and the following fields are set only if this end is a container.
 	Container string `json:"container_id,omitempty"`
-	Host      string `json:"host,omitempty"`
-	HostID    string `json:"host_id,omitempty"`
-	Network   string `json:"network,omitempty"`
+	// Host names the container's host, in a cluster.
+	Host    string `json:"host,omitempty"`
+	HostID  string `json:"host_id,omitempty"`
+	Network string `json:"network,omitempty"`
 	// Service names a service that the destination is a backend of.
 	Service string `json:"service,omitempty"`
 	// Selector holds labels that a policy of Network can use to select the container.
 	Selector map[string]string `json:"selector,omitempty"`
-	// SelectedIn are the networks in which the container has the labels that the request asked for.
+	// SelectedIn lists the networks in which the container matches the request's label selector.
 	SelectedIn []string `json:"selected_in,omitempty"`
 }
 
 // FlowReport is the response of GET /flows: the flows that the hosts have observed.
 type FlowReport struct {
-	// Flows are sorted by Last. Each host contributes at most a few hundred.
+	// Flows are sorted by the time of their last connection. Each host contributes at most a few hundred.
 	Flows []Flow     `json:"flows"`
 	Hosts []FlowHost `json:"hosts"`
 	// Cursor can be passed as the "after" parameter to get only the flows that change after this report.
@@ -96,7 +98,7 @@ func (r *FlowReport) Compact() {
 
 // FlowHost is one host's status in a response about flows.
 type FlowHost struct {
-	// Name is empty outside a cluster.
+	// Name is the host's name; empty outside a cluster.
 	Name string `json:"name"`
 	ID   string `json:"id"`
 	// Missed counts the connections and dropped packets that no flow shows, because a limit was reached.
@@ -109,12 +111,13 @@ type FlowHost struct {
 // FlowRecording requests that containers' allowed connections be recorded. Drops are always recorded. A recording ends
 // when the daemon exits.
 type FlowRecording struct {
-	// Name is 1 to 63 letters, digits, '-' and '_'. A recording replaces another of its name.
+	// Name is 1 to 63 letters, digits, '-' and '_'. A new recording replaces an existing one with the same name.
 	Name string `json:"name"`
-	// Container selects a container by name or ID, and For selects containers by labels. With neither, all containers
-	// are recorded.
-	Container string            `json:"container,omitempty"`
-	For       map[string]string `json:"for,omitempty"`
+	// Container selects the container to record, by name or ID. If it and For are both empty, all containers are
+	// recorded.
+	Container string `json:"container,omitempty"`
+	// For selects the containers to record by their labels.
+	For map[string]string `json:"for,omitempty"`
 	// Seconds is the duration of the recording, at most one week.
 	Seconds int `json:"seconds"`
 }

@@ -7,20 +7,24 @@ import (
 
 // Host describes one host of a cluster.
 type Host struct {
-	// ID is the controller ID of the host's daemon. Name is empty if the host has never sent a heartbeat.
-	ID   string `json:"id"`
+	// ID is the controller ID of the host's daemon.
+	ID string `json:"id"`
+	// Name is the host's name; empty if the host has never sent a heartbeat.
 	Name string `json:"name"`
 	// Address is where other hosts send this host's overlay traffic.
 	Address netip.Addr `json:"address,omitzero"`
-	// Seen is when its daemon was last heard, by a heartbeat or a probe. One that runs is heard every 10 seconds at least.
+	// Seen is the time of the last heartbeat or probe received from the host's daemon. For a running daemon, one
+	// arrives at least every 10 seconds.
 	Seen time.Time `json:"seen,omitzero"`
 	// Endpoints counts the host's endpoints on cluster networks.
 	Endpoints int `json:"endpoints"`
-	// Rotation is the number of the last key rotation that the host has acted on. Keys is its number of keys: 2 during
-	// a rotation, when Waits says what it is waiting for, and 0 if it takes no part in encrypted networks.
-	Rotation int    `json:"rotation"`
-	Keys     int    `json:"keys"`
-	Waits    string `json:"waits,omitempty"`
+	// Rotation is the number of the last key rotation that the host has acted on.
+	Rotation int `json:"rotation"`
+	// Keys is how many encryption keys the host has: 2 during a rotation, 0 if the host takes no part in encrypted
+	// networks, and otherwise 1.
+	Keys int `json:"keys"`
+	// Waits says what the host's key rotation is waiting for, while one is in progress.
+	Waits string `json:"waits,omitempty"`
 	// Store is true if the host runs an etcd member of the cluster.
 	Store bool `json:"store"`
 	// Self is true for the host that served the request.
@@ -28,21 +32,23 @@ type Host struct {
 	// Status is HostUp, HostDown or HostNoQuorum, as seen by the host that served the request. It is empty if unknown,
 	// for example without an overlay network.
 	Status string `json:"status,omitempty"`
-	// Format is the highest version of shared records that the host reads.
+	// Format is the newest format version of cluster store records that the host can read.
 	Format int `json:"format,omitempty"`
 	// NAT is true if the host is behind NAT, so that other hosts cannot connect to it. It then has no Address.
 	NAT bool `json:"nat,omitempty"`
 	// Path is PathDirect, PathRelayed or PathNone: how encrypted packets reach this host from the one that served the
-	// request. It is empty for that host itself. Endpoint is the remote address of a direct path, and Relay names the
-	// relaying host.
-	Path     string         `json:"path,omitempty"`
+	// request. It is empty for the serving host itself.
+	Path string `json:"path,omitempty"`
+	// Endpoint is this host's address and port on a direct path.
 	Endpoint netip.AddrPort `json:"endpoint,omitzero"`
-	Relay    string         `json:"relay,omitempty"`
+	// Relay names the host that relays the packets on a relayed path.
+	Relay string `json:"relay,omitempty"`
 	// MTU is the size of the largest packet that the host sends to other hosts, in bytes.
 	MTU int `json:"mtu,omitempty"`
 	// PathMTU is the measured path MTU to this host from the one that served the request; zero if unknown.
 	PathMTU int `json:"pathMTU,omitempty"`
-	// Floating has the floating addresses that it holds; nil if there are none. As a pointer, it keeps Host comparable.
+	// Floating lists the floating addresses currently assigned to the host; nil if there are none. It is a pointer so
+	// that Host values stay comparable with ==.
 	Floating *[]netip.Addr `json:"floating,omitempty"`
 }
 
@@ -57,8 +63,8 @@ const (
 const (
 	HostUp   = "up"
 	HostDown = "down"
-	// HostNoQuorum is the status of the serving host when it cannot reach the cluster store. The list then comes from
-	// its last known view.
+	// HostNoQuorum is the status of the host that served the request when it cannot reach the cluster store. The list
+	// of hosts is then the last one that it read from the store.
 	HostNoQuorum = "no quorum"
 )
 
@@ -67,8 +73,8 @@ const (
 type ClusterReach struct {
 	// Hosts are sorted by name.
 	Hosts []ReachHost `json:"hosts"`
-	// Pairs has one result per direction between two hosts. Hosts that have no containers in a common overlay network
-	// are included only in a small cluster with encrypted networks.
+	// Pairs has one result per direction between two hosts. A pair of hosts with no containers in a common overlay
+	// network is included only in a small cluster with encrypted networks.
 	Pairs []ReachPair `json:"pairs"`
 	// Problems say what is wrong, the worst first.
 	Problems []ReachProblem `json:"problems"`
@@ -79,17 +85,18 @@ type ReachHost struct {
 	Host
 	// Networks names the cluster networks in which this host has containers.
 	Networks []string `json:"networks"`
-	// Measured is true if the host answered in time. Containers is its total number of containers, or 0 if it did not
-	// answer.
-	Measured   bool `json:"measured"`
-	Containers int  `json:"containers"`
+	// Measured is true if the host answered in time.
+	Measured bool `json:"measured"`
+	// Containers is the host's total number of containers, or 0 if it did not answer.
+	Containers int `json:"containers"`
 }
 
 // ReachPair is the result of probing from one host to another.
 type ReachPair struct {
-	// From and To are ids of hosts.
+	// From is the ID of the host that sent the probes.
 	From string `json:"from"`
-	To   string `json:"to"`
+	// To is the ID of the host that was probed.
+	To string `json:"to"`
 	// Network names the network whose containers exchanged the pings. It is empty if the hosts have no network in
 	// common; only Arrives is meaningful then.
 	Network string `json:"network,omitempty"`
@@ -97,8 +104,9 @@ type ReachPair struct {
 	Port uint16 `json:"port"`
 	// Microseconds is the round-trip time of a small packet; 0 if there was no reply.
 	Microseconds int64 `json:"microseconds"`
-	// Size is the network's largest packet size in bytes. Whole is true if a packet of that size was answered.
-	Size  int  `json:"size"`
+	// Size is the network's largest packet size in bytes.
+	Size int `json:"size"`
+	// Whole is true if a probe of the full Size was answered.
 	Whole bool `json:"whole"`
 	// Arrives is true if packets reach the destination host, even if no reply comes back. Without a reply, this is
 	// known only for encrypted networks.
@@ -107,10 +115,12 @@ type ReachPair struct {
 
 // ReachProblem describes a problem with one host, or between two hosts.
 type ReachProblem struct {
-	// From is a host ID. To is the ID of the host that it cannot reach, or empty if the problem concerns From alone.
+	// From is the ID of the host that has the problem.
 	From string `json:"from"`
-	To   string `json:"to,omitempty"`
-	// Message says what is wrong, with the names of the hosts, and Fix what to do.
+	// To is the ID of the host that From cannot reach, or empty if the problem concerns From alone.
+	To string `json:"to,omitempty"`
+	// Message describes the problem, and names the hosts involved.
 	Message string `json:"message"`
-	Fix     string `json:"fix"`
+	// Fix says how to solve the problem.
+	Fix string `json:"fix"`
 }

@@ -7,7 +7,7 @@ import "strings"
 const (
 	// NoNetwork gives the container only a loopback interface.
 	NoNetwork = "none"
-	// HostNetwork is the host's own network.
+	// HostNetwork makes the container share the host's network namespace.
 	HostNetwork = "host"
 	// DefaultNetwork is the daemon's default network, used by containers that specify none.
 	DefaultNetwork = "default"

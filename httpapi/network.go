@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// LabelPlugin marks networks created for a container engine; its value is the plugin's name. The engine relies on these
-// networks, so pruning skips them.
+// LabelPlugin is the label of networks that the plugin has created for a container engine such as Docker; its value is
+// the plugin's name. The container engine relies on these networks, so pruning skips them.
 const LabelPlugin = "dnet.plugin"
 
 // Network describes a network. The first four fields are from the legacy API.
@@ -31,13 +31,13 @@ type Network struct {
 	DNS        []string          `json:"dns,omitempty"`
 	IPAMDriver string            `json:"ipam_driver"`
 	IPAMOpts   map[string]string `json:"ipam_opts,omitempty"`
-	// Subnets are the allocated ones, IPv4 first.
+	// Subnets are the subnets allocated to the network, IPv4 first.
 	Subnets []Subnet `json:"subnets"`
 	// HostLinks are the names of the network's links on the host, such as its bridge.
 	HostLinks []string `json:"host_links,omitempty"`
 	// Encryption is Encrypted or NotEncrypted for overlay networks, and otherwise empty.
 	Encryption string `json:"encryption,omitempty"`
-	// HostAccess says that the processes of all hosts reach the overlay network.
+	// HostAccess is true if processes running directly on any cluster host can reach this overlay network.
 	HostAccess bool `json:"host_access,omitempty"`
 }
 
@@ -53,18 +53,20 @@ type Subnet struct {
 	// Range, if valid, is the part of the pool that automatic addresses come from.
 	Range   netip.Prefix `json:"range,omitzero"`
 	Gateway netip.Addr   `json:"gateway,omitzero"`
-	// Used counts the addresses in use. Available counts the addresses left for automatic allocation, capped at the
-	// maximum uint64; it is omitted if the IPAM driver does not report it.
-	Used      int     `json:"used"`
+	// Used counts the addresses in use.
+	Used int `json:"used"`
+	// Available counts the addresses left for automatic allocation, capped at the maximum uint64. It is omitted if the
+	// IPAM driver does not report it.
 	Available *uint64 `json:"available,omitempty"`
-	// Holders lists the users of the allocated addresses, sorted by address. Network lists omit it.
+	// Holders lists each allocated address with what uses it, sorted by address. It is omitted in responses that list
+	// networks.
 	Holders []Holder `json:"holders,omitempty"`
 }
 
 // String returns the pool, for lists of subnets in templates.
 func (s Subnet) String() string { return s.Pool.String() }
 
-// Holder is the owner of an address.
+// Holder describes an allocated IP address and the gateway, auxiliary address or endpoint that uses it.
 type Holder struct {
 	Address netip.Addr `json:"address"`
 	// Kind is "gateway", "auxiliary" or "endpoint".
@@ -87,15 +89,16 @@ type NetworkCreate struct {
 	// NetworkType is the network driver. Empty means the default driver.
 	NetworkType string       `json:"network_type,omitempty"`
 	IPv4Conf    []IPAMConfig `json:"ipv4_configuration,omitempty"`
-	// DriverOpts are the driver's own. An overlay network is encrypted unless its option "encrypted" is "false".
+	// DriverOpts are driver-specific options. An overlay network is encrypted unless its option "encrypted" is "false".
 	DriverOpts map[string]string `json:"driver_opts,omitempty"`
 	// NetworkOpts are driver-independent options, such as com.docker.network.internal, with the values "true" or
 	// "false".
 	NetworkOpts map[string]string `json:"network_opts,omitempty"`
 
 	IPv6Conf []IPAMConfig `json:"ipv6_configuration,omitempty"`
-	// IPAMDriver and AddressSpace select the IPAM driver and its address space. Empty means the default.
-	IPAMDriver   string            `json:"ipam_driver,omitempty"`
+	// IPAMDriver selects the IPAM driver. Empty means the default.
+	IPAMDriver string `json:"ipam_driver,omitempty"`
+	// AddressSpace selects one of the IPAM driver's address spaces. Empty means the default.
 	AddressSpace string            `json:"address_space,omitempty"`
 	IPAMOpts     map[string]string `json:"ipam_opts,omitempty"`
 	Labels       map[string]string `json:"labels,omitempty"`
@@ -107,7 +110,7 @@ type NetworkCreate struct {
 	// Scope is "local", or "global" for a network on all hosts of the cluster. Empty means the driver's default.
 	Scope string   `json:"scope,omitempty"`
 	DNS   []string `json:"dns,omitempty"`
-	// HostAccess lets the processes of all hosts reach an overlay network.
+	// HostAccess lets processes running directly on any cluster host reach an overlay network.
 	HostAccess bool `json:"host_access,omitempty"`
 }
 
@@ -118,12 +121,12 @@ type NetworkUpdate struct {
 
 // IPAMConfig requests one address pool. The IPAM driver fills in empty fields. The JSON names are from the legacy API.
 type IPAMConfig struct {
-	// PreferredPool is the subnet in CIDR form, and SubPool the part of it that automatic
-	// addresses come from.
-	PreferredPool string            `json:"PreferredPool,omitempty"`
-	SubPool       string            `json:"SubPool,omitempty"`
-	Gateway       string            `json:"Gateway,omitempty"`
-	AuxAddresses  map[string]string `json:"AuxAddresses,omitempty"`
+	// PreferredPool is the subnet in CIDR form.
+	PreferredPool string `json:"PreferredPool,omitempty"`
+	// SubPool is the range within the subnet from which addresses are allocated automatically.
+	SubPool      string            `json:"SubPool,omitempty"`
+	Gateway      string            `json:"Gateway,omitempty"`
+	AuxAddresses map[string]string `json:"AuxAddresses,omitempty"`
 }
 
 // NetworkConnect is the body of POST /networks/{id}/connect, which atomically creates an endpoint and attaches it to

@@ -35,6 +35,7 @@ type Peer struct {
 	AllowedIPs []netip.Prefix `json:"allowed_ips"`
 	DNS        netip.Addr     `json:"dns"`
 	MTU        int            `json:"mtu"`
-	// LatestHandshake is left out if there was none since the host booted.
+	// LatestHandshake is the time of the peer's last WireGuard handshake. It is omitted if there has been none since
+	// the host booted.
 	LatestHandshake time.Time `json:"latest_handshake,omitzero"`
 }

@@ -18,7 +18,8 @@ type Policy struct {
 // PolicyRule is the rule of a policy. A container that no policy selects accepts all traffic. A selected container
 // accepts only the sources that one of its policies allows, and replies to its own connections.
 type PolicyRule struct {
-	// To has the labels that a container must have to be selected, all of them; without any the policy selects the whole network.
+	// To selects the containers that the policy protects: those that have all of these labels. If it is empty, the
+	// policy selects the whole network.
 	To map[string]string `json:"to,omitempty"`
 	// From lists the allowed sources: labels of containers in the network, such as "app=web" or "app=web,tier=front";
 	// addresses and subnets, such as "10.0.0.0/8"; "network:NAME" for the subnets of a network; or "all" for any
@@ -28,7 +29,7 @@ type PolicyRule struct {
 	// protocols.
 	Ports  []string          `json:"ports,omitempty"`
 	Labels map[string]string `json:"labels,omitempty"`
-	// Egress makes it an egress policy, which has no To, From or Ports.
+	// Egress, if set, makes this an egress policy. To, From and Ports must then be empty.
 	Egress *EgressRule `json:"egress,omitempty"`
 }
 
@@ -36,7 +37,7 @@ type PolicyRule struct {
 type PolicyCreate struct {
 	// Name is unique in the network: up to 63 letters, digits, '-' and '_'.
 	Name string `json:"name"`
-	// Network is the name or the id of a network; empty is the daemon's default one.
+	// Network is the name or ID of a network. Empty means the daemon's default network.
 	Network string `json:"network,omitempty"`
 	PolicyRule
 }

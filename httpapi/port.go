@@ -13,19 +13,20 @@ import (
 type PortMapping struct {
 	// Protocol is "tcp", "udp" or "sctp"; empty is "tcp".
 	Protocol string `json:"protocol"`
-	// ContainerPort is the container's port. ContainerPortEnd, if not zero, is the last port of a range, which maps to
-	// an equally long range of host ports.
-	ContainerPort    uint16 `json:"container_port"`
+	// ContainerPort is the container's port, or the first port of a range.
+	ContainerPort uint16 `json:"container_port"`
+	// ContainerPortEnd, if not zero, is the last port of a range, which maps to an equally long range of host ports.
 	ContainerPortEnd uint16 `json:"container_port_end,omitempty"`
 	// HostIP is the host address to bind. Zero means the default binding address.
 	HostIP netip.Addr `json:"host_ip,omitzero"`
-	// HostPort is the port on the host; zero means any free port. For a single container port, a non-zero HostPortEnd
-	// picks one free port between the two.
-	HostPort    uint16 `json:"host_port,omitempty"`
+	// HostPort is the port on the host; zero means any free port.
+	HostPort uint16 `json:"host_port,omitempty"`
+	// HostPortEnd, if not zero, is the last port of a host range that starts at HostPort. For a single container port,
+	// one free port in that range is chosen.
 	HostPortEnd uint16 `json:"host_port_end,omitempty"`
-	// Held says that the caller binds the host port itself, as podman and nerdctl do, so the daemon
-	// neither holds nor proxies it. With HostIP zero that is the IPv4 port, and also the IPv6 port
-	// if the caller has already bound a dual-stack socket. It needs a HostPort.
+	// Held is true if the caller binds the host port itself, as podman and nerdctl do, so that the daemon neither binds
+	// nor proxies it. If HostIP is zero, this applies to the IPv4 port, and also to the IPv6 port if the caller has
+	// already bound a dual-stack socket. HostPort must be set.
 	Held bool `json:"held,omitempty"`
 }
 

@@ -9,16 +9,17 @@ type Sandbox struct {
 	Key         string `json:"key"`
 	ContainerID string `json:"container_id"`
 
-	// RuntimeName is what Docker, podman or containerd calls the container.
+	// RuntimeName is the container's name in Docker, podman or containerd.
 	RuntimeName string    `json:"runtime_name,omitempty"`
 	Created     time.Time `json:"created"`
 	// NamespaceIdentity distinguishes an externally created namespace from later ones at the same Key. It is an opaque
 	// string, only for comparison.
 	NamespaceIdentity string `json:"namespace_identity,omitempty"`
-	// Host is true if the sandbox uses the host's namespace, and External if another program creates the namespace.
-	// Ready is true once the namespace exists.
-	Host           bool           `json:"host,omitempty"`
-	External       bool           `json:"external,omitempty"`
+	// Host is true if the sandbox uses the host's network namespace.
+	Host bool `json:"host,omitempty"`
+	// External is true if another program creates the sandbox's network namespace.
+	External bool `json:"external,omitempty"`
+	// Ready is true once the network namespace exists.
 	Ready          bool           `json:"ready"`
 	Hostname       string         `json:"host_name,omitempty"`
 	Domainname     string         `json:"domain_name,omitempty"`
@@ -31,9 +32,10 @@ type Sandbox struct {
 	ExposedPorts   []string       `json:"exposed_ports,omitempty"`
 	Ports          []PortMapping  `json:"ports,omitempty"`
 	Labels         map[string]any `json:"labels,omitempty"`
-	// Lifetime is as in SandboxCreate. OwnerPID is the process whose exit deletes the sandbox.
+	// Lifetime is "process" if the sandbox is deleted when a process exits, and otherwise empty.
 	Lifetime string `json:"lifetime,omitempty"`
-	OwnerPID int    `json:"owner_pid,omitempty"`
+	// OwnerPID is the process whose exit deletes the sandbox.
+	OwnerPID int `json:"owner_pid,omitempty"`
 	// Endpoints lists the sandbox's endpoints, starting with the one that provides the default route.
 	Endpoints []Endpoint `json:"endpoints,omitempty"`
 }
@@ -94,8 +96,8 @@ type PortBinding struct {
 	HostPortEnd uint16
 }
 
-// SandboxKey is the body of POST /sandboxes/{id}/key, which binds an external sandbox to its network namespace. The
-// response is the sandbox's own namespace path.
+// SandboxKey is the body of POST /sandboxes/{id}/key, which binds a sandbox to a network namespace that another program
+// has created. The response is the path at which the daemon keeps that namespace.
 type SandboxKey struct {
 	// Key is the path of a network namespace, such as /proc/PID/ns/net.
 	Key string `json:"key"`
@@ -133,7 +135,7 @@ type Resolution struct {
 	Source string `json:"source"`
 	// Answers are addresses, or names for a reverse lookup.
 	Answers []string `json:"answers"`
-	// Networks are the networks of the sandbox that know the name.
+	// Networks lists those of the sandbox's networks in which the name is defined.
 	Networks []string `json:"networks,omitempty"`
 	// Servers are the upstream DNS servers, in the order they are tried.
 	Servers []string `json:"servers,omitempty"`

@@ -17,11 +17,11 @@ type BalancedService struct {
 	Aliases     []string     `json:"aliases,omitempty"`
 	Addresses   []netip.Addr `json:"addresses,omitempty"`
 	HealthCheck string       `json:"health_check,omitempty"`
-	// IngressPorts are the ports published by the service or its backends: on all hosts, or only on IngressHosts if
-	// that is not empty.
+	// IngressPorts are the ports published by the service or its backends.
 	IngressPorts []PortMapping `json:"ingress_ports,omitempty"`
-	IngressHosts []string      `json:"ingress_hosts,omitempty"`
-	// Floating has the floating addresses among those of the published ports.
+	// IngressHosts names the hosts that publish IngressPorts; empty means all hosts.
+	IngressHosts []string `json:"ingress_hosts,omitempty"`
+	// Floating lists the addresses of IngressPorts that are floating, that is, that fail over between hosts.
 	Floating []FloatingAddress `json:"floating,omitempty"`
 	ServiceStatus
 }
@@ -30,24 +30,29 @@ type BalancedService struct {
 type ServiceStatus struct {
 	// SessionAffinity is "ClientIP" if all connections from one client go to the same backend; otherwise empty.
 	SessionAffinity string `json:"session_affinity,omitempty"`
-	// EndpointMode is "vip", or "dnsrr" for a service without an address: see BalancedServiceCreate.
+	// EndpointMode is "vip" for a service with a virtual IP, or "dnsrr" for one whose name resolves directly to its
+	// backends.
 	EndpointMode string `json:"endpoint_mode"`
 	// Ports have the form name=number/protocol, such as "http=80/tcp".
 	Ports []string `json:"ports,omitempty"`
-	// Ready counts the backends that receive new connections, and Draining those that only finish their open ones.
-	Ready    int `json:"ready"`
+	// Ready counts the backends that receive new connections.
+	Ready int `json:"ready"`
+	// Draining counts the backends that receive no new connections, but may finish their open ones.
 	Draining int `json:"draining"`
 	// Connections counts the open connections to backends on this host.
 	Connections int             `json:"connections"`
 	Members     []ServiceMember `json:"members"`
 }
 
-// FloatingAddress is an address of published ports that one live host holds.
+// FloatingAddress is a virtual IP for published ports. It is assigned to one live host at a time, and moves to another
+// when that host fails.
 type FloatingAddress struct {
 	Address netip.Addr `json:"address"`
-	// Host and HostID are the name and the ID of the holder. If they are empty, Problem says why.
-	Host    string `json:"host,omitempty"`
-	HostID  string `json:"host_id,omitempty"`
+	// Host is the name of the host that currently has the address; empty if no host has it.
+	Host string `json:"host,omitempty"`
+	// HostID is the ID of that host.
+	HostID string `json:"host_id,omitempty"`
+	// Problem says why no host has the address.
 	Problem string `json:"problem,omitempty"`
 }
 
@@ -63,9 +68,9 @@ type ServiceMember struct {
 
 // Membership is the load-balancing state of a backend.
 type Membership struct {
-	// State is "ready", or else "disabled", "draining", "drained" or "failing", in which case the backend gets no new
-	// connections and Reason may explain why.
-	State  string `json:"state"`
+	// State is "ready", "disabled", "draining", "drained" or "failing". Only a ready backend gets new connections.
+	State string `json:"state"`
+	// Reason may explain why the backend is not ready.
 	Reason string `json:"reason,omitempty"`
 	// Connections counts the open connections to the backend. It is known only for backends on this host.
 	Connections int `json:"connections"`
@@ -112,10 +117,13 @@ type BalancedServiceCreate struct {
 	EndpointMode string `json:"endpoint_mode,omitempty"`
 	// Ports are named ports for SRV lookups, in the form name=number or name=number/protocol.
 	Ports []string `json:"ports,omitempty"`
-	// IngressPorts are as in EndpointCreate. IngressHosts names the hosts that publish them; empty means all hosts.
+	// IngressPorts are published on the cluster's hosts, and forward to the service's backends on any host. A zero
+	// HostPort means the same as ContainerPort.
 	IngressPorts []PortMapping `json:"ingress_ports,omitempty"`
-	IngressHosts []string      `json:"ingress_hosts,omitempty"`
-	// Floating makes the addresses of IngressPorts floating addresses: one live host on an address's segment holds it.
+	// IngressHosts names the hosts that publish IngressPorts; empty means all hosts.
+	IngressHosts []string `json:"ingress_hosts,omitempty"`
+	// Floating turns the host addresses in IngressPorts into floating addresses. Each is then assigned to one live host
+	// on its LAN segment, and moves to another when that host fails.
 	Floating bool `json:"floating,omitempty"`
 }
 

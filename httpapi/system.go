@@ -20,9 +20,10 @@ type Info struct {
 	Networks  int       `json:"networks"`
 	Endpoints int       `json:"endpoints"`
 	Sandboxes int       `json:"sandboxes"`
-	// Kernel is the release of the running kernel, and Go is the Go version that the daemon was built with.
+	// Kernel is the release of the running kernel.
 	Kernel string `json:"kernel"`
-	Go     string `json:"go"`
+	// Go is the Go version that the daemon was built with.
+	Go string `json:"go"`
 }
 
 // Version is the response of GET /version.
@@ -33,7 +34,7 @@ type Version struct {
 // Health is the response of GET /health: 200 if Healthy is true, 503 otherwise.
 type Health struct {
 	Healthy bool `json:"healthy"`
-	// Problems says what is wrong, a sentence each.
+	// Problems describes each problem in one sentence.
 	Problems []string `json:"problems,omitempty"`
 }
 
@@ -46,8 +47,8 @@ type Event struct {
 	// Type is "network", "endpoint", "sandbox" or "controller".
 	Type string `json:"type"`
 	// Action is "create", "delete", "join", "leave", "rename", "refresh", "ready", "repair", "rotate" (a new key for
-	// encrypted networks), "lease" (a DHCP lease was not renewed unchanged), or "missed" (the client was too slow, and
-	// lost events).
+	// encrypted networks), "lease" (a DHCP lease could not be renewed as it was), or "missed" (the client was too slow,
+	// and lost events).
 	Action string `json:"action"`
 	// ID and Name identify the network, endpoint or sandbox.
 	ID   string `json:"id,omitempty"`
@@ -81,7 +82,7 @@ type RepairProgress struct {
 	Error   *Error        `json:"error,omitempty"`
 }
 
-// Difference is a difference between the kernel's state and the records.
+// Difference is a mismatch between the kernel state and the daemon's stored records.
 type Difference struct {
 	// Subject names the affected object, such as `network "web"`, or a kernel object without a record.
 	Subject string `json:"subject"`
@@ -95,11 +96,12 @@ type Finding struct {
 	Check string `json:"check"`
 	// Level is "ok", "info", "warning" or "error".
 	Level string `json:"level"`
-	// Message says what was found, and Fix what to do about it; it is empty if there is
-	// nothing to do.
+	// Message describes the result of the check.
 	Message string `json:"message"`
-	Fix     string `json:"fix,omitempty"`
-	// RunIn is set if Fix is a shell command that "dnet doctor --fix" runs. It identifies the host's boot and network namespace.
+	// Fix says how to solve the problem; empty if there is nothing to do.
+	Fix string `json:"fix,omitempty"`
+	// RunIn identifies the boot and the network namespace of the daemon's host, where Fix must be run. It is set only
+	// if Fix is a shell command that "dnet doctor --fix" can run.
 	RunIn string `json:"run_in,omitempty"`
 }
 
@@ -114,9 +116,11 @@ const (
 // Explanation is the response of GET /why?from=A&to=B&port=N&protocol=tcp. It traces a packet's path and the rules that
 // decide its fate. With host=NAME, that host of the cluster answers.
 type Explanation struct {
-	// From and To repeat the request. Address is the destination address that To resolves to.
-	From     string `json:"from"`
-	To       string `json:"to"`
+	// From is the sender, as given in the request.
+	From string `json:"from"`
+	// To is the destination, as given in the request.
+	To string `json:"to"`
+	// Address is the IP address that To resolves to.
 	Address  string `json:"address"`
 	Port     int    `json:"port,omitempty"`
 	Protocol string `json:"protocol"`
@@ -126,8 +130,8 @@ type Explanation struct {
 	Outcome string `json:"outcome"`
 	// Next, if set, suggests a command to run next, and why.
 	Next string `json:"next,omitempty"`
-	// Source is the source address that the receiver sees. It is empty if that is the sender's own address and it is
-	// unknown.
+	// Source is the source address that the receiver sees. It is empty if the packet keeps the sender's own address and
+	// the daemon does not know that address.
 	Source string `json:"source,omitempty"`
 	// Steps is the packet's path, in order. The last step with a verdict explains the outcome.
 	Steps []Step `json:"steps"`
@@ -141,9 +145,9 @@ const (
 	OutcomeUnheard = "unheard"
 	// OutcomeDropped means that the packet does not reach its destination.
 	OutcomeDropped = "dropped"
-	// OutcomeUnknown means that only upstream DNS servers, which are not queried, could resolve the name. It is also
-	// the outcome when the packet passes something that is not modelled, such as another program's NAT or proxy, or a
-	// rule that cannot be evaluated. A step that begins with "cannot tell" names it.
+	// OutcomeUnknown means that the daemon cannot predict the result. Either only upstream DNS servers, which are not
+	// queried, could resolve the name, or the packet passes something that is not modelled, such as another program's
+	// NAT or proxy, or a rule that cannot be evaluated. A step that begins with "cannot tell" names the cause.
 	OutcomeUnknown = "unknown"
 )
 
