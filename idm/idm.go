@@ -38,7 +38,7 @@ func New(ds datastore.DataStore, id string, start, end uint64) (*Idm, error) {
 // returns bitseq.ErrNoBitAvailable if none is free.
 func (i *Idm) GetID(serial bool) (uint64, error) { return i.GetIDInRange(i.start, i.end, serial) }
 
-// GetIDInRange is GetID for the ids from start to end.
+// GetIDInRange allocates a free ID from start to end inclusive, choosing it as GetID does.
 func (i *Idm) GetIDInRange(start, end uint64, serial bool) (uint64, error) {
 	if i.numbers == nil {
 		return 0, uninitialised()
