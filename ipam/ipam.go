@@ -37,7 +37,7 @@ func NewAllocator(local, global datastore.DataStore) (*Allocator, error) {
 // DumpDatabase lists the pools and their allocated addresses, for debugging.
 func (a *Allocator) DumpDatabase() string { return a.driver.DumpDatabase() }
 
-// registry receives the driver from builtin.Init.
+// registry implements ipamapi.Callback, to capture the driver that builtin.Init registers.
 type registry struct{ allocator *Allocator }
 
 func (registry) GetPluginGetter() config.PluginGetter { return nil }
