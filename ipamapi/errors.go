@@ -34,7 +34,7 @@ var (
 	ErrIPAlreadyAllocated = types.ForbiddenErrorf("%w", exists("address: in use"))
 	// ErrIPOutOfRange reports an address outside the pool. It is a types.BadRequestError.
 	ErrIPOutOfRange = types.BadRequestErrorf("address: not within the pool")
-	// ErrPoolOverlap is a types.ForbiddenError: the pool overlaps another network's.
+	// ErrPoolOverlap reports a pool that overlaps another network's. It is a types.ForbiddenError.
 	ErrPoolOverlap = types.ForbiddenErrorf("%w", exists("address pool: overlaps with another"))
 	// ErrBadPool reports an address range given without a pool. It is a types.BadRequestError.
 	ErrBadPool = types.BadRequestErrorf("address pool: an address range needs a pool to be in")

@@ -24,32 +24,33 @@ const (
 	RequestAddressType = "RequestAddressType"
 	// Prefix is the prefix of IPAM option labels.
 	Prefix = "com.docker.network"
-	// AllocSerialPrefix is the option that asks for an address which was not used lately, if its value is "true".
+	// AllocSerialPrefix is the option that, if set to "true", allocates addresses in sequence instead of reusing
+	// recently released ones.
 	AllocSerialPrefix = Prefix + ".ipam.serial"
 )
 
 // Capability describes an IPAM driver's requirements.
 type Capability struct {
-	// RequiresMACAddress asks for the MAC address, under netlabel.MacAddress, with
-	// each request for an address.
+	// RequiresMACAddress is true if each address request must include the endpoint's MAC address, in the option
+	// netlabel.MacAddress.
 	RequiresMACAddress bool
-	// RequiresRequestReplay asks for all requests to be replayed after a restart.
+	// RequiresRequestReplay is true if the driver needs all pool and address requests to be repeated after a restart.
 	RequiresRequestReplay bool
 }
 
 // Callback is the interface through which IPAM drivers register themselves.
 type Callback interface {
-	// GetPluginGetter returns nil if there are no plugins.
+	// GetPluginGetter returns the source of plugins, or nil if there is none.
 	GetPluginGetter() config.PluginGetter
 	RegisterIpamDriver(name string, driver Ipam) error
 	RegisterIpamDriverWithCapabilities(name string, driver Ipam, capability *Capability) error
 }
 
-// Ipam hands out pools and addresses.
+// Ipam is the interface of an IPAM driver, which allocates address pools and addresses.
 type Ipam interface {
 	discoverapi.Discover
 
-	// GetDefaultAddressSpaces returns the spaces of local and of global networks.
+	// GetDefaultAddressSpaces returns the names of the default address spaces for local and for global networks.
 	GetDefaultAddressSpaces() (string, string, error)
 	// RequestPool allocates a pool and returns its ID, its subnet and driver-specific data. If pool and subPool are
 	// empty, the driver chooses a subnet of the family that v6 selects.
@@ -58,7 +59,7 @@ type Ipam interface {
 	// RequestAddress allocates an address and returns it with the pool's mask and driver-specific data. Arguments: pool
 	// ID, the wanted address or nil, options.
 	RequestAddress(string, net.IP, map[string]string) (*net.IPNet, map[string]string, error)
-	// ReleaseAddress gives an address back. Arguments: pool id, address.
+	// ReleaseAddress frees an address. Its arguments are the pool ID and the address.
 	ReleaseAddress(string, net.IP) error
 	// IsBuiltIn is false for plugins.
 	IsBuiltIn() bool
