@@ -30,15 +30,16 @@ func SetDefaultIPAddressPool(addressPool []*ipamutils.NetworkToSplit) {
 	defaults.pools = slices.Clone(addressPool)
 }
 
-// GetDefaultIPAddressPool returns what SetDefaultIPAddressPool was given.
+// GetDefaultIPAddressPool returns the ranges last passed to SetDefaultIPAddressPool.
 func GetDefaultIPAddressPool() []*ipamutils.NetworkToSplit {
 	defaults.Lock()
 	defer defaults.Unlock()
 	return slices.Clone(defaults.pools)
 }
 
-// Init registers the driver as ipamapi.DefaultIPAM, with the subnets that package ipamutils has now. l and g are the
-// datastore.DataStore of the local and the global address space, or nil to keep it in memory.
+// Init registers the driver as ipamapi.DefaultIPAM, with the default subnets currently configured in package ipamutils.
+// l and g are the datastore.DataStore values for the local and the global address space. If one is nil, that space is
+// kept in memory.
 func Init(ic ipamapi.Callback, l, g interface{}) error {
 	local, isLocal := l.(datastore.DataStore)
 	global, isGlobal := g.(datastore.DataStore)

@@ -34,20 +34,21 @@ func (a allocated) sorted() []netip.Addr {
 	return slices.SortedFunc(maps.Keys(a.Addresses), netip.Addr.Compare)
 }
 
-// space is one address space. With a store, each change is a compare-and-swap of its ledger.
+// space is one IPAM address space. If it has a store, each change is saved by a compare-and-swap of the record that
+// lists its allocations.
 type space struct {
 	name   string
 	config builtin.Config
 	store  datastore.DataStore // may be nil
 
 	mu sync.Mutex
-	// manager is nil if it has to be rebuilt from the store.
+	// manager is the in-memory allocator. It is nil if it must be rebuilt from the store.
 	manager  *builtin.IPAM
 	ledger   ledger
 	revision uint64
 }
 
-// refresh rebuilds the in-memory allocator if the stored ledger has changed.
+// refresh rebuilds the in-memory allocator if the allocations in the store have changed.
 func (s *space) refresh() error {
 	stored := &record{space: s}
 	if s.store != nil {
@@ -97,7 +98,8 @@ func (s *space) replay(manager *builtin.IPAM, value []byte) (l ledger, err error
 	return l, nil
 }
 
-// update applies a change to the manager and the ledger, and repeats it if another process wrote first.
+// update runs the change function on the in-memory allocator and saves the allocations. It retries if another writer
+// has changed the store first.
 func (s *space) update(change func() error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -135,7 +137,7 @@ func (s *space) dump() (text string) {
 	return text
 }
 
-// record is an encoded ledger. It implements datastore.KVObject.
+// record is the stored form of an address space's allocations. It implements datastore.KVObject.
 type record struct {
 	space    *space
 	value    []byte
