@@ -48,7 +48,7 @@ func prefix(text string) (netip.Prefix, error) {
 	return out.Masked(), err
 }
 
-// ipNet returns nil for the zero prefix.
+// ipNet converts a prefix to a net.IPNet. It returns nil for the zero prefix.
 func ipNet(p netip.Prefix) *net.IPNet {
 	if !p.IsValid() {
 		return nil
@@ -141,5 +141,5 @@ func (IPAM) IsBuiltIn() bool { return true }
 // DiscoverNew implements discoverapi.Discover. It ignores the event.
 func (IPAM) DiscoverNew(discoverapi.DiscoveryType, interface{}) error { return nil }
 
-// DiscoverDelete implements discoverapi.Discover.
+// DiscoverDelete implements discoverapi.Discover. It ignores the event.
 func (IPAM) DiscoverDelete(discoverapi.DiscoveryType, interface{}) error { return nil }
