@@ -54,7 +54,7 @@ func Init(ic ipamapi.Callback, l, g interface{}) error {
 	return nil
 }
 
-// caller has the methods of config.PluginClient.
+// caller is the interface for calling a plugin. It matches config.PluginClient.
 type caller interface {
 	Call(method string, args, ret interface{}) error
 }
@@ -146,8 +146,9 @@ func (m *manager) ReleaseAddress(poolID string, ip net.IP) error {
 // IsBuiltIn implements ipamapi.Ipam.
 func (*manager) IsBuiltIn() bool { return false }
 
-// DiscoverNew implements discoverapi.Discover: the protocol has no such message.
+// DiscoverNew implements discoverapi.Discover. It does nothing, because the IPAM plugin protocol has no such message.
 func (*manager) DiscoverNew(discoverapi.DiscoveryType, interface{}) error { return nil }
 
-// DiscoverDelete implements discoverapi.Discover.
+// DiscoverDelete implements discoverapi.Discover. It does nothing, because the IPAM plugin protocol has no such
+// message.
 func (*manager) DiscoverDelete(discoverapi.DiscoveryType, interface{}) error { return nil }
