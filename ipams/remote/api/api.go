@@ -23,9 +23,11 @@ func (r *Response) GetError() string { return r.Error }
 // fields are taken to be false.
 type GetCapabilityResponse struct {
 	Response
-	// RequiresMACAddress asks for the MAC address, under netlabel.MacAddress, with each request for an address.
+	// RequiresMACAddress is true if each address request must include the endpoint's MAC address, in the option
+	// netlabel.MacAddress.
 	RequiresMACAddress bool
-	// RequiresRequestReplay asks for all requests again after a restart of the engine.
+	// RequiresRequestReplay is true if the plugin needs all pool and address requests to be repeated after the
+	// container engine restarts.
 	RequiresRequestReplay bool
 }
 
