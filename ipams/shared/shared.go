@@ -15,23 +15,23 @@ import (
 type Options struct {
 	// Node identifies this host as the owner of its allocations. It is required.
 	Node string
-	// Log may be nil.
+	// Log is the allocator's logger. It may be nil.
 	Log *slog.Logger
 }
 
 type allocator interface {
 	cnm.IPAM
-	// ReleaseNode releases all that a node holds.
+	// ReleaseNode releases all subnets and addresses that are allocated to a node.
 	ReleaseNode(ctx context.Context, node string) error
-	// Sweep releases the claims that this node made before it started and has not requested again since.
+	// Sweep releases the allocations that this node made in an earlier run and has not requested again since.
 	Sweep(ctx context.Context) error
 }
 
-// IPAM has the methods of cnm.IPAM, and ReleaseNode and Sweep.
+// IPAM is an allocator shared by several hosts. It has the methods of cnm.IPAM, plus ReleaseNode and Sweep.
 type IPAM struct{ allocator }
 
-// New returns an IPAM. The function replica creates an empty in-memory IPAM, such as builtin.New does, which chooses
-// the subnets and addresses.
+// New returns an IPAM that keeps its allocations in store. The replica function must create an empty in-memory IPAM, as
+// builtin.New does; that one is used to choose the subnets and addresses.
 func New(store cnm.Store, replica func() (cnm.IPAM, error), options Options) (*IPAM, error) {
 	m, err := shared.New(store, replica, shared.Options{Node: options.Node, Log: options.Log})
 	if err != nil {
