@@ -54,8 +54,8 @@ func GetLocalScopeDefaultNetworks() []*net.IPNet {
 	return slices.Clone(PredefinedLocalScopeDefaultNetworks)
 }
 
-// GetGlobalScopeDefaultNetworks is GetLocalScopeDefaultNetworks for networks that several hosts share: 10.0.0.0/24
-// to 10.255.255.0/24, unless others were configured.
+// GetGlobalScopeDefaultNetworks returns the default subnets for networks that several hosts share: 10.0.0.0/24 to
+// 10.255.255.0/24, unless others were configured. The caller may modify the slice, but not the subnets in it.
 func GetGlobalScopeDefaultNetworks() []*net.IPNet {
 	mu.RLock()
 	defer mu.RUnlock()
@@ -71,7 +71,8 @@ func ConfigLocalScopeDefaultNetworks(defaultAddressPool []*NetworkToSplit) error
 	return configure(&PredefinedLocalScopeDefaultNetworks, predefinedLocal, defaultAddressPool)
 }
 
-// ConfigGlobalScopeDefaultNetworks is ConfigLocalScopeDefaultNetworks for networks that several hosts share.
+// ConfigGlobalScopeDefaultNetworks replaces the default subnets for networks that several hosts share; an empty list
+// restores the built-in ones. An invalid range returns a types.BadRequestError and changes nothing.
 func ConfigGlobalScopeDefaultNetworks(defaultAddressPool []*NetworkToSplit) error {
 	return configure(&chosenGlobal, nil, defaultAddressPool)
 }
@@ -117,8 +118,8 @@ func split(supplies []*NetworkToSplit) ([]*net.IPNet, error) {
 	return out, nil
 }
 
-// cut divides base into subnets of prefix length size. They share backing arrays, because there are 65,536 global
-// subnets.
+// cut divides base into subnets of prefix length size. The subnets share backing arrays to save allocations, because
+// the global default has 65,536 of them.
 func cut(base netip.Prefix, size int) []*net.IPNet {
 	count, width := 1<<(size-base.Bits()), base.Addr().BitLen()/8
 	out, subnets, addresses := make([]*net.IPNet, count), make([]net.IPNet, count), make([]byte, 0, count*width)
