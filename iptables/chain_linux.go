@@ -11,7 +11,7 @@ import (
 type ChainInfo struct {
 	Name  string
 	Table Table
-	// HairpinMode says that containers reach each other's published ports by the host's addresses.
+	// HairpinMode is true if containers can reach each other's published ports through the host's addresses.
 	HairpinMode bool
 	IPTable     IPTable
 }
@@ -84,7 +84,8 @@ func (iptable IPTable) RemoveExistingChain(name string, table Table) error {
 	return c.Remove()
 }
 
-// Remove is IPTable.RemoveExistingChain for the chain, which must exist.
+// Remove deletes the chain and its rules. In table Nat it also deletes the PREROUTING and OUTPUT rules that jump to it.
+// The chain must exist.
 func (c *ChainInfo) Remove() error {
 	if c.Table == Nat {
 		for _, from := range []string{"PREROUTING", "OUTPUT"} {
@@ -146,17 +147,17 @@ func (c *ChainInfo) Link(action Action, ip1, ip2 net.IP, port int, proto string,
 	return nil
 }
 
-// NewChain is IPTable.NewChain for IPv4.
+// NewChain returns the named IPv4 chain, creating it if it does not exist. See IPTable.NewChain.
 func NewChain(name string, table Table, hairpinMode bool) (*ChainInfo, error) {
 	return IPTable{}.NewChain(name, table, hairpinMode)
 }
 
-// ProgramChain is IPTable.ProgramChain for IPv4.
+// ProgramChain adds or removes the IPv4 rules that send a bridge's traffic through a chain. See IPTable.ProgramChain.
 func ProgramChain(c *ChainInfo, bridgeName string, hairpinMode, enable bool) error {
 	return IPTable{}.ProgramChain(c, bridgeName, hairpinMode, enable)
 }
 
-// RemoveExistingChain is IPTable.RemoveExistingChain for IPv4.
+// RemoveExistingChain deletes an IPv4 chain and its rules. See IPTable.RemoveExistingChain.
 func RemoveExistingChain(name string, table Table) error {
 	return IPTable{}.RemoveExistingChain(name, table)
 }

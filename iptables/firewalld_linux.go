@@ -29,8 +29,8 @@ var daemon struct {
 	callbacks []func()
 }
 
-// FirewalldInit connects to firewalld and watches it for OnReloaded. It is not an error if firewalld is not running,
-// but it is if firewalld does not answer or refuses the connection.
+// FirewalldInit connects to firewalld, and watches for reloads in order to run the OnReloaded callbacks. It returns an
+// error if firewalld does not answer or refuses the connection, but not if firewalld is not running.
 func FirewalldInit() error {
 	daemon.Lock()
 	defer daemon.Unlock()
@@ -63,7 +63,7 @@ func OnReloaded(callback func()) {
 	daemon.callbacks = append(daemon.callbacks, callback)
 }
 
-// zone calls do with the firewalld client. It does nothing before FirewalldInit.
+// zone calls the given function with the firewalld client. It does nothing before FirewalldInit.
 func zone(do func(*firewalld.Client) error) error {
 	daemon.Lock()
 	client := daemon.client

@@ -16,7 +16,8 @@ func (c *ChainInfo) Prerouting(action Action, args ...string) error {
 	return c.programJump("PREROUTING", action, args)
 }
 
-// Output is Prerouting for OUTPUT of table Nat, which sees the host's own packets.
+// Output adds or deletes a rule in OUTPUT of table Nat, which sees locally generated packets. It treats args as
+// Prerouting does.
 func (c *ChainInfo) Output(action Action, args ...string) error {
 	return c.programJump("OUTPUT", action, args)
 }

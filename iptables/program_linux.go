@@ -162,7 +162,7 @@ func (iptable IPTable) AddReturnRule(chain string) error {
 	return iptable.ProgramRule(Filter, chain, Append, []string{"-j", "RETURN"})
 }
 
-// EnsureJumpRule makes a jump to another chain the first rule of a chain of table Filter.
+// EnsureJumpRule makes a jump to toChain the first rule of fromChain, in the Filter table.
 func (iptable IPTable) EnsureJumpRule(fromChain, toChain string) error {
 	jump := []string{"-j", toChain}
 	if err := iptable.ProgramRule(Filter, fromChain, Delete, jump); err != nil {
@@ -173,34 +173,35 @@ func (iptable IPTable) EnsureJumpRule(fromChain, toChain string) error {
 
 // The remaining functions are the legacy IPv4 shorthands.
 
-// Raw is IPTable.Raw for IPv4.
+// Raw runs iptables (IPv4) with args and returns its combined output. See IPTable.Raw.
 func Raw(args ...string) ([]byte, error) { return IPTable{}.Raw(args...) }
 
-// RawCombinedOutput is IPTable.RawCombinedOutput for IPv4.
+// RawCombinedOutput runs iptables (IPv4) with args, and treats any output as an error.
 func RawCombinedOutput(args ...string) error { return IPTable{}.RawCombinedOutput(args...) }
 
-// RawCombinedOutputNative is IPTable.RawCombinedOutputNative for IPv4.
+// RawCombinedOutputNative runs iptables (IPv4) with args, and treats any output as an error, just as RawCombinedOutput
+// does.
 func RawCombinedOutputNative(args ...string) error { return IPTable{}.RawCombinedOutputNative(args...) }
 
-// Exists is IPTable.Exists for IPv4.
+// Exists reports whether an IPv4 chain has a rule. An empty table means Filter.
 func Exists(table Table, chain string, rule ...string) bool {
 	return IPTable{}.Exists(table, chain, rule...)
 }
 
-// ExistsNative is IPTable.ExistsNative for IPv4.
+// ExistsNative reports whether an IPv4 chain has a rule, just as Exists does.
 func ExistsNative(table Table, chain string, rule ...string) bool {
 	return IPTable{}.ExistsNative(table, chain, rule...)
 }
 
-// ExistChain is IPTable.ExistChain for IPv4.
+// ExistChain reports whether an IPv4 table has a chain.
 func ExistChain(chain string, table Table) bool { return IPTable{}.ExistChain(chain, table) }
 
-// ProgramRule is IPTable.ProgramRule for IPv4.
+// ProgramRule adds an IPv4 rule if it is missing, or deletes it if it exists, depending on action.
 func ProgramRule(table Table, chain string, action Action, args []string) error {
 	return IPTable{}.ProgramRule(table, chain, action, args)
 }
 
-// SetDefaultPolicy is IPTable.SetDefaultPolicy for IPv4.
+// SetDefaultPolicy sets the policy of a built-in IPv4 chain, such as FORWARD.
 func SetDefaultPolicy(table Table, chain string, policy Policy) error {
 	return IPTable{}.SetDefaultPolicy(table, chain, policy)
 }
