@@ -12,7 +12,7 @@ type (
 	Destination = ipvs.Destination
 	// SvcStats holds the traffic counters of a Service or Destination.
 	SvcStats = ipvs.SvcStats
-	// DstStats is SvcStats for a Destination.
+	// DstStats holds the traffic counters of a Destination.
 	DstStats = ipvs.DstStats
 	// Config holds the connection timeouts that Handle.GetConfig reads and Handle.SetConfig changes.
 	Config = ipvs.Config
@@ -58,12 +58,12 @@ const (
 	DestinationHashing = ipvs.DestinationHashing
 	// SourceHashing picks the server by a hash of the client's address.
 	SourceHashing = ipvs.SourceHashing
-	// WeightedRoundRobin is RoundRobin in proportion to Destination.Weight.
+	// WeightedRoundRobin picks the servers in turn, in proportion to their Destination.Weight.
 	WeightedRoundRobin = ipvs.WeightedRoundRobin
 	// WeightedLeastConnection picks the server with the fewest connections relative to its Destination.Weight.
 	WeightedLeastConnection = ipvs.WeightedLeastConnection
 )
 
-// New returns a handle for the network namespace at a path, or for the one of the calling thread if the path is
-// empty. Close ends it.
+// New returns an IPVS handle for the network namespace at path, or for the calling thread's namespace if path is empty.
+// The caller must close it.
 func New(path string) (*Handle, error) { return ipvs.New(path) }
