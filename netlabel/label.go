@@ -42,8 +42,8 @@ const (
 	// OverlayVxlanIDList holds VXLAN network identifiers, one for each subnet,
 	// separated by commas.
 	OverlayVxlanIDList = DriverPrefix + ".overlay.vxlanid_list"
-	// Gateway holds a gateway's address; it is also what the value of
-	// ipamapi.RequestAddressType says.
+	// Gateway holds a gateway's address. As the value of the option ipamapi.RequestAddressType, it also marks a request
+	// for a network's gateway address.
 	Gateway = Prefix + ".gateway"
 	// Internal says whether a network has no external connectivity; a bool, false if absent.
 	Internal = Prefix + ".internal"
@@ -59,7 +59,7 @@ const (
 	EndpointName = Prefix + ".endpoint.name"
 	// Ifname holds the exact name of the interface in the sandbox.
 	Ifname = Prefix + ".endpoint.ifname"
-	// EndpointSysctls holds settings of the interface, as in
+	// EndpointSysctls holds sysctls for the endpoint's interface, as in
 	// "net.ipv4.conf.IFNAME.log_martians=1,net.ipv6.conf.IFNAME.mtu=1400".
 	EndpointSysctls = Prefix + ".endpoint.sysctls"
 	// EndpointIngress limits the rate at which a container receives through an endpoint, in bits per second with an
@@ -68,9 +68,10 @@ const (
 	// EndpointIngressBurst holds the burst size of EndpointIngress in bits. Absent means 10 ms of traffic, and at least
 	// 128 kibibits.
 	EndpointIngressBurst = EndpointIngress + ".burst"
-	// EndpointEgress is like EndpointIngress, for traffic that the container sends.
+	// EndpointEgress limits the rate at which a container sends through an endpoint, in the format of EndpointIngress.
 	EndpointEgress = Prefix + ".endpoint.bandwidth.egress"
-	// EndpointEgressBurst is like EndpointIngressBurst, for traffic that the container sends.
+	// EndpointEgressBurst holds the burst size of EndpointEgress in bits, with the same default as
+	// EndpointIngressBurst.
 	EndpointEgressBurst = EndpointEgress + ".burst"
 	// AdvertiseAddrNMsgs holds how many unsolicited ARP and neighbour messages announce
 	// a new address: 0 to 3; absent means 3.
@@ -81,7 +82,7 @@ const (
 	HostIPv4 = Prefix + ".host_ipv4"
 	// HostIP is the former name of HostIPv4.
 	HostIP = HostIPv4
-	// HostIPv6 is HostIPv4 for IPv6.
+	// HostIPv6 holds the source address of outgoing IPv6 traffic. If it is absent, the host chooses one.
 	HostIPv6 = Prefix + ".host_ipv6"
 	// NoProxy6To4 says that ports published on IPv6 must not be relayed to a
 	// container without IPv6; a bool, false if absent.
@@ -108,10 +109,11 @@ const (
 	// BridgeInhibitIPv4 says that the bridge gets no IPv4 address; a bool, false if
 	// absent.
 	BridgeInhibitIPv4 = BridgePrefix + ".inhibit_ipv4"
-	// BridgeGatewayModeIPv4 is "nat" (as if absent), "nat-unprotected", "routed" or
-	// "isolated".
+	// BridgeGatewayModeIPv4 selects how IPv4 traffic enters and leaves the network: "nat" (the default),
+	// "nat-unprotected", "routed" or "isolated".
 	BridgeGatewayModeIPv4 = BridgePrefix + ".gateway_mode_ipv4"
-	// BridgeGatewayModeIPv6 is BridgeGatewayModeIPv4 for IPv6.
+	// BridgeGatewayModeIPv6 selects how IPv6 traffic enters and leaves the network, with the same values as
+	// BridgeGatewayModeIPv4.
 	BridgeGatewayModeIPv6 = BridgePrefix + ".gateway_mode_ipv6"
 	// BridgeTrustedHostInterfaces names interfaces, separated by colons, from which
 	// containers can be reached directly.
@@ -161,7 +163,7 @@ func Value(label string) (value string) {
 	return value
 }
 
-// KeyValue splits label at its first '='. A label without '=' is all key.
+// KeyValue splits label at its first '='. If there is none, the whole label is the key and the value is empty.
 func KeyValue(label string) (key string, value string) {
 	key, value, _ = strings.Cut(label, "=")
 	return key, value
