@@ -257,7 +257,7 @@ func ReverseIP(IP string) string {
 	return out.String()
 }
 
-// ParseAlias reads "CONTAINER:ALIAS"; a container alone is its own alias.
+// ParseAlias parses "CONTAINER:ALIAS" and returns both parts. Without a colon, the alias is the container's name.
 func ParseAlias(val string) (string, string, error) {
 	container, alias, both := strings.Cut(val, ":")
 	if !both {
@@ -269,7 +269,7 @@ func ParseAlias(val string) (string, string, error) {
 	return container, alias, nil
 }
 
-// ValidateAlias returns the text as it is, and the error of ParseAlias.
+// ValidateAlias returns val unchanged, with an error if ParseAlias rejects it.
 func ValidateAlias(val string) (string, error) {
 	_, _, err := ParseAlias(val)
 	return val, err
