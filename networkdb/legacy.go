@@ -11,18 +11,19 @@ import (
 	"time"
 )
 
-// LegacyConfig is what moby/libnetwork calls Config.
+// LegacyConfig configures NewLegacy. It corresponds to the Config type of moby/libnetwork.
 type LegacyConfig struct {
 	// NodeID is unique in the cluster. The default is NodeName, or else a random ID.
 	NodeID, NodeName string
 	// Hostname appears in the log.
 	Hostname string
-	// These fields are as in Config.
+	// BindAddr, AdvertiseAddr, BindPort, PacketBufferSize and Keys have the same meaning as the Config fields of those
+	// names.
 	BindAddr, AdvertiseAddr    string
 	BindPort, PacketBufferSize int
 	Keys                       [][]byte
-	// StatsPrintPeriod is how often each network's statistics are logged, and HealthPrintPeriod how often new transport
-	// errors are. Zero means never.
+	// StatsPrintPeriod is how often each network's statistics are logged. HealthPrintPeriod is how often new transport
+	// errors are logged. Zero means never.
 	StatsPrintPeriod, HealthPrintPeriod time.Duration
 }
 
@@ -44,11 +45,12 @@ type LegacyDB struct {
 
 	ctx     context.Context
 	cancel  context.CancelFunc
-	mu      sync.Mutex // orders running.Go and Close
+	mu      sync.Mutex // keeps running.Go from racing with Close
 	running sync.WaitGroup
 }
 
-// NewLegacy is what moby/libnetwork calls New. It logs to slog.Default. Nil means DefaultConfig.
+// NewLegacy starts a node with the API of moby/libnetwork, where this function is called New. It logs to slog.Default.
+// A nil c means DefaultConfig.
 func NewLegacy(c *LegacyConfig) (*LegacyDB, error) {
 	c = cmp.Or(c, DefaultConfig())
 	log := slog.With("hostname", c.Hostname)

@@ -12,7 +12,7 @@ import (
 // The value of each event is a NodeAddr in JSON.
 const NodeTable = "NodeTable"
 
-// nodePollInterval is how often a watch of NodeTable compares the members: the pace of gossip.
+// nodePollInterval is how often a watch of NodeTable checks for membership changes. It matches the gossip interval.
 const nodePollInterval = 200 * time.Millisecond
 
 // NodeAddr is the address of a node.
@@ -27,8 +27,9 @@ type Channel struct {
 // Done is closed when the watch is cancelled or the database closed.
 func (c *Channel) Done() <-chan struct{} { return c.done }
 
-// Watch reports the entries of other nodes: first those that exist, then their changes. An empty table, network or key
-// matches all, but NodeTable must be named. The returned function ends the watch.
+// Watch streams the entries of other nodes: first the existing ones, then changes. An empty table, network or key
+// argument matches all, except that NodeTable is reported only if it is named explicitly. The returned function ends
+// the watch.
 func (d *LegacyDB) Watch(table, network, key string) (*Channel, func()) {
 	ctx, cancel := context.WithCancel(d.ctx)
 	out := make(chan Event)

@@ -18,15 +18,15 @@ type (
 	NetworkDB = networkdb.NetworkDB
 	// Config configures a node. Only NodeID is required. Without Keys, traffic is neither encrypted nor authenticated.
 	Config = networkdb.Config
-	// Entry is a value with its key and owner.
+	// Entry is a value with its key and the node that owns it.
 	Entry = networkdb.Entry
 	// Event is a CreateEvent, an UpdateEvent or a DeleteEvent.
 	Event = networkdb.Event
-	// CreateEvent reports a new entry, or one whose owner has come back.
+	// CreateEvent reports a new entry, or an entry that reappears because the node that owns it has rejoined.
 	CreateEvent = networkdb.CreateEvent
-	// UpdateEvent reports a new value or owner.
+	// UpdateEvent reports that an entry has a new value, or is now owned by another node.
 	UpdateEvent = networkdb.UpdateEvent
-	// DeleteEvent reports an entry that was deleted or lost its owner.
+	// DeleteEvent reports an entry that was deleted, or whose owning node has left or failed.
 	DeleteEvent = networkdb.DeleteEvent
 	// PeerInfo is a node's name and IP address.
 	PeerInfo = networkdb.PeerInfo
