@@ -71,7 +71,8 @@ func SetNamespace() error {
 	return nil
 }
 
-// ParseHandlerInt returns the file descriptor of the namespace, which stays open; -1 if Init failed.
+// ParseHandlerInt returns the file descriptor of the initial network namespace, or -1 if Init failed. The descriptor
+// stays open.
 func ParseHandlerInt() int {
 	if namespace := start().namespace; namespace != nil {
 		return int(namespace.Fd())
