@@ -120,7 +120,8 @@ func (l *link) configure(device netlink.Link) error {
 			return fmt.Errorf("attach to %q: %w", l.master, err)
 		}
 	}
-	// IPv6 stays off until the interface gets such an address, or a neighbour could configure it by router advertisement.
+	// Disable IPv6 until the interface is given an IPv6 address. Otherwise a neighbour could configure one through
+	// router advertisements.
 	if !l.sandbox.host {
 		if err := setLinkSysctl("ipv6", l.dst, "disable_ipv6", "1"); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return err

@@ -10,11 +10,12 @@ import (
 
 var basePath atomic.Pointer[string]
 
-// SetBasePath sets the directory under whose subdirectory netns GenerateKey places keys. The default is /var/run/docker.
+// SetBasePath sets the base directory for sandbox keys: GenerateKey returns paths in its netns subdirectory. The
+// default is /var/run/docker.
 func SetBasePath(path string) { basePath.Store(&path) }
 
-// GenerateKey returns the key for a container, from the first 12 characters of its ID.
-// An ID that starts with "-" selects the existing key "N-ID" with the highest N, or "" if there is none.
+// GenerateKey returns the sandbox key (the namespace's mount path) for a container, from the first 12 characters of its
+// ID. For an ID that starts with "-", it returns the existing key "N-ID" with the highest N, or "" if there is none.
 func GenerateKey(containerID string) string {
 	const keyLength = 12
 	dir := "/var/run/docker/netns"
@@ -25,7 +26,7 @@ func GenerateKey(containerID string) string {
 	if !strings.HasPrefix(containerID, "-") {
 		return key(containerID)
 	}
-	entries, _ := os.ReadDir(dir) // no directory, no keys
+	entries, _ := os.ReadDir(dir) // an unreadable directory is treated as having no keys
 	latest, highest := "", -1
 	for _, entry := range entries {
 		prefix, _, _ := strings.Cut(entry.Name(), "-")

@@ -14,7 +14,7 @@ import (
 // SandboxType selects the sysctls that ApplyOSTweaks sets.
 type SandboxType int
 
-// Sandboxes that balance load with IPVS.
+// Types of sandbox that balance load with IPVS.
 const (
 	SandboxTypeIngress = iota
 	SandboxTypeLoadBalancer
@@ -27,22 +27,25 @@ type Sandbox interface {
 	// AddInterface moves a link from the host into the sandbox, names it dstPrefix plus the lowest free number,
 	// configures it and brings it up. After an error the link is back on the host.
 	AddInterface(srcName, dstPrefix string, options ...IfaceOption) error
-	// SetGateway and SetGatewayIPv6 set a default route. An empty address does nothing.
+	// SetGateway sets the IPv4 default route. An empty address does nothing.
 	SetGateway(gw net.IP) error
+	// SetGatewayIPv6 sets the IPv6 default route. An empty address does nothing.
 	SetGatewayIPv6(gw net.IP) error
 	UnsetGateway() error
 	UnsetGatewayIPv6() error
 	GetLoopbackIfaceName() string
-	// AddAliasIP and RemoveAliasIP take the interface's name inside the sandbox.
+	// AddAliasIP adds an address to an interface, given by its name inside the sandbox.
 	AddAliasIP(ifName string, ip *net.IPNet) error
+	// RemoveAliasIP removes an address from an interface, given by its name inside the sandbox.
 	RemoveAliasIP(ifName string, ip *net.IPNet) error
 	// DisableARPForVIP stops an interface from answering or announcing addresses of other interfaces.
 	DisableARPForVIP(srcName string) error
 	AddStaticRoute(*types.StaticRoute) error
 	RemoveStaticRoute(*types.StaticRoute) error
-	// AddNeighbor adds a permanent entry. Without force, adding it twice is a NeighborSearchError.
+	// AddNeighbor adds a permanent neighbour entry. Unless force is true, adding the same entry twice returns a
+	// NeighborSearchError.
 	AddNeighbor(dstIP net.IP, dstMac net.HardwareAddr, force bool, options ...NeighOption) error
-	// DeleteNeighbor forgets an entry and, with osDelete, removes it from the kernel.
+	// DeleteNeighbor removes a neighbour entry from the sandbox's list and, if osDelete is true, from the kernel.
 	DeleteNeighbor(dstIP net.IP, dstMac net.HardwareAddr, osDelete bool) error
 	NeighborOptions() NeighborOptionSetter
 	InterfaceOptions() IfaceOptionSetter
@@ -68,8 +71,9 @@ type Info interface {
 
 // Interface is a link that was added to a sandbox.
 type Interface interface {
-	// SrcName returns the interface's name on the host, and DstName its name in the sandbox.
+	// SrcName returns the interface's name on the host.
 	SrcName() string
+	// DstName returns the interface's name in the sandbox.
 	DstName() string
 	Address() *net.IPNet
 	AddressIPv6() *net.IPNet
@@ -82,7 +86,7 @@ type Interface interface {
 	Statistics() (*types.InterfaceStatistics, error)
 }
 
-// NeighborSearchError reports that a neighbour entry already exists, or does not.
+// NeighborSearchError reports that a neighbour entry to be added already exists, or that one to be deleted does not.
 type NeighborSearchError struct {
 	ip      net.IP
 	mac     net.HardwareAddr
@@ -96,5 +100,5 @@ func (e NeighborSearchError) Error() string {
 	return fmt.Sprintf("neighbour %s at %s: not found", e.ip, e.mac)
 }
 
-// GC returns at once: Destroy leaves nothing to collect.
+// GC does nothing, because Destroy leaves nothing to collect.
 func GC() {}

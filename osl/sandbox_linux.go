@@ -29,8 +29,9 @@ type sandbox struct {
 	neighbors          map[string]*netlink.Neigh
 }
 
-// NewSandbox mounts a namespace at key, replacing any that is there: a new one if osCreate is set, otherwise the host's.
-// With isRestore it opens the namespace that is already at key.
+// NewSandbox mounts a network namespace at the path key, replacing any that is mounted there. It mounts a new namespace
+// if osCreate is true, and otherwise the host's. If isRestore is true, it instead opens the namespace that is already
+// at key.
 func NewSandbox(key string, osCreate, isRestore bool) (Sandbox, error) {
 	host := fmt.Sprintf("/proc/self/fd/%d", ns.ParseHandlerInt())
 	s := &sandbox{key: key, host: !osCreate}
@@ -46,7 +47,8 @@ func NewSandbox(key string, osCreate, isRestore bool) (Sandbox, error) {
 	return s.bind(host)
 }
 
-// GetSandboxForExternalKey mounts the existing namespace at basePath, such as /proc/PID/ns/net, at key.
+// GetSandboxForExternalKey returns a sandbox for the existing network namespace at basePath, such as /proc/PID/ns/net.
+// It mounts that namespace at the path key.
 func GetSandboxForExternalKey(basePath, key string) (Sandbox, error) {
 	return (&sandbox{key: key}).bind(basePath)
 }
@@ -76,7 +78,8 @@ func (s *sandbox) mount(pin func() error) (Sandbox, error) {
 	return s, nil
 }
 
-// InitOSContext locks the goroutine to its thread and moves that into the host's namespace. The result unlocks it.
+// InitOSContext locks the goroutine to its thread, and moves the thread into the host's network namespace. The returned
+// function unlocks the thread.
 func InitOSContext() func() {
 	runtime.LockOSThread()
 	if err := ns.SetNamespace(); err != nil {

@@ -9,7 +9,7 @@ func NewSandbox(key string, _, _ bool) (Sandbox, error) {
 	return nil, types.NotImplementedErrorf("sandbox %s: network namespaces need Linux", key)
 }
 
-// GetSandboxForExternalKey fails like NewSandbox.
+// GetSandboxForExternalKey always fails, because network namespaces need Linux.
 func GetSandboxForExternalKey(_, key string) (Sandbox, error) { return NewSandbox(key, false, false) }
 
 // InitOSContext does nothing on this system.
