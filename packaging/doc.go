@@ -1,4 +1,4 @@
-// Package packaging holds what a distribution needs beside the program: units for systemd,
-// an example of the configuration, a list for the CNI plugin, and what a container engine
-// needs to run a plugin. Its test checks them, and the deb, rpm and tarball.
+// Package packaging holds the files that a distribution ships with the binaries: systemd units, an example
+// configuration, a CNI configuration list, and the files that a container engine needs to run the plugin. Its tests
+// check these files and the deb, rpm and tarball.
 package packaging
