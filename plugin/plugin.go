@@ -32,8 +32,9 @@ func ValidName(name string) bool { return plugin.ValidName(name) }
 // MayHaveHappened reports whether the plugin may have carried out a call that failed.
 func MayHaveHappened(err error) bool { return plugin.MayHaveHappened(err) }
 
-// Unsettled marks an error so that MayHaveHappened is true.
+// Unsettled marks an error as coming from a call that the plugin may have carried out, so that MayHaveHappened returns
+// true.
 func Unsettled(err error) error { return plugin.Uncertain(err) }
 
-// Settled marks an error so that MayHaveHappened is false.
+// Settled marks an error so that MayHaveHappened returns false. Use it after undoing the failed call.
 func Settled(err error) error { return plugin.Certain(err) }
