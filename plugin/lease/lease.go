@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// ReplayTime is how long a request that a crash left unanswered can be repeated.
+	// ReplayTime is how long the container engine may repeat a request that went unanswered because the plugin crashed.
 	ReplayTime = lease.ReplayTime
 	// OptionSerial asks for addresses in sequence.
 	OptionSerial = lease.OptionSerial
@@ -48,7 +48,7 @@ func (b *Book) RequestPool(ctx context.Context, r cnm.PoolRequest) (cnm.Pool, er
 	return b.inner().RequestPool(ctx, r)
 }
 
-// PoolAnswered records that the engine was told of a subnet.
+// PoolAnswered records that the response to a subnet request has been sent to the container engine.
 func (b *Book) PoolAnswered(ctx context.Context, poolID string) error {
 	return b.inner().PoolAnswered(ctx, poolID)
 }
@@ -63,7 +63,7 @@ func (b *Book) RequestAddress(ctx context.Context, r cnm.AddressRequest) (cnm.Ad
 	return b.inner().RequestAddress(ctx, r)
 }
 
-// AddressAnswered records that the engine was told of an address.
+// AddressAnswered records that the response to an address request has been sent to the container engine.
 func (b *Book) AddressAnswered(ctx context.Context, poolID string, address netip.Addr) error {
 	return b.inner().AddressAnswered(ctx, poolID, address)
 }
