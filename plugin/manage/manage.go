@@ -1,4 +1,4 @@
-// Package manage lists and prunes what a running dnet plugin holds for Docker.
+// Package manage lists and prunes the networks, endpoints and addresses that a running dnet plugin keeps for Docker.
 //
 // Deprecated: Run "dnet plugin ls" or "dnet plugin prune".
 package manage
