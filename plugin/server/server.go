@@ -36,9 +36,9 @@ type Options struct {
 	Inspector  libnetwork.Inspector
 	// Leases stores the plugin's IPAM allocations. If it is nil, the plugin is not an IPAM driver.
 	Leases *lease.Book
-	// HostNamespace, if set, must be the controller's.
+	// HostNamespace, if set, must be the path of the controller's host network namespace.
 	HostNamespace string
-	// Log may be nil.
+	// Log is the server's logger. It may be nil.
 	Log *slog.Logger
 }
 
