@@ -65,7 +65,7 @@ func read(address net.Addr) (endpoint, error) {
 // mapping is a published port.
 type mapping struct {
 	host, container endpoint
-	// holder is the socket or proxy that holds the host port; nil for SCTP.
+	// holder is the socket or proxy that keeps the host port bound; nil for SCTP.
 	holder io.Closer
 }
 
@@ -85,7 +85,7 @@ func New(proxyPath string) *PortMapper {
 	return NewWithPortAllocator(portallocator.Get(), proxyPath)
 }
 
-// NewWithPortAllocator is New for ports of another allocator.
+// NewWithPortAllocator returns a PortMapper that takes its host ports from allocator. proxyPath is ignored.
 func NewWithPortAllocator(allocator *portallocator.PortAllocator, proxyPath string) *PortMapper {
 	return &PortMapper{Allocator: allocator, mappings: make(map[string]mapping)}
 }
@@ -98,7 +98,8 @@ func (pm *PortMapper) SetIptablesChain(c *iptables.ChainInfo, bridgeName string)
 	pm.chain, pm.bridge = c, bridgeName
 }
 
-// Map is MapRange for one port; 0 leaves the choice to the allocator.
+// Map forwards one host port to the container's address, and returns the host address and port. If hostPort is 0, the
+// allocator chooses one. See MapRange for useProxy.
 func (pm *PortMapper) Map(container net.Addr, hostIP net.IP, hostPort int, useProxy bool) (host net.Addr, err error) {
 	return pm.MapRange(container, hostIP, hostPort, hostPort, useProxy)
 }
@@ -193,7 +194,8 @@ func (pm *PortMapper) ReMapAll() {
 	}
 }
 
-// AppendForwardingTableEntry adds the rules for a port, which the mapper does not remember.
+// AppendForwardingTableEntry adds the iptables rules that forward a host port to a container. The mapper does not track
+// them, so Unmap and ReMapAll ignore them.
 func (pm *PortMapper) AppendForwardingTableEntry(proto string, sourceIP net.IP, sourcePort int, containerIP string, containerPort int) error {
 	return pm.entry(iptables.Append, proto, sourceIP, sourcePort, containerIP, containerPort)
 }
