@@ -39,7 +39,7 @@ func (f *File) edit(change func(*resolvconf.File)) {
 // Deprecated: Use Build.
 func (f *File) Render(source string) []byte { return f.current().Render(source) }
 
-// Override replaces each list for which a non-empty one is given.
+// Override replaces the file's name servers, search domains and options. An empty argument leaves that list unchanged.
 //
 // Deprecated: Use Build.
 func (f *File) Override(servers []netip.Addr, search, options []string) (err error) {
@@ -67,8 +67,8 @@ type External struct {
 // String implements fmt.Stringer.
 func (e External) String() string { return resolvconf.External{Addr: e.Addr, Host: e.Host}.String() }
 
-// Internal makes listener the only name server, and returns those that it should forward to.
-// It adds the option ndots if the file has none and the value is not negative.
+// Internal makes listener the file's only name server, and returns the upstream servers that the listener should
+// forward to. It adds the ndots option if the file has none and the ndots argument is not negative.
 //
 // Deprecated: A controller does this for its sandboxes.
 func (f *File) Internal(listener netip.Addr, ndots int) (upstreams []External) {

@@ -31,7 +31,7 @@ const (
 // File is a resolv.conf.
 type File struct {
 	Content []byte
-	// Hash is "sha256:" and the content's sum in hexadecimal digits.
+	// Hash is the SHA-256 of Content, in the form "sha256:HEX".
 	Hash string
 
 	// Servers, Search and Options are parsed from Content. The methods edit them and Render writes them;
@@ -100,7 +100,7 @@ func ifChanged(path string) (*File, error) {
 	return file.copy(), nil
 }
 
-// GetLastModified returns what GetIfChanged has returned last, and an empty File if it was not called yet.
+// GetLastModified returns the file that GetIfChanged last returned, or an empty File if it has not been called yet.
 func GetLastModified() *File {
 	lastModified.Lock()
 	defer lastModified.Unlock()
@@ -161,8 +161,8 @@ func nameserver(line string) (netip.Addr, bool) {
 	return address, err == nil
 }
 
-// GetNameservers returns the addresses of the name servers as they are written, those of IPv6 with their zones. The
-// kind is types.IP for all, types.IPv4 or types.IPv6. Lines without a valid address do not count.
+// GetNameservers returns the addresses of the name servers as written, including IPv6 zones. The kind argument selects
+// the family: types.IPv4, types.IPv6, or types.IP for both. Lines without a valid address are skipped.
 func GetNameservers(resolvConf []byte, kind int) []string {
 	out := []string{}
 	for line := range strings.Lines(string(resolvConf)) {
