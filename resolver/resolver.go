@@ -14,7 +14,8 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/datagram"
 )
 
-// A Server answers from a View, which layers Names, and passes the rest to a Forwarder.
+// Types of the DNS server. A Server answers queries from a View, which is an ordered list of Names, and passes all
+// other queries to a Forwarder.
 //
 //nolint:revive // each type is documented where it is defined
 type (
@@ -44,8 +45,9 @@ type ForwarderOptions struct {
 	CacheSize, CacheBytes int
 	// MaxTTL limits how long an answer is cached.
 	MaxTTL time.Duration
-	// Timeout is the wait before the next attempt, and Attempts their number for each upstream.
-	Timeout  time.Duration
+	// Timeout is how long to wait for an answer before the next attempt.
+	Timeout time.Duration
+	// Attempts is the number of attempts for each upstream server.
 	Attempts int
 	// Deadline limits the total time of a query.
 	Deadline time.Duration
@@ -60,7 +62,8 @@ type Options struct {
 	View func() *View
 	// TTL is the TTL of answers from the view. Zero means one second, and a negative value means a TTL of zero.
 	TTL time.Duration
-	// Upstreams is called like View. Without upstreams or a Forwarder, unknown names get SERVFAIL.
+	// Upstreams returns the servers to forward a query to, and must not block. Without upstreams or a Forwarder,
+	// unknown names get SERVFAIL.
 	Upstreams func() []Upstream
 	Forwarder *Forwarder
 	// MaxConcurrent limits the queries that wait for upstreams, and MaxConnections the TCP connections.
@@ -73,7 +76,8 @@ func NewNames(records []Record, services []Service, prefixes []netip.Prefix) *Na
 	return resolver.NewNames(records, services, prefixes)
 }
 
-// NewView layers names. The first layer that has a name and type wins.
+// NewView combines sets of names in order of precedence, private first. The first set that has a record of the queried
+// name and type answers.
 func NewView(private *Names, networks ...*Names) *View { return resolver.NewView(private, networks...) }
 
 // NewForwarder returns a forwarder that servers can share. The caller must close it.
