@@ -42,7 +42,8 @@ func SetupTestOSContext(t *testing.T) func() {
 	}
 }
 
-// openNamespace opens the thread's namespace until the test ends: a controller may be stopped by a later Cleanup.
+// openNamespace opens the calling thread's network namespace, and keeps it open until the test ends, because a later
+// Cleanup function may still stop a controller in it.
 func openNamespace(t *testing.T) *os.File {
 	t.Helper()
 	file, err := os.Open("/proc/thread-self/ns/net")
