@@ -7,8 +7,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// MaskableError marks an error that a caller may ignore, because what it asked for
-// does not apply.
+// MaskableError marks an error that a caller may ignore, because the requested operation does not apply.
 type MaskableError interface {
 	// Maskable is a marker method; it does nothing.
 	Maskable()
@@ -44,8 +43,8 @@ type NoServiceError interface {
 	NoService()
 }
 
-// TimeoutError marks an error about an operation that took too long. It is not the
-// Timeout method of net.Error, which returns a bool.
+// TimeoutError marks an error about an operation that took too long. Its Timeout method is unrelated to that of
+// net.Error, which returns a bool.
 type TimeoutError interface {
 	// Timeout is a marker method; it does nothing.
 	Timeout()
@@ -151,8 +150,8 @@ func (internalMaskable) Internal()     {}
 func (internalMaskable) Maskable()     {}
 func (retry) Retry()                   {}
 
-// ErrInvalidProtocolBinding is the error for a protocol without ports; its value
-// is the protocol's name.
+// ErrInvalidProtocolBinding is returned for a port binding whose protocol has no ports, such as ICMP. Its value is the
+// protocol's name.
 type ErrInvalidProtocolBinding string
 
 // Error implements error.

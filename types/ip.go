@@ -39,8 +39,8 @@ func GetIPNetCanonical(nw *net.IPNet) *net.IPNet {
 	return &net.IPNet{IP: nw.IP.Mask(nw.Mask), Mask: slices.Clone(nw.Mask)}
 }
 
-// CompareIPNet reports whether both have the same address and the same mask,
-// whether IPv4 is in the 4-byte or in the 16-byte form. Nil equals only nil.
+// CompareIPNet reports whether a and b have the same address and mask. The 4-byte and 16-byte forms of IPv4 compare
+// equal. Nil equals only nil.
 func CompareIPNet(a, b *net.IPNet) bool {
 	if a == nil || b == nil {
 		return a == b
@@ -70,8 +70,7 @@ func GetMinimalIPNet(nw *net.IPNet) *net.IPNet {
 	return nw
 }
 
-// IsIPNetValid reports whether nw has an address, and a mask of the same family
-// whose ones are all at the front.
+// IsIPNetValid reports whether nw has an address, and a contiguous mask of the same family.
 func IsIPNetValid(nw *net.IPNet) bool {
 	if nw == nil {
 		return false
@@ -96,9 +95,8 @@ func GetBroadcastIP(ip net.IP, mask net.IPMask) (net.IP, error) {
 	return combine("broadcast address", ip, mask, func(address, mask byte) byte { return address | ^mask })
 }
 
-// ParseCIDR parses the form "192.0.2.1/24" and, unlike net.ParseCIDR, keeps the
-// bits beyond the mask. IPv4 comes in 4 bytes, also if written in IPv6 form. Errors
-// are BadRequestErrors.
+// ParseCIDR parses the form "192.0.2.1/24" and, unlike net.ParseCIDR, keeps the host bits. IPv4 addresses are returned
+// in 4-byte form, even if written in IPv6 notation. Errors are BadRequestErrors.
 func ParseCIDR(cidr string) (n *net.IPNet, e error) {
 	ip, network, err := net.ParseCIDR(cidr)
 	if err != nil {

@@ -36,8 +36,8 @@ func (t *TransportPort) String() string {
 	return t.Proto.String() + "/" + strconv.Itoa(int(t.Port))
 }
 
-// FromString sets t from the form that String returns. On an error, which is a
-// BadRequestError, t stays as it was.
+// FromString sets t by parsing the form that String returns, such as "tcp/80". Invalid input returns a BadRequestError
+// and leaves t unchanged.
 func (t *TransportPort) FromString(s string) error {
 	proto, port, ok := strings.Cut(s, "/")
 	if !ok {
@@ -71,8 +71,8 @@ type PortBinding struct {
 	HostPortEnd uint16
 }
 
-// HostAddr returns the host's side as *net.TCPAddr, *net.UDPAddr or *SCTPAddr. A
-// protocol without ports is an ErrInvalidProtocolBinding.
+// HostAddr returns the host address and port as a *net.TCPAddr, *net.UDPAddr or *SCTPAddr. For a protocol without
+// ports, it returns ErrInvalidProtocolBinding.
 func (p PortBinding) HostAddr() (net.Addr, error) { return address(p.Proto, p.HostIP, p.HostPort) }
 
 // ContainerAddr is like HostAddr, for the container's address and port.
@@ -136,8 +136,8 @@ func (p *PortBinding) String() string {
 		"/" + joinHostPort(p.HostIP, hostPort)
 }
 
-// FromString sets p from the form that String returns; IPv6 addresses may also
-// come without brackets. On an error, which is a BadRequestError, p stays as it was.
+// FromString sets p by parsing the form that String returns; the brackets around IPv6 addresses are optional. Invalid
+// input returns a BadRequestError and leaves p unchanged.
 func (p *PortBinding) FromString(s string) error {
 	out, err := parsePortBinding(s)
 	if err != nil {

@@ -37,8 +37,8 @@ func (p Protocol) String() string {
 	}
 }
 
-// ParseProtocol is the inverse of String and takes names in any case. It returns
-// zero for what it does not know.
+// ParseProtocol parses a protocol name, in any case, or a number, as String returns them. It returns zero for anything
+// else.
 func ParseProtocol(s string) Protocol {
 	p, err := parseProtocol(s)
 	if err != nil {
@@ -83,7 +83,8 @@ func (a *SCTPAddr) String() string {
 	return joinHostPort(a.IP, strconv.Itoa(a.Port))
 }
 
-// joinHostPort writes an absent address as nothing, and IPv6 in brackets.
+// joinHostPort formats ip and port as "host:port". An absent address gives an empty host, and an IPv6 address is put in
+// brackets.
 func joinHostPort(ip net.IP, port string) string {
 	if len(ip) == 0 {
 		return ":" + port

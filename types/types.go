@@ -27,7 +27,7 @@ type StaticRoute struct {
 	Destination *net.IPNet
 	// RouteType is NEXTHOP or CONNECTED.
 	RouteType int
-	// NextHop is nil for CONNECTED.
+	// NextHop is the gateway's address; nil if RouteType is CONNECTED.
 	NextHop net.IP
 }
 
