@@ -20,25 +20,29 @@ func (p Pair[R]) one() *R {
 	return p.Was
 }
 
-// Change is the set of records that an operation changes. Until it is committed, the new
-// records are drafts that features complete.
+// Change is the set of records that one operation creates, edits or deletes. Until it is committed, the new records are
+// drafts: each [Feature] may still fill in fields, such as addresses.
 type Change struct {
 	Networks  []Pair[Network]
 	Endpoints []Pair[Endpoint]
 	Sandboxes []Pair[Sandbox]
-	// Self changes this host's own record; the zero Pair leaves it alone. Its fields are persisted through Entries, raw
-	// store keys in the format of the package that owns each field.
-	Self    Pair[Self]
+	// Self changes this host's own record; the zero Pair leaves it alone. Self is not stored as a whole: the package
+	// responsible for a field persists it through Entries.
+	Self Pair[Self]
+	// Entries are raw key-value pairs that are written to, or deleted from, the local store with the change.
 	Entries []Pair[KeyValue]
 	// Forwarding changes the overlay forwarding records. They are committed with the rest but not persisted.
 	Forwarding []Pair[Forwarding]
-	// Cluster (if not nil), Elsewhere, RoutingMeshes, Health and Drained carry observed state, such as other hosts'
-	// records. They are never rolled back.
-	Cluster       *Cluster
-	Elsewhere     []Pair[Elsewhere]
+	// Cluster, if not nil, replaces the record of the other hosts. It and the next four fields carry observed state,
+	// which is never rolled back.
+	Cluster *Cluster
+	// Elsewhere updates the lists of other hosts' endpoints, per network.
+	Elsewhere []Pair[Elsewhere]
+	// RoutingMeshes updates the ports that a Docker Swarm publishes.
 	RoutingMeshes []Pair[RoutingMesh]
-	Health        []Pair[Health]
-	// Drained are the backends whose connections have been reset at the end of their drains.
+	// Health updates the health check results of this host's backends.
+	Health []Pair[Health]
+	// Drained lists the service backends whose drain period is over and whose connections have been reset.
 	Drained []*Endpoint
 	// Messages are the outbox messages that the change adds, or removes because they no longer need delivery.
 	Messages []Pair[Message]
@@ -50,10 +54,10 @@ type Change struct {
 	// Repair marks a change that leaves the records as they are and reconciles the kernel with them, as after a
 	// restart. A failed step is logged and retried at the next repair; the other steps continue.
 	Repair bool
-	// Found, if not nil, returns the observed kernel state for the wanted parts. The commit diffs against it instead of
-	// the state derived from the old records.
+	// Found, if not nil, is given the desired kernel state and returns the state actually observed in the kernel. The
+	// commit diffs against that instead of the state derived from the old records.
 	Found func(wanted []netstate.Part) []netstate.Part
-	// Keep lists parts that are shared with other records and must survive a rollback of this change.
+	// Keep lists kernel state that is shared with other records and must survive a rollback of this change.
 	Keep []netstate.Part
 	// Gone lists the paths of namespaces that are gone, in which no kernel change may be attempted.
 	Gone []string
@@ -191,13 +195,13 @@ func dropUnchanged[R any](pairs []Pair[R]) {
 	}
 }
 
-// Since returns a change with only the network and endpoint pairs that were appended after the given counts.
+// Since returns a change that holds only c.Networks[networks:] and c.Endpoints[endpoints:], the pairs that were
+// appended since the slices had those lengths.
 func (c *Change) Since(networks, endpoints int) *Change {
 	return &Change{Networks: slices.Clip(c.Networks[networks:]), Endpoints: slices.Clip(c.Endpoints[endpoints:]), Repair: c.Repair}
 }
 
-// Take merges into c the callbacks, messages, health records and kept parts that features added to part, a change
-// returned by Since.
+// Take merges part, a change returned by Since, back into c: its callbacks, messages, health records and Keep list.
 func (c *Change) Take(part *Change) {
 	c.Messages = append(c.Messages, part.Messages...)
 	c.Health = append(c.Health, part.Health...)
@@ -207,8 +211,7 @@ func (c *Change) Take(part *Change) {
 	c.Keep = append(c.Keep, part.Keep...)
 }
 
-// EditEndpoint returns a mutable draft of the endpoint whose current record is is, and adds it to the change if
-// necessary.
+// EditEndpoint returns a mutable copy of the given current endpoint record, and adds it to the change if necessary.
 func (c *Change) EditEndpoint(is *Endpoint) *Endpoint {
 	for i, p := range c.Endpoints {
 		if p.one().ID != is.ID {

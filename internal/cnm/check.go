@@ -188,8 +188,9 @@ func (b PortBinding) check() error {
 	return nil
 }
 
-// checkIngressPorts returns the ports that all hosts publish. Up to mostIngressPorts are returned one by one, as hosts of an earlier
-// format need them. Of more, consecutive ports are joined into ranges.
+// checkIngressPorts validates and returns the service ports that are published on all hosts. Up to mostIngressPorts
+// ports are returned as one binding each, because hosts of an earlier release do not understand ranges. If there are
+// more, consecutive ports are merged into ranges.
 func (e *Endpoint) checkIngressPorts() ([]PortBinding, error) {
 	var out []PortBinding
 	count := 0
@@ -271,8 +272,8 @@ const mostIngressPorts = 64
 // MostProxiedPorts is the length of the longest range that a service publishes on the loopback. The proxy needs a socket for each port.
 const MostProxiedPorts = 256
 
-// follows reports whether b continues the range of before in both container and host ports, so that the two can be
-// merged.
+// follows reports whether b continues the preceding binding, before, in both container and host ports, so that the two
+// can be merged.
 func (b PortBinding) follows(before PortBinding) bool {
 	count := uint16(before.Count())
 	return b.HostPort != 0 && b.HostPortEnd == 0 && before.HostPortEnd == 0 &&

@@ -19,11 +19,11 @@ type Cluster struct {
 	// Moved is true if the host had a different address when it saved its snapshot of the cluster. The host may be a
 	// clone, which must not take over the original's tunnels.
 	Moved bool
-	// Legacy has the names of the hosts that run an earlier release.
+	// Legacy lists the names of the hosts that run an earlier version of this software.
 	Legacy []string
 	// Formats maps the name of each other host to the record format version that it supports. See Requirement.
 	Formats map[string]int
-	// Worker is true if this host is a worker.
+	// Worker is true if this host has the worker role in the cluster, as opposed to the administrator role.
 	Worker bool
 }
 
@@ -35,11 +35,13 @@ type Node struct {
 	// Peers are the host's WireGuard peer entries, starting with the key that it sends with. There are two during a key
 	// rotation.
 	Peers []netstate.WireGuardPeer
-	// Name is its host name, or else its short ID. Down is true if it answers no probes.
+	// Name is the node's host name or, if it has none, its shortened ID.
 	Name string
+	// Down is true if the host does not answer liveness probes.
 	Down bool
-	// Segments and Candidacies are those of its Self.
-	Segments    []netip.Prefix
+	// Segments are the subnets of the host's Ethernet links, in which it can hold floating addresses.
+	Segments []netip.Prefix
+	// Candidacies are the host's status for each floating address that it competes for.
 	Candidacies []Candidacy
 }
 
@@ -57,12 +59,13 @@ type Elsewhere struct {
 	// Endpoints holds the other hosts' containers and services, by endpoint ID.
 	Endpoints map[string]*Remote
 	// Down holds the IDs of unreachable hosts. Fenced holds the IDs of hosts that this host has cut off from the
-	// network, because addresses in their stale view have been reused.
+	// network, because they still use an outdated endpoint list whose addresses have since been reused.
 	Down, Fenced map[string]bool
-	// Lost has the hosts that have been down for so long that TCP connections to their backends are reset.
+	// Lost holds the IDs of the hosts that have been down for so long that TCP connections to their backends are reset.
 	Lost map[string]bool
-	// Cursor is the position in the cluster store that Endpoints reflects. It is acknowledged to the other hosts once
-	// the kernel has the endpoints. It is nil while they come from the snapshot on disk or from gossip.
+	// Cursor is the position in the cluster store up to which Endpoints is current. It is acknowledged to the other
+	// hosts once the kernel is programmed for those endpoints. It is nil while the endpoints come from the snapshot on
+	// disk or from gossip.
 	Cursor map[string]int64
 }
 
@@ -103,7 +106,7 @@ func (r *Records) putLearned(c *Change, changes backendChanges) {
 	}
 }
 
-// Learned returns the IDs of the networks whose remote endpoints the change updates.
+// Learned returns the IDs of the networks for which the change updates the list of other hosts' endpoints.
 func (c *Change) Learned() (ids []string) {
 	for _, p := range c.Elsewhere {
 		ids = append(ids, p.one().NetworkID)
@@ -118,7 +121,7 @@ func (v *View) Cluster() *Cluster {
 	return v.records.cluster
 }
 
-// Legacy returns the names of the hosts that run an earlier release.
+// Legacy returns the names of the hosts that run an earlier version of this software.
 func (v *View) Legacy() []string {
 	if c := v.Cluster(); c != nil {
 		return c.Legacy

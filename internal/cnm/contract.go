@@ -12,9 +12,9 @@ import (
 	"github.com/docker/libnetwork/internal/util/undo"
 )
 
-// Driver translates records into parts, the desired kernel state of namespaces. Its methods are pure: they make no
-// system calls, never block and keep no state. Drafts are the caller's own copies, and a method may fill in the fields
-// that its comment names.
+// Driver is a network driver: it translates records into desired kernel state ([netstate.Part]). Its methods are pure:
+// they make no system calls, never block and keep no state. The records passed in are the caller's own copies, and a
+// method may fill in the fields that its comment names.
 type Driver interface {
 	// Plan validates the options of a network before address allocation, and returns what the network requires.
 	Plan(*Network) (Plan, error)
@@ -28,12 +28,13 @@ type Driver interface {
 	// PortBindings expands a requested binding into one binding per host address, all with the same port. It returns
 	// none if the driver does not publish ports.
 	PortBindings(*Network, *Endpoint, PortBinding) ([]PortBinding, error)
-	// Publications returns the firewall intents that implement Endpoint.Published.
+	// Publications returns the firewall rules for the endpoint's published ports, Endpoint.Published.
 	Publications(*Network, *Endpoint) ([]netstate.Intent, error)
 }
 
-// Feature implements one aspect of container networking, such as addresses or published ports. Every Change passes
-// through all features in order. Records that a feature adds to the change are also passed to the features before it.
+// Feature is a stage of the commit pipeline that implements one aspect of container networking, such as addresses or
+// published ports. Every Change passes through all features in order. Records that a feature adds to the change are
+// also passed to the features before it.
 type Feature interface {
 	// Reserve allocates resources for the new records, fills them in, and pushes undo steps onto the stack. Resources
 	// that a record already holds, as after a restart, are reserved again unchanged; a second call for the same record
@@ -42,9 +43,9 @@ type Feature interface {
 	// Parts returns the desired kernel state of the networks and sandboxes affected by the change. It is a pure
 	// function of the records in the view.
 	Parts(*View, *Change) ([]netstate.Part, error)
-	// Follow runs after the commit, in reverse feature order. It releases the old records' resources and publishes the
-	// new state, and cannot fail. It must not wait for anything that a container can delay; use Change.Later for that.
-	// The view shows the state after the change.
+	// Follow runs after the commit, in reverse feature order, and cannot fail. It frees the old records' resources and
+	// updates whatever depends on the new records, such as DNS names. It must not wait for anything that a container
+	// can delay; use Change.Later for that. The view shows the state after the change.
 	Follow(context.Context, *View, *Change)
 }
 
@@ -76,8 +77,8 @@ type PoolRequest struct {
 	Avoid []netip.Prefix
 	// Holder names the requester, for error messages: `network "web"`.
 	Holder string
-	// Creating is true if the holder does not exist yet. A pool that another host has claimed under the same name then
-	// belongs to a different network.
+	// Creating is true if the requesting network does not exist yet. A pool that another host has claimed under the
+	// same Holder name then belongs to a different network.
 	Creating bool
 	// Segment is the LAN segment that the network's endpoints will be attached to.
 	Segment Segment
@@ -115,12 +116,12 @@ type AddressRequest struct {
 	Subnets []netip.Prefix
 	// Gateway says that the address is for the network's gateway.
 	Gateway bool
-	// Serial asks for an address that was not used lately.
+	// Serial asks for an address that has not been used recently.
 	Serial  bool
 	MAC     netstate.MAC
 	Options map[string]string
-	// Endpoint is the ID of the endpoint that the address is for, if any. Rights is that endpoint's policy identity
-	// digest; see RightsOf.
+	// Endpoint is the ID of the endpoint that the address is for, if any. Rights is a digest of the names and labels by
+	// which policies match that endpoint; see [RightsOf].
 	Endpoint, Rights string
 }
 
@@ -142,9 +143,10 @@ type Store interface {
 
 type optimisticKey struct{}
 
-// Optimistic returns a context that lets a distributed store save round trips. The snapshot of a View is then that of its first read.
-// An Update may first run fn on stale or guessed values. That run's writes count only if the values were right, and fn must not let
-// anything else of it outlast the next run.
+// Optimistic returns a context that lets a distributed store save round trips. With it, Store.View takes its snapshot
+// at the first read, and Store.Update may first run its callback on stale or guessed values. The writes of such a run
+// are committed only if the values were right. Otherwise the callback runs again, and must discard any other effects of
+// the earlier run.
 func Optimistic(ctx context.Context) context.Context {
 	return context.WithValue(ctx, optimisticKey{}, true)
 }
@@ -182,7 +184,8 @@ type SocketStore interface {
 	// Take returns the sockets that an earlier process stored, or nil if there are none. It returns them only once. The
 	// caller owns them, and the store keeps its copies.
 	Take(sandboxID string) (net.PacketConn, net.Listener)
-	// Keep stores the sockets until Remove, which keeps their namespace alive. The caller still owns its copies.
+	// Keep stores the sockets until Remove is called. Stored sockets keep their network namespace alive. The caller
+	// still owns its copies.
 	Keep(sandboxID string, packets net.PacketConn, streams net.Listener) error
 	// Remove drops a sandbox's sockets from the store. It is not an error if there are none.
 	Remove(sandboxID string) error

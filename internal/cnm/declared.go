@@ -5,7 +5,8 @@ import (
 	"unicode"
 )
 
-// Addition records the labels and published ports that a declaration gave a sandbox, so that it removes only those.
+// Addition records the labels and published ports that a declaration (as in "dnet apply") added to a sandbox, so that a
+// later apply removes only those.
 type Addition struct {
 	Owner  string            `json:"owner"`
 	Source string            `json:"source,omitempty"`

@@ -29,8 +29,9 @@ type Destination struct {
 	Prefix     netip.Prefix
 	// Name is a DNS name in lower case, without a final dot. "*.example.org" matches all names below that domain, and "*" any name.
 	Name string
-	// Labels select containers of the policy's network, and Service the backends of one of its services.
-	Labels  map[string]string
+	// Labels matches the containers that have all of these labels, by default in the policy's network.
+	Labels map[string]string
+	// Service matches the backends of the named service, by default in the policy's network.
 	Service string
 	// Ports restricts the allowed ports. The zero value allows all ports of all protocols.
 	Ports PolicyPorts
@@ -45,7 +46,8 @@ const (
 	destinationLookup  = "lookup:"
 	// longestKeepOpen is the maximum of Egress.KeepOpen. Every supported kernel accepts a timeout this long.
 	longestKeepOpen = 30 * 24 * time.Hour
-	// widestNameRange bounds a port range of a DNS name, because each address takes a firewall entry for each port.
+	// widestNameRange is the maximum number of ports in a range that is allowed for a DNS name, because each resolved
+	// address needs one firewall entry per port.
 	widestNameRange = 64
 	// longestDomain is the maximum length of a DNS name in text form (RFC 1035 section 2.3.4).
 	longestDomain = 253
@@ -301,7 +303,7 @@ func (p *Policy) checkEgress() error {
 	return err
 }
 
-// egressString is Policy.String for an egress policy.
+// egressString formats an egress policy in command-line syntax.
 func (p *Policy) egressString() string {
 	text := "egress"
 	if len(p.To) > 0 {

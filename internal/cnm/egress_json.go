@@ -9,9 +9,10 @@ import (
 // storedEgress is the JSON form of Egress. Release 52b1347 cannot parse the newer kinds of destination, and would then enforce none of
 // the network's policies. It reads only Allow and Audit, so it enforces the policy and allows less.
 type storedEgress struct {
-	// Allow has the destinations that every release reads. Destinations has all of them, and is empty if Allow is complete.
-	Allow        []Destination `json:"allow,omitempty"`
-	Audit        bool          `json:"audit,omitempty"`
+	// Allow holds the destinations that every release can parse.
+	Allow []Destination `json:"allow,omitempty"`
+	Audit bool          `json:"audit,omitempty"`
+	// Destinations holds all destinations. It is empty if Allow already has them all.
 	Destinations []Destination `json:"destinations,omitempty"`
 	KeepOpen     time.Duration `json:"keepOpen,omitempty"`
 }

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// EgressSchemaVersion is the stored version of a network with egress policies. Earlier releases refuse such a record, and would
-// otherwise take them for ingress policies.
+// EgressSchemaVersion is the stored version of a network with egress policies. Earlier releases refuse such a record,
+// because they would otherwise mistake the policies for ingress policies.
 const EgressSchemaVersion = 4
 
 // HasEgress reports whether the network has an egress policy. The network may be nil.
@@ -36,17 +36,17 @@ func (p EgressPolicy) Title() string { return p.Name + "." + p.Network.Name }
 
 // Confinement describes the egress policies that apply to one container. The zero value allows everything.
 type Confinement struct {
-	// Policies select the container, which may reach what any of them allows.
+	// Policies are the egress policies that select the container. It may reach any destination that one of them allows.
 	Policies []EgressPolicy
 	// Audit is true if all Policies are in audit mode. If any enforcing policy selects the container, audit policies
 	// are omitted.
 	Audit bool
-	// Pending says that a policy may turn out to select the container when its runtime reports its labels. Until then it
-	// reaches only what Policies allow.
+	// Pending is true if the runtime has not reported the container's labels yet, and a policy might select them. Until
+	// they arrive, the container reaches only what Policies allow.
 	Pending bool
 }
 
-// Selected reports whether egress policies apply to the container, or may once its labels are known.
+// Selected reports whether egress policies apply to the container, or might apply once its labels are known.
 func (c Confinement) Selected() bool { return c.Pending || len(c.Policies) > 0 }
 
 // EgressOf returns the egress policies of a container, from all its networks. Host access and WireGuard peers have none.
@@ -77,7 +77,8 @@ func EgressOf(v *View, sb *Sandbox) (out Confinement) {
 			}
 		}
 	}
-	if !out.Selected() { // a distrusted label confines a container, but never adds to what it may reach
+	// A policy that matches only through a distrusted image label may restrict the container, but never allow it more.
+	if !out.Selected() {
 		out.Policies = byImage
 	}
 	if !out.Selected() && len(audits) > 0 {
@@ -92,7 +93,7 @@ type EgressVerdict struct {
 	// Allowed is true if a policy allows the traffic, or if no policy selects the container. In audit mode, traffic
 	// passes even if Allowed is false.
 	Allowed bool
-	// By is the title of the policy that allows the traffic, and Name is the DNS name that matched, if any.
+	// By is the name (POLICY.NETWORK) of the policy that allows the traffic. Name is the DNS name that matched, if any.
 	By, Name string
 }
 
@@ -142,7 +143,8 @@ func (v *View) EgressPoliciesInto(n *Network) (out []EgressPolicy) {
 	return out
 }
 
-// EgressTargets returns the IDs of the networks that are named by egress policies which a change creates, edits or deletes.
+// EgressTargets returns the IDs of the networks that appear as destinations in the egress policies of the networks that
+// c creates, edits or deletes.
 func (c *Change) EgressTargets(v *View) (ids []string) {
 	if c.Repair {
 		return nil
@@ -180,7 +182,8 @@ func (d *Destination) Selects(labels map[string]string, names []string) bool {
 	return len(d.Labels) > 0 && Selected(d.Labels, labels) || d.Service != "" && slices.Contains(names, d.Service)
 }
 
-// egressWarnings is PolicyWarnings for an egress policy.
+// egressWarnings returns warnings about selectors and destinations of an egress policy that match no container or have
+// no effect.
 func (n *Network) egressWarnings(p *Policy, containers []map[string]string) (out []string) {
 	warn := func(format string, values ...any) {
 		out = append(out, fmt.Sprintf("policy %q: ", p.Name+"."+n.Name)+fmt.Sprintf(format, values...))

@@ -20,14 +20,16 @@ type WarningCause int
 const (
 	// Unmatched means that a selector matches no container.
 	Unmatched WarningCause = iota
-	// InHostsFile means that an allowed name is in the containers' hosts file, so no DNS query opens its address.
+	// InHostsFile means that an allowed name is in the containers' hosts file. They then send no DNS query for it, so
+	// the firewall is never opened for its address.
 	InHostsFile
 	// OldHosts means that the policy uses an option that hosts of an earlier release ignore.
 	OldHosts
 )
 
-// EgressWarnings returns the warnings about an egress policy that depend on more than its network: names from hosts files, containers
-// of other networks, and hosts of an earlier release. Containers returns the labels of a network's containers on all hosts.
+// EgressWarnings returns the warnings about an egress policy that depend on more than its network: names from hosts
+// files, containers of other networks, and hosts of an earlier release. The containers callback returns the labels of a
+// network's containers on all hosts.
 func (v *View) EgressWarnings(n *Network, p *Policy, containers func(networkID string) []map[string]string) (out []Warning) {
 	if p.Egress == nil {
 		return nil

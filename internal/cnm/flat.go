@@ -5,8 +5,8 @@ package cnm
 type FlatNamespace struct {
 	// Key and Identity are Namespace.Path and Namespace.Identity.
 	Key, Identity string
-	// Host, Handover and Foreign stand for the kinds HostNamespace, Handover and Given, and External for Awaited and
-	// Bound. Ready is false while the namespace is awaited.
+	// Host, Handover and Foreign are true for the namespace kinds HostNamespace, Handover and Given respectively.
+	// External is true for the kinds Awaited and Bound. Ready is true for every kind except Awaited.
 	Host, Handover, Foreign, External, Ready bool
 }
 

@@ -7,11 +7,11 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// FloatingFormat is the format that added PortBinding.Floating.
+// FloatingFormat is the record format version that added PortBinding.Floating.
 const FloatingFormat = 5
 
-// Candidacy is one host's part in a floating address on its segment. Hosts publish it so that all can show the holder. The election
-// does not depend on it.
+// Candidacy is one host's status in the election for a floating address on its LAN segment. Hosts share it so that each
+// can show which host has the address. The election itself does not depend on it.
 type Candidacy struct {
 	Address netip.Addr `json:"address"`
 	// MAC is the address of the host's link to the segment.
@@ -21,7 +21,8 @@ type Candidacy struct {
 	Problem string `json:"problem,omitempty"`
 }
 
-// Float makes the address of each port that has one a floating address, or with floating false an ordinary one. It returns a new slice.
+// Float returns a copy of ports with Floating set to the given value on each port that has a non-loopback host address.
+// It returns an error if floating is true and there is no such port.
 func Float(ports []PortBinding, floating bool) ([]PortBinding, error) {
 	out := slices.Clone(ports)
 	for i, b := range out {
@@ -44,7 +45,7 @@ func FloatingAddresses(ports []PortBinding) (out []netip.Addr) {
 	return slices.Compact(out)
 }
 
-// checkFloating refuses floating addresses that no host could hold.
+// checkFloating rejects floating addresses that are not global unicast, or are not on a service's published port.
 func (e *Endpoint) checkFloating() error {
 	if len(FloatingAddresses(e.PortBindings)) > 0 {
 		return invalid("floating: applies only to the published ports of a service")

@@ -6,13 +6,14 @@ import (
 	"strings"
 )
 
-// Each host of a cluster publishes its format: a number that grows with each release that adds options to shared records.
+// Each host of a cluster advertises its record format version, a number that grows with each release that adds options
+// to shared records.
 
 // EgressOptionsFormat is the record format version that added Egress.KeepOpen, Destination.Lookup and
 // Destination.Network.
 const EgressOptionsFormat = 5
 
-// ServiceRangesFormat is the format that added PortEnd to the published ports of services.
+// ServiceRangesFormat is the record format version that added port ranges (PortEnd) to the published ports of services.
 const ServiceRangesFormat = 5
 
 // Requirement states the minimum record format version that every host must support before an option can be used. All
@@ -23,7 +24,8 @@ type Requirement struct {
 	Option string
 }
 
-// Requirements returns the options of a network that hosts of an earlier format would ignore. The network may be nil.
+// Requirements returns one Requirement for each option of the network that a host with an older record format would
+// ignore. The network may be nil.
 func (n *Network) Requirements() (out []Requirement) {
 	if n == nil || n.Scope != Global {
 		return nil
@@ -52,7 +54,8 @@ func (p *Policy) requirements(n *Network) (out []Requirement) {
 	return out
 }
 
-// PortRequirements returns the options of a service's published ports that hosts of an earlier format would ignore.
+// PortRequirements returns one Requirement for each option of a service's published ports that a host with an older
+// record format would ignore.
 func PortRequirements(ports []PortBinding) (out []Requirement) {
 	for _, b := range ports {
 		if r := b.HostPorts(); b.Count() > 1 {
@@ -66,7 +69,7 @@ func PortRequirements(ports []PortBinding) (out []Requirement) {
 	return out
 }
 
-// HostsBelow returns the names of the other hosts whose format is lower than the given one, sorted.
+// HostsBelow returns the names of the other hosts whose record format version is lower than the given one, sorted.
 func (v *View) HostsBelow(format int) []string {
 	c := v.Cluster()
 	if c == nil || format == 0 {

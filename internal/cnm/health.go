@@ -33,7 +33,7 @@ type serviceIndex struct {
 	// remote has the services of other hosts, by network ID and name.
 	remote map[string]map[string][]remoteService
 	health map[healthKey]*Health
-	// drained has the DrainUntil of backends whose connections have been reset, by endpoint ID.
+	// drained maps the endpoint ID of each backend whose connections have been reset to its DrainUntil time.
 	drained map[string]time.Time
 }
 
@@ -88,7 +88,7 @@ func (v *View) drainEnded(ep *Endpoint) bool {
 // another check.
 func (c *Change) Backends() []*Endpoint { return c.backends }
 
-// backendChanges collects the result of Change.Backends during Records.Put.
+// backendChanges collects, during Records.Put, the service names and endpoint IDs whose readiness may have changed.
 type backendChanges struct {
 	names     map[nameKey]bool
 	endpoints map[string]bool
@@ -171,7 +171,8 @@ func remoteServices(e *Elsewhere) map[string][]remoteService {
 	return out
 }
 
-// putHealth applies the health and the drains of a change, and sets the result of Change.Backends. The endpoints are already applied.
+// putHealth applies c.Health and c.Drained, and computes the list that c.Backends returns. The caller has already
+// applied c.Endpoints.
 func (r *Records) putHealth(c *Change, changes backendChanges) {
 	for _, p := range c.Health {
 		h := p.one()
@@ -184,7 +185,8 @@ func (r *Records) putHealth(c *Change, changes backendChanges) {
 		if check, _ := r.serviceCheck(nameKey{ep.NetworkID, h.Service}); p.Is == nil || check == "" {
 			delete(r.health, key)
 		}
-		if wasReady != (r.health[key] == nil) { // only a change of readiness is published, not a new reason
+		// Only a change of readiness counts; a new failure reason alone does not.
+		if wasReady != (r.health[key] == nil) {
 			changes.endpoints[ep.ID] = true
 		}
 	}

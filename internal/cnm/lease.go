@@ -28,16 +28,16 @@ type Segment struct {
 type Lease struct {
 	Segment Segment `json:"segment"`
 	// ClientID is the DHCP client identifier (option 61, RFC 2132 section 9.14) without its type byte, which is 0.
-	// HostName is the host name sent to the server; it may be empty.
 	ClientID string `json:"clientID"`
+	// HostName is the host name sent to the server; it may be empty.
 	HostName string `json:"hostName,omitempty"`
 	// MAC is the endpoint's MAC address; zero if endpoints share the host interface's address.
 	MAC netstate.MAC `json:"mac,omitzero"`
 
-	// Address is the leased address with the subnet's prefix length. Gateway is the router offered by the server; zero
-	// if none.
+	// Address is the leased address with the subnet's prefix length.
 	Address netip.Prefix `json:"address,omitzero"`
-	Gateway netip.Addr   `json:"gateway,omitzero"`
+	// Gateway is the router offered by the server; zero if none.
+	Gateway netip.Addr `json:"gateway,omitzero"`
 	// Routes are the classless static routes (option 121, RFC 3442), except the default route, which is in Gateway.
 	Routes []StaticRoute `json:"routes,omitempty"`
 	// MTU is the interface MTU from option 26 (RFC 2132 section 5.1), in bytes. It is zero unless it is lower than the
@@ -45,11 +45,12 @@ type Lease struct {
 	MTU int `json:"mtu,omitempty"`
 	// Server is the DHCP server identifier.
 	Server netip.Addr `json:"server,omitzero"`
-	// Renew is when to renew with the same server (T1), Rebind when to ask any server (T2), and End when the lease
-	// expires. All are zero for an infinite lease.
-	Renew  time.Time `json:"renew,omitzero"`
+	// Renew is when to renew with the same server (T1). It, Rebind and End are zero for an infinite lease.
+	Renew time.Time `json:"renew,omitzero"`
+	// Rebind is when to ask any server for a renewal (T2).
 	Rebind time.Time `json:"rebind,omitzero"`
-	End    time.Time `json:"end,omitzero"`
+	// End is when the lease expires.
+	End time.Time `json:"end,omitzero"`
 }
 
 // Due reports whether it is time to renew the lease.

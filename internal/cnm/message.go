@@ -21,8 +21,8 @@ type Message struct {
 	// Ended is true if Endpoint was deleted or, if Endpoint is nil, Network was.
 	Ended bool `json:"ended,omitempty"`
 
-	// Claim, in a message to the cluster store, is the change of Network that may have reached only the store, or only this
-	// host's records.
+	// Claim is set in messages to the cluster store. It names the operation on Network that may be half done: written
+	// only to the cluster store, or only to this host's records.
 	Claim Claim `json:"claim,omitempty"`
 	// NotBefore is the earliest time at which a ClaimMove is rolled back.
 	NotBefore time.Time `json:"notBefore,omitzero"`
@@ -37,8 +37,8 @@ type Message struct {
 // Claim identifies the kind of a pending change to a network in the cluster store.
 type Claim string
 
-// Kinds of Claim. This host's records decide the outcome: a creation or deletion that they do not show is rolled back
-// in the cluster store, and the policies that they hold are published.
+// Kinds of Claim. This host's records decide the outcome: a creation or deletion that they do not reflect is rolled
+// back in the cluster store, and the policies in them are written to the cluster store.
 const (
 	ClaimCreate   Claim = "create"
 	ClaimDelete   Claim = "delete"

@@ -11,7 +11,8 @@ import (
 
 // This file lists the containers and services of a network on all hosts. DNS, VIPs, published services and diagnosis all use this list.
 
-// Reasons why a backend gets no new connections. A failed health check and a runtime's report have texts of their own.
+// Reasons why a backend gets no new connections. Failed health checks and health reported by the container runtime use
+// other texts.
 const (
 	BackendDisabled  = "disabled"
 	BackendDraining  = "draining"
@@ -29,15 +30,15 @@ type Named struct {
 	Addresses []netip.Addr
 	Service   bool
 	ServiceOptions
-	// Withheld maps each service that currently sends the endpoint no new connections to the reason. These service
-	// names are omitted from Names.
+	// Withheld holds, by service name, the reason why that service currently sends this endpoint no new connections.
+	// These service names are omitted from Names.
 	Withheld map[string]string
 	// Ended is true once a drain is over, so clients must forget their connections to the endpoint.
 	Ended bool
 	// Down is true if the endpoint's host is unreachable. Bypassed is true if the endpoint was removed from services
 	// for that reason.
 	Down, Bypassed bool
-	// Lost is true if its host is in Elsewhere.Lost.
+	// Lost is true if the endpoint's host has been down for so long that TCP connections to the endpoint are reset.
 	Lost bool
 }
 
@@ -47,7 +48,7 @@ func (n Named) Equal(o Named) bool {
 		slices.Equal(n.Names, o.Names) && slices.Equal(n.Addresses, o.Addresses) && n.ServiceOptions.Equal(o.ServiceOptions) && maps.Equal(n.Withheld, o.Withheld)
 }
 
-// ServedBy reports whether member is a backend of the service n. Withheld is the reason why it gets no new connections, if any.
+// ServedBy reports whether member is a backend of the service n and, if it gets no new connections, the reason.
 func (n Named) ServedBy(member Named) (is bool, withheld string) {
 	for _, name := range n.Names {
 		if !member.Service && slices.Contains(member.Names, name) {
@@ -159,7 +160,8 @@ func (all Names) bypassDownHosts() {
 	}
 }
 
-// NamesOf returns the entry of Names for one of this host's endpoints. It returns false for one that is neither connected nor a service.
+// NamesOf returns the DNS names, addresses and service state of one of this host's endpoints. It returns false if the
+// endpoint is neither in a sandbox nor a service.
 func NamesOf(v *View, ep *Endpoint) (out Named, is bool) {
 	out = Named{ID: ep.ID, Addresses: Addresses(ep)}
 	if ep.Balanced {
@@ -226,7 +228,8 @@ func DisabledState(m Membership) string {
 	return BackendDrained
 }
 
-// YieldedName returns the name under which an endpoint is listed after another host's endpoint has taken its own.
+// YieldedName returns the fallback name, NAME-SHORTID, of an endpoint whose name was taken over by an endpoint on
+// another host.
 func YieldedName(name, id string) string { return name + "-" + id[:min(12, len(id))] }
 
 // Addresses returns an endpoint's IP addresses, IPv4 first.

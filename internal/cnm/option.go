@@ -49,8 +49,8 @@ func (n *Network) SetOption(key, value string) error {
 // OptEncrypted is the overlay driver's option for encryption. An empty value means true.
 const OptEncrypted = "encrypted"
 
-// EncryptByDefault turns encryption on in the draft of an overlay network that does not set it. The daemon's interfaces call it;
-// for Go callers encryption is off by default, as in Docker.
+// EncryptByDefault enables encryption in the draft of an overlay network, unless its options already say whether to
+// encrypt. The daemon's APIs call it; for Go callers encryption is off by default, as in Docker.
 func EncryptByDefault(draft *Network) {
 	for name := range draft.Options {
 		if strings.EqualFold(name, OptEncrypted) {

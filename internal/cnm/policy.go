@@ -33,7 +33,7 @@ type Policy struct {
 	Ports []PolicyPorts `json:"ports,omitempty"`
 	// Source is the absolute path of the file that declared the object, if there is one.
 	Source string `json:"source,omitempty"`
-	// Egress is nil for an ingress policy. A policy that has it has no From and no Ports.
+	// Egress, if not nil, makes this an egress policy. From and Ports must then be empty.
 	Egress *Egress `json:"egress,omitempty"`
 }
 
@@ -287,7 +287,7 @@ func (p *Policy) String() string {
 	return text
 }
 
-// Policy returns the network's policy of a name; nil if there is none.
+// Policy returns the network's policy with the given name, or nil if there is none.
 func (n *Network) Policy(name string) *Policy {
 	for i := range n.Policies {
 		if n.Policies[i].Name == name {
@@ -355,7 +355,7 @@ func (p *Policy) Names(labels map[string]string, networks []string) bool {
 	})
 }
 
-// Selected reports whether the labels in has match every label of the selector by.
+// Selected reports whether a container's labels (has) match every label of a selector (by).
 func Selected(by, has map[string]string) bool {
 	for key, value := range by {
 		there, is := has[key]

@@ -52,9 +52,9 @@ func MergePorts(ports []PolicyPorts) (out []PolicyPorts) {
 	return out
 }
 
-// InheritedFrom returns the endpoints among members whose policies also protect the container's published ports when
-// traffic arrives through entry: the first endpoint with external access, and those on overlay networks. This ensures
-// that connecting another network never opens a port.
+// InheritedFrom returns the other endpoints of a container whose ingress policies also apply to published-port traffic
+// that arrives through the endpoint entry. Among members, these are the first endpoint with external access and the
+// endpoints on overlay networks. This ensures that connecting another network never opens a port.
 func InheritedFrom(members []*Endpoint, entry *Endpoint) (out []*Endpoint) {
 	first := true
 	for _, ep := range slices.SortedStableFunc(slices.Values(members), func(a, b *Endpoint) int { return cmp.Compare(a.Order, b.Order) }) {

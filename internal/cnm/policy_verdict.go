@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// This file evaluates ingress policies on records. The firewall's intents are derived from the same rules.
+// This file evaluates ingress policies against records. The firewall rules are derived from the same logic.
 
 // Rule is an ingress policy that selects a container, with the policy's network.
 type Rule struct {
@@ -62,7 +62,8 @@ func peerPrefixes(v *View, own *Network, peer PolicyPeer) (out []netip.Prefix) {
 	case peer.Network == "":
 		return nil
 	}
-	// The policy's own network stands for its containers only. Its subnets include the host's address, which outside clients share.
+	// Naming the policy's own network allows only its containers, not its subnets: those include the host's address,
+	// which outside clients can appear to come from.
 	if n := v.NetworkByName(peer.Network); n != nil && n.ID != own.ID {
 		for _, subnet := range slices.Concat(n.Subnets4, n.Subnets6) {
 			out = append(out, subnet.Pool.Prefix.Masked())
@@ -71,7 +72,7 @@ func peerPrefixes(v *View, own *Network, peer PolicyPeer) (out []netip.Prefix) {
 	return out
 }
 
-// Packet is the first packet of a connection to a container. The port of ICMP is zero.
+// Packet is the first packet of a connection to a container. Port is zero for ICMP.
 type Packet struct {
 	Protocol uint8
 	Port     uint16

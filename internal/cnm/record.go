@@ -52,17 +52,17 @@ type Network struct {
 	Attachable bool     `json:"attachable,omitempty"`
 	// HostAccess lets the processes of all hosts reach the containers and VIPs of an overlay network.
 	HostAccess bool `json:"hostAccess,omitempty"`
-	// Ingress marks a swarm's ingress network, which carries connections to published ports. BalancerIP is the address
-	// that the swarm manager reserved for this host's load balancer; only an ingress network uses it.
-	Ingress    bool       `json:"ingress,omitempty"`
+	// Ingress marks a swarm's ingress network, which carries connections to published ports.
+	Ingress bool `json:"ingress,omitempty"`
+	// BalancerIP is the address that the swarm manager reserved for this host's load balancer in an ingress network.
 	BalancerIP netip.Addr `json:"balancerIP,omitzero"`
 	// Dynamic is true for a network created by a swarm manager, which also allocates its addresses.
 	Dynamic bool `json:"dynamic,omitempty"`
 	// Temporary networks are deleted at the next engine start, unless containers are still attached.
 	Temporary bool `json:"temporary,omitempty"`
-	// ConfigOnly marks a network that only holds settings for other networks and has no kernel state. ConfigFrom names
-	// the config-only network that this network's settings come from, if any.
-	ConfigOnly bool   `json:"configOnly,omitempty"`
+	// ConfigOnly marks a network that only holds settings for other networks and has no kernel state.
+	ConfigOnly bool `json:"configOnly,omitempty"`
+	// ConfigFrom names the config-only network that this network's settings come from, if any.
 	ConfigFrom string `json:"configFrom,omitempty"`
 	// IPv6FromMAC embeds an endpoint's MAC address in the last 48 bits of its IPv6 address, unless the user chose that
 	// address.
@@ -124,13 +124,13 @@ type Plan struct {
 	Host bool
 	// Internal forces the network to be internal, regardless of the user's setting.
 	Internal bool
-	// Single says that the driver has one network at most, which cannot be deleted.
+	// Single is true if the driver allows at most one network, which cannot be deleted.
 	Single bool
 	// Spans is true if the network can span several hosts whose parent interfaces share a LAN segment.
 	Spans bool
-	// Tunnel is true for an overlay network, which always spans hosts through a VXLAN tunnel. TunnelID is the VNI if
-	// the user chose one.
-	Tunnel   bool
+	// Tunnel is true for an overlay network, which always spans hosts through a VXLAN tunnel.
+	Tunnel bool
+	// TunnelID is the VNI, if the user chose one.
 	TunnelID int
 	// Encrypted is true if traffic between hosts is encrypted and authenticated with WireGuard.
 	Encrypted bool
@@ -165,12 +165,12 @@ type Endpoint struct {
 	// MACFromIP derives the MAC address from the IP address unless one was requested. An endpoint that reuses the IP
 	// address then has the same MAC address, so neighbours need no gratuitous ARP.
 	MACFromIP bool `json:"macFromIP,omitempty"`
-	// IPv4 and IPv6 hold the addresses with their subnet's prefix length; zero if none. Pool4 and Pool6 are the IDs of
-	// the pools they came from.
-	IPv4  netip.Prefix `json:"ipv4,omitzero"`
-	IPv6  netip.Prefix `json:"ipv6,omitzero"`
-	Pool4 string       `json:"pool4,omitempty"`
-	Pool6 string       `json:"pool6,omitempty"`
+	// IPv4 and IPv6 hold the addresses with their subnet's prefix length; zero if none.
+	IPv4 netip.Prefix `json:"ipv4,omitzero"`
+	IPv6 netip.Prefix `json:"ipv6,omitzero"`
+	// Pool4 and Pool6 are the IDs of the IPAM pools that IPv4 and IPv6 came from.
+	Pool4 string `json:"pool4,omitempty"`
+	Pool6 string `json:"pool6,omitempty"`
 	// Lease is the DHCP lease of the IPv4 address; nil if the address does not come from DHCP.
 	Lease *Lease `json:"lease,omitempty"`
 	// LinkLocal are further addresses, from 169.254.0.0/16 or fe80::/10.
@@ -196,10 +196,10 @@ type Endpoint struct {
 	// Task identifies the swarm service of an endpoint in a Dynamic network; nil if the endpoint is not a task.
 	Task *Task `json:"task,omitempty"`
 	// Balanced marks the endpoint as a service. It is never in a sandbox, and its addresses are VIPs that balance over
-	// its backends: the endpoints that have its name as Service or in MyAliases. An Implied service is created with its
-	// first backend and deleted with its last.
+	// its backends: the endpoints that have its name as Service or in MyAliases.
 	Balanced bool `json:"balanced,omitempty"`
-	Implied  bool `json:"implied,omitempty"`
+	// Implied marks a service that was created automatically with its first backend, and is deleted with its last.
+	Implied bool `json:"implied,omitempty"`
 	// IngressPorts are the ports published on all hosts for this service or, on a backend, for its service.
 	IngressPorts []PortBinding `json:"ingressPorts,omitempty"`
 	// ServiceOptions applies to services, and Membership to their backends.
@@ -229,8 +229,8 @@ type Endpoint struct {
 	Order int `json:"order,omitempty"`
 	// Published lists the ports published through this endpoint, with the host ports actually reserved.
 	Published []PortBinding `json:"published,omitempty"`
-	// Answer is the kernel state derived from a plugin's reply. It is stored because the reply cannot be requested
-	// again.
+	// Answer is the desired kernel state derived from a network plugin's reply. It is stored because the reply cannot
+	// be requested again.
 	Answer []netstate.Part `json:"parts,omitempty"`
 }
 
@@ -277,7 +277,8 @@ type PortBinding struct {
 	Proxy bool `json:"proxy,omitempty"`
 	// Held is true if the caller binds the host port itself, so the engine must not reserve it with a socket.
 	Held bool `json:"held,omitempty"`
-	// Floating makes HostIP of a service's port a floating address, which one live host on its segment holds.
+	// Floating, on a service's port, makes HostIP a floating address: it is assigned to one live host on its LAN
+	// segment at a time.
 	Floating bool `json:"floating,omitempty"`
 }
 
@@ -294,7 +295,7 @@ func (b PortBinding) HostPorts() netstate.PortRange {
 	return netstate.PortRange{First: b.HostPort, Last: b.HostPort + uint16(b.Count()-1)}
 }
 
-// Slice returns count ports of a service's binding, from an offset into its range on.
+// Slice returns the binding for a sub-range of a service's ports: count ports, starting offset ports into the range.
 func (b PortBinding) Slice(offset, count int) PortBinding {
 	b.Port, b.PortEnd, b.HostPort = b.Port+uint16(offset), 0, b.HostPort+uint16(offset)
 	if count > 1 {
@@ -343,7 +344,7 @@ type Sandbox struct {
 // Namespace describes the network namespace of a sandbox. The zero value asks the engine to create one.
 type Namespace struct {
 	Kind NamespaceKind `json:"kind,omitempty"`
-	// Path is the namespace file; empty for the host's namespace. For a Handover it is only a name.
+	// Path is the namespace file; empty for the host's namespace. For the kind Handover it is only a name, not a file.
 	Path string `json:"path,omitempty"`
 	// Identity distinguishes a Given namespace from a later one at the same path, as after a reboot or PID reuse. It is
 	// empty if unknown.
@@ -372,7 +373,7 @@ const (
 	NoNamespace NamespaceKind = "none"
 )
 
-// Entered reports whether the engine currently enters the namespace to configure it.
+// Entered reports whether the namespace exists and is one that the engine enters and configures itself.
 func (n Namespace) Entered() bool { return n.Kind == Own || n.Kind == Bound || n.Kind == Given }
 
 // Pinned reports whether the engine bind-mounted the namespace, and so must remove its path.

@@ -9,7 +9,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Remote is the record of an endpoint or service as it is published to other hosts.
+// Remote is the record of an endpoint or service in the form that is shared with other hosts.
 type Remote struct {
 	Schema    int    `json:"schema"`
 	Node      string `json:"node"`
@@ -23,9 +23,9 @@ type Remote struct {
 	Addresses []netip.Addr `json:"addresses,omitempty"`
 	// MAC is the endpoint's MAC address. Its frames are tunnelled to Host, the VTEP address of its host.
 	MAC netstate.MAC `json:"mac,omitzero"`
-	// Bits is the prefix length of the first address, and Task identifies the endpoint's swarm service. Only gossip
-	// carries them.
-	Bits int        `json:"-"`
+	// Bits is the prefix length of the first address. Only gossip carries it.
+	Bits int `json:"-"`
+	// Task identifies the endpoint's swarm service. Only gossip carries it.
 	Task *Task      `json:"-"`
 	Host netip.Addr `json:"host,omitzero"`
 	// Labels are the container's labels for policy matching. Gossip does not carry them.
@@ -48,16 +48,16 @@ type Remote struct {
 	Implied bool `json:"implied,omitempty"`
 	// ServiceOptions is set if the endpoint is a service.
 	ServiceOptions
-	// Withheld maps each service that currently sends this backend no new connections to the reason.
+	// Withheld holds, by service name, the reason why that service currently sends this backend no new connections.
 	Withheld map[string]string `json:"withheld,omitempty"`
 	// Ended is true once a drain is over and the backend's open service connections must be closed.
 	Ended bool `json:"ended,omitempty"`
 	// Backend is true if the endpoint has aliases or a service, so other hosts must detect a failure of its host
 	// quickly.
 	Backend bool `json:"backend,omitempty"`
-	// Rights is the digest of the endpoint's names and labels; see RightsOf.
+	// Rights is a digest of the names and labels by which policies and services match the endpoint; see [RightsOf].
 	Rights string `json:"rights,omitempty"`
-	// Declared holds the remaining data that another host needs to take over a service.
+	// Declared holds a service's creation time, labels and source file, which another host needs to take it over.
 	Declared Declaration `json:"declared,omitzero"`
 	// HostAccess is true for a host's own endpoint in the network, which is deleted with the network.
 	HostAccess bool `json:"hostAccess,omitempty"`

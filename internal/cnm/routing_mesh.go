@@ -1,6 +1,7 @@
 package cnm
 
-// RoutingMesh is the record of the ports that a Docker Swarm publishes through its ingress network. It is learned, and not stored.
+// RoutingMesh is the record of the ports that a Docker Swarm publishes through its ingress network. It is kept only in
+// memory.
 type RoutingMesh struct {
 	NetworkID string
 	// SandboxID identifies this host's load balancer. It is empty until the swarm publishes its first port.

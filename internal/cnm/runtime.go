@@ -10,19 +10,20 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Runtime is what Docker or podman reports about a container after it has joined a network. The zero Runtime is a container
-// of which nothing was reported.
+// Runtime is what Docker or podman reports about a container after it has joined a network. The zero value means that
+// nothing has been reported.
 type Runtime struct {
 	// ID and Name are the container's ID and name in the runtime.
 	ID   string `json:"id,omitempty"`
 	Name string `json:"name,omitempty"`
 	// Labels are the container's labels that a selector can match.
 	Labels map[string]string `json:"labels,omitempty"`
-	// Image says which of the labels the container has from its image.
+	// Image records which of the labels come from the container's image.
 	Image ImageLabels `json:"image,omitzero"`
 	// Health is "starting" or "unhealthy" while the runtime's health check does not pass, or "paused" or "stopped"; otherwise empty.
 	Health string `json:"health,omitempty"`
-	// Namespace is the path of the running container's network namespace, for a Handover sandbox.
+	// Namespace is the path of the running container's network namespace. It is set for sandboxes whose interfaces the
+	// runtime moves and configures itself (kind Handover).
 	Namespace string `json:"namespace,omitempty"`
 	// Uplink is the interface that the runtime gave a Handover sandbox for its default route.
 	Uplink Uplink `json:"uplink,omitzero"`
@@ -50,7 +51,7 @@ func (u Uplink) Addresses() []netip.Addr {
 	return slices.DeleteFunc([]netip.Addr{u.IPv4, u.IPv6}, func(a netip.Addr) bool { return !a.IsValid() })
 }
 
-// LabelRuntimeLabels marks an endpoint whose container's labels are not known. It is removed when they are.
+// LabelRuntimeLabels marks an endpoint whose container's labels are not known. It is removed once they are known.
 const LabelRuntimeLabels = "dnet.labels"
 
 // Values of LabelRuntimeLabels.
@@ -78,17 +79,18 @@ func WantsFullPath(ep *Endpoint, sb *Sandbox) bool {
 
 // Labels of endpoints that the CNI and netavark plugins create.
 const (
-	// LabelCNIContainer has the container's ID.
+	// LabelCNIContainer holds the container's ID.
 	LabelCNIContainer = "cni.container"
-	// LabelPodmanName has the name that podman gives to a container or a network.
+	// LabelPodmanName holds podman's name for a container or a network.
 	LabelPodmanName = "podman.name"
 )
 
 // LabelEngineNamespace holds, for a Handover sandbox, the path of the namespace into which Docker moves the interfaces.
 const LabelEngineNamespace = "dnet.plugin.key"
 
-// LabelLocalNames lists, separated by spaces, the names that Docker's DNS server has for an endpoint on a local network. They are
-// for confined containers, which cannot reach that server. Unlike aliases, they mean nothing to policies and services.
+// LabelLocalNames lists, separated by spaces, the names that Docker's DNS server has for an endpoint on a local
+// network. They are needed by containers under an egress policy, which cannot reach that server. Unlike aliases, they
+// mean nothing to policies and services.
 const LabelLocalNames = "dnet.plugin.names"
 
 // LabelIgnored describes, on a Docker container's endpoint, an option of Docker's network that has no effect.

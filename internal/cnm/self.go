@@ -16,23 +16,24 @@ type Self struct {
 	Subnets []netip.Prefix
 	// Segments are the subnets of the host's Ethernet links, in which it can hold floating addresses.
 	Segments []netip.Prefix
-	// Candidacies are sorted by address.
+	// Candidacies are the host's status for each floating address that it competes for, sorted by address.
 	Candidacies []Candidacy
 
 	// WireGuard has one link for each of the host's keys, the sending one first. There are two during a key rotation.
 	WireGuard []WireGuardLink
 	// NoWireGuard is the reason why the host cannot use encrypted networks; nil if it can.
 	NoWireGuard error
-	// Rotation is the number of the last key rotation that the host started. RotationWaits says why that rotation is
-	// blocked, if it is.
-	Rotation      int
+	// Rotation is the number of the last WireGuard key rotation that the host started.
+	Rotation int
+	// RotationWaits says why that rotation is blocked; empty if it is not.
 	RotationWaits string
 
 	IngressTunnels []IngressTunnel
 
 	// SwarmAddress is the host's data path address in a Docker Swarm; zero until it has joined.
 	SwarmAddress netip.Addr
-	// SAs are the IPsec security associations of encrypted Swarm networks. While they are nil, the kernel's are left alone.
+	// SAs are the IPsec security associations of encrypted Swarm networks. While SAs is nil, the associations already
+	// in the kernel are left alone.
 	SAs []netstate.Channel
 }
 
@@ -60,7 +61,8 @@ type WireGuardLink struct {
 	Port uint16
 }
 
-// SelfOwner is the owner name that Change.Owners reports when Self changes. No kernel state is marked with it.
+// SelfOwner is the placeholder that Change.Owners returns for a change of Self. Unlike the other owner tags, it marks
+// no kernel object.
 const SelfOwner = "host"
 
 // VTEP returns the address at which this host receives a network's VXLAN frames; the zero Addr if it receives none.

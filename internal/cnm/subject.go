@@ -160,7 +160,7 @@ func (nnr NetworkNameError) Error() string {
 // Forbidden marks the error as one of types.ForbiddenError.
 func (nnr NetworkNameError) Forbidden() {}
 
-// Is makes errors.Is(err, Exists) and Forbidden true.
+// Is makes errors.Is true for both Exists and Forbidden.
 func (nnr NetworkNameError) Is(target error) bool {
 	return isKind(target, Exists) || isKind(target, Forbidden)
 }

@@ -13,10 +13,12 @@ type Records struct {
 	networks  map[string]*Network
 	endpoints map[string]*Endpoint
 	sandboxes map[string]*Sandbox
-	// of indexes endpoints by network ID, and in by sandbox ID. The lists in of are kept sorted by name, and
-	// byContainer by container, because most operations read them and change only one entry.
-	of          map[string][]*Endpoint
-	in          map[string]map[string]*Endpoint
+	// of holds each network's endpoints by network ID, sorted by name. It and byContainer are kept sorted because most
+	// operations read them and change only one entry.
+	of map[string][]*Endpoint
+	// in holds each sandbox's endpoints, by sandbox ID and then endpoint ID.
+	in map[string]map[string]*Endpoint
+	// byContainer holds all sandboxes, sorted by container ID.
 	byContainer []*Sandbox
 
 	self       *Self
@@ -83,7 +85,7 @@ func put[R any](into map[string]*R, p Pair[R], id func(*R) string) {
 	into[id(p.Is)] = p.Is
 }
 
-// replace removes was from a sorted list and inserts is. Either may be nil.
+// replace removes the old record (was) from a sorted list and inserts the new one (is). Either may be nil.
 func replace[R any](sorted []*R, was, is *R, compare func(a, b *R) int) []*R {
 	if was != nil {
 		if i := slices.Index(sorted, was); i >= 0 {
@@ -206,7 +208,7 @@ func (v *View) Sandboxes() []*Sandbox {
 	return out
 }
 
-// NetworkByName returns the network of the name, or nil.
+// NetworkByName returns the network with the given name, or nil.
 func (v *View) NetworkByName(name string) *Network {
 	if n, ok := pendingRecord(v.changes, func(c *Change) []Pair[Network] { return c.Networks }, func(n *Network) bool { return n.Name == name }); ok {
 		return n
