@@ -31,11 +31,12 @@ type Core struct {
 	features []cnm.Feature
 	records  *cnm.Records
 	locks    *locks
-	// underWay tracks the owners that running commits are changing, whose records may not be published yet.
+	// underWay tracks the networks, endpoints and sandboxes that running commits are changing. Their new records may
+	// not be visible in View yet.
 	underWay owners
 	kept     holdings
 	stopped  atomic.Bool
-	// Repaired is called with each repair that the watcher makes.
+	// Repaired is called with a description of each repair made in response to a kernel notification.
 	Repaired func(details ...string)
 	// RecordFirst makes every commit write the store before it changes the kernel. It is for processes that exit after
 	// one operation: if one is killed, no restart follows to clean up objects without a record.
@@ -46,7 +47,7 @@ type Core struct {
 	Queue *Queue
 }
 
-// New returns a core without records. Use sets its features before the first change.
+// New returns a Core without records. Call [Core.Use] to set its features before the first change.
 func New(host kernel.Host, store cnm.Store, log *slog.Logger) *Core {
 	c := &Core{host: host, store: store, log: log, records: cnm.NewRecords(), locks: newLocks(), Queue: NewQueue(log)}
 	c.Repaired = func(...string) {}
@@ -63,7 +64,7 @@ func (c *Core) Use(features ...cnm.Feature) { c.features = features }
 // View returns a live view of the current records.
 func (c *Core) View() *cnm.View { return c.records.View() }
 
-// Stop refuses all further changes.
+// Stop makes the Core refuse all further changes.
 func (c *Core) Stop() { c.stopped.Store(true) }
 
 // Running returns an Unavailable error once the core is stopped, and nil before.
@@ -74,7 +75,7 @@ func (c *Core) Running() error {
 	return nil
 }
 
-// Operation is one change, with the locks that it needs.
+// Operation describes one change to the records, and the locks that it needs.
 type Operation struct {
 	// Locks returns the locks that Edit needs. It is called again once they are held; if the result differs, they are
 	// released and the new ones are taken.
@@ -120,8 +121,9 @@ func same(a, b []Lock) bool {
 	return slices.EqualFunc(a, b, func(a, b Lock) bool { return a.compare(b) == 0 })
 }
 
-// Commit reserves, stores, applies and publishes a change, and rolls everything back on failure. It is the only way to
-// change the stored records. The caller holds the locks of the existing records in the change.
+// Commit reserves resources for a change, stores its records, applies it to the kernel and makes the records visible in
+// View. It rolls everything back on failure. It is the only way to change the stored records. The caller holds the
+// locks of the existing records in the change.
 func (c *Core) Commit(ctx context.Context, change *cnm.Change) (err error) {
 	done := func() {}
 	defer func() { done() }() // runs after any rollback
@@ -167,8 +169,8 @@ func (c *Core) Commit(ctx context.Context, change *cnm.Change) (err error) {
 	return nil
 }
 
-// Learn publishes observed state, such as other hosts' records or health, which is never rolled back. The features then
-// queue the resulting work; Learn does not wait for the kernel.
+// Learn makes observed state, such as other hosts' records or health check results, visible in View. It is never rolled
+// back. Each feature's Follow method then queues the resulting work; Learn does not wait for the kernel.
 func (c *Core) Learn(change *cnm.Change) {
 	c.records.Put(change)
 	c.follow(context.Background(), change)
@@ -214,7 +216,7 @@ func (c *Core) Parts(v *cnm.View, change *cnm.Change) ([]netstate.Part, error) {
 	return append(parts, c.fastPaths(v, parts)...), err
 }
 
-// featureParts is Parts without the fast path.
+// featureParts collects the desired kernel state from all features. Unlike Parts, it leaves out the fast path.
 func (c *Core) featureParts(v *cnm.View, change *cnm.Change) ([]netstate.Part, error) {
 	var out []netstate.Part
 	for _, f := range c.features {
@@ -227,9 +229,9 @@ func (c *Core) featureParts(v *cnm.View, change *cnm.Change) ([]netstate.Part, e
 	return out, nil
 }
 
-// storeAndApply stores a change and applies the kernel changes that lead from from to to. If nothing is removed, both run
-// concurrently. A process killed meanwhile leaves either a record that a restart completes, or marked objects that a
-// restart removes. Both are rolled back if this or a later step fails.
+// storeAndApply stores a change and applies the kernel changes that turn the state "from" into the state "to". If
+// nothing is removed, both run concurrently. A process killed meanwhile leaves either a record that a restart
+// completes, or marked objects that a restart removes. Both are rolled back if this or a later step fails.
 func (c *Core) storeAndApply(ctx context.Context, u *undo.Stack, change *cnm.Change, from, to []netstate.Part) error {
 	gone := func(p netstate.Part) bool { return slices.Contains(change.Gone, p.Namespace) }
 	from, to = slices.DeleteFunc(from, gone), slices.DeleteFunc(to, gone)

@@ -10,23 +10,25 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Declared is the complete desired state of one owner. It is compared with the records, and the difference is committed
-// as one change.
+// Declared is the complete desired state of one declaration, such as a file given to "dnet apply". It is compared with
+// the records, and the difference is committed as one change.
 type Declared struct {
 	// Owner is the value of the label cnm.LabelOwner on the declared objects. Only objects with this label are changed
 	// or deleted.
 	Owner string
-	// Add keeps the owner's objects that are no longer declared, instead of deleting them.
+	// Add keeps objects labelled with Owner that are no longer declared, instead of deleting them.
 	Add       bool
 	Networks  []DeclaredNetwork
 	Endpoints []DeclaredEndpoint
-	// Containers has the labels and ports of containers, by id.
+	// Containers holds the labels and published ports to add to containers, by container ID.
 	Containers map[string]DeclaredContainer
 	// Source is the absolute path of the declaration's file; empty if there is none.
 	Source string
-	// DefaultOwner says that Owner was derived from a name. Then only objects with the same Source are removed.
+	// DefaultOwner is true if Owner was derived from a name instead of being given explicitly. Only objects with the
+	// same Source are then removed.
 	DefaultOwner bool
-	// Keep lists omitted objects that stay, as "networks/web", "networks/web/policies/db", "services/db" or "containers/www".
+	// Keep lists objects that must not be deleted although the declaration omits them, in the form "networks/web",
+	// "networks/web/policies/db", "services/db" or "containers/www".
 	Keep []string
 	// Rollback marks a declaration that restores an earlier state, which need not meet the rules for new input.
 	Rollback bool
@@ -41,7 +43,7 @@ type DeclaredNetwork struct {
 	Where string
 	// External declares only the policies of a network that already exists.
 	External bool
-	// Shared allows policies to be declared although the network is not the owner's.
+	// Shared allows policies to be declared for a network that this declaration did not create.
 	Shared bool
 }
 
@@ -98,7 +100,7 @@ const (
 	kindContainer = "container"
 )
 
-// Declare applies an owner's desired state as one atomic change, and returns the steps taken.
+// Declare applies a declaration as one atomic change, and returns the steps taken.
 func (c *Core) Declare(ctx context.Context, d *Declared) ([]Step, error) {
 	var steps []Step
 	_, err := c.Do(ctx, Operation{
@@ -120,7 +122,8 @@ func (c *Core) Declare(ctx context.Context, d *Declared) ([]Step, error) {
 	return steps, err
 }
 
-// Unchanged reports whether a plan changes no record. One without steps may still record a source.
+// Unchanged reports whether a change returned by Plan touches no record. A plan without steps may still update the
+// Source field of a record.
 func Unchanged(c *cnm.Change) bool { return len(c.Networks)+len(c.Endpoints)+len(c.Sandboxes) == 0 }
 
 // locksOf returns the locks of all records in a change. New records are locked too, because other operations can learn
@@ -343,7 +346,7 @@ func (f *foundEndpoint) endpointName() string {
 	return f.sandbox.ContainerID
 }
 
-// prune plans the deletion of the owner's objects that are no longer declared.
+// prune plans the deletion of objects that this declaration created earlier and no longer lists.
 func (p *planner) prune(networks []*cnm.Network) {
 	gone := make(map[string]*cnm.Network)
 	for _, n := range networks {
@@ -352,7 +355,7 @@ func (p *planner) prune(networks []*cnm.Network) {
 		case p.removesNetwork(n):
 			gone[n.ID] = n
 		case !p.keep["networks/"+n.Name]:
-			p.editNetwork(&DeclaredNetwork{External: true}, n) // the owner may have policies there
+			p.editNetwork(&DeclaredNetwork{External: true}, n) // the declaration may have added policies to it
 		}
 	}
 	others := make(map[string][]string)

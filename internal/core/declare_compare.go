@@ -63,7 +63,7 @@ func pairs(of map[string]string) string {
 	return strings.Join(out, " ")
 }
 
-// labels compares user labels, ignoring the owner label.
+// labels compares user labels, ignoring cnm.LabelOwner.
 func (d *differences) labels(was, is map[string]string) {
 	without := func(all map[string]string) map[string]string {
 		all = maps.Clone(all)
@@ -105,7 +105,7 @@ func compareNetworks(was, is *cnm.Network) (fixed, free differences) {
 }
 
 // policies returns the policies that a network should have, and how they differ from its current ones. The declared
-// policies replace the owner's earlier ones; other owners' policies are kept unchanged.
+// policies replace those that this declaration created earlier; all other policies are kept unchanged.
 func (p *planner) policies(d *DeclaredNetwork, step *Step, was *cnm.Network) (all []cnm.Policy, changed differences) {
 	is := &d.Network
 	for _, before := range was.Policies {

@@ -56,7 +56,7 @@ func (p *planner) containers(attachments []foundEndpoint) {
 
 func (p *planner) added(a cnm.Addition) bool { return a.Owner == p.Owner }
 
-// container plans the replacement of the labels and ports that the owner added to a sandbox.
+// container plans the replacement of the labels and ports that this declaration previously added to a sandbox.
 func (p *planner) container(step Step, sb *cnm.Sandbox, was cnm.Addition, c DeclaredContainer) {
 	is := cnm.Addition{Owner: p.Owner, Source: p.sourceAfter(was.Source), Labels: make(map[string]string)}
 	if p.Add || !p.controls(is.Source) {
@@ -106,8 +106,8 @@ func (p *planner) container(step Step, sb *cnm.Sandbox, was cnm.Addition, c Decl
 	}
 }
 
-// missingPorts returns the wanted bindings that publish at least one port not already covered by has or by an earlier
-// wanted binding.
+// missingPorts returns the wanted bindings that publish at least one new port: one that neither the existing bindings
+// (has) nor an earlier wanted binding covers.
 func missingPorts(has, wanted []cnm.PortBinding) (out []cnm.PortBinding) {
 	seen := make(map[cnm.PortBinding]bool)
 	for i, b := range slices.Concat(has, wanted) {

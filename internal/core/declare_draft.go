@@ -10,8 +10,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/spelling"
 )
 
-// Draft validates the declaration, and gives each record an ID, a creation time and its owner label. It calls complete
-// on each valid network to fill in driver-dependent fields.
+// Draft validates the declaration, and gives each record an ID, a creation time and the label cnm.LabelOwner. It calls
+// the complete callback on each valid network to fill in driver-dependent fields.
 func (d *Declared) Draft(v *cnm.View, newID func() string, now time.Time, complete func(*DeclaredNetwork) error) error {
 	if err := cnm.CheckPrintable(d.Owner); err != nil {
 		return cnm.Wrap("owner", err)
@@ -93,8 +93,8 @@ func (d *Declared) checkPeers(v *cnm.View) error {
 	return nil
 }
 
-// CheckPeers returns an error if policy p names a network that is not in all, because a mistyped name would silently
-// allow no traffic. A cluster network's policy may name only cluster networks.
+// CheckPeers returns an error if policy p names a network that is not in the list all, because a mistyped name would
+// silently allow no traffic. A cluster network's policy may name only cluster networks.
 func CheckPeers(of *cnm.Network, p *cnm.Policy, all []*cnm.Network) error {
 	named := p.NamedNetworks()
 	for _, peer := range p.From {
@@ -117,8 +117,8 @@ func CheckPeers(of *cnm.Network, p *cnm.Policy, all []*cnm.Network) error {
 	return nil
 }
 
-// checkDeclaredPolicy validates a policy, except for selectors that the network already has: one that an earlier release
-// stored must not block other changes.
+// checkDeclaredPolicy validates a policy. It skips selectors that are unchanged from the stored policy, so that an
+// invalid selector stored by an earlier release does not block other changes.
 func checkDeclaredPolicy(existing *cnm.Network, draft cnm.Policy) error {
 	if existing != nil {
 		if stored := existing.Policy(draft.Name); stored != nil && stored.SameSelectors(&draft) {

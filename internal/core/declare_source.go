@@ -8,8 +8,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// This file decides what a declaration may remove. Unrelated files with the same name have the same default owner, so
-// each object also records the file that it came from.
+// This file decides which objects a declaration may remove. Unrelated files with the same name get the same default
+// Declared.Owner, so each object also records the path of the file that it came from.
 
 func (p *planner) warn(format string, args ...any) {
 	if p.Warn != nil {
@@ -17,12 +17,13 @@ func (p *planner) warn(format string, args ...any) {
 	}
 }
 
-// controls reports whether the declaration may remove its owner's objects that have the given source.
+// controls reports whether the declaration may remove objects that carry its Owner label and came from the file source.
 func (p *planner) controls(source string) bool {
 	return !p.DefaultOwner || source != "" && source == p.Source
 }
 
-// removes reports whether an object of the owner that the declaration omits is removed. Path is as in Declared.Keep.
+// removes reports whether to delete an object that carries the declaration's Owner label but is no longer declared. It
+// warns if the object is kept because of its source file. The path argument has the form used in Declared.Keep.
 func (p *planner) removes(subject, path, source string) bool {
 	switch {
 	case p.Add || p.keep[path]:
@@ -36,8 +37,8 @@ func (p *planner) removes(subject, path, source string) bool {
 	return false
 }
 
-// sourceAfter returns the source of an object that the declaration names. An object without one adopts the file, and an
-// explicit owner moves the object to it.
+// sourceAfter returns the source file to record for a declared object, given the one recorded now. The declaration's
+// file is used if none is recorded, or if Owner was given explicitly.
 func (p *planner) sourceAfter(source string) string {
 	if p.Source == "" || p.Rollback || source != "" && p.DefaultOwner {
 		return source
@@ -45,7 +46,8 @@ func (p *planner) sourceAfter(source string) string {
 	return p.Source
 }
 
-// removesNetwork is removes for a network. It keeps one that holds another file's policy, which would be deleted with it.
+// removesNetwork reports whether to delete a network that is no longer declared. A network is kept if it holds a policy
+// from another file, which would be deleted with it.
 func (p *planner) removesNetwork(n *cnm.Network) bool {
 	subject := Step{Kind: kindNetwork, Name: n.Name}.String()
 	if !p.owns(n.Labels) || !p.removes(subject, "networks/"+n.Name, n.Source) {
@@ -68,7 +70,7 @@ func (p *planner) removesEndpoint(ep *cnm.Endpoint) bool {
 	return p.removes(step.String(), step.Kind+"s/"+step.Name, ep.Source)
 }
 
-// checkNames refuses the names that break the rule for new names, unless the object already has them.
+// checkNames records a problem for each name that fails cnm.CheckNewName, unless the object already has that name.
 func (p *planner) checkNames(where string, step Step, what string, existing []string, names ...string) {
 	for _, name := range names {
 		if err := cnm.CheckNewName(what, name); err != nil && !p.Rollback && !slices.Contains(existing, name) {

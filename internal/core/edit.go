@@ -18,8 +18,8 @@ import (
 
 // This file defines the basic operations on records. The features allocate whatever the new records need.
 
-// CreateNetwork creates a network from a draft; a global-scope network is created on all hosts. If here is true,
-// another host created it, and only this host's copy is added.
+// CreateNetwork creates a network from a draft; a global-scope network is created on all hosts. If the argument here is
+// true, another host created the network, and only this host's copy is added.
 func (c *Core) CreateNetwork(ctx context.Context, draft *cnm.Network, here bool) error {
 	_, err := c.Do(ctx, Operation{Locks: lock(OfNetwork(draft)), Try: here, Edit: func(v *cnm.View) (*cnm.Change, error) {
 		if here && v.Network(draft.ID) != nil {
@@ -30,8 +30,8 @@ func (c *Core) CreateNetwork(ctx context.Context, draft *cnm.Network, here bool)
 	return err
 }
 
-// DeleteNetwork deletes a network that has no endpoints other than for host access. A global-scope network is deleted
-// from all hosts, unless here limits that to this host's copy.
+// DeleteNetwork deletes a network that has no endpoints except the one for host access. A global-scope network is
+// deleted from all hosts; if the argument here is true, only this host's copy is deleted.
 func (c *Core) DeleteNetwork(ctx context.Context, id string, here bool) error {
 	deletion := func(v *cnm.View) (*cnm.Change, error) {
 		change, n := &cnm.Change{Here: here}, v.Network(id)
@@ -39,7 +39,8 @@ func (c *Core) DeleteNetwork(ctx context.Context, id string, here bool) error {
 			return change, cnm.ErrNoSuchNetwork(id)
 		}
 		change.Networks = []cnm.Pair[cnm.Network]{{Was: n}}
-		if n.TunnelID != 0 && v.Forwarding(id) == nil { // delete rules for remote hosts that a previous process left and no record describes
+		// Also delete any rules for remote hosts that a previous process left behind and that no record describes.
+		if n.TunnelID != 0 && v.Forwarding(id) == nil {
 			change.Then(func(ctx context.Context) error { return c.sweepOwner(ctx, n.Owner()) })
 		}
 		for _, ep := range v.EndpointsOf(id) {
@@ -80,8 +81,9 @@ func sortPolicies(all []cnm.Policy) {
 	slices.SortFunc(all, func(a, b cnm.Policy) int { return strings.Compare(a.Name, b.Name) })
 }
 
-// TakePolicies gives this host's copy of a network the policies of the record that read returns; nil changes nothing. It calls read
-// with the network locked, so that the record is not older than a change by this host.
+// TakePolicies copies the policies and related settings of the record returned by the read callback into this host's
+// copy of a network. If read returns nil, nothing changes. It calls read with the network locked, so that the record
+// cannot be older than a change made by this host.
 func (c *Core) TakePolicies(ctx context.Context, id string, read func(own *cnm.Network) (*cnm.Network, error)) error {
 	return c.setPolicies(ctx, id, true, func(draft *cnm.Network) error {
 		there, err := read(draft)
@@ -177,7 +179,7 @@ func (a *Attachment) change(v *cnm.View) (*cnm.Change, error) {
 	}
 	draft := *cmp.Or(current, a.Endpoint)
 	if a.Edit != nil {
-		// Clone the maps, which are shared with the published record.
+		// Clone the maps, which are shared with the committed record.
 		draft.Options, draft.Aliases = maps.Clone(draft.Options), maps.Clone(draft.Aliases)
 		a.Edit(&draft)
 		if err := draft.Check(); err != nil {
@@ -441,8 +443,8 @@ func (c *Core) Rename(ctx context.Context, sandboxID, name string) error {
 	})
 }
 
-// SetNamespace binds a sandbox that awaits its namespace to the one at source, which is bind-mounted at the sandbox's
-// own path.
+// SetNamespace gives a sandbox of the kind cnm.Awaited its network namespace, by bind-mounting the path source at the
+// sandbox's own namespace path.
 func (c *Core) SetNamespace(ctx context.Context, sandboxID, source string) error {
 	return c.EditSandbox(ctx, sandboxID, func(_ *cnm.View, sb *cnm.Sandbox) (*cnm.Change, error) {
 		switch sb.Namespace.Kind {
@@ -458,7 +460,7 @@ func (c *Core) SetNamespace(ctx context.Context, sandboxID, source string) error
 	})
 }
 
-// sweepOwner deletes all of an owner's kernel objects in the host's namespace.
+// sweepOwner deletes all kernel objects in the host's namespace that are marked with the given owner tag.
 func (c *Core) sweepOwner(ctx context.Context, owner string) error {
 	observed, err := c.host.Observe(ctx, "")
 	changes := netstate.Diff(slices.DeleteFunc(observed, func(p netstate.Part) bool { return p.Owner != owner }), nil)

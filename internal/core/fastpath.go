@@ -8,7 +8,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// fastPaths derives the fast path from the parts of all features. An intent of a sandbox counts for each of its endpoints.
+// fastPaths derives the desired fast path state from the kernel state that all features want. A firewall rule that
+// belongs to a sandbox also restricts each of its endpoints.
 func (c *Core) fastPaths(v *cnm.View, parts []netstate.Part) []netstate.Part {
 	if c.NoFastPath {
 		return nil
@@ -30,8 +31,9 @@ func (c *Core) fastPaths(v *cnm.View, parts []netstate.Part) []netstate.Part {
 	return out
 }
 
-// withFastPaths adds the fast path parts to both sides of a change. A change such as a new policy can affect owners
-// whose links it does not describe; if their clearance changes, their other parts are computed too.
+// withFastPaths adds fast path state to the old (there) and new (wanted) kernel state of a change. A change such as a
+// new policy can alter the fast path eligibility of networks and endpoints whose links it does not describe, so their
+// desired state is computed too.
 func (c *Core) withFastPaths(before, after *cnm.View, change *cnm.Change, there, wanted []netstate.Part) (from, to []netstate.Part, err error) {
 	if change.Repair { // the observed state already includes fast paths
 		return there, append(wanted, c.fastPaths(after, wanted)...), nil
@@ -46,7 +48,7 @@ func (c *Core) withFastPaths(before, after *cnm.View, change *cnm.Change, there,
 			}
 			all = slices.Concat(parts, rest)
 		}
-		// Found may have been computed with fast paths, and may share its memory with the other side.
+		// The result of Change.Found may already include fast paths and may alias the desired state, so filter a copy.
 		parts = slices.DeleteFunc(slices.Clone(parts), func(p netstate.Part) bool { return len(p.FastPaths) > 0 })
 		return append(parts, c.fastPaths(v, all)...), nil
 	}
@@ -57,7 +59,8 @@ func (c *Core) withFastPaths(before, after *cnm.View, change *cnm.Change, there,
 	return from, to, err
 }
 
-// cleared returns the networks and sandboxes outside a change whose fast path clearance it alters.
+// cleared returns the networks and sandboxes that are not in the change, but whose eligibility for the fast path it
+// alters.
 func cleared(v *cnm.View, change *cnm.Change, there, wanted []netstate.Part) *cnm.Change {
 	was, is := netstate.Clearances(there), netstate.Clearances(wanted)
 	out := &cnm.Change{}

@@ -6,12 +6,12 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// found indexes the observed kernel state, so that the parts relevant to one record can be looked up.
+// found indexes the observed kernel state, so that the objects relevant to one record can be looked up.
 type found struct {
 	byOwner     map[string][]netstate.Part
-	byNamespace map[string][]netstate.Part // in container namespaces, without an owner
-	hostLinks   map[string]netstate.Link   // the host's links without an owner
-	host        netstate.Part              // everything on the host without an owner
+	byNamespace map[string][]netstate.Part // other programs' objects in container namespaces
+	hostLinks   map[string]netstate.Link   // the host's links that are not marked as ours
+	host        netstate.Part              // all host objects that are not marked as ours
 	forwarding  []netstate.Sysctl          // the host's forwarding sysctls
 }
 
@@ -41,8 +41,9 @@ func newFound(observed []netstate.Part) *found {
 	return f
 }
 
-// of returns the observed state that corresponds to the wanted parts and to owners. An owner that wants nothing may
-// still have leftovers, such as a sandbox whose namespace was set by a process killed before recording that.
+// of returns the observed kernel state to diff against wanted. It also includes all objects marked with the given owner
+// tags, because a record that wants nothing may still have leftovers, such as a sandbox whose namespace was configured
+// by a process killed before recording that.
 func (f *found) of(owners []string, wanted []netstate.Part) []netstate.Part {
 	var out []netstate.Part
 	seen, namespaces := make(map[string]bool), make(map[string]bool)
@@ -72,8 +73,8 @@ func (f *found) of(owners []string, wanted []netstate.Part) []netstate.Part {
 	return handedOver(append(out, foreign), wanted)
 }
 
-// addForeign adds to foreign the unowned host links that p names, such as an adopted bridge, with their addresses and
-// fast paths.
+// addForeign adds to foreign the host links that p names but that are not marked as ours, such as an adopted bridge,
+// with their addresses and fast paths.
 func (f *found) addForeign(foreign *netstate.Part, p netstate.Part) {
 	for _, wanted := range p.Links {
 		link, ok := f.hostLinks[wanted.Name]

@@ -13,32 +13,33 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// This file manages the tables that no commit applies: those derived from other hosts and from health, and those in
-// containers, which can stall their own nftables. Each scope belongs to a sandbox, by ID, or to the host.
+// This file manages the rule sets (netstate.Table) that are written outside commits: those derived from other hosts'
+// records and from health, and those inside containers, which can stall their own nftables. Each is identified by a
+// Scope, whose ID is a sandbox ID, or empty for the host.
 
-// Kept is the desired kernel state of one scope, as maintained by Keep.
+// Kept is kernel state that [Core.Keep] writes, monitors and restores outside commits.
 type Kept struct {
-	// Parts holds the desired state. The parts contain only tables.
+	// Parts holds the desired state. Only their Tables may be set, besides Owner and Namespace.
 	Parts []netstate.Part
-	// Restore, if it is not nil, is called instead of writing the tables again.
+	// Restore, if not nil, is called when the kernel no longer matches Parts, instead of rewriting the tables.
 	Restore func(context.Context) error
 }
 
-// InSandbox returns a Kept for tables in a sandbox's namespace.
+// InSandbox wraps tables for [Core.Keep], to be installed in a sandbox's namespace.
 func InSandbox(sb *cnm.Sandbox, tables ...netstate.Table) Kept {
 	return Kept{Parts: []netstate.Part{{Owner: sb.Owner(), Namespace: sb.NamespacePath(), Tables: tables}}}
 }
 
-// OnHost returns a Kept for tables in the host's namespace.
+// OnHost wraps tables for [Core.Keep], to be installed in the host's namespace.
 func OnHost(tables ...netstate.Table) Kept { return Kept{Parts: []netstate.Part{{Tables: tables}}} }
 
 type holding struct {
 	Kept
-	// written is true if the kernel is known to hold Kept, and false if its state is unknown.
+	// written is true if the kernel is known to match Kept, and false if the kernel's state is unknown.
 	written bool
 }
 
-// holdings stores the state applied by Keep, by scope ID and then by scope kind.
+// holdings stores the tables last passed to Core.Keep or Core.Hold, by Scope.ID and then by Scope.Kind.
 type holdings struct {
 	mu sync.Mutex
 	of map[string]map[string]holding
@@ -84,9 +85,9 @@ func (h *holdings) kinds(id string) []string {
 
 func ofScope(s Scope) Lock { return Lock{scopeLock, s.Kind + "/" + s.ID, s.Kind} }
 
-// Keep applies the state that describe returns, and from then on monitors and repairs it. Only the difference from the
-// previous call is written. Calls for one scope are serialized, so the newest state is applied last. describe must not
-// start an operation.
+// Keep writes the tables that the describe callback returns to the kernel, and from then on monitors and repairs them.
+// Only the difference from the previous call with the same Scope is written. Such calls are serialized, so the newest
+// state is applied last. The callback must not start an operation.
 func (c *Core) Keep(ctx context.Context, s Scope, describe func(*cnm.View) (Kept, error)) error {
 	release, err := c.locks.acquire(ctx, true, []Lock{ofScope(s)})
 	if err != nil {
@@ -108,26 +109,27 @@ func (c *Core) Keep(ctx context.Context, s Scope, describe func(*cnm.View) (Kept
 	return err
 }
 
-// Hold is like Keep for state that the kernel already has. The zero Kept stops the monitoring, without changing the
-// kernel.
+// Hold starts monitoring and repairing tables that the kernel already has, without writing them. Passing the zero Kept
+// stops the monitoring and leaves the kernel unchanged.
 func (c *Core) Hold(s Scope, k Kept) { c.kept.set(s, holding{k, true}) }
 
 const (
 	kindRestore = "deleted rules and peers"
-	// comparePause is the minimum time between two checks of all kept state, which use at most 1/compareShare of the
-	// time. It is also how long a repair waits for one container.
+	// comparePause is the minimum time between two checks of all monitored tables. It is also how long a repair waits
+	// for one container.
 	comparePause = 5 * time.Second
+	// compareShare limits those checks to 1/compareShare of the elapsed time.
 	compareShare = 200
-	// compareCost caps the time that checking one namespace counts for when the next pause is computed.
+	// compareCost is the most time that is charged for checking one namespace when the next pause is computed.
 	compareCost = 2 * time.Millisecond
 )
 
-// compare returns the changes that the kernel needs for the kept scopes with the given ID. If found is not nil, it is
-// called for each scope that differs, under that scope's lock. Unless deep is true, scopes that are being written are
-// skipped.
+// compare returns the changes needed to restore the monitored tables of the sandbox id, or of the host if id is empty.
+// If the callback found is not nil, it is called for each Scope whose tables differ, under that Scope's lock. Unless
+// deep is true, tables that are being written are skipped.
 func (c *Core) compare(ctx context.Context, id string, deep bool, found func(Scope, holding, netstate.Changes) error) (all netstate.Changes, err error) {
 	if id != "" && c.View().Sandbox(id) == nil {
-		if !c.UnderWay(id) && c.View().Sandbox(id) == nil { // a Keep has outlasted its sandbox
+		if !c.UnderWay(id) && c.View().Sandbox(id) == nil { // Keep ran after the sandbox was deleted
 			c.kept.drop(id)
 		}
 		return nil, nil
@@ -153,7 +155,7 @@ func (c *Core) compare(ctx context.Context, id string, deep bool, found func(Sco
 	return all, err
 }
 
-// subject describes the sandbox with the given scope ID, or the cluster, for messages.
+// subject names the sandbox with the given ID for messages. It returns "cluster" if there is no such sandbox.
 func (c *Core) subject(id string) string {
 	if sb := c.View().Sandbox(id); sb != nil {
 		return OfSandbox(sb).Subject
@@ -161,7 +163,7 @@ func (c *Core) subject(id string) string {
 	return "cluster"
 }
 
-// restore rewrites the kept tables with the given scope ID that differ in the kernel.
+// restore rewrites the monitored tables that differ in the kernel, for the sandbox id, or for the host if id is empty.
 func (c *Core) restore(ctx context.Context, id string) error {
 	var later []func(context.Context) error
 	_, err := c.compare(ctx, id, true, func(s Scope, held holding, changes netstate.Changes) error {
@@ -184,7 +186,8 @@ func (c *Core) restore(ctx context.Context, id string) error {
 	return err
 }
 
-// Ended reports whether a sandbox or its namespace is gone. A namespace goes first, and leaves a plain file for a moment.
+// Ended reports whether a sandbox or its namespace is gone. The namespace is removed first, and its mount point remains
+// as a plain file for a moment.
 func (c *Core) Ended(ctx context.Context, sandboxID string) bool {
 	sb := c.View().Sandbox(sandboxID)
 	if sb == nil {
@@ -194,7 +197,8 @@ func (c *Core) Ended(ctx context.Context, sandboxID string) bool {
 	return !alive && err == nil
 }
 
-// RepairKept is Repair for the kernel state applied by Keep.
+// RepairKept compares the tables written by [Core.Keep] with the kernel, records the differences in r, and restores the
+// tables unless r.DryRun is set.
 func (c *Core) RepairKept(ctx context.Context, r *Repair) (err error) {
 	for _, id := range slices.Sorted(slices.Values(c.kept.ids())) {
 		if r.Sandbox != "" && r.Sandbox != id || ctx.Err() != nil {
@@ -214,8 +218,8 @@ func (c *Core) RepairKept(ctx context.Context, r *Repair) (err error) {
 	return err
 }
 
-// pollKept periodically checks the kept tables and queues the restoration of deleted ones, until ctx is done. It polls
-// because notifications would need a socket in each namespace.
+// pollKept periodically checks the tables written by Keep and queues the restoration of deleted ones, until ctx is
+// done. It polls because notifications would need a socket in each namespace.
 func (c *Core) pollKept(ctx context.Context) {
 	for pause := comparePause; ; {
 		select {

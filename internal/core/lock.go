@@ -19,7 +19,7 @@ type Lock struct {
 	Subject string
 }
 
-// kind orders locks: networks, then sandboxes, then endpoints, then Self, then scopes, each by id.
+// kind is the type of a locked object. Locks are taken in the order of these constants, and then by ID.
 type kind int
 
 const (

@@ -20,10 +20,11 @@ type Scope struct {
 	Kind, ID string
 }
 
-// ErrPending is returned by a handler whose input is not known yet. The scope is tried again and does not count as failed.
+// ErrPending is returned by a queue handler whose input is not known yet. The work item is retried, and does not count
+// as failed.
 var ErrPending = errors.New("waiting for the cluster")
 
-// Failure is a scope whose last attempt failed.
+// Failure describes a work item of the Queue whose last attempt failed.
 type Failure struct {
 	Scope
 	Err   error
@@ -36,9 +37,9 @@ const (
 	lastRetry  = 5 * time.Second
 )
 
-// Queue runs background work that no caller waits for, caused by other hosts' changes, health and drift. A scope that
-// is added while it is being applied runs again, and a failed one is retried with backoff. It is safe for concurrent
-// use.
+// Queue runs background work that no caller waits for, caused by other hosts' changes, health checks and kernel drift.
+// Each work item is identified by a [Scope]. An item that is added while it is running runs again, and a failed one is
+// retried with backoff. It is safe for concurrent use.
 type Queue struct {
 	log   *slog.Logger
 	group sync.WaitGroup
@@ -47,21 +48,21 @@ type Queue struct {
 	handlers map[string]handler
 	lanes    map[Scope]*lane
 	retries  map[Scope]*retry
-	// running is the context of Start; nil before and after it.
+	// running is the context passed to Start; nil before Start and after the queue has stopped.
 	running context.Context
-	// idle is closed when the last lane ends; nil unless WaitIdle is waiting.
+	// idle is closed when the last worker goroutine ends; nil unless WaitIdle is waiting.
 	idle chan struct{}
 }
 
 type handler struct {
 	apply func(ctx context.Context, ids []string) map[string]error
-	// apart gives each ID a goroutine of its own.
+	// apart is true if each ID is handled in a goroutine of its own.
 	apart bool
 }
 
 // lane holds the pending work of one worker goroutine.
 type lane struct {
-	// due maps IDs to a channel that is closed when they have been applied.
+	// due maps each queued ID to a channel that is closed once its handler has run.
 	due  map[string]chan struct{}
 	busy bool
 }
@@ -73,18 +74,19 @@ type retry struct {
 	timer *time.Timer
 }
 
-// NewQueue returns a queue that collects scopes until Start.
+// NewQueue returns a queue that accepts work items, but runs none until Start is called.
 func NewQueue(log *slog.Logger) *Queue {
 	return &Queue{log: log, handlers: make(map[string]handler), lanes: make(map[Scope]*lane), retries: make(map[Scope]*retry)}
 }
 
-// HandleTogether registers a handler that applies all due scopes of a kind in one call, and returns the errors by ID.
+// HandleTogether registers the handler for a kind of work item. The handler gets all queued IDs of that kind in one
+// call, and returns the errors by ID.
 func (q *Queue) HandleTogether(kind string, apply func(ctx context.Context, ids []string) map[string]error) {
 	q.handle(kind, handler{apply: apply})
 }
 
-// Handle registers a handler that applies each scope of a kind in its own goroutine, so that one stalled scope delays
-// no other.
+// Handle registers the handler for a kind of work item. It runs in a separate goroutine for each ID, so that one
+// stalled item delays no other.
 func (q *Queue) Handle(kind string, apply func(ctx context.Context, id string) error) {
 	q.handle(kind, handler{apart: true, apply: func(ctx context.Context, ids []string) map[string]error {
 		return map[string]error{ids[0]: apply(ctx, ids[0])}
@@ -97,10 +99,11 @@ func (q *Queue) handle(kind string, h handler) {
 	q.handlers[kind] = h
 }
 
-// Add queues a scope, and does not wait. A kind without a handler is ignored.
+// Add queues a work item and returns at once. A kind without a handler is ignored.
 func (q *Queue) Add(kind, id string) { q.add(Scope{kind, id}) }
 
-// Wait queues a scope and waits for an attempt that starts after the call, or until ctx is done. Before Start it does not wait.
+// Wait queues a work item and waits for an attempt that starts after the call, or until ctx is done. Before Start it
+// does not wait.
 func (q *Queue) Wait(ctx context.Context, kind, id string) {
 	if done, running := q.add(Scope{kind, id}); running != nil {
 		select {
@@ -137,15 +140,15 @@ func (q *Queue) add(s Scope) (done <-chan struct{}, running context.Context) {
 	return l.due[s.ID], q.running
 }
 
-// Busy reports whether a scope is queued or being applied.
+// Busy reports whether a work item is queued or running.
 func (q *Queue) Busy(kind, id string) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.lanes[q.laneOf(Scope{kind, id})] != nil
 }
 
-// WaitIdle waits until no scope is queued or being applied. It does not wait for the retry of a failed scope, nor for a queue
-// that is not running. If ctx ends first, the error names the scopes that are left.
+// WaitIdle waits until no work item is queued or running. It does not wait for the retry of a failed item, nor for a
+// queue that is not running. If ctx ends first, the error names the remaining items.
 func (q *Queue) WaitIdle(ctx context.Context) error {
 	q.mu.Lock()
 	if q.running == nil || len(q.lanes) == 0 {
@@ -218,7 +221,7 @@ func (q *Queue) note(s Scope, err error) {
 	r.timer = time.AfterFunc(r.pause.Next(), func() { q.add(s) })
 }
 
-// Err returns the error of a scope's last attempt; nil if that succeeded or is pending.
+// Err returns the error of a work item's last attempt, or nil if that attempt succeeded or returned ErrPending.
 func (q *Queue) Err(kind, id string) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -228,7 +231,7 @@ func (q *Queue) Err(kind, id string) error {
 	return nil
 }
 
-// Failures returns the scopes whose last attempt failed, sorted.
+// Failures returns the work items whose last attempt failed, sorted.
 func (q *Queue) Failures() (out []Failure) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -241,7 +244,8 @@ func (q *Queue) Failures() (out []Failure) {
 	return out
 }
 
-// Start begins to apply scopes, and goes on until ctx is done. The returned function waits for that, and for the handlers.
+// Start runs queued work items in the background until ctx is done. The returned function blocks until ctx is done and
+// all handlers have returned.
 func (q *Queue) Start(ctx context.Context) (wait func()) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

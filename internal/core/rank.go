@@ -23,8 +23,8 @@ func Ranked(v *cnm.View, members []*cnm.Endpoint) []*cnm.Endpoint {
 	})
 }
 
-// Listed returns a sandbox's endpoints in the order in which users and programs see them: as Ranked does, but with the
-// gateway network last, whatever the names and priorities of the others.
+// Listed returns a sandbox's endpoints in the order in which users and programs see them: by priority, network name and
+// join order (see [Ranked]), except that the default gateway network always comes last.
 func Listed(v *cnm.View, sandboxID string) []*cnm.Endpoint {
 	var own, gateways []*cnm.Endpoint
 	for _, ep := range Ranked(v, v.Members(sandboxID)) {
@@ -56,7 +56,7 @@ func onGatewayNetwork(v *cnm.View, ep *cnm.Endpoint) bool {
 // Gateway4 returns an endpoint's IPv4 gateway, for use with FirstWith.
 func Gateway4(ep *cnm.Endpoint) netip.Addr { return ep.Gateway4 }
 
-// Gateway6 is Gateway4 for IPv6.
+// Gateway6 returns an endpoint's IPv6 gateway, for use with FirstWith.
 func Gateway6(ep *cnm.Endpoint) netip.Addr { return ep.Gateway6 }
 
 // FirstWith returns the first endpoint that has a gateway, or nil.

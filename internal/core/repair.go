@@ -67,7 +67,7 @@ func (r *Repair) note(subject string, changes netstate.Changes) {
 // observation is a snapshot of the kernel state, with the records as they were just before it was taken.
 type observation struct {
 	found *found
-	known map[string]any // records by their owners
+	known map[string]any // records by owner tag, such as "network/ID"
 }
 
 // Repair reconciles the kernel with the records. A failure does not stop the remaining work; all errors are returned
@@ -110,22 +110,22 @@ func (c *Core) Repair(ctx context.Context, r *Repair) error {
 	return joinKinds(append(errs, c.repairAll(ctx, r, s, networks, sandboxes)))
 }
 
-// RepairSome is Repair for some networks and sandboxes.
+// RepairSome reconciles the kernel with the records of the given networks and sandboxes only.
 func (c *Core) RepairSome(ctx context.Context, r *Repair, networks []*cnm.Network, sandboxes []*cnm.Sandbox) error {
 	defer c.underWay.follow()()
 	// With an empty observation, each object is observed under its own lock. That is best for a single object, which is
 	// often locked by an operation that deletes it and then needs no observation.
 	s := &observation{}
 	if len(networks)+len(sandboxes) > 1 {
-		if all, _, err := c.look(ctx, sandboxes); err == nil { // one of them may be terminating
+		if all, _, err := c.look(ctx, sandboxes); err == nil { // fails if a sandbox is terminating
 			s = all
 		}
 	}
 	return c.repairAll(ctx, r, s, networks, sandboxes)
 }
 
-// RepairWith repairs a network, and commits in the same change whatever edit adds to it. If edit returns false, nothing is
-// done.
+// RepairWith repairs a network, and commits in the same change any records that the edit callback adds to it. If edit
+// returns false, nothing is done.
 func (c *Core) RepairWith(ctx context.Context, networkID string, edit func(*cnm.View, *cnm.Change) bool) error {
 	defer c.underWay.follow()()
 	return c.repairOne(ctx, &Repair{}, &observation{}, lockForRepair(networkID), func(v *cnm.View) *cnm.Change {
@@ -263,7 +263,7 @@ func (c *Core) look(ctx context.Context, sandboxes []*cnm.Sandbox) (*observation
 	return s, observed, nil
 }
 
-// owners returns all records, keyed by their owner names.
+// owners returns all records, keyed by owner tag, such as "network/ID".
 func (c *Core) owners() map[string]any {
 	v, out := c.View(), make(map[string]any)
 	for _, n := range v.Networks() {
@@ -314,7 +314,7 @@ func (c *Core) repairOne(ctx context.Context, r *Repair, s *observation, locks f
 	return err
 }
 
-// dependencies returns the owners whose operations make an observation of the change's parts stale.
+// dependencies returns the owner tags for which a concurrent commit makes the change's observed state stale.
 func dependencies(change *cnm.Change) []string {
 	if len(change.Networks) > 0 && change.Networks[0].Is.TunnelID != 0 {
 		return append(change.Owners(), cnm.SelfOwner, netstate.ChannelOwner)
@@ -381,8 +381,8 @@ func (c *Core) deleteDead(ctx context.Context, r *Repair) error {
 	return joinKinds(errs)
 }
 
-// sweep deletes marked kernel objects that have no record. It skips owners that an operation changed during the observation
-// or is changing now.
+// sweep deletes kernel objects that are marked as ours but have no record. It skips the objects of any record that an
+// operation changed during the observation or is changing now.
 func (c *Core) sweep(ctx context.Context, observed []netstate.Part, since func() map[string]bool, r *Repair) error {
 	known, whole := c.wantedOwners()
 	changed := since()
@@ -412,11 +412,11 @@ func (c *Core) sweep(ctx context.Context, observed []netstate.Part, since func()
 	return c.host.Apply(ctx, changes)
 }
 
-// claimUnmarked adds to known the Unmarked owner name of each wanted host link, so that a link that lost its alias is not
-// swept.
+// claimUnmarked adds each desired host link to known under its netstate.Unmarked tag, so that a link that lost its
+// alias is not deleted as garbage.
 func (c *Core) claimUnmarked(known map[string]bool) {
 	v := c.View()
-	parts, _ := c.Parts(v, All(v)) // without them the links are deleted and created again
+	parts, _ := c.Parts(v, All(v)) // on error, unmarked links are deleted and created again
 	for _, p := range parts {
 		for _, l := range p.Links {
 			if p.Namespace == "" {
@@ -426,8 +426,8 @@ func (c *Core) claimUnmarked(known map[string]bool) {
 	}
 }
 
-// wantedOwners returns the owners of all desired kernel state, including that of running operations. whole is false if some
-// network's parts could not be computed, so that shared owners may be missing.
+// wantedOwners returns the owner tags of all desired kernel state, including those of running operations. If some
+// network's state cannot be computed, whole is false, and the tags of shared links may be missing.
 func (c *Core) wantedOwners() (known map[string]bool, whole bool) {
 	known, whole = c.underWay.owners(), true
 	v := c.View()
@@ -460,7 +460,7 @@ func joinKinds(errs []error) error {
 	return cnm.E("", cnm.KindOf(errs[0]), errors.Join(errs...))
 }
 
-// OwnerID returns the ID from an owner name of the given kind, such as "sandbox/ID", or "" if the owner is of another kind.
+// OwnerID returns the ID in an owner tag of the form "KIND/ID", or "" if the tag is of another kind.
 func OwnerID(kind, owner string) string {
 	id, _ := strings.CutPrefix(owner, kind+"/")
 	if id == owner {
@@ -469,8 +469,7 @@ func OwnerID(kind, owner string) string {
 	return id
 }
 
-// Take has the features reserve the addresses, ports and names of the records that Load read. It does not inspect the
-// kernel.
+// Take reserves the addresses, ports and names of the records that Load read. It does not inspect the kernel.
 func (c *Core) Take(ctx context.Context) error {
 	v := c.View()
 	var changes []*cnm.Change

@@ -9,8 +9,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Queue kinds for the work after this host's address or MTU changes. kindUnderlay's IDs are owner names, and
-// kindResize's are sandbox IDs.
+// Kinds of background work after this host's address or MTU changes. The IDs queued under kindUnderlay are owner tags
+// such as "network/ID"; those under kindResize are sandbox IDs.
 const (
 	kindUnderlay = "this host's address and MTU"
 	kindResize   = "the MTU of a container's interface"
@@ -53,8 +53,8 @@ func tunneledSandboxes(v *cnm.View) (ids []string) {
 	return slices.Compact(slices.Sorted(slices.Values(ids)))
 }
 
-// repairOwners repairs networks and sandboxes. It skips those that are busy, so that one container cannot stall the rest, and
-// then all are tried again.
+// repairOwners repairs the networks and sandboxes with the given owner tags. It skips locked ones, so that one
+// container cannot stall the others; if it skipped any, the whole batch is retried.
 func (c *Core) repairOwners(ctx context.Context, owners []string) map[string]error {
 	v, errs := c.View(), make(map[string]error)
 	var networks []*cnm.Network
@@ -76,8 +76,8 @@ func (c *Core) repairOwners(ctx context.Context, owners []string) map[string]err
 	return errs
 }
 
-// ResizeInterfaces queues an update of the MTU inside all Docker containers on overlay networks. It may have changed while the
-// daemon was stopped.
+// ResizeInterfaces queues an update of the MTU inside all Docker containers on overlay networks. The MTU may have
+// changed while the daemon was stopped.
 func (c *Core) ResizeInterfaces() {
 	v := c.View()
 	for _, id := range tunneledSandboxes(v) {
@@ -95,7 +95,7 @@ func (c *Core) resizeAll(ctx context.Context, ids []string) map[string]error {
 	errs := make(map[string]error)
 	for _, id := range ids {
 		if sb := c.View().Sandbox(id); sb != nil {
-			if err := c.resize(ctx, sb); !IsNoNamespace(err) { // the container has just stopped
+			if err := c.resize(ctx, sb); !IsNoNamespace(err) { // no namespace means that the container has just stopped
 				errs[id] = cnm.Wrap("container "+sb.Called(), err)
 			}
 		}

@@ -9,7 +9,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// ofSelf returns the lock of Self, which also guards the links that overlay networks share.
+// ofSelf returns the lock of this host's own record (cnm.Self), which also guards the links that overlay networks
+// share.
 func ofSelf() Lock { return Lock{kind: selfLock, Subject: "this host's tunnels"} }
 
 func lockSelfAndTunneled(v *cnm.View) []Lock {
@@ -20,7 +21,8 @@ func lockSelfAndTunneled(v *cnm.View) []Lock {
 	return locks
 }
 
-// lockForRepair locks a network, and Self too if the network shares links with it.
+// lockForRepair returns the locks for repairing a network: its own and, for an overlay network, the lock of cnm.Self,
+// which guards the shared links.
 func lockForRepair(networkID string) func(*cnm.View) []Lock {
 	return func(v *cnm.View) []Lock {
 		locks := lockNetwork(networkID)(v)
@@ -31,7 +33,7 @@ func lockForRepair(networkID string) func(*cnm.View) []Lock {
 	}
 }
 
-// selfChange returns the change that edit makes to Self.
+// selfChange returns a change that applies the edit callback to a copy of this host's own record.
 func selfChange(v *cnm.View, edit func(*cnm.Self)) *cnm.Change {
 	was := v.Self()
 	is := *was
@@ -39,7 +41,7 @@ func selfChange(v *cnm.View, edit func(*cnm.Self)) *cnm.Change {
 	return &cnm.Change{Self: cnm.Pair[cnm.Self]{Was: was, Is: &is}}
 }
 
-// LoadSelf sets fields of Self while the engine opens. It changes neither the store nor the kernel.
+// LoadSelf sets fields of this host's own record while the engine opens. It changes neither the store nor the kernel.
 func (c *Core) LoadSelf(edit func(*cnm.Self)) { c.records.Put(selfChange(c.View(), edit)) }
 
 // SetSelf commits a change to this host's keys, ingress tunnels or SAs, and writes entries to the store in the same
@@ -55,8 +57,8 @@ func (c *Core) SetSelf(ctx context.Context, edit func(*cnm.Self), entries ...cnm
 	return err
 }
 
-// RepairWithSelf is like SetSelf, but diffs against the observed kernel state, and repairs every overlay network in the
-// same commit.
+// RepairWithSelf commits a change to this host's own record like [Core.SetSelf], but diffs against the observed kernel
+// state, and repairs every overlay network in the same commit.
 func (c *Core) RepairWithSelf(ctx context.Context, edit func(*cnm.Self), entries ...cnm.KeyValue) error {
 	defer c.underWay.follow()()
 	var readErr error
@@ -95,8 +97,8 @@ func (c *Core) SetUnderlay(ctx context.Context, edit func(*cnm.Self), entries ..
 	return errors.Join(err, learnErr)
 }
 
-// KeepWithSelf is like Keep for tables on the links of Self, and holds Self's lock so that no commit replaces those
-// links meanwhile. A commit of Self already holds that lock, and calls Keep instead.
+// KeepWithSelf calls [Core.Keep] for tables on this host's tunnel links, while holding the lock of cnm.Self so that no
+// commit replaces those links meanwhile. A commit that changes Self already holds that lock, and calls Keep directly.
 func (c *Core) KeepWithSelf(ctx context.Context, s Scope, describe func(*cnm.View) (Kept, error)) error {
 	release, err := c.locks.acquire(ctx, true, []Lock{ofSelf()})
 	if err != nil {
@@ -106,7 +108,7 @@ func (c *Core) KeepWithSelf(ctx context.Context, s Scope, describe func(*cnm.Vie
 	return c.Keep(ctx, s, describe)
 }
 
-// entryPairs pairs entries with the values that the store has now, and leaves out those that are equal.
+// entryPairs pairs each new entry with its current value in the store, and omits the entries that are unchanged.
 func (c *Core) entryPairs(ctx context.Context, entries []cnm.KeyValue) (pairs []cnm.Pair[cnm.KeyValue], err error) {
 	if len(entries) == 0 {
 		return nil, nil

@@ -102,7 +102,7 @@ func (c *Core) update(ctx context.Context, b *batch) error {
 	})
 }
 
-// WriteMessages implements outbox.Store.
+// WriteMessages adds and deletes outbox messages in one store transaction. It implements outbox.Store.
 func (c *Core) WriteMessages(ctx context.Context, pairs ...cnm.Pair[cnm.Message]) error {
 	var b batch
 	b.change(&cnm.Change{Messages: pairs}, false)
@@ -169,8 +169,9 @@ type loaded struct {
 	cnm.Change
 	messages []*cnm.Message
 	damaged  map[string]damage
-	// fresh holds the messages converted from older entries, and replaced the keys of those entries.
-	fresh    []*cnm.Message
+	// fresh holds the outbox messages converted from entries of older schemas.
+	fresh []*cnm.Message
+	// replaced holds the store keys of those old entries, which are to be deleted.
 	replaced []string
 	// edited are the endpoints that were changed while loading, and are written back.
 	edited []*cnm.Endpoint
@@ -255,7 +256,7 @@ func (l *loaded) connect() {
 	var kept []cnm.Pair[cnm.Endpoint]
 	for _, p := range l.Endpoints {
 		if !networks[p.Is.NetworkID] {
-			value, _ := json.Marshal(p.Is) // it was read from JSON
+			value, _ := json.Marshal(p.Is) // cannot fail: it was decoded from JSON
 			l.damaged[keyEndpoint+p.Is.ID] = damage{value, fmt.Errorf("its network %q has no record", p.Is.NetworkID)}
 			continue
 		}

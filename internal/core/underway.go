@@ -9,18 +9,20 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// owners counts the running commits for each owner of kernel state.
+// owners counts the running commits for each owner tag, such as "network/ID".
 type owners struct {
 	mu    sync.Mutex
 	count map[string]int
-	// followers counts the active calls of follow. While there are any, ended maps each owner whose commit has finished
-	// to the value of the counter endings at that time.
+	// followers is the number of active calls of follow.
 	followers int
-	ended     map[string]int
-	endings   int
+	// ended maps each owner tag to the value of endings when its last commit finished. It is filled only while there
+	// are followers.
+	ended map[string]int
+	// endings counts the finished commits.
+	endings int
 }
 
-// follow starts recording which owners' commits finish, until the returned function is called.
+// follow starts recording the owner tags of commits that finish, until the returned function is called.
 func (o *owners) follow() (end func()) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -34,8 +36,8 @@ func (o *owners) follow() (end func()) {
 	}
 }
 
-// mark returns a function that returns the owners with a commit that ran since mark was called, or is still running. It
-// requires an active follow, and ignores earlier commits that another follower recorded.
+// mark returns a function that lists the owner tags of the commits that have finished since mark was called, or are
+// still running. It requires an active follow, and ignores earlier commits recorded for another follower.
 func (o *owners) mark() (since func() map[string]bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -53,14 +55,14 @@ func (o *owners) mark() (since func() map[string]bool) {
 	}
 }
 
-// touched reports whether one of the owners had an operation since follow was called, or has one now.
+// touched reports whether a commit for any of the given owner tags is running, or has finished since follow was called.
 func (o *owners) touched(names []string) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return slices.ContainsFunc(names, func(name string) bool { return o.ended[name] > 0 || o.count[name] > 0 })
 }
 
-// add registers a running commit for the owners in change and wanted, until the returned function is called.
+// add registers a running commit for the owner tags in change and wanted, until the returned function is called.
 func (o *owners) add(change *cnm.Change, wanted []netstate.Part) (done func()) {
 	names := make(map[string]bool)
 	for _, p := range wanted {

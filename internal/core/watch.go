@@ -10,7 +10,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Queue kinds for repairing other programs' changes: to the host's firewall, and to its links, by owner.
+// Kinds of background work that repair other programs' changes to the host's firewall and to its links. Link repairs
+// are queued by owner tag, such as "network/ID".
 const (
 	KindFirewall = "the firewall"
 	kindLinks    = "links that another program changed"
@@ -37,7 +38,7 @@ func (c *Core) Watch(ctx context.Context, run func(func(context.Context))) {
 	case !errors.Is(err, cnm.Unsupported):
 		c.log.Error("cannot watch the firewall; changes by other programs stay until Repair", "error", err)
 	}
-	pauses := make(map[string]*pause) // by owner
+	pauses := make(map[string]*pause) // by owner tag
 	c.Queue.HandleTogether(kindLinks, func(ctx context.Context, owners []string) map[string]error {
 		c.restoreLinks(ctx, owners, pauses)
 		return nil
@@ -65,7 +66,8 @@ func (c *Core) restoreFirewall(ctx context.Context, _ string) error {
 	return err
 }
 
-// restoreLinks restores the links, addresses and routes that owners have lost. A failure is not retried: a parent may be gone for good.
+// restoreLinks restores the lost links, addresses and routes of the networks and endpoints with the given owner tags. A
+// failure is not retried, because a parent link may be gone for good.
 func (c *Core) restoreLinks(ctx context.Context, owners []string, pauses map[string]*pause) {
 	select {
 	case <-ctx.Done():
@@ -91,7 +93,7 @@ func (c *Core) restoreLinks(ctx context.Context, owners []string, pauses map[str
 	}
 }
 
-// pause is the backoff state of an owner whose links keep getting lost.
+// pause is the backoff state of a network or endpoint whose links keep disappearing.
 type pause struct {
 	until  time.Time
 	length time.Duration
@@ -113,8 +115,8 @@ func (p *pause) next() *pause {
 	return &pause{time.Now().Add(length), length}
 }
 
-// RestoreOwner repairs one owner's kernel state, and reports whether anything differed. An empty owner means all
-// networks, because a deleted address does not reveal its owner.
+// RestoreOwner repairs the kernel state with the given owner tag, such as "network/ID", and reports whether anything
+// differed. An empty tag means all networks, because the notice of a deleted address does not say whose it was.
 func (c *Core) RestoreOwner(ctx context.Context, owner string) (restored bool, err error) {
 	v := c.View()
 	var networks []*cnm.Network
