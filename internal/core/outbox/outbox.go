@@ -45,7 +45,7 @@ type Outbox struct {
 	mu   sync.Mutex // guards the maps
 	open map[string]*cnm.Message
 	kept map[string]bool
-	// trying holds the keys of the messages that Try has removed from open, and that have not been dropped since.
+	// trying holds the keys of the messages that Try is delivering now, and that have not been dropped meanwhile.
 	trying map[string]bool
 	// wake signals Run that there is a new message. Its capacity is 1.
 	wake chan struct{}
@@ -84,7 +84,8 @@ func (o *Outbox) Make(ctx context.Context, u *undo.Stack, change *cnm.Change, ca
 	return nil
 }
 
-// Made is the second half of Make, for a call that has already succeeded and whose rollback message is stored.
+// Made registers the rollback of a call that has already succeeded and whose rollback message is stored. The message is
+// deleted if the change commits, and the call is reversed if it fails.
 func (o *Outbox) Made(u *undo.Stack, change *cnm.Change, call Call) {
 	change.Messages = append(change.Messages, cnm.Pair[cnm.Message]{Was: call.Back})
 	u.Push("roll back at "+call.Back.To(), func(ctx context.Context) error {
@@ -107,7 +108,7 @@ func (o *Outbox) Keep(m *cnm.Message) {
 	o.kept[m.Key()] = true
 }
 
-// Recorded reports whether Keep was called for a message with m's key.
+// Recorded reports whether a message with m's key is stored but held back by [Outbox.Keep].
 func (o *Outbox) Recorded(m *cnm.Message) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
