@@ -33,25 +33,25 @@ type Options struct {
 	DNS    *dns.Feature
 }
 
-// Feature implements cnm.Feature.
+// Feature maintains the gateway sandboxes of host access and WireGuard peers. It implements [cnm.Feature].
 type Feature struct {
 	Options
 
 	changing sync.Mutex // held while access sandboxes or peers change; guards closed and unwatch
 	closed   bool
-	// unwatch ends the watch of systemd-resolved, if there is one.
+	// unwatch stops watching for restarts of systemd-resolved. It is a no-op if no watch is running.
 	unwatch func()
 	// peers caches the stored peers; nil until they are first read.
 	peers atomic.Pointer[[]storedPeer]
 }
 
-// Queue kinds for updating host access and WireGuard peers.
+// Kinds of background work (core.Scope.Kind) that update host access and WireGuard peers.
 const (
 	kindHost  = "host access"
 	kindPeers = "WireGuard peers"
 )
 
-// Scope kinds for the tables that core.Keep maintains in an access sandbox.
+// Keys (core.Scope.Kind) under which core.Keep maintains an access sandbox's firewall and WireGuard configuration.
 const (
 	kindGateway = "the gateway of a client"
 	kindKey     = "the key of a peer"
@@ -95,7 +95,8 @@ func kindOf(sb *cnm.Sandbox) string {
 	return kindPeers
 }
 
-// Follow implements cnm.Feature.
+// Follow queues an update of the access sandboxes if the change turned host access on or off, or touched such a
+// sandbox.
 func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	for _, p := range c.Networks {
 		was, is := p.Was != nil && p.Was.HostAccess, p.Is != nil && p.Is.HostAccess

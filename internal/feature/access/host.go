@@ -17,7 +17,7 @@ import (
 // hostContainer is the name of the host's access sandbox.
 const hostContainer = "dnet-host"
 
-// Reserve implements cnm.Feature: it refuses host access where it cannot work.
+// Reserve rejects a change that enables host access on a network where it cannot work.
 func (f *Feature) Reserve(ctx context.Context, _ *undo.Stack, _ *cnm.View, c *cnm.Change) error {
 	if c.Repair || c.Here {
 		return nil
@@ -86,7 +86,7 @@ func (f *Feature) applyHost(ctx context.Context) error {
 		}
 		return err != nil
 	})
-	name, _ := os.Hostname() // without one, policies cannot select this host by name
+	name, _ := os.Hostname() // without a host name, policies cannot select this host by name
 	sb, err = f.connect(ctx, client{
 		name: hostContainer, access: cnm.Access{Kind: cnm.AccessHost}, networks: networks,
 		endpoint: cnm.Endpoint{

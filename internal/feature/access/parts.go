@@ -64,11 +64,11 @@ func (f *Feature) reachOf(v *cnm.View, sb *cnm.Sandbox) (reach, error) {
 			r.mtu = min(r.mtu, cmp.Or(link.MTU, netstate.DefaultMTU))
 		}
 	}
-	r.mtu = max(r.mtu, netstate.LeastIPv6MTU) // the sandbox reports a smaller path MTU
+	r.mtu = max(r.mtu, netstate.LeastIPv6MTU) // if the path MTU is smaller, the sandbox tells the client
 	return r, err
 }
 
-// Parts implements cnm.Feature.
+// Parts returns the desired links, addresses and routes that connect each affected access sandbox to its client.
 func (f *Feature) Parts(v *cnm.View, c *cnm.Change) (out []netstate.Part, err error) {
 	for _, id := range c.SandboxIDs() {
 		sb := v.Sandbox(id)

@@ -28,7 +28,7 @@ const (
 	mostPeers     = 256
 )
 
-// storedPeer is a peer with what was allocated for it.
+// storedPeer is the stored form of a WireGuard client, with the private key and subnet number allocated for it.
 type storedPeer struct {
 	cluster.Client
 	HostKey cluster.PrivateKey `json:"hostKey"`
@@ -193,7 +193,8 @@ func (f *Feature) RemovePeer(ctx context.Context, name string) error {
 	return f.deleteSandbox(context.WithoutCancel(ctx), f.sandboxes(cnm.AccessPeer)[name])
 }
 
-// applyPeers gives each stored peer its sandbox, and deletes all others. A peer whose networks are all gone stays listed.
+// applyPeers creates or updates the sandbox of each stored peer, and deletes the other peer sandboxes. A peer stays in
+// the list even if all its networks are gone.
 func (f *Feature) applyPeers(ctx context.Context) error {
 	peers, err := f.load(ctx)
 	if err != nil {

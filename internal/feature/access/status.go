@@ -11,17 +11,17 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// PeerStatus is a peer with what its WireGuard configuration needs.
+// PeerStatus describes a WireGuard client, with the values needed to write its configuration file.
 type PeerStatus struct {
 	cluster.Client
 	Networks []*cnm.Network
 	HostKey  cluster.PublicKey
-	// Addresses are the client's tunnel addresses, and Routes the prefixes that it routes into the tunnel. Routes
-	// includes the address DNS.
+	// Addresses are the client's tunnel addresses.
 	Addresses []netip.Addr
-	Routes    []netip.Prefix
-	DNS       netip.Addr
-	MTU       int
+	// Routes are the prefixes that the client routes into the tunnel, including the DNS server's address.
+	Routes []netip.Prefix
+	DNS    netip.Addr
+	MTU    int
 	// Handshake is the time of the latest handshake since the link was created; zero if there was none.
 	Handshake time.Time
 }
