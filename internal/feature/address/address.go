@@ -38,7 +38,7 @@ type Options struct {
 	Log    *slog.Logger
 }
 
-// Feature implements cnm.Feature.
+// Feature allocates and releases subnets and addresses. It implements [cnm.Feature].
 type Feature struct {
 	Options
 
@@ -55,7 +55,8 @@ func New(options Options) *Feature {
 	return &Feature{Options: options, held: make(map[string]bool), leases: newLeases(), now: time.Now}
 }
 
-// hold marks an owner's addresses as allocated, and reports whether they already were.
+// hold marks the addresses of a network or endpoint, given by its owner tag, as allocated, and reports whether they
+// already were.
 func (f *Feature) hold(u *undo.Stack, owner string) (before bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -73,7 +74,8 @@ func (f *Feature) drop(owner string) {
 	delete(f.held, owner)
 }
 
-// Reserve implements cnm.Feature.
+// Reserve allocates subnets for new networks and addresses for new endpoints. During a repair it requests the recorded
+// ones again.
 func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change) error {
 	for _, p := range c.Networks {
 		if p.Is == nil {
@@ -127,7 +129,8 @@ func (f *Feature) queueReleases(c *cnm.Change, allocations []*cnm.Message) {
 	}
 }
 
-// replay calls do to request a record's addresses again. A failure is logged, and retried at the next repair.
+// replay runs the callback that requests a record's addresses again. A failure is logged, and retried at the next
+// repair.
 func (f *Feature) replay(ctx context.Context, owner string, do func(context.Context) error) {
 	if err := do(ctx); err != nil {
 		f.Log.Error("cannot restore addresses; retrying at the next repair", "owner", owner, "error", err)
@@ -135,10 +138,11 @@ func (f *Feature) replay(ctx context.Context, owner string, do func(context.Cont
 	}
 }
 
-// Parts implements cnm.Feature. It returns nothing, because the drivers configure the addresses.
+// Parts returns no kernel state, because the network drivers configure the addresses.
 func (f *Feature) Parts(*cnm.View, *cnm.Change) ([]netstate.Part, error) { return nil, nil }
 
-// Follow implements cnm.Feature.
+// Follow releases the addresses and subnets of deleted endpoints and networks, and schedules the renewal of new DHCP
+// leases.
 func (f *Feature) Follow(ctx context.Context, v *cnm.View, c *cnm.Change) {
 	for _, p := range c.Endpoints {
 		if p.Is != nil && p.Is.Lease != nil && p.Was != p.Is {
@@ -199,7 +203,7 @@ func giveBack(ctx context.Context, manager cnm.IPAM, m *cnm.Message) error {
 	return manager.ReleasePool(ctx, m.Pool)
 }
 
-// Deliver releases the subject of a message, unless a record uses it again.
+// Deliver releases the pool or address named in an outbox message, unless a record uses it again.
 func (f *Feature) Deliver(ctx context.Context, m *cnm.Message) error {
 	manager, _, err := f.Drivers.Manager(m.IPAM)
 	if err != nil || f.inUse(m) {
@@ -241,8 +245,8 @@ func (f *Feature) ofEndpoint(n *cnm.Network, ep *cnm.Endpoint) []*cnm.Message {
 	return out
 }
 
-// ofNetwork returns a network's allocations, as messages that release them. If here is true, other hosts keep the
-// network, and only this host's own addresses are included.
+// ofNetwork returns a network's allocations, as messages that release them. If the argument here is true, other hosts
+// keep the network, and only this host's own addresses are included.
 func (f *Feature) ofNetwork(n *cnm.Network, here bool) []*cnm.Message {
 	var out []*cnm.Message
 	for _, subnet := range slices.Concat(n.Subnets4, n.Subnets6) {

@@ -34,7 +34,7 @@ type allocator struct {
 	manager cnm.IPAM
 	plugin  bool // the IPAM driver is a plugin
 	plan    cnm.Plan
-	rights  string // the endpoint's RightsOf digest, if hosts share the network's addresses
+	rights  string // digest of the endpoint's names and labels (cnm.RightsOf); set if hosts share the pool
 	// avoid caches the prefixes that automatic subnets must not overlap. It is valid once observed is true.
 	avoid    []netip.Prefix
 	observed bool
@@ -157,7 +157,8 @@ func (a *allocator) subnet(ctx context.Context, conf cnm.PoolConfig, ipv6 bool) 
 	return subnet, nil
 }
 
-// pool requests a pool. An automatic one avoids this host's routes, and those of other hosts unless they leave no room, as a VPN's may.
+// pool requests a pool. An automatically chosen pool avoids this host's routes. It also avoids other hosts' routes,
+// unless they leave no room, as a VPN's routes might.
 func (a *allocator) pool(ctx context.Context, request cnm.PoolRequest) (cnm.Pool, error) {
 	if request.Pool.IsValid() && !request.Pool.Addr().IsUnspecified() {
 		return a.manager.RequestPool(ctx, request)
@@ -225,7 +226,7 @@ func (a *allocator) address(ctx context.Context, request cnm.AddressRequest) (cn
 	return allocated, a.ensureRelease(ctx, &cnm.Message{IPAM: a.network.IPAM.Driver, Pool: request.PoolID, Address: allocated.Prefix.Addr()})
 }
 
-// takenPrefixes returns what automatic subnets must not overlap.
+// takenPrefixes returns the prefixes that automatic subnets must not overlap.
 func (a *allocator) takenPrefixes(ctx context.Context) (_ []netip.Prefix, err error) {
 	if !a.observed {
 		if a.avoid, err = a.f.usedPrefixes(ctx); err != nil {
@@ -278,7 +279,8 @@ func isTrue(text string) bool {
 	return err == nil && value
 }
 
-// Reserved returns the addresses of a subnet that the network itself holds.
+// Reserved returns the addresses that the network itself uses in a subnet: the gateway, the host's address and the
+// auxiliary addresses.
 func Reserved(subnet cnm.Subnet) []netip.Addr {
 	var out []netip.Addr
 	if subnet.Gateway.IsValid() {

@@ -71,7 +71,7 @@ func (l *leases) linger(lease cnm.Lease, now time.Time) {
 }
 
 // again renews the lease that a recently deleted endpoint with the same client ID had. It returns NotFound if there is
-// none that fits.
+// no such lease, or its MAC, segment or address does not match wanted.
 func (l *leases) again(ctx context.Context, lender cnm.Lender, wanted cnm.Lease) (cnm.Lease, error) {
 	l.mu.Lock()
 	had, is := l.gone[wanted.ClientID]

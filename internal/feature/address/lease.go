@@ -79,7 +79,7 @@ func accept(v *cnm.View, n *cnm.Network, ep *cnm.Endpoint, lease *cnm.Lease) err
 		return cnm.E("", cnm.Conflict, fmt.Errorf("address %s of DHCP server %s: not usable for containers in subnet %s with gateway %s; if the LAN was renumbered, re-create the network",
 			lease.Address, lease.Server, subnet.Pool.Prefix, subnet.Gateway.Addr()))
 	}
-	ep.Published = slices.Clone(ep.Published) // the slice is shared with the published record
+	ep.Published = slices.Clone(ep.Published) // the slice is shared with the committed record
 	for i, port := range ep.Published {
 		if port.IP == ep.IPv4.Addr() {
 			ep.Published[i].IP = address

@@ -19,7 +19,8 @@ type pendingSubnets struct {
 	of map[*cnm.Change][]netip.Prefix
 }
 
-// note keeps the subnets that the networks of a change have or ask for, until it is committed or rolled back.
+// note registers the subnets that a change's new networks have or request, until the change is committed or rolled
+// back.
 func (s *pendingSubnets) note(u *undo.Stack, c *cnm.Change) {
 	var all []netip.Prefix
 	for _, p := range c.Networks {

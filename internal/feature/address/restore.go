@@ -41,8 +41,8 @@ func (f *Feature) restoreEndpoint(ctx context.Context, n *cnm.Network, ep *cnm.E
 	return replayEndpoint(ctx, manager, ep)
 }
 
-// Replay repeats to an IPAM driver the requests for all pools and addresses recorded for these networks. Networks
-// deleted meanwhile are skipped.
+// Replay requests from an IPAM driver, once more, all pools and addresses recorded for these networks. Networks deleted
+// meanwhile are skipped.
 func (f *Feature) Replay(ctx context.Context, manager cnm.IPAM, networks []*cnm.Network) error {
 	var errs []error
 	for _, n := range networks {
@@ -58,7 +58,7 @@ func (f *Feature) Replay(ctx context.Context, manager cnm.IPAM, networks []*cnm.
 	return joined(errs)
 }
 
-// joined is errors.Join that keeps the kind of the first.
+// joined joins the non-nil errors, and gives the result the cnm.Kind of the first.
 func joined(errs []error) error {
 	errs = slices.DeleteFunc(errs, func(err error) bool { return err == nil })
 	if len(errs) == 0 {

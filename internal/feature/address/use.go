@@ -16,7 +16,7 @@ type SubnetUse struct {
 	// Range, if valid, is the part of the pool that automatic addresses come from.
 	Range   netip.Prefix
 	Gateway netip.Addr
-	// Holders are sorted by address.
+	// Holders lists the allocated addresses and their users, sorted by address.
 	Holders []Holder
 	// Available counts the addresses left for automatic allocation, capped at the maximum uint64. Known is false if the
 	// IPAM driver does not report it.
@@ -83,7 +83,7 @@ func (f *Feature) Use(n *cnm.Network) ([]SubnetUse, error) {
 	return out, nil
 }
 
-// holdersElsewhere returns the endpoints of other hosts that have addresses of a subnet.
+// holdersElsewhere returns the addresses in subnet that endpoints on other hosts use.
 func holdersElsewhere(v *cnm.View, n *cnm.Network, subnet netip.Prefix) (out []Holder) {
 	for id, p := range v.Remotes(n.ID) {
 		for _, address := range p.Addresses {
@@ -95,7 +95,7 @@ func holdersElsewhere(v *cnm.View, n *cnm.Network, subnet netip.Prefix) (out []H
 	return out
 }
 
-// endpointHolders returns which endpoints hold addresses, by the id of the pool.
+// endpointHolders returns the addresses that the network's local endpoints use, by pool ID.
 func endpointHolders(v *cnm.View, n *cnm.Network) map[string][]Holder {
 	holders := make(map[string][]Holder)
 	for _, ep := range v.EndpointsOf(n.ID) {
