@@ -31,7 +31,7 @@ type Settings struct {
 	AtOnce bool
 }
 
-// Feature implements cnm.Feature.
+// Feature sends gratuitous ARP and unsolicited neighbour advertisements. It implements [cnm.Feature].
 type Feature struct {
 	container sys.Container
 	settings  Settings
@@ -53,13 +53,14 @@ func New(container sys.Container, settings Settings, run func(func(context.Conte
 	}
 }
 
-// Reserve implements cnm.Feature.
+// Reserve does nothing: announcements need no resources.
 func (*Feature) Reserve(context.Context, *undo.Stack, *cnm.View, *cnm.Change) error { return nil }
 
-// Parts implements cnm.Feature.
+// Parts returns nothing: announcements need no kernel state.
 func (*Feature) Parts(*cnm.View, *cnm.Change) ([]netstate.Part, error) { return nil, nil }
 
-// Follow implements cnm.Feature.
+// Follow announces the addresses of endpoints that joined a sandbox or changed their address, and stops announcing for
+// endpoints that left.
 func (f *Feature) Follow(ctx context.Context, v *cnm.View, c *cnm.Change) {
 	if !f.settings.AtOnce { // a short-lived process has no history
 		f.announceReused(ctx, v, c)

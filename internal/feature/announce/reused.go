@@ -23,7 +23,8 @@ type history struct {
 	limit int
 }
 
-// record notes an address's MAC address, and reports whether a container may have cached another.
+// record stores the MAC address of an IP address, and reports whether a container may have cached a different MAC
+// address.
 func (h *history) record(address netip.Addr, mac netstate.MAC) (changed bool) {
 	last, known := h.macs[address]
 	h.macs[address] = mac
@@ -73,7 +74,7 @@ func (f *Feature) announceReused(ctx context.Context, v *cnm.View, c *cnm.Change
 	}
 }
 
-// reused records a change in the histories, and returns the announcements that are due.
+// reused updates each network's IP-to-MAC history from a change, and returns the addresses that must be announced.
 func (f *Feature) reused(v *cnm.View, c *cnm.Change) announcements {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -166,7 +167,7 @@ func (h *history) recordRemote(v *cnm.View, c *cnm.Change, n *cnm.Network, due a
 	}
 }
 
-// localHolder returns the endpoint of this host's container that has an address, or nil.
+// localHolder returns the local, attached endpoint that has the given address in a network, or nil.
 func localHolder(v *cnm.View, networkID string, address netip.Addr) *cnm.Endpoint {
 	for _, ep := range v.EndpointsOf(networkID) {
 		if ep.SandboxID != "" && (ep.IPv4.Addr() == address || ep.IPv6.Addr() == address) {
