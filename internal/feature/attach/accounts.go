@@ -7,9 +7,9 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// accounts returns the intents that charge a container's connections to its connection limit, given the sandbox's other
-// parts. A port without source checks gets none, because its MAC address could be spoofed. Neither do the daemon's own
-// sandboxes, which carry the connections of many clients.
+// accounts returns the firewall rules that count a container's connections against its connection limit, given the
+// sandbox's other desired state. A bridge port without anti-spoofing rules gets none, because its MAC address could be
+// spoofed. Neither do the daemon's own sandboxes, which carry the connections of many clients.
 func accounts(sb *cnm.Sandbox, parts []netstate.Part) (out []netstate.Part) {
 	if sb.Ingress || sb.Access.Kind != "" {
 		return nil

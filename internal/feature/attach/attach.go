@@ -1,6 +1,6 @@
 // Package attach is the feature that connects containers to networks. It creates their namespaces, collects the links,
-// addresses and firewall intents that drivers require for networks and endpoints, and chooses the endpoint that
-// provides each sandbox's default route.
+// addresses and firewall rules that drivers require for networks and endpoints, and chooses the endpoint that provides
+// each sandbox's default route.
 package attach
 
 import (
@@ -19,7 +19,7 @@ import (
 	"github.com/docker/libnetwork/internal/util/undo"
 )
 
-// Feature implements cnm.Feature.
+// Feature connects containers to networks through the network drivers. It implements [cnm.Feature].
 type Feature struct {
 	host    sys.Host
 	claims  *identity.Claims
@@ -36,7 +36,8 @@ func New(host sys.Host, claims *identity.Claims, drivers *providers.Set, paths P
 	return &Feature{host: host, claims: claims, drivers: drivers, paths: paths, log: log, parents: make(chan struct{}, 1)}
 }
 
-// Reserve implements cnm.Feature.
+// Reserve claims link names for new networks, creates the namespaces of new sandboxes, and lets the drivers validate
+// and fill in endpoints.
 func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change) error {
 	if err := f.holdParents(ctx, u, v, c); err != nil {
 		return err
@@ -60,8 +61,8 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 	return f.findGone(ctx, v, c)
 }
 
-// findGone excludes given namespaces that are gone from the change: another namespace may be at
-// their path by now, and must not be touched.
+// findGone adds to c.Gone the paths of caller-provided namespaces (cnm.Given) that no longer exist. Another namespace
+// may be at such a path by now, and must not be touched.
 func (f *Feature) findGone(ctx context.Context, v *cnm.View, c *cnm.Change) error {
 	for _, id := range c.SandboxIDs() {
 		sb := v.Sandbox(id)
@@ -122,7 +123,7 @@ func hostLinks(n *cnm.Network, parts []netstate.Part) []string {
 	return names
 }
 
-// Load claims the links of networks that were loaded.
+// Load reserves the host link names of the networks that were loaded from the store.
 func (f *Feature) Load(v *cnm.View) {
 	var u undo.Stack // never unwound: the claims stay
 	for _, n := range v.Networks() {
@@ -134,7 +135,8 @@ func (f *Feature) Load(v *cnm.View) {
 	}
 }
 
-// sandbox creates the namespace of a new sandbox, binds the one that it awaited, or arranges its removal.
+// sandbox creates the namespace of a new sandbox, bind-mounts a namespace that a runtime has now provided, or schedules
+// the removal of a deleted sandbox's namespace.
 func (f *Feature) sandbox(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change, p cnm.Pair[cnm.Sandbox]) (err error) {
 	namespaces := f.host.Namespaces()
 	switch {
@@ -184,8 +186,8 @@ func (f *Feature) checkShared(ctx context.Context, v *cnm.View, sb *cnm.Sandbox)
 	return nil
 }
 
-// endpoint has the driver fill in an endpoint's draft. A repair does so again, because this version or its settings may
-// give a different result than when the record was created.
+// endpoint lets the network driver fill in an endpoint's draft. A repair repeats that, because the running version or
+// its settings may give a different result than when the record was created.
 func (f *Feature) endpoint(ctx context.Context, after *cnm.View, c *cnm.Change, p cnm.Pair[cnm.Endpoint]) error {
 	if p.Is == nil {
 		return nil
@@ -237,7 +239,8 @@ func checkInterface(v *cnm.View, ep *cnm.Endpoint) error {
 	return nil
 }
 
-// Follow implements cnm.Feature.
+// Follow flushes the conntrack entries of endpoints that left their sandbox, and frees the link names of deleted
+// networks.
 func (f *Feature) Follow(ctx context.Context, v *cnm.View, c *cnm.Change) {
 	for _, p := range c.Endpoints {
 		if cnm.Leaves(p) {

@@ -17,9 +17,10 @@ import (
 // Paths are the locations of an engine's namespaces and container files, none of which survive a reboot. No other
 // engine uses them, so whatever has no record there is garbage.
 type Paths struct {
-	// Namespaces is the directory of namespace files, and Prefix is the name prefix of this engine's.
+	// Namespaces is the directory of namespace files. Prefix starts the names of the files that this engine creates
+	// there.
 	Namespaces, Prefix string
-	// Files has one directory for each sandbox.
+	// Files is the directory that holds a subdirectory for each sandbox's hosts and resolv.conf files.
 	Files string
 	// NoNamespaces is true on a system without network namespaces, where a sandbox is only a record with files.
 	NoNamespaces bool
@@ -87,7 +88,8 @@ func ResolvePaths(sb *cnm.Sandbox, known ...string) error {
 	return nil
 }
 
-// identify records the identity of a given namespace. It refuses the host's own, which would get the container's links and default route.
+// identify records the identity of a caller-provided namespace. It refuses the host's own namespace, which would get
+// the container's links and default route.
 func (f *Feature) identify(ctx context.Context, n *cnm.Namespace) (err error) {
 	namespaces := f.host.Namespaces()
 	if n.Identity, err = namespaces.Identity(ctx, n.Path); core.IsNoNamespace(err) {

@@ -5,8 +5,9 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// multicastRoutes returns the routes that send multicast and broadcast to the first overlay network that carries them. Without
-// these, a program that names no interface would send and join by the default route, which leads to the gateway network.
+// multicastRoutes returns the routes that send multicast and broadcast to the first overlay network that carries them.
+// Without these, a program that names no interface would send packets and join groups through the default route, which
+// leads to the gateway network.
 func (f *Feature) multicastRoutes(v *cnm.View, ranked []*cnm.Endpoint) (out []netstate.Route) {
 	var has4, has6 bool
 	for _, ep := range ranked {

@@ -7,8 +7,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// checkFilteredLinks refuses link names that would make a saved ruleset unloadable, with the operator's own rules in it. Only new
-// networks are checked, so stored ones keep working; doctor reports them.
+// checkFilteredLinks rejects link names that would make a saved nftables ruleset unloadable, including the operator's
+// own rules in it. Only new networks are checked, so stored networks keep working; "dnet doctor" reports them.
 func checkFilteredLinks(parts []netstate.Part) error {
 	for _, p := range parts {
 		for _, i := range p.Intents {

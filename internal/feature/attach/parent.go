@@ -15,12 +15,12 @@ import (
 	"github.com/docker/libnetwork/internal/util/undo"
 )
 
-// Several networks may share one host link as their parent. Each of them then describes the parent as a shared part,
-// which is deleted with the last of them.
+// Several networks may share one host link as their parent. Each of them then includes the parent in its desired state,
+// under a common owner tag, and the parent is deleted with the last of them.
 
-// holdParents takes the lock of all parents if the change creates or deletes a network that has one, or changes Self, which
-// describes the shared links of overlay networks. It keeps the lock until the change is committed or rolled back.
-// It is taken once, however many such networks there are.
+// holdParents takes the single lock that guards all shared parent links, if the change creates or deletes a network
+// that uses one, or changes cnm.Self, which describes the shared links of overlay networks. The lock is held until the
+// change is committed or rolled back, and is taken once however many such networks there are.
 func (f *Feature) holdParents(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change) error {
 	needed := c.Self.Is != nil || slices.ContainsFunc(c.Networks, func(p cnm.Pair[cnm.Network]) bool {
 		if p.Was != nil && p.Is != nil {
@@ -49,7 +49,7 @@ func sharesLinks(n *cnm.Network, parts []netstate.Part) bool {
 	return len(loads(parts)) > 0 || len(shared(n, parts)) > 0
 }
 
-// loads returns the Load that the parts put on each parent link, by link name.
+// loads returns, by parent link name, the kind and mode of the child links that each parent must support.
 func loads(parts []netstate.Part) map[string]netstate.Load {
 	out := make(map[string]netstate.Load)
 	for _, p := range parts {
@@ -68,7 +68,7 @@ func (f *Feature) HasParent(n *cnm.Network) bool {
 	return err == nil && len(loads(parts)) > 0
 }
 
-// checkParents refuses a network whose links conflict with those of other networks on the same parent interface, or are
+// checkParents refuses a network whose links conflict with other networks' links on the same parent interface, or are
 // of a kind that the kernel does not support.
 func (f *Feature) checkParents(v *cnm.View, n *cnm.Network, parts []netstate.Part) error {
 	own := loads(parts)
@@ -95,7 +95,8 @@ func (f *Feature) checkParents(v *cnm.View, n *cnm.Network, parts []netstate.Par
 	return nil
 }
 
-// checkLoads returns an error if two loads cannot share one parent link.
+// checkLoads returns an error if a new network's child links (load) cannot share a parent link with existing ones
+// (there).
 func checkLoads(load, there netstate.Load) error {
 	switch {
 	case load.Kind != there.Kind:
@@ -165,8 +166,8 @@ func reachedBy(by netstate.Route) string {
 	return fmt.Sprintf("the host reaches %s by its link %q", by.Destination, by.Link)
 }
 
-// otherSubnet returns advice for a subnet that conflicts with the route by. It suggests macvlan only if the host is
-// directly attached to that subnet.
+// otherSubnet returns advice for a subnet that conflicts with the given host route. It suggests macvlan only if the
+// host is directly attached to that subnet.
 func otherSubnet(by netstate.Route) string {
 	const choose = "choose another subnet"
 	if by.Link == "" || by.Gateway.IsValid() {
@@ -175,8 +176,8 @@ func otherSubnet(by netstate.Route) string {
 	return choose + "; for containers on the network of that link: --driver macvlan -o parent=" + by.Link
 }
 
-// WarnTaken logs a warning for each bridge whose subnet the host reaches by another link too, as
-// it can be after a restart. The networks stay as they are.
+// WarnTaken logs a warning for each bridge whose subnet the host reaches through another link too, which can happen
+// after a restart. The networks stay as they are.
 func (f *Feature) WarnTaken(ctx context.Context, v *cnm.View) {
 	reached, err := f.host.Container().Subnets(ctx, "")
 	if err != nil {

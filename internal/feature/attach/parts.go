@@ -9,14 +9,15 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Parts implements cnm.Feature.
+// Parts returns the desired links, addresses, routes and firewall rules of the networks and sandboxes that the change
+// affects.
 func (f *Feature) Parts(v *cnm.View, c *cnm.Change) ([]netstate.Part, error) {
 	var out []netstate.Part
 	for _, p := range c.Networks {
 		if p.Is != nil {
 			continue
 		}
-		// Keep the shared parts that other networks still use.
+		// Keep the shared links that other networks still use.
 		if parts, err := f.drivers.NetworkParts(v, p.Was); err == nil {
 			out = append(out, f.ofOthers(v, c, shared(p.Was, parts))...)
 		}
@@ -45,11 +46,12 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) ([]netstate.Part, error) {
 	return out, nil
 }
 
-// sharedTunnels returns the parts that overlay networks have in common: WireGuard links, ingress tunnels and IPsec SAs.
+// sharedTunnels returns the desired kernel state that overlay networks have in common: WireGuard links, ingress tunnels
+// and IPsec SAs.
 func (f *Feature) sharedTunnels(v *cnm.View) (out []netstate.Part) {
 	seen := make(map[string]bool)
 	for _, n := range v.Tunneled() {
-		parts, _ := f.drivers.NetworkParts(v, n) // a network that this host cannot have shares nothing
+		parts, _ := f.drivers.NetworkParts(v, n) // a network that this host cannot set up has no shared links
 		for _, part := range parts {
 			if part.Owner != n.Owner() && !seen[part.Owner] {
 				seen[part.Owner], out = true, append(out, part)
@@ -59,7 +61,8 @@ func (f *Feature) sharedTunnels(v *cnm.View) (out []netstate.Part) {
 	return out
 }
 
-// shared returns the owners of the parts that n shares with other networks.
+// shared returns the owner tags in parts that are not n's own. They mark kernel state that n shares with other
+// networks.
 func shared(n *cnm.Network, parts []netstate.Part) map[string]bool {
 	out := make(map[string]bool)
 	for _, part := range parts {
@@ -70,7 +73,7 @@ func shared(n *cnm.Network, parts []netstate.Part) map[string]bool {
 	return out
 }
 
-// ofOthers returns the parts with the given shared owners that networks outside the change still need.
+// ofOthers returns the shared kernel state, selected by owner tag, that networks outside the change still need.
 func (f *Feature) ofOthers(v *cnm.View, c *cnm.Change, shared map[string]bool) []netstate.Part {
 	if len(shared) == 0 {
 		return nil
@@ -94,8 +97,8 @@ func (f *Feature) ofOthers(v *cnm.View, c *cnm.Change, shared map[string]bool) [
 	return out
 }
 
-// Sandbox returns the desired kernel state of a sandbox and its endpoints. It is empty while the namespace is awaited,
-// or if there is none.
+// Sandbox returns the desired kernel state of a sandbox and its endpoints. It is empty until the runtime has provided
+// the namespace, or if the sandbox has none.
 func (f *Feature) Sandbox(v *cnm.View, sb *cnm.Sandbox) ([]netstate.Part, error) {
 	if sb.Namespace.Kind == cnm.Awaited || sb.Namespace.Kind == cnm.NoNamespace {
 		return nil, nil
@@ -142,8 +145,8 @@ func (f *Feature) Sandbox(v *cnm.View, sb *cnm.Sandbox) ([]netstate.Part, error)
 	return append(out, own), nil
 }
 
-// sendersAcross returns the intents that let an endpoint send from the addresses of the sandbox's other endpoints,
-// because replies from those addresses leave by the default route.
+// sendersAcross returns the anti-spoofing exceptions that let an endpoint send from the addresses of the sandbox's
+// other endpoints, because replies from those addresses leave by the default route.
 func sendersAcross(ep *cnm.Endpoint, parts []netstate.Part, members []*cnm.Endpoint) []netstate.Intent {
 	var out []netstate.Intent
 	for _, part := range parts {
