@@ -39,8 +39,8 @@ func (f *Feature) hostUpstreams() []resolver.Upstream {
 }
 
 // servesHost reports whether server is one of the DNS servers that we run for the host. Such a server knows names in
-// networks that a container is not on, and forwards the rest to the host's other servers, so a container loses nothing
-// by skipping it.
+// networks that a container is not on, and forwards all other queries to the host's other servers, so a container loses
+// nothing by skipping it.
 func (f *Feature) servesHost(server netip.Addr) bool {
 	gateway, _ := netstate.HostGateway()
 	return server.Unmap() == gateway.Addr() || server.Unmap() == f.Outside.Unmap()
@@ -50,7 +50,7 @@ func hasHostAccess(p cnm.Pair[cnm.Network]) bool {
 	return p.Was != nil && p.Was.HostAccess || p.Is != nil && p.Is.HostAccess
 }
 
-// readHostDomains updates hostDomains from the records.
+// readHostDomains refreshes the cached names of the networks that have host access enabled.
 func (f *Feature) readHostDomains() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -63,8 +63,9 @@ func (f *Feature) readHostDomains() {
 	f.hostDomains.Store(&domains)
 }
 
-// splitDomains returns the domains that the sandbox must not ask its upstream servers for. systemd-resolved routes the names of
-// networks with host access to the host's access sandbox, which answers whatever networks the container is on.
+// splitDomains returns the domains that the sandbox must not ask its upstream servers for. systemd-resolved routes the
+// names of networks with host access to the host's access sandbox, which would answer even if the container is not on
+// that network.
 func (b *sandboxDNS) splitDomains() []string {
 	if domains := b.f.hostDomains.Load(); domains != nil && b.asksResolved.Load() {
 		return *domains

@@ -17,8 +17,8 @@ import (
 )
 
 // A Docker container has Docker's DNS server at 127.0.0.11. Our server intercepts its queries first, and passes on the
-// names that it does not know. Docker forwards from the host, bypassing egress policies, so a confined container is cut
-// off from Docker's server and we forward from the host instead.
+// names that it does not know. Docker forwards from the host, bypassing egress policies, so a container under an egress
+// policy is cut off from Docker's server and we forward from the host instead.
 
 // engineNamespace returns the path of a Docker container's namespace; empty for other sandboxes.
 func engineNamespace(sb *cnm.Sandbox) string {
@@ -86,9 +86,9 @@ func (f *Feature) steered(v *cnm.View, c *cnm.Change) (out []*sandboxDNS) {
 	return out
 }
 
-// reserveRedirects arranges for the DNS redirects to be written before the change is published, so that no query is
-// judged by newer records than its redirect. The change fails if a confined container would keep access to Docker's
-// server, unless it is a repair or comes from another host.
+// reserveRedirects arranges for the DNS redirects to be written before the new records become visible, so that a query
+// is never checked against records that are newer than its redirect. The change fails if a container under an egress
+// policy would keep access to Docker's DNS server, unless the change is a repair or comes from another host.
 func (f *Feature) reserveRedirects(u *undo.Stack, before, after *cnm.View, c *cnm.Change) {
 	boxes := f.steered(after, c)
 	if len(boxes) == 0 {
@@ -119,7 +119,8 @@ func steerAll(ctx context.Context, boxes []*sandboxDNS, view func() *cnm.View) e
 	return errors.Join(errs...)
 }
 
-// steer writes the redirect of a Docker container. It logs all errors, and returns those that concern a confined container.
+// steer writes the rule that redirects a Docker container's DNS queries to our server. It logs all errors, but returns
+// them only if an egress policy is enforced on the container.
 func (b *sandboxDNS) steer(ctx context.Context, view func() *cnm.View) error {
 	sb, mode := b.ahead.Load(), netstate.RedirectOff
 	err := b.f.Core.Keep(ctx, core.Scope{Kind: kindRedirect, ID: b.id}, func(*cnm.View) (core.Kept, error) {
@@ -150,8 +151,8 @@ func (b *sandboxDNS) steer(ctx context.Context, view func() *cnm.View) error {
 	return cnm.Wrap("confine the DNS queries of container "+sb.ContainerID, err)
 }
 
-// behind changes a DNS server's options so that it forwards to Docker's server. Queries that an egress policy allows
-// still go to the trusted upstreams.
+// behind changes our DNS server's options so that it forwards to Docker's server. Queries that an egress policy allows
+// are still sent to the upstream servers from the host's namespace.
 func (b *sandboxDNS) behind(path string, o *resolver.Options) {
 	docker := []resolver.Upstream{{
 		Address: netip.AddrPortFrom(resolverAddress(), dnsPort), Key: b.id,
@@ -162,7 +163,7 @@ func (b *sandboxDNS) behind(path string, o *resolver.Options) {
 	}}
 	o.Upstreams = func() []resolver.Upstream { return docker }
 	o.TrustedUpstreams = func() []resolver.Upstream {
-		if len(b.nameServers()) == 0 { // as on internal networks
+		if len(b.nameServers()) == 0 { // for example, the container has only internal networks
 			return nil
 		}
 		return b.trustedServers()

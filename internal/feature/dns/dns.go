@@ -30,9 +30,9 @@ type Options struct {
 	Host sys.Host
 	// Attach tells which networks have a parent link, whose gateway is another machine.
 	Attach *attach.Feature
-	// Flows supplies the gates that restrict and record queries.
+	// Flows supplies the hooks (resolver.Gate) that check DNS queries against egress policies and record them.
 	Flows *flows.Feature
-	// Outside is the host address at which ServeOutside listens; zero for none.
+	// Outside is the host address on which [Feature.ServeOutside] serves container names to the host; zero for none.
 	Outside netip.Addr
 	// Files is the directory that holds one subdirectory for each sandbox's files.
 	Files string
@@ -43,7 +43,7 @@ type Options struct {
 	Log     *slog.Logger
 }
 
-// Feature implements cnm.Feature.
+// Feature runs the containers' DNS servers and writes their hosts and resolv.conf files. It implements [cnm.Feature].
 type Feature struct {
 	Options
 	// forwarder queries upstream servers on behalf of all sandboxes' DNS servers.
@@ -53,8 +53,8 @@ type Feature struct {
 	hostDomains atomic.Pointer[[]string]
 	// commits counts the commits that changed this host's records.
 	commits atomic.Uint64
-	// keptPackets and keptStreams are the sockets on the address Outside that an earlier process left open. Resume sets
-	// them.
+	// keptPackets and keptStreams are the UDP and TCP sockets on Options.Outside that an earlier process left open.
+	// Resume sets them.
 	keptPackets  net.PacketConn
 	keptStreams  net.Listener
 	outsideError atomic.Pointer[error]
@@ -113,7 +113,7 @@ func (f *Feature) known(id string) *sandboxDNS {
 	return f.boxes[id]
 }
 
-// Reserve implements cnm.Feature. It starts DNS servers concurrently with the rest of the change.
+// Reserve starts DNS servers and writes new containers' files, concurrently with the rest of the change.
 func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change) error {
 	if c.Repair && c.Found == nil {
 		return nil // the records are only being loaded
@@ -170,10 +170,11 @@ func asksForServer(v *cnm.View, sb *cnm.Sandbox) bool {
 	})
 }
 
-// Parts implements cnm.Feature. It returns nothing, because DNS needs only sockets.
+// Parts returns no kernel state, because DNS needs only sockets.
 func (f *Feature) Parts(*cnm.View, *cnm.Change) ([]netstate.Part, error) { return nil, nil }
 
-// Follow implements cnm.Feature.
+// Follow invalidates the cached names of the affected networks, schedules updates of containers' hosts and resolv.conf
+// files, and stops the DNS servers of deleted sandboxes.
 func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	if len(c.Networks)+len(c.Endpoints)+len(c.Sandboxes) > 0 {
 		f.commits.Add(1)

@@ -33,10 +33,10 @@ const largestFile = 1 << 20
 
 // containerFiles is the state of a sandbox's hosts file and resolv.conf.
 //
-// A container can make access to these files slow. A change therefore only marks them as due, and writes them after its
-// locks are released.
+// A container can make access to these files slow. A change therefore only marks them as out of date, and writes them
+// after its locks are released.
 type containerFiles struct {
-	// due is true while the files lag behind the records.
+	// due is true while the files are out of date with respect to the records.
 	due atomic.Bool
 	// written is the change that created the sandbox, if that change already wrote the files completely.
 	written atomic.Pointer[cnm.Change]
@@ -44,7 +44,8 @@ type containerFiles struct {
 	mu sync.Mutex // guards what follows, and is held while the files are written
 	// troubles holds the previous errors, so that a persistent one is logged only once.
 	troubles []string
-	// ipv6 caches that the sandbox's own namespace has IPv6.
+	// ipv6 is true once the sandbox's namespace is known to have IPv6. It is cached only for namespaces that we
+	// created.
 	ipv6 bool
 }
 
@@ -59,8 +60,8 @@ func (b *sandboxDNS) write(ctx context.Context, v *cnm.View, sb *cnm.Sandbox) er
 	return errors.Join(b.writeHosts(v, sb, ipv6), b.writeResolvConf(v, sb, ipv6, b.server.Load() != nil))
 }
 
-// writeDue writes the files if they are due, waiting for any concurrent write. A failure does not undo the change that
-// made them due; the next change tries again.
+// writeDue rewrites the hosts file and resolv.conf if they are out of date, waiting for any concurrent write. A failure
+// does not undo the change that outdated them; the next change tries again.
 func (b *sandboxDNS) writeDue(ctx context.Context) {
 	if b.gone.Load() {
 		return
@@ -268,7 +269,7 @@ func (b *sandboxDNS) writeResolvConf(v *cnm.View, sb *cnm.Sandbox, ipv6, served 
 	case sb.Namespace.Kind == cnm.HostNamespace || len(givenNameServers(v, sb)) > 0:
 	case b.queriesDirectly(v):
 		file.Direct(b.place(v).IPv6, resolvedUpstreams)
-	default: // no fallback: a program that reads the file once would send it the names of networks joined later
+	default: // add no fallback server: a program that reads the file only once would send it names from networks joined later
 		file.DropLoopback()
 		if !ipv6 {
 			file.DropIPv6()
@@ -370,7 +371,7 @@ func readIfThere(path string) ([]byte, error) {
 	return content, err
 }
 
-// readOrigin reads a file that the caller named, which must be there.
+// readOrigin reads a caller-specified template file. It is an error if the file does not exist.
 func readOrigin(path string) ([]byte, error) {
 	content, err := atomicfile.ReadLinked(path, largestFile)
 	return content, originError(err)

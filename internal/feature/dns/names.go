@@ -26,8 +26,8 @@ type networkNames struct {
 
 type namesOf struct {
 	version uint64
-	// names is the view for containers. outside is for clients that cannot reach VIPs, and resolves services to their
-	// backends.
+	// names holds the records served to containers. outside holds the records for clients that cannot reach VIPs, in
+	// which services resolve to their backends.
 	names, outside *resolver.Names
 	// docker stands in for Docker's DNS server on one of Docker's local networks; nil on other networks.
 	docker *resolver.Names
@@ -40,8 +40,8 @@ func (n *namesOf) of(outside bool) *resolver.Names {
 	return n.names
 }
 
-// current returns a network's up-to-date names, rebuilding them if necessary. outside selects the view for clients that
-// cannot reach VIPs.
+// current returns a network's up-to-date names, rebuilding them if necessary. If outside is true, it returns the
+// variant for clients that cannot reach VIPs.
 func (f *Feature) current(n *networkNames, outside bool) *resolver.Names {
 	if made := n.made.Load(); made != nil && made.version == n.version.Load() {
 		return made.of(outside)
@@ -147,7 +147,7 @@ func namesFor(networkName string, names []string, addresses []netip.Addr) (out [
 }
 
 // alias is a sandbox's private name for an endpoint. network is the index of that endpoint's network in
-// surroundings.networks.
+// dnsScope.networks.
 type alias struct {
 	alias, name string
 	network     int
@@ -166,7 +166,8 @@ type dnsScope struct {
 	view  *resolver.View
 }
 
-// look returns the sandbox's current DNS view. Between changes it costs one comparison per network.
+// look returns the names that the sandbox can currently resolve. If nothing has changed, it costs one comparison per
+// network.
 func (b *sandboxDNS) look() *resolver.View {
 	s := b.surroundings.Load()
 	if s == nil {

@@ -55,7 +55,8 @@ func (f *Feature) ServeOutside(ctx context.Context) {
 // outsideID is the key of ServeOutside's sockets in the socket store, in place of a sandbox ID.
 const outsideID = "host"
 
-// takeOutside takes the sockets that an earlier process has kept for ServeOutside, unless the address has changed.
+// takeOutside adopts the host-facing DNS sockets that an earlier process left in the socket store, unless the listen
+// address has changed.
 func (f *Feature) takeOutside() {
 	if f.Sockets == nil || f.Silent || !f.Outside.IsValid() {
 		return
@@ -120,7 +121,7 @@ func (f *Feature) listenOutside(ctx context.Context, at netip.AddrPort) (packets
 	}
 }
 
-// hostView is the DNS view of ServeOutside, which covers all networks.
+// hostView provides the names that the host-facing DNS server (ServeOutside) resolves: those of all networks.
 type hostView struct {
 	f   *Feature
 	now atomic.Pointer[moment]
@@ -180,7 +181,7 @@ func (e *hostView) moment() *moment {
 			s.networks = append(s.networks, e.f.network(n.ID))
 		}
 		m.box.surroundings.Store(s)
-		e.now.Store(m) // a concurrent query may store an older one, which the next query detects
+		e.now.Store(m) // a concurrent query may store an older snapshot, which the next query detects
 	}
 	return m
 }

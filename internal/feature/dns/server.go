@@ -30,9 +30,9 @@ func resolverAddress() netip.Addr { return netip.AddrFrom4([4]byte{127, 0, 0, 11
 type sandboxDNS struct {
 	f  *Feature
 	id string
-	// ahead holds the sandbox's record if our server intercepts queries to Docker's. exclusive is true if Docker's
-	// server is unreachable.
-	ahead     atomic.Pointer[cnm.Sandbox]
+	// ahead holds the sandbox's record if our server intercepts queries to Docker's DNS server, and nil otherwise.
+	ahead atomic.Pointer[cnm.Sandbox]
+	// exclusive is true if the container is cut off from Docker's DNS server.
 	exclusive atomic.Bool
 	// gone is set when the sandbox is deleted.
 	gone atomic.Bool
@@ -42,9 +42,10 @@ type sandboxDNS struct {
 	redirect atomic.Pointer[netstate.Redirect]
 	// provisional is set while the change that starts the server may still be rolled back.
 	provisional atomic.Bool
-	// surroundings holds the names that the server answers locally, and upstreams the servers that it forwards to.
+	// surroundings holds the names that the server answers locally.
 	surroundings atomic.Pointer[dnsScope]
-	upstreams    atomic.Pointer[[]resolver.Upstream]
+	// upstreams holds the servers that other queries are forwarded to.
+	upstreams atomic.Pointer[[]resolver.Upstream]
 	// trusted holds the upstream servers as queried from the host's namespace, where the container cannot forge
 	// answers.
 	trusted atomic.Pointer[[]resolver.Upstream]
@@ -157,7 +158,7 @@ func (b *sandboxDNS) trustedServers() []resolver.Upstream {
 	return nil
 }
 
-// kindRedirect is the core.Keep scope kind of a sandbox's DNS redirect.
+// kindRedirect is the key (core.Scope.Kind) under which core.Keep maintains a sandbox's DNS redirect.
 const kindRedirect = "the DNS redirect of a container"
 
 // ServerAddresses returns where a sandbox's DNS server listens; zero without one.
@@ -188,7 +189,7 @@ func (f *Feature) Resume(ctx context.Context) {
 			_ = b.steer(ctx, f.Core.View) // it logs its errors
 			return
 		}
-		// After a reboot the namespace is missing, and is left to the repair.
+		// After a reboot the namespace is missing; the later repair handles that case.
 		if alive, err := core.Alive(ctx, f.Host.Namespaces(), sb.Namespace); err == nil && alive {
 			f.box(sb.ID).resume(ctx, v, sb)
 		}
