@@ -67,7 +67,7 @@ const (
 // remembered is the number of events buffered for late readers: a few minutes on a busy host, in about a megabyte.
 const remembered = 4096
 
-// Feature implements cnm.Feature.
+// Feature emits an event for each committed change, and buffers events for readers. It implements [cnm.Feature].
 type Feature struct{ events *journal.Log[Event] }
 
 // New returns the feature.
@@ -75,7 +75,7 @@ func New() *Feature {
 	return &Feature{journal.New[Event](remembered, uint64(time.Now().UnixMicro()))}
 }
 
-// Read streams the events that follow the one numbered after, until ctx is done or Close is called.
+// Read streams the events whose Sequence is greater than after, until ctx is done or Close is called.
 func (f *Feature) Read(ctx context.Context, after uint64) iter.Seq[Event] {
 	return f.events.Read(ctx, after, func(last uint64) Event {
 		return Event{Sequence: last, Time: time.Now(), Type: Controller, Action: Missed}
@@ -93,13 +93,13 @@ func (f *Feature) Add(event Event) {
 	})
 }
 
-// Reserve implements cnm.Feature.
+// Reserve does nothing: events need no resources.
 func (*Feature) Reserve(context.Context, *undo.Stack, *cnm.View, *cnm.Change) error { return nil }
 
-// Parts implements cnm.Feature.
+// Parts returns nothing: events need no kernel state.
 func (*Feature) Parts(*cnm.View, *cnm.Change) ([]netstate.Part, error) { return nil, nil }
 
-// Follow implements cnm.Feature.
+// Follow emits events for the networks, endpoints and sandboxes in a committed change.
 func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	for _, p := range c.Networks {
 		switch {
