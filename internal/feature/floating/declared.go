@@ -12,21 +12,22 @@ type Service struct {
 	NetworkID, Name string
 }
 
-// declaration is what all services say about one floating address.
+// declaration lists the services that are published at one floating address, and their constraints.
 type declaration struct {
 	services []Service
-	// limits are the services' lists of hosts that publish them.
+	// limits holds one list of host names for each service that is published on only some hosts.
 	limits [][]string
-	// global and local are true if a service is in a cluster network, or in a network of this host only.
+	// global is true if any of the services is in a cluster network, and local if any is in a host-local network.
 	global, local bool
 }
 
-// admits reports whether a host publishes all of the address's services.
+// admits reports whether every service at the floating address may be published on the named host.
 func (d *declaration) admits(host string) bool {
 	return !slices.ContainsFunc(d.limits, func(hosts []string) bool { return !slices.Contains(hosts, host) })
 }
 
-// declared returns the floating addresses of all services. They are not complete while other hosts' endpoints in a network are unknown.
+// declared returns the floating addresses of all services. The result complete is false while other hosts' endpoints in
+// some network are still unknown.
 func declared(v *cnm.View) (all map[netip.Addr]*declaration, complete bool) {
 	all, complete = make(map[netip.Addr]*declaration), true
 	for _, n := range v.Networks() {

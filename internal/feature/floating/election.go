@@ -9,57 +9,67 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// A standby takes the address of a holder that has failed after 2*watchPause + claims*claimPause at most: 1.75 s.
+// Timing of the election. The holder is the host that has the floating address, and the other candidates are standbys.
+// A standby takes over from a failed holder within 2*watchPause + claims*claimPause, which is 1.75 s.
 const (
-	// watchPause is the pause between a standby's probes of the holder.
+	// watchPause is the interval between a standby's probes of the host that has the address.
 	watchPause = 500 * time.Millisecond
-	// claims is how many claims must stay unanswered (PROBE_NUM, RFC 5227 section 1.1), and claimPause the wait after each.
+	// claims is how many broadcast probes must go unanswered before a host takes the address (PROBE_NUM, RFC 5227
+	// section 1.1). claimPause is the wait after each.
 	claims, claimPause = 3, 250 * time.Millisecond
-	// alertPause replaces both pauses for alertTime after the holder's daemon has stopped. That outlasts systemd's default stop timeout.
+	// alertPause replaces watchPause and claimPause for the duration alertTime after the daemon on the host with the
+	// address has stopped. alertTime is longer than systemd's default stop timeout.
 	alertPause, alertTime = 20 * time.Millisecond, 2 * time.Minute
-	// holdPause is the pause between the holder's messages.
+	// holdPause is the interval between the ElectionHold messages of the host that has the address.
 	holdPause = time.Second
-	// memory is how long a message from the holder or a standby counts as recent.
+	// memory is how long a message from another candidate counts as recent.
 	memory = 3 * holdPause
-	// announcements is how often a new holder tells the neighbours.
+	// announcements is how many gratuitous ARPs or neighbour advertisements a host sends after taking the address.
 	announcements = 4
-	// mostConflicts is how many of its messages in a row the holder lets another machine answer. A host whose daemon runs settles
-	// the conflict sooner.
+	// mostConflicts is the number of consecutive ElectionHold messages that another machine must answer before this
+	// host gives the address up. A rival whose daemon is running settles the conflict sooner.
 	mostConflicts = 3
-	// mostCutOff is for how many of its messages the holder may reach no other host while a standby does.
+	// mostCutOff is the number of consecutive holdPause intervals after which a host that reaches no other host gives
+	// the address up, provided that a standby does reach others.
 	mostCutOff = 5
 )
 
 // election is this host's state in the election for one address.
 type election struct {
 	held bool
-	// term is the holder's.
+	// term counts the moves of the address, as last advertised by the host that has it.
 	term   uint16
 	cutOff bool
 	// next is when tick is due.
 	next time.Time
 
-	// A standby follows holder since followed, and has last had its ElectionHold at advertised. Holder is zero if nobody has answered.
-	holder               netstate.MAC
+	// holder is the MAC address of the machine that answers for the address while this host is a standby; zero if none
+	// has answered.
+	holder netstate.MAC
+	// followed is when holder last changed, and advertised is when its last ElectionHold arrived.
 	followed, advertised time.Time
-	// asked is true while an ElectionWatch is unanswered, and claimed counts the unanswered claims after it.
-	asked   bool
+	// asked is true while a probe (ElectionWatch) of the host with the address is unanswered.
+	asked bool
+	// claimed counts the unanswered ElectionClaim messages sent since then.
 	claimed int
-	// alertUntil ends the use of alertPause.
+	// alertUntil is the time until which this host probes at the faster rate of alertPause.
 	alertUntil time.Time
 
-	// watched is when the holder was last probed by a standby, and watchedFit by one that is not cut off.
+	// watched is when a standby last probed this host, and watchedFit when a standby that reaches other hosts last did.
 	watched, watchedFit time.Time
-	// rival has answered for the address since the last tick. Objected is true if an ElectionHold has been sent in reply.
-	rival    netstate.MAC
+	// rival is the MAC address of another machine that has answered for the address since the last tick; zero if none.
+	rival netstate.MAC
+	// objected is true if this host has replied to a competing ElectionHold since the last tick.
 	objected bool
-	// probed is true once an ElectionHold has asked for rivals. An announcement before that could take a rival's clients.
+	// probed is true once this host has sent an ElectionHold, which any rival would answer. Announcing the address
+	// before that could take a rival's clients.
 	probed bool
-	// conflicts and cutOffs count the ticks in a row with these conditions.
+	// conflicts counts the consecutive ticks in which a rival answered. cutOffs counts those in which this host reached
+	// no other host while a standby did.
 	conflicts, cutOffs int
-	// announcements are still to be sent.
+	// announcements is the number of gratuitous ARPs or neighbour advertisements still to be sent.
 	announcements int
-	// ownMACs are those of this host's other links on the segment.
+	// ownMACs holds the MAC addresses of this host's other links on the segment.
 	ownMACs map[netstate.MAC]bool
 }
 
@@ -87,7 +97,8 @@ func (e *elector) tick(ctx context.Context) {
 	}
 }
 
-// hearAsStandby stays with a holder for as long as that answers, so that the one with standbys wins when a partition heals.
+// hearAsStandby handles a message while this host does not have the address. It keeps following the same machine for as
+// long as that machine answers, so that the host with standbys wins when a partition heals.
 func (e *elector) hearAsStandby(m netstate.ElectionMessage) {
 	open := m.MAC == e.holder || e.holder.IsZero() || e.claimed > 0
 	switch m.Kind {
@@ -122,7 +133,7 @@ func (e *elector) follow(holder netstate.MAC) {
 
 func (e *elector) tickAsStandby(ctx context.Context) {
 	pause, needed := claimPause, claims
-	if e.cutOff { // leave it to a host that reaches backends elsewhere
+	if e.cutOff { // wait longer, so that a host that reaches the other hosts' backends wins
 		needed += 2
 	}
 	switch {
@@ -160,7 +171,7 @@ func (e *elector) hearAsHolder(ctx context.Context, m netstate.ElectionMessage) 
 		} else if !e.objected {
 			e.objected = e.send(netstate.ElectionHold, netstate.MAC{})
 		}
-	case netstate.ElectionLeave: // another holder has yielded, and some neighbours still send to it
+	case netstate.ElectionLeave: // another host gave the address up, and some neighbours still send to that host
 		if e.announcements == 0 {
 			e.announcements = announcements
 			e.announce()
@@ -169,8 +180,9 @@ func (e *elector) hearAsHolder(ctx context.Context, m netstate.ElectionMessage) 
 	}
 }
 
-// outranks reports whether the sender of a claim, or another holder, has the better right to the address. Of two holders, the one
-// with standbys wins, and then the later one, so that the address does not move back.
+// outranks reports whether the sender of m, which claims or also has the address, takes precedence over this host. If
+// both have the address, the host with standbys wins, and then the one with the later term, so that the address does
+// not move back.
 func (e *elector) outranks(m netstate.ElectionMessage) bool {
 	own := e.message(m.Kind, e.segment.MAC)
 	switch {
@@ -200,7 +212,7 @@ func (e *elector) tickAsHolder(ctx context.Context) {
 	case e.conflicts >= mostConflicts:
 		e.release(ctx, "another machine answers for it")
 		e.follow(rival)
-		if nodeAt(e.feature.Core.View(), e.address, rival) != nil { // its daemon is stopped, and cannot announce it
+		if nodeAt(e.feature.Core.View(), e.address, rival) != nil { // the rival's daemon is stopped, so announce for it
 			_ = e.socket.Announce(rival) // a neighbour that misses it asks again
 		}
 		return
@@ -208,7 +220,7 @@ func (e *elector) tickAsHolder(ctx context.Context) {
 		e.release(ctx, "this host reaches no other host")
 		return
 	case e.conflicts > 0:
-		e.announcements = announcements // once the rival is gone
+		e.announcements = announcements // to be sent once the rival is gone
 	case e.announcements > 0 && e.probed:
 		e.announce()
 	}
@@ -216,7 +228,7 @@ func (e *elector) tickAsHolder(ctx context.Context) {
 	e.next = time.Now().Add(holdPause)
 }
 
-// countIf returns the length of a run of true conditions.
+// countIf returns before+1 if condition is true, and 0 otherwise. It counts consecutive occurrences.
 func countIf(condition bool, before int) int {
 	if condition {
 		return before + 1

@@ -16,27 +16,31 @@ import (
 )
 
 const (
-	// locatePause is how often a host on the segment reads its link's state, and awayPause how often any other host looks for the segment.
+	// locatePause is the interval at which a host on the address's LAN segment checks its link. awayPause is the
+	// interval at which any other host checks whether it has joined that segment.
 	locatePause, awayPause = time.Second, 5 * time.Second
-	// failurePause is how long a host that could not take the address leaves it to the others.
+	// failurePause is how long a host waits after failing to configure the address, so that another host can take it.
 	failurePause = 5 * time.Second
-	// releaseTime bounds the removal of an address.
+	// releaseTime is the timeout for removing an address from the kernel.
 	releaseTime = 10 * time.Second
 )
 
-// errWithdrawn ends an election in which this host is no longer a candidate. Any other cause leaves the address in the kernel.
+// errWithdrawn is the cancellation cause that makes an elector give up its address, because this host is no longer a
+// candidate. Any other cause leaves the address in the kernel.
 var errWithdrawn = errors.New("this host is no longer a candidate")
 
-// status is what an elector knows, for other goroutines.
+// status is a snapshot of an elector's state that other goroutines may read.
 type status struct {
 	cnm.Candidacy
 	onSegment bool
-	// holder is the machine that answers for the address, if this host is a standby. Advertised is true if its daemon runs.
-	holder     netstate.MAC
+	// holder is the MAC address of the machine that answers for the address, if this host is a standby.
+	holder netstate.MAC
+	// advertised is true if that machine recently sent an ElectionHold, which shows that its daemon is running.
 	advertised bool
 }
 
-// elector connects this host's election for one address to the kernel. Only its goroutine uses the fields after status.
+// elector runs this host's side of the election for one floating address, and applies the result to the kernel. The
+// fields after status are used only by its goroutine.
 type elector struct {
 	feature *Feature
 	address netip.Addr
@@ -46,13 +50,15 @@ type elector struct {
 
 	election
 	segment netstate.Segment
-	// socket is nil while the host cannot take part. Problem says why it cannot take the address.
-	socket   sys.ElectionSocket
+	// socket sends and receives election messages. It is nil while the host cannot take part.
+	socket sys.ElectionSocket
+	// problem says why the host cannot take the address; empty if it can.
 	problem  string
 	locateAt time.Time
 }
 
-// startElector starts the goroutine of an address. HeldOn is the link on which an earlier process left it, or empty.
+// startElector starts the election goroutine for an address. heldOn is the link on which an earlier process left the
+// address, or empty.
 func startElector(ctx context.Context, f *Feature, address netip.Addr, heldOn string) *elector {
 	e := &elector{feature: f, address: address, done: make(chan struct{})}
 	e.held, e.segment.Link = heldOn != "", heldOn
@@ -87,7 +93,8 @@ func (e *elector) step(ctx context.Context) {
 		_ = backoff.Sleep(ctx, time.Until(e.locateAt)) // the caller checks ctx
 		return
 	}
-	// A timer counts only after a read that began when it was due, so a stall of this process is no silence of the holder.
+	// Run the timer only after a read that began once it was due. Otherwise a stall of this process would look like
+	// silence from the host that has the address.
 	due := !time.Now().Before(e.next)
 	messages, err := e.socket.Receive(ctx, e.next)
 	if ctx.Err() != nil {
@@ -112,11 +119,12 @@ func cutOff(v *cnm.View) bool {
 	return len(others) > 0 && !slices.ContainsFunc(others, func(n cnm.Node) bool { return !n.Down })
 }
 
-// locate follows the host's link to the segment. It gives the address up if the link cannot serve it, and opens or closes the socket.
+// locate finds the link that connects this host to the address's LAN segment. It gives the address up if that link
+// cannot serve it, and opens or closes the election socket.
 func (e *elector) locate(ctx context.Context) {
 	e.locateAt = time.Now().Add(locatePause)
 	segments, err := e.feature.Segments.Segments(ctx, e.address)
-	if err != nil { // unknown is not lost
+	if err != nil { // a failed lookup does not mean that the link is gone
 		return
 	}
 	at, problem := locate(segments, e.address), ""
@@ -142,7 +150,7 @@ func (e *elector) locate(ctx context.Context) {
 	}
 }
 
-// open joins the election. A host that holds the address already keeps it.
+// open opens the election socket. If this host already has the address, it keeps it.
 func (e *elector) open(ctx context.Context) {
 	socket, err := e.feature.Segments.Election(ctx, e.segment, e.address)
 	if err != nil {
@@ -162,7 +170,8 @@ func (e *elector) closeSocket() {
 	}
 }
 
-// take puts the address on the link. It first ends the claims of other hosts, because the kernel may be slow.
+// take adds the floating address to the link. It first broadcasts an ElectionHold to stop other hosts' claims, because
+// configuring the kernel may be slow.
 func (e *elector) take(ctx context.Context) {
 	e.election = election{term: e.term + 1, cutOff: e.cutOff, probed: true, announcements: announcements}
 	e.send(netstate.ElectionHold, netstate.MAC{})
@@ -177,7 +186,7 @@ func (e *elector) take(ctx context.Context) {
 	e.next = time.Now().Add(claimPause)
 }
 
-// release removes the address, and tells the standbys.
+// release removes the floating address from the link, and tells the standby hosts.
 func (e *elector) release(ctx context.Context, reason string) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTime)
 	defer cancel()
@@ -187,7 +196,8 @@ func (e *elector) release(ctx context.Context, reason string) {
 	e.election = election{term: e.term, cutOff: e.cutOff, next: time.Now().Add(watchPause)}
 }
 
-// finish ends the election. A daemon that stops keeps the address, and has the standbys watch closely in case the host is shutting down.
+// finish cleans up when the election ends. If the daemon is merely stopping, the address stays configured, and the
+// standby hosts are told to probe faster in case the host is shutting down.
 func (e *elector) finish(ctx context.Context) {
 	if e.held && errors.Is(context.Cause(ctx), errWithdrawn) {
 		e.release(ctx, errWithdrawn.Error())
@@ -197,7 +207,7 @@ func (e *elector) finish(ctx context.Context) {
 	e.closeSocket()
 }
 
-// send reports whether the message has left the host.
+// send sends an election message, and reports whether it succeeded.
 func (e *elector) send(kind netstate.ElectionKind, to netstate.MAC) bool {
 	return e.socket != nil && e.socket.Send(e.message(kind, to)) == nil
 }
@@ -207,13 +217,15 @@ func (e *elector) announce() {
 	_ = e.socket.Announce(e.segment.MAC) // it is repeated, and a neighbour that misses all asks again
 }
 
-// report stores the status, and queues its publication if other hosts are to know of a change.
+// report updates the status snapshot. If the change matters to other hosts, it queues an update of this host's shared
+// record.
 func (e *elector) report() {
 	is := status{Candidacy: cnm.Candidacy{Address: e.address, MAC: e.segment.MAC, Held: e.held, Problem: e.problem}, onSegment: e.segment.Link != ""}
 	if e.socket != nil && !e.held {
 		is.holder, is.advertised = e.holder, recent(e.advertised)
 	}
-	// A holder of this cluster shows by its messages or its record before long.
+	// Report a foreign machine only after a delay: a host of this cluster soon identifies itself by its messages or its
+	// shared record.
 	if !is.holder.IsZero() && !is.advertised && !recent(e.followed) && nodeAt(e.feature.Core.View(), e.address, is.holder) == nil {
 		is.Problem = fmt.Sprintf("another machine (%s) answers for it", is.holder)
 	}

@@ -1,7 +1,8 @@
 // Package floating is the feature that keeps an address of published services on exactly one live host.
 //
-// The hosts on the address's segment elect the holder with ARP or neighbour discovery, so that needs no quorum, and a holder's kernel
-// defends the address while its daemon is stopped. Package nodeport serves the ports, on whichever host has the address.
+// The hosts on the address's segment elect one of themselves to have it. The election uses ARP or neighbour discovery,
+// so it needs no quorum, and the winner's kernel defends the address even while its daemon is stopped. Package nodeport
+// serves the ports, on whichever host has the address.
 package floating
 
 import (
@@ -21,7 +22,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Kinds of scope in the core's queue. Each has one scope.
+// Kinds of background work (core.Scope.Kind). Both are queued with an empty ID.
 const (
 	kindElections = "floating addresses"
 	kindPublish   = "this host's floating addresses in its record"
@@ -31,30 +32,30 @@ const (
 type Options struct {
 	Core     *core.Core
 	Segments sys.Segments
-	// Mask has the bits of the connection mark that published services use.
+	// Mask selects the connection mark bits that published services use.
 	Mask uint32
-	// Transient is true for an engine that ends with one operation.
+	// Transient is true for an engine that exits after one operation.
 	Transient bool
 	Log       *slog.Logger
 }
 
-// Feature implements cnm.Feature.
+// Feature runs the elections for floating addresses. It implements [cnm.Feature].
 type Feature struct {
 	Options
 
-	// inUse is true while any address is declared, and retired after Retire.
+	// inUse is true while any service has a floating address. retired is true once Retire has been called.
 	inUse, retired atomic.Bool
 
-	// running is the context of Start. Only refresh uses it and loaded afterwards.
+	// running is the context passed to Start. After Start, only refresh accesses this field and loaded.
 	running context.Context
-	// loaded is true once held has the addresses that an earlier process left in the kernel.
+	// loaded is true once the addresses that an earlier process left in the kernel have been added to the held map.
 	loaded bool
 
 	mu       sync.Mutex // guards what follows
 	electors map[netip.Addr]*elector
-	// held has the link of each address that this host holds.
+	// held maps each floating address that this host currently has to the name of its link.
 	held map[netip.Addr]string
-	// unwritten is true while the kernel may differ from held.
+	// unwritten is true while the kernel's addresses may differ from the held map.
 	unwritten bool
 }
 
@@ -63,8 +64,8 @@ func New(o Options) *Feature {
 	return &Feature{Options: o, electors: make(map[netip.Addr]*elector), held: make(map[netip.Addr]string)}
 }
 
-// Start has this host take part in elections until ctx is done. It returns once the addresses of an earlier process are guarded
-// again. The queue must be running.
+// Start makes this host take part in elections until ctx is done. It returns once the addresses that an earlier process
+// left in the kernel are managed again. The core's queue must be running.
 func (f *Feature) Start(ctx context.Context) {
 	f.running = ctx
 	f.Core.Queue.Handle(kindPublish, f.publish)
@@ -72,26 +73,27 @@ func (f *Feature) Start(ctx context.Context) {
 	f.Core.Queue.Wait(ctx, kindElections, "")
 }
 
-// Wait waits for the elections to end, once the context of Start is done and the queue has ended. Held addresses stay.
+// Wait waits for the election goroutines to exit. Call it after the context passed to Start is done and the core's
+// queue has stopped. The host keeps the floating addresses that it has.
 func (f *Feature) Wait() {
 	for _, e := range f.allElectors() {
 		<-e.done
 	}
 }
 
-// Retire hands this host's addresses to other hosts, and takes none from then on.
+// Retire hands this host's floating addresses over to other hosts, and stops it from taking any again.
 func (f *Feature) Retire(ctx context.Context) error {
 	f.retired.Store(true)
 	f.Core.Queue.Wait(ctx, kindElections, "")
 	return errors.Join(ctx.Err(), f.Core.Queue.Err(kindElections, ""))
 }
 
-// Parts implements cnm.Feature. The addresses follow from elections, and are in no commit.
+// Parts returns no kernel state, because floating addresses are configured by elections, outside commits.
 func (*Feature) Parts(*cnm.View, *cnm.Change) ([]netstate.Part, error) { return nil, nil }
 
-// Follow implements cnm.Feature.
+// Follow queues a refresh of the elections if the change may affect a floating address or its candidate hosts.
 func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
-	// While addresses are in use, a service that merely names hosts matters too.
+	// While floating addresses exist, any service change matters, because its list of hosts limits the candidates.
 	inUse := f.inUse.Load()
 	concerns := func(service bool, ports []cnm.PortBinding) bool {
 		return service && inUse || slices.ContainsFunc(ports, func(b cnm.PortBinding) bool { return b.Floating })
@@ -179,7 +181,7 @@ func (f *Feature) load(ctx context.Context) error {
 	return err
 }
 
-// hold puts an address on a link, or with an empty link removes it. The queue retries a failure.
+// hold adds a floating address to a link, or removes the address if link is empty. The queue retries a failure.
 func (f *Feature) hold(ctx context.Context, address netip.Addr, link string) error {
 	f.mu.Lock()
 	if f.held[address] = link; link == "" {
@@ -193,7 +195,7 @@ func (f *Feature) hold(ctx context.Context, address netip.Addr, link string) err
 	return err
 }
 
-// write makes the kernel hold the addresses in held.
+// write configures the kernel with exactly the floating addresses in f.held.
 func (f *Feature) write(ctx context.Context) error {
 	err := f.Core.Keep(ctx, core.Scope{Kind: kindElections}, func(*cnm.View) (core.Kept, error) {
 		f.mu.Lock()
@@ -213,7 +215,8 @@ func (f *Feature) write(ctx context.Context) error {
 	return err
 }
 
-// publish commits this host's candidacies to Self, from where other hosts learn them.
+// publish commits this host's election status for each floating address to its own record (cnm.Self), which is shared
+// with the other hosts.
 func (f *Feature) publish(ctx context.Context, _ string) error {
 	var all []cnm.Candidacy
 	for _, e := range f.allElectors() {

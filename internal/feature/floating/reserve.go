@@ -14,7 +14,7 @@ import (
 	"github.com/docker/libnetwork/internal/util/undo"
 )
 
-// Reserve implements cnm.Feature. It refuses floating addresses that no host could hold.
+// Reserve rejects floating addresses that no host would be able to take.
 func (f *Feature) Reserve(ctx context.Context, _ *undo.Stack, v *cnm.View, c *cnm.Change) error {
 	if c.Repair || c.Here {
 		return nil
@@ -40,7 +40,8 @@ func (f *Feature) Reserve(ctx context.Context, _ *undo.Stack, v *cnm.View, c *cn
 	return nil
 }
 
-// checkEndpoint checks the addresses that an endpoint adds, and if its list of hosts is new, all addresses of its service.
+// checkEndpoint validates the floating addresses that an endpoint adds. If limited is true, its list of hosts has
+// changed, and all floating addresses of its service are validated too.
 func (f *Feature) checkEndpoint(ctx context.Context, after *cnm.View, ep *cnm.Endpoint, added []netip.Addr, limited bool) error {
 	all, _ := declared(after)
 	n := after.Network(ep.NetworkID)
@@ -61,7 +62,8 @@ func (f *Feature) checkEndpoint(ctx context.Context, after *cnm.View, ep *cnm.En
 	return nil
 }
 
-// mayDeclare returns an error if this host or a network cannot have floating addresses. Package nodeport checks the other hosts' formats.
+// mayDeclare returns an error if this host or a network cannot have floating addresses. Package nodeport checks that
+// the other hosts run a recent enough release.
 func (f *Feature) mayDeclare(v *cnm.View, n *cnm.Network, address netip.Addr) error {
 	subject := "floating address " + address.String()
 	switch c := v.Cluster(); {
@@ -75,7 +77,7 @@ func (f *Feature) mayDeclare(v *cnm.View, n *cnm.Network, address netip.Addr) er
 	return nil
 }
 
-// check returns an error unless some host that publishes the address's services is on its segment.
+// check returns an error unless at least one host is on the address's LAN segment and may publish all of its services.
 func (f *Feature) check(ctx context.Context, v *cnm.View, address netip.Addr, d *declaration) error {
 	if d.global && d.local {
 		return cnm.E("", cnm.Invalid, errors.New("services of cluster networks and of local networks cannot share it; choose another address"))
@@ -126,16 +128,18 @@ func nodes(v *cnm.View) []cnm.Node {
 	return nil
 }
 
-// location is where this host can have an address.
+// location describes the link on which this host can configure a floating address.
 type location struct {
 	// Segment is zero if the host is not on the address's segment.
 	netstate.Segment
-	// heldOn is the link that has it as a floating address, if any. Static is true if another program has configured it.
+	// heldOn is the link on which the address is already configured as a floating address, if any.
 	heldOn string
+	// static is true if another program has configured the address on this host.
 	static bool
 }
 
-// locate chooses the link for an address: one with a carrier, and of those the one that has it already.
+// locate chooses the link for a floating address. It prefers links with carrier, and among those the link that already
+// has the address.
 func locate(segments []netstate.Segment, address netip.Addr) (out location) {
 	for _, s := range segments {
 		if s.Prefix.Addr() == address && s.Floating {

@@ -17,14 +17,15 @@ type Status struct {
 	Address netip.Addr
 	// Services are published at the address.
 	Services []Service
-	// HostID and Host are the engine ID and the name of the holder; empty if no host is known to hold the address.
+	// HostID and Host are the engine ID and the name of the host that has the address; empty if no such host is known.
 	HostID, Host string
-	// Problem says why no host is known to hold it.
+	// Problem says why no host is known to have the address.
 	Problem string
 }
 
-// Addresses returns all floating addresses, sorted. A candidate reports who answers on the segment, also without quorum. Any other host
-// reports what the candidates have published.
+// Addresses returns the status of all floating addresses, sorted. If this host takes part in an address's election, it
+// reports the machine that answers on the LAN, which works even without quorum. Otherwise it relies on the status that
+// the candidate hosts have shared.
 func (f *Feature) Addresses() (out []Status) {
 	if !f.inUse.Load() && !f.Core.Queue.Busy(kindElections, "") {
 		return nil
@@ -46,7 +47,7 @@ func (f *Feature) Addresses() (out []Status) {
 }
 
 func (s *Status) findHolder(v *cnm.View, own *status) {
-	name, _ := os.Hostname() // the ID remains
+	name, _ := os.Hostname() // on error, the host is still identified by its ID
 	if own.Held {
 		s.HostID, s.Host = v.Self().ID, name
 		return
@@ -94,7 +95,7 @@ func candidacy(node cnm.Node, address netip.Addr) (cnm.Candidacy, bool) {
 	return node.Candidacies[i], true
 }
 
-// nodeAt returns the candidate for an address that has a MAC address, or nil.
+// nodeAt returns the host that competes for the floating address with the given MAC address, or nil.
 func nodeAt(v *cnm.View, address netip.Addr, mac netstate.MAC) *cnm.Node {
 	for _, node := range nodes(v) {
 		if c, is := candidacy(node, address); is && c.MAC == mac {
