@@ -19,7 +19,7 @@ import (
 )
 
 // Network is the name of the default gateway network, as in the legacy library. Its bridge has a different name,
-// because a Docker Engine on the same host creates a bridge with this one.
+// because a Docker Engine on the same host creates a bridge with this name.
 const Network = cnm.GatewayNetwork
 
 // network6 is the name of a second gateway network, for sandboxes with IPv6. It is separate so that the host forwards
@@ -32,7 +32,7 @@ const start = "gateway_"
 // ownInterface is the name of the gateway interface in containers whose other interfaces are named by a runtime.
 const ownInterface = "gateway0"
 
-// Feature implements cnm.Feature.
+// Feature connects sandboxes to the default gateway network. It implements [cnm.Feature].
 type Feature struct {
 	Core *core.Core
 	Log  *slog.Logger
@@ -40,7 +40,8 @@ type Feature struct {
 	making sync.Mutex // ensures that the network is created only once
 }
 
-// Reserve implements cnm.Feature.
+// Reserve extends the change so that each affected sandbox has an endpoint on the default gateway network if, and only
+// if, it needs one.
 func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change) error {
 	if c.Repair {
 		return nil
@@ -153,8 +154,8 @@ func (f *Feature) network(ctx context.Context, u *undo.Stack, v *cnm.View, ipv6 
 	return v.NetworkByName(name), nil
 }
 
-// Parts implements cnm.Feature. It returns nothing, because the gateway network's driver describes the endpoint.
+// Parts returns no kernel state, because the gateway network's driver describes the endpoint.
 func (*Feature) Parts(*cnm.View, *cnm.Change) ([]netstate.Part, error) { return nil, nil }
 
-// Follow implements cnm.Feature.
+// Follow does nothing: the gateway endpoint is created and deleted as part of the change.
 func (*Feature) Follow(context.Context, *cnm.View, *cnm.Change) {}
