@@ -16,7 +16,7 @@ import (
 // deleted, so two concurrent operations never get the same one.
 type Claims struct {
 	mu   sync.Mutex
-	held map[string]int // the number of users, or alone for an exclusive claim
+	held map[string]int // by key: the number of users, or the constant alone for an exclusive claim
 }
 
 const alone = -1
@@ -37,7 +37,8 @@ func (c *Claims) Take(u *undo.Stack, key string) bool {
 	return true
 }
 
-// TakeOver is like Take for a shared key with exactly the given number of users, all of which the same change deletes.
+// TakeOver turns a shared key into an exclusive claim, and reports whether it did. The key must have exactly the given
+// number of users, all of which the same change deletes.
 func (c *Claims) TakeOver(u *undo.Stack, key string, users int) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -66,7 +67,7 @@ func (c *Claims) Use(u *undo.Stack, key string) bool {
 	return true
 }
 
-// Drop releases an exclusive claim, or one user's.
+// Drop releases an exclusive claim on key, or removes one user from a shared key.
 func (c *Claims) Drop(key string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -14,7 +14,7 @@ import (
 	"github.com/docker/libnetwork/internal/util/undo"
 )
 
-// Feature implements cnm.Feature.
+// Feature keeps names and IDs unique. It implements [cnm.Feature].
 type Feature struct {
 	claims  *Claims
 	drivers *providers.Set
@@ -35,7 +35,8 @@ func ofEndpoint(ep *cnm.Endpoint) string { return "endpoint/" + ep.NetworkID + "
 
 func (f *Feature) single(n *cnm.Network) bool { return f.drivers.PlanOf(n).Single }
 
-// Reserve implements cnm.Feature.
+// Reserve claims the names and IDs of new or renamed records. It rejects duplicates, and the deletion of a network that
+// is in use.
 func (f *Feature) Reserve(_ context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change) error {
 	for _, p := range c.Networks {
 		if err := f.network(u, v, c, p); err != nil {
@@ -159,10 +160,10 @@ func (f *Feature) Load(v *cnm.View) {
 	}
 }
 
-// Parts implements cnm.Feature: names need nothing.
+// Parts returns nothing: names need no kernel state.
 func (f *Feature) Parts(*cnm.View, *cnm.Change) ([]netstate.Part, error) { return nil, nil }
 
-// Follow implements cnm.Feature.
+// Follow frees the names and IDs of deleted records, and the old names of renamed endpoints.
 func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	for _, p := range c.Endpoints {
 		if p.Was != nil && (p.Is == nil || p.Is.Name != p.Was.Name) {
