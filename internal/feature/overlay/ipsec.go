@@ -31,8 +31,8 @@ func (f *Feature) withIPsec(v *cnm.View) []*cnm.Network {
 	return slices.DeleteFunc(v.Tunneled(), func(n *cnm.Network) bool { return !f.Drivers.PlanOf(n).Channeled })
 }
 
-// protect commits the IPsec SAs for all hosts of encrypted swarm networks, before any forwarding entry points to them.
-// It returns the result for each such network that is listed in due.
+// protect commits the IPsec SAs for all hosts of encrypted swarm networks, before any forwarding entry points to those
+// hosts. It returns the result, by network ID, for each such network whose ID is in the argument due.
 func (f *Feature) protect(ctx context.Context, due []string) map[string]error {
 	v, errs, hosts := f.Core.View(), make(map[string]error), make(map[netip.Addr]time.Time)
 	networks := f.withIPsec(v)

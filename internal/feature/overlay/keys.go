@@ -14,7 +14,8 @@ import (
 // keyEncryption is the local store's key for this host's WireGuard keys.
 const keyEncryption = "encryption"
 
-// LoadKeys reads this host's WireGuard keys into Self, or the reason why it can have none. The first call creates a key.
+// LoadKeys reads this host's WireGuard keys from the local store into its own record (cnm.Self). If WireGuard is
+// unavailable, it records the reason instead. The first call creates a key.
 func (f *Feature) LoadKeys(ctx context.Context, disk cnm.Store) {
 	var err error
 	if f.rotation.kernel, err = f.Host.WireGuard(""); err != nil {
@@ -69,7 +70,7 @@ func createKeys(ctx context.Context, disk cnm.Store) (*cluster.Keys, error) {
 	return keys, disk.Update(ctx, func(tx cnm.Tx) error { return tx.Put(keyEncryption, value) })
 }
 
-// commitKeys stores new keys, replaces the WireGuard links and publishes the result, as one change.
+// commitKeys stores new keys, replaces the WireGuard links and updates this host's own record, as one change.
 func (f *Feature) commitKeys(ctx context.Context, keys *cluster.Keys) error {
 	value, err := json.Marshal(keys)
 	if err != nil {
@@ -88,7 +89,8 @@ func linksFor(keys *cluster.Keys) (out []cnm.WireGuardLink) {
 	return out
 }
 
-// Received returns how many bytes have arrived from other hosts, by their keys; nil on a host without WireGuard.
+// Received returns the number of bytes received from each other host, by WireGuard public key. It returns nil on a host
+// without WireGuard.
 func (f *Feature) Received(ctx context.Context) map[cluster.PublicKey]int64 {
 	links := f.Core.View().Self().WireGuard
 	if links == nil {

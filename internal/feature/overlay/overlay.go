@@ -44,12 +44,12 @@ type Options struct {
 	Log         *slog.Logger
 }
 
-// Feature implements cnm.Feature.
+// Feature maintains the forwarding entries and the encryption of overlay networks. It implements [cnm.Feature].
 type Feature struct {
 	Options
 	// table is nil without a cluster store. Start sets it.
 	table *store.Table
-	// created has the ids of networks whose tunnel this process has created.
+	// created is the set of IDs of the networks whose VXLAN link this process has created.
 	created  sync.Map
 	rotation rotation
 	// ipsecKeys holds the latest keys from the swarm manager.
@@ -69,7 +69,8 @@ const (
 	lastID  = cnm.LastNetworkTunnelID
 )
 
-// Reserve implements cnm.Feature. It assigns a new overlay network its VNI, derived from its ID.
+// Reserve assigns each new overlay network its VNI: the one that the user chose, or else one derived from the network's
+// ID.
 func (f *Feature) Reserve(_ context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change) error {
 	f.configureNewLinks(u, v, c)
 	for _, p := range c.Networks {
@@ -99,7 +100,8 @@ func (f *Feature) Reserve(_ context.Context, u *undo.Stack, v *cnm.View, c *cnm.
 	return nil
 }
 
-// Follow implements cnm.Feature.
+// Follow queues an update of the forwarding entries and WireGuard peers of the overlay networks that the change
+// affects.
 func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	if c.Cluster != nil {
 		f.rotation.notify()
@@ -127,11 +129,11 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	}
 }
 
-// kind is the queue kind for updating a network's forwarding entries.
+// kind names the background work (core.Scope.Kind) that updates a network's forwarding entries.
 const kind = "the entries for other hosts"
 
-// Start registers the queue handler that applies other hosts' changes and acknowledges them in table. In a Docker
-// Swarm, table is nil.
+// Start registers the queue handler that applies other hosts' changes and acknowledges them in the cluster store's
+// table. In a Docker Swarm, the table is nil.
 func (f *Feature) Start(table *store.Table) {
 	f.table = table
 	f.Core.Queue.HandleTogether(kind, f.apply)

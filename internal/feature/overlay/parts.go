@@ -17,7 +17,8 @@ import (
 // a container that moved away, until all senders know. A host that has left the cluster gets no such grace period.
 const relayTime = 30 * time.Second
 
-// Parts implements cnm.Feature.
+// Parts returns the desired FDB entries, neighbour entries and firewall rules for other hosts' endpoints in the
+// affected overlay networks.
 func (f *Feature) Parts(v *cnm.View, c *cnm.Change) (out []netstate.Part, _ error) {
 	ids, changes := c.NetworkIDs(), make(map[string]cnm.Pair[cnm.Forwarding])
 	for _, p := range c.Forwarding {
@@ -48,9 +49,9 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) (out []netstate.Part, _ erro
 	return out, nil
 }
 
-// altered returns the IDs of the endpoints whose entries may differ between was and is. The others are left out of the
-// diff, which would be slow in a large network. While an address moves, two endpoints compete for one entry, and then
-// all IDs are returned.
+// altered returns the IDs of the endpoints whose entries may differ between the old (was) and new (is) remote
+// endpoints. The others are left out of the diff, which would be slow in a large network. While an address moves, two
+// endpoints compete for one entry, and then all IDs are returned.
 func altered(was, is map[string]*cnm.Remote) (ids []string) {
 	macs, addresses := make(map[netstate.MAC]bool), make(map[netip.Addr]bool)
 	note := func(id string, p *cnm.Remote) {
@@ -155,7 +156,7 @@ func tunnelTo(n *cnm.Network, tunnels []netstate.Link, p *cnm.Remote) string {
 // entries of the other IP family, and an address outside WireGuard would expose an encrypted network's frames.
 func (f *Feature) carries(v *cnm.View, n *cnm.Network) func(netip.Addr) bool {
 	plan := f.Drivers.PlanOf(n)
-	links, _ := f.Drivers.NetworkParts(v, n) // entries returns this error
+	links, _ := f.Drivers.NetworkParts(v, n) // the method entries reports this error
 	tunnel, encrypted := tunnelsOf(links)[0], netstate.EncryptedHosts()
 	local := tunnel.Tunnel.Local
 	return func(host netip.Addr) bool {
@@ -163,8 +164,9 @@ func (f *Feature) carries(v *cnm.View, n *cnm.Network) func(netip.Addr) bool {
 	}
 }
 
-// reachable returns the remote containers and their hosts' tunnel addresses, except for hosts that are fenced or that
-// the tunnel cannot send to. The caller must not modify the returned map of containers.
+// reachable returns the remote containers and their hosts' tunnel addresses, except for hosts that this host has cut
+// off (cnm.Elsewhere.Fenced) or that the tunnel cannot send to. The caller must not modify the returned map of
+// containers.
 func reachable(there *cnm.Elsewhere, carries func(netip.Addr) bool) (out map[string]*cnm.Remote, hosts map[netip.Addr]bool) {
 	if there == nil {
 		return nil, nil
@@ -229,7 +231,7 @@ func isStranger(hosts *cnm.Cluster, address netip.Addr) bool {
 	})
 }
 
-// same reports whether a commit would change nothing.
+// same reports whether two forwarding records yield the same kernel entries, so that no commit is needed.
 func same(was, is *cnm.Forwarding) bool {
 	return was != nil && len(is.Altered) == 0 && maps.Equal(was.Admitted, is.Admitted)
 }

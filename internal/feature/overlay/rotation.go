@@ -21,16 +21,19 @@ const (
 	// sessionTime is how long two hosts count as connected after a handshake. WireGuard repeats the handshake after two minutes,
 	// and drops a session after three (REJECT_AFTER_TIME).
 	sessionTime = 3*time.Minute + 5*time.Second
-	// handshakeTime is enough for a new link's first handshakes, even if one is lost.
+	// handshakeTime is the time allowed for a new link's first handshakes. It is long enough for one handshake to be
+	// lost.
 	handshakeTime = 11 * time.Second
 	// daemonTime is how long after its last heartbeat a daemon still counts as running.
 	daemonTime = 100 * time.Second
-	// longestRotation is how long a rotation waits for a host whose containers run and whose daemon does not.
+	// longestRotation is how long a key rotation waits for a host whose containers are running but whose daemon is not.
 	longestRotation = 24 * time.Hour
-	// drainTime is enough for packets that were sent before all hosts knew the new address.
+	// drainTime is how long the old key is kept for packets in flight, sent before all hosts knew the new tunnel
+	// address.
 	drainTime = time.Second
-	// A step that waits for other hosts is checked every stepTime, and one that has failed is retried after retryTime.
-	stepTime  = 200 * time.Millisecond
+	// stepTime is the polling interval of a rotation step that waits for other hosts.
+	stepTime = 200 * time.Millisecond
+	// retryTime is the delay before a failed rotation step is retried.
 	retryTime = 2 * time.Second
 	// idleTime is the longest pause between two checks of the key's age.
 	idleTime = time.Hour
@@ -113,7 +116,7 @@ func (r *rotation) advance(ctx context.Context) time.Duration {
 			r.reportPending(ctx, err.Error())
 			// Repair the links: one may be missing, or still be as an earlier process left it.
 			if all := r.encrypted(r.Core.View()); len(all) > 0 {
-				_ = r.Core.RepairSome(ctx, &core.Repair{}, all[:1], nil) // if it fails, so does the next step
+				_ = r.Core.RepairSome(ctx, &core.Repair{}, all[:1], nil) // if this fails, the next step fails too and reports it
 			}
 			return retryTime
 		}
@@ -123,10 +126,11 @@ func (r *rotation) advance(ctx context.Context) time.Duration {
 	return 0
 }
 
-// reportPending publishes why the rotation is waiting, and logs a warning if the wait is long.
+// reportPending writes why the key rotation is waiting to this host's shared record, and logs a warning if the wait is
+// long.
 func (r *rotation) reportPending(ctx context.Context, waits string) {
 	if r.Core.View().Self().RotationWaits != waits {
-		_ = r.Core.SetSelf(ctx, func(self *cnm.Self) { self.RotationWaits = waits }) // the next check publishes it again
+		_ = r.Core.SetSelf(ctx, func(self *cnm.Self) { self.RotationWaits = waits }) // on error, the next check tries again
 	} else if waits != r.warned && r.keys.Age() > handshakeTime {
 		r.Log.Warn("this host's new key for encrypted networks is pending; the old one stays in use", "for", waits)
 		r.warned = waits
@@ -179,7 +183,7 @@ func (r *rotation) step(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if !was.Changing() { // a later request needs another key
+	if !was.Changing() { // set only at the start, so that a later request causes another rotation
 		next.Rotation = number
 	}
 	if err := r.commit(ctx, next); err != nil {
@@ -200,7 +204,7 @@ func (r *rotation) commit(ctx context.Context, keys *cluster.Keys) error {
 	return err
 }
 
-// awaitHandshakes describes the hosts that this one reaches with its old key but not yet with the new one. It returns
+// awaitHandshakes describes the hosts that this host reaches with its old key but not yet with the new one. It returns
 // "" if there are none.
 func (r *rotation) awaitHandshakes(ctx context.Context, hosts []cluster.Host) (string, error) {
 	links := r.Core.View().Self().WireGuard

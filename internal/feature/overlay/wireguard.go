@@ -12,8 +12,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/undo"
 )
 
-// peersScope returns the core.Keep scope for the keys and peers of this host's WireGuard links. The overlay driver
-// describes the links themselves.
+// peersScope returns the key under which core.Keep maintains the keys and peers of this host's WireGuard links. The
+// overlay driver describes the links themselves.
 func peersScope() core.Scope { return core.Scope{Kind: "the WireGuard peers of other hosts"} }
 
 // encrypted returns the networks that WireGuard encrypts.
@@ -21,7 +21,8 @@ func (f *Feature) encrypted(v *cnm.View) []*cnm.Network {
 	return slices.DeleteFunc(v.Tunneled(), func(n *cnm.Network) bool { return !f.Drivers.PlanOf(n).Encrypted })
 }
 
-// connect sets the WireGuard peers, if a network is encrypted. It returns errUnknown until all hosts with endpoints there are peers.
+// connect configures the WireGuard peers if the network is encrypted. It returns errUnknown until every host with
+// endpoints in the network is configured as a peer.
 func (f *Feature) connect(ctx context.Context, networkID string) error {
 	n := f.Core.View().Network(networkID)
 	if n == nil || n.TunnelID == 0 || !f.Drivers.PlanOf(n).Encrypted || f.Core.View().Cluster() == nil {
@@ -62,7 +63,8 @@ func (f *Feature) peers(v *cnm.View) (out []netstate.WireGuardPeer, _ error) {
 	}
 	rotating, seen := len(v.Self().WireGuard) > 1, make(map[netstate.PublicKey]bool)
 	for _, node := range hosts.Nodes {
-		// A host sends with its new key as soon as a link here answers it, so the firewall must accept that key first.
+		// A host sends with its new key as soon as one of this host's links answers its handshake, so the firewall must
+		// accept that key first.
 		if len(node.Peers) > 1 && !f.admitsAllKeys(v, node) {
 			return nil, errUnknown
 		}
@@ -75,7 +77,8 @@ func (f *Feature) peers(v *cnm.View) (out []netstate.WireGuardPeer, _ error) {
 	return out, nil
 }
 
-// admitsAllKeys reports whether each encrypted tunnel that accepts frames from one of a host's keys accepts them from all.
+// admitsAllKeys reports whether each encrypted tunnel that accepts frames from the address of one of node's keys also
+// accepts them from the addresses of its other keys.
 func (f *Feature) admitsAllKeys(v *cnm.View, node cnm.Node) bool {
 	sources := node.Sources()
 	allOrNone := func(admits func(netip.Addr) bool) bool {
@@ -109,8 +112,8 @@ func (f *Feature) configure(v *cnm.View, peers []netstate.WireGuardPeer) core.Ke
 	return core.OnHost(tables...)
 }
 
-// configureNewLinks makes a change of this host's keys configure the WireGuard links before it is published. If that fails, as
-// when the port is in use, the change is rolled back.
+// configureNewLinks arranges for a change of this host's keys to configure the WireGuard links before the new keys
+// become visible. If that fails, for example because the port is in use, the change is rolled back.
 func (f *Feature) configureNewLinks(u *undo.Stack, v *cnm.View, c *cnm.Change) {
 	if c.Self.Is == nil || slices.Equal(c.Self.Was.WireGuard, c.Self.Is.WireGuard) {
 		return
@@ -123,7 +126,7 @@ func (f *Feature) configureNewLinks(u *undo.Stack, v *cnm.View, c *cnm.Change) {
 	c.Then(func(ctx context.Context) error {
 		after := v.With(c)
 		peers, err := f.peers(after)
-		if errors.Is(err, errUnknown) { // Follow queues them
+		if errors.Is(err, errUnknown) { // the peers are not known yet; Follow queues their configuration
 			f.Core.Hold(peersScope(), core.Kept{})
 			return nil
 		}
@@ -131,7 +134,8 @@ func (f *Feature) configureNewLinks(u *undo.Stack, v *cnm.View, c *cnm.Change) {
 	})
 }
 
-// followPeers queues the peers after a change of Self, and forgets them with the last encrypted network.
+// followPeers queues an update of the WireGuard peers after this host's own record changes. It stops maintaining them
+// when the last encrypted network is deleted.
 func (f *Feature) followPeers(v *cnm.View, c *cnm.Change) {
 	if c.Self.Is != nil {
 		f.queueEncrypted(v)
