@@ -29,13 +29,14 @@ type Options struct {
 	Log     *slog.Logger
 }
 
-// Feature implements cnm.Feature.
+// Feature calls network plugins when their networks and endpoints change. It implements [cnm.Feature].
 type Feature struct{ Options }
 
 // New returns the feature.
 func New(options Options) *Feature { return &Feature{options} }
 
-// Reserve implements cnm.Feature.
+// Reserve makes the plugin calls for networks that are created or deleted, and for endpoints that are created, join or
+// leave. It records the replies.
 func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change) error {
 	if c.Repair {
 		return nil
@@ -115,8 +116,7 @@ func (f *Feature) deleteNetwork(ctx context.Context, u *undo.Stack, c *cnm.Chang
 	return nil
 }
 
-// refused reports whether the plugin has answered with an error, which another call would not
-// change.
+// refused reports whether err is the plugin's own error reply, which a retry would not change.
 func refused(err error) bool {
 	var answered *plugin.Error
 	return errors.As(err, &answered) || errors.Is(err, plugin.NotImplemented)
@@ -189,12 +189,11 @@ func (f *Feature) revoke(ctx context.Context, u *undo.Stack, d *remote.Driver, n
 	})
 }
 
-// Parts implements cnm.Feature. It returns nothing: plugins' replies are recorded, and the remote driver turns them
-// into parts.
+// Parts returns nothing: plugins' replies are recorded, and the remote driver derives the kernel state from them.
 func (*Feature) Parts(*cnm.View, *cnm.Change) ([]netstate.Part, error) { return nil, nil }
 
-// Follow implements cnm.Feature. It notifies plugins of deleted endpoints only now, when their links are back on the
-// host, where plugins look for them.
+// Follow notifies plugins of deleted endpoints. That happens only after the commit, when the endpoints' links are back
+// on the host, where plugins look for them.
 func (f *Feature) Follow(ctx context.Context, _ *cnm.View, c *cnm.Change) {
 	for _, p := range c.Messages {
 		switch {
@@ -250,7 +249,8 @@ func (f *Feature) endEndpoint(ctx context.Context, d *remote.Driver, m *cnm.Mess
 // change the choice.
 type Connectivity struct{ *Feature }
 
-// Reserve implements cnm.Feature.
+// Reserve tells plugins to revoke and program external connectivity when a sandbox's default route moves to another
+// endpoint, or its published ports change.
 func (f Connectivity) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change) error {
 	if c.Repair {
 		return nil
@@ -301,10 +301,10 @@ func samePorts(a, b *cnm.Sandbox) bool {
 	return true
 }
 
-// Follow implements cnm.Feature.
+// Follow does nothing. It overrides the method of the embedded Feature, so that plugins are not notified twice.
 func (Connectivity) Follow(context.Context, *cnm.View, *cnm.Change) {}
 
-// otherParts returns the parts of all networks and sandboxes, except those of one endpoint.
+// otherParts returns the desired kernel state of all networks and sandboxes, except for the endpoint with the given ID.
 func (f *Feature) otherParts(but string) iter.Seq[netstate.Part] {
 	return func(yield func(netstate.Part) bool) {
 		v := f.Core.View()
