@@ -23,8 +23,8 @@ type gates struct {
 // whole is the semaphore weight of a policy change, which excludes everything else. Other operations have weight 1.
 const whole = math.MaxInt64
 
-// enter locks the given networks for an operation: exclusively where the value is true, which means that the network's
-// policies change.
+// enter locks the networks whose IDs are the map's keys. A true value means that the network's policies change, and
+// takes its lock exclusively.
 func (g *gates) enter(ctx context.Context, networks map[string]bool) (release func(), err error) {
 	var taken []func()
 	release = sync.OnceFunc(func() {

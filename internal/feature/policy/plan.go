@@ -10,9 +10,9 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// This file derives the firewall intents for ingress policies from the records.
+// This file derives the firewall rules for ingress policies from the records.
 
-// ofNetwork returns the intents for the ports and source prefixes that a network's ingress policies allow.
+// ofNetwork returns the firewall rules for the ports and source prefixes that a network's ingress policies allow.
 func ofNetwork(v *cnm.View, n *cnm.Network) (out []netstate.Intent) {
 	for _, p := range n.Policies {
 		if p.Egress != nil {
@@ -58,10 +58,11 @@ type port struct {
 	// bound is true if anti-spoofing restricts the port to the addresses in sources.
 	bound   bool
 	sources []netip.Addr
-	// policies is the number of policies in the network. by lists the numbers of those that select this container, and
-	// as lists those that allow it as a source.
+	// policies is the number of policies in the network.
 	policies int
-	by, as   []uint32
+	// by lists the numbers of the policies that select this container. as lists the numbers of the policies that allow
+	// it as a source.
+	by, as []uint32
 }
 
 // ports returns the bridge ports of a sandbox's endpoints.
@@ -91,7 +92,7 @@ func (f *Feature) ports(v *cnm.View, sb *cnm.Sandbox) ([]port, error) {
 	return out, nil
 }
 
-// onHost finds an endpoint's bridge port and allowed source addresses in its parts.
+// onHost finds an endpoint's bridge port and allowed source addresses in its desired kernel state.
 func onHost(ep *cnm.Endpoint, parts []netstate.Part) port {
 	out := port{endpoint: ep}
 	for _, part := range parts {
@@ -130,8 +131,8 @@ func (p *port) dropOthers(members []*cnm.Endpoint) {
 	}
 }
 
-// intents returns the intents that restrict traffic to the port, and that permit it as a source in its neighbours'
-// policies.
+// intents returns the firewall rules that restrict traffic to the port, and that permit it as a source in its
+// neighbours' policies.
 func (p port) intents() (out []netstate.Intent) {
 	for place, number := range p.by[:min(len(p.by), netstate.MostPolicies)] {
 		out = append(out, netstate.Intent{Kind: netstate.Restrict, Link: p.link, Place: place, PolicyNumber: number})
@@ -148,7 +149,7 @@ func permits(policies []uint32, sources []netip.Addr) (out []netstate.Intent) {
 	return out
 }
 
-// Elsewhere returns the intents that permit other hosts' containers as sources in a network's policies.
+// Elsewhere returns the firewall rules that permit other hosts' containers as sources in a network's policies.
 func Elsewhere(n *cnm.Network, places map[string]*cnm.Remote) (out []netstate.Intent) {
 	if len(n.Policies) == 0 {
 		return nil

@@ -1,8 +1,8 @@
 // Package policy is the feature that enforces ingress policies, which restrict the sources that may reach a container.
 //
-// A policy is part of its network's record. The resulting firewall intents are split among owners, so that operations
-// do not wait for each other: the network owns the allowed ports and prefixes, and each endpoint owns the policies that
-// select it and those that allow it as a source.
+// A policy is part of its network's record. The resulting firewall rules are divided among records, so that operations
+// do not wait for each other. The rules for allowed ports and prefixes belong to the network. Each endpoint has the
+// rules for the policies that select it, and for those that allow it as a source.
 package policy
 
 import (
@@ -27,7 +27,7 @@ type Options struct {
 	Log     *slog.Logger
 }
 
-// Feature implements cnm.Feature.
+// Feature enforces ingress policies. It implements [cnm.Feature].
 type Feature struct {
 	Options
 	gates gates
@@ -41,7 +41,8 @@ func edited(p cnm.Pair[cnm.Network]) bool {
 	return p.Was != nil && p.Is != nil && p.Was != p.Is && !reflect.DeepEqual(p.Was.Policies, p.Is.Policies)
 }
 
-// Reserve implements cnm.Feature. While a network's policies change, no container joins or leaves it.
+// Reserve rejects policies that cannot be enforced. It also locks the affected networks, so that no container joins or
+// leaves a network while its policies change.
 func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change) error {
 	after, uses := v.With(c), make(map[string]bool)
 	for _, id := range c.SandboxIDs() {
@@ -139,7 +140,7 @@ func (f *Feature) supports(v *cnm.View, n *cnm.Network) error {
 	return nil
 }
 
-// Parts implements cnm.Feature.
+// Parts returns the firewall rules that enforce ingress policies on the affected networks and containers.
 func (f *Feature) Parts(v *cnm.View, c *cnm.Change) ([]netstate.Part, error) {
 	var out []netstate.Part
 	networks, sandboxes := c.NetworkIDs(), c.SandboxIDs()
@@ -179,7 +180,8 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) ([]netstate.Part, error) {
 	return out, nil
 }
 
-// Changed returns the ids of the networks whose policies allow something else after a change.
+// Changed returns the IDs of the networks whose policies the change edits, or whose policies name a network that it
+// creates or deletes.
 func Changed(v *cnm.View, c *cnm.Change) (ids []string) {
 	for _, p := range c.Networks {
 		if edited(p) {
@@ -207,7 +209,7 @@ func naming(v *cnm.View, p cnm.Pair[cnm.Network]) (ids []string) {
 	return ids
 }
 
-// Follow implements cnm.Feature.
+// Follow discards the locks of deleted networks.
 func (f *Feature) Follow(_ context.Context, _ *cnm.View, c *cnm.Change) {
 	for _, p := range c.Networks {
 		if p.Is == nil {

@@ -11,10 +11,10 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// A published port enters a container by the endpoint that has its default route, and the bridge enforces that endpoint's
-// policies. This file adds those of the network that the port was published for, when that is another one.
+// Traffic to a published port enters a container through the endpoint with its default route, and the bridge enforces
+// that endpoint's policies. If the port was published for a different network, this file adds that network's policies.
 
-// filter returns the intents that limit published ports to the sources of the rules.
+// filter returns the firewall rules that limit a range of published ports to the sources that the policies r allow.
 func filter(v *cnm.View, r cnm.Rules, first hostPort, last uint16) []netstate.Intent {
 	i := netstate.Intent{Kind: netstate.FilterClients, Protocol: netstate.Protocol(first.protocol), Target: first.target, Port: first.port, PortEnd: last}
 	out := []netstate.Intent{i}
@@ -38,8 +38,8 @@ func (p hostPort) compare(o hostPort) int {
 	return cmp.Or(cmp.Compare(p.protocol, o.protocol), p.target.Compare(o.target), cmp.Compare(p.port, o.port))
 }
 
-// ServiceFilter returns the intents that apply the policies of a backend's network to published ports of its service. Target is the
-// container address that the ports are forwarded to.
+// ServiceFilter returns the firewall rules that apply the policies of a backend's network to published ports of its
+// service. Target is the container address that the ports are forwarded to.
 func ServiceFilter(v *cnm.View, backend *cnm.Endpoint, target netip.Addr, b cnm.PortBinding) (out []netstate.Intent) {
 	r := cnm.RulesOf(v, backend)
 	if len(r) == 0 || target == backend.IPv4.Addr() || target == backend.IPv6.Addr() {
@@ -72,12 +72,14 @@ func atBridge(v *cnm.View, ep *cnm.Endpoint) cnm.Rules {
 	return append(own, cnm.RulesOf(v, slices.DeleteFunc(v.Members(ep.SandboxID), func(other *cnm.Endpoint) bool { return !other.SeeksGateway })...)...)
 }
 
-// inherited returns the policies of other networks that apply to the container's own ports when these enter by an endpoint.
+// inherited returns the policies of the container's other networks that also apply to its published ports when traffic
+// arrives through the endpoint entry.
 func inherited(v *cnm.View, entry *cnm.Endpoint) cnm.Rules {
 	return cnm.RulesOf(v, cnm.InheritedFrom(v.Members(entry.SandboxID), entry)...)
 }
 
-// portFilter returns the intents that enforce the inherited policies of an endpoint.
+// portFilter returns the firewall rules that apply the policies of the container's other networks to the ports
+// published through the endpoint entry.
 func portFilter(v *cnm.View, entry *cnm.Endpoint) []netstate.Intent {
 	all := inherited(v, entry)
 	if len(all) == 0 || gateway.IsGateway(v, entry) { // for a gateway endpoint, the bridge enforces them
@@ -86,7 +88,8 @@ func portFilter(v *cnm.View, entry *cnm.Endpoint) []netstate.Intent {
 	return filterPorts(v, all, entry.Published)
 }
 
-// atUplink returns the intents that enforce a container's policies on the interface by which its runtime publishes its ports.
+// atUplink returns the firewall rules that enforce a container's policies on the interface through which its runtime
+// publishes its ports.
 func atUplink(v *cnm.View, sb *cnm.Sandbox) []netstate.Intent {
 	uplink, all := sb.Runtime.Uplink, cnm.RulesOf(v, v.Members(sb.ID)...)
 	if uplink.Gateway != "" {
@@ -107,7 +110,8 @@ func atUplink(v *cnm.View, sb *cnm.Sandbox) []netstate.Intent {
 	return filterPorts(v, all, published)
 }
 
-// filterPorts returns the intents that limit a sandbox's published ports to the sources of the rules.
+// filterPorts returns the firewall rules that limit a sandbox's published ports to the sources that the policies r
+// allow.
 func filterPorts(v *cnm.View, r cnm.Rules, published []cnm.PortBinding) (out []netstate.Intent) {
 	open := make(map[hostPort]cnm.Rules)
 	for _, b := range published {
@@ -134,8 +138,8 @@ func filterPorts(v *cnm.View, r cnm.Rules, published []cnm.PortBinding) (out []n
 	return out
 }
 
-// Proxied applies policies to a client of the userland proxy, whose address the firewall cannot see. The binding has a single port.
-// Restricted reports whether any policy applies.
+// Proxied applies policies to a client of the userland proxy, whose address the firewall cannot see. The binding b must
+// be for a single port. The result restricted reports whether any policy applies.
 func Proxied(v *cnm.View, entry *cnm.Endpoint, b cnm.PortBinding, client netip.Addr) (allowed, restricted bool) {
 	own, others := atBridge(v, entry), cnm.Rules(nil)
 	if b.Sandbox {
