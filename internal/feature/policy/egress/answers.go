@@ -14,13 +14,13 @@ import (
 	"github.com/docker/libnetwork/internal/dns/resolver"
 )
 
-// This file turns DNS answers into grants, which open the answers' addresses in the firewall.
+// This file opens the firewall for the addresses in DNS answers. Each such temporary opening is called a grant.
 
 const (
 	// portsEach is the maximum number of address and port pairs that one DNS answer opens.
 	portsEach = 1 << 11
-	// mostQueued limits the address and port pairs in a container's answers that are waiting for the firewall, and so
-	// how long a policy change waits behind them. Each answer counts as at least leastQueued.
+	// mostQueued limits the address and port pairs in a container's DNS answers that are waiting for a firewall update,
+	// and so how long a policy change waits behind them. Each answer counts as at least leastQueued pairs.
 	mostQueued, leastQueued = 4 * portsEach, 8
 	// mostAliases limits the CNAME aliases remembered for a container. Beyond it, the eighth of them that expire first
 	// are dropped.
@@ -32,25 +32,29 @@ var (
 	errForgeable = errors.New("the query was sent before the container's policy was enforced")
 )
 
-// container holds the egress state of one sandbox: its rules, grants and CNAME aliases.
+// container holds the egress state of one sandbox: its policies, the addresses that DNS answers have allowed, and its
+// CNAME aliases.
 type container struct {
 	f     *Feature
 	id    string
 	known atomic.Pointer[rules]
-	// learns is set before the first grant. From then on, changes to the records wait until the grants are updated.
+	// learns is set before the first DNS answer opens an address. From then on, an operation that changes the records
+	// waits until the open addresses have been re-evaluated.
 	learns atomic.Bool
-	// queued is the total size of the answers that are waiting for the lock writing, or hold it.
+	// queued is the total number of address and port pairs in the DNS answers that hold, or wait for, the mutex
+	// writing.
 	queued atomic.Int64
 
-	// writing is held while the firewall changes, and is taken before mu. Changing links, grants or size takes both.
+	// writing is held while the firewall is updated, and is taken before mu. Both must be held to change the fields
+	// links, grants or size.
 	writing sync.Mutex
 	mu      sync.Mutex // guards what follows; nothing waits under it
-	// links are the bridge ports on which the grants are installed.
+	// links are the bridge ports on which the addresses in grants are open.
 	links  []string
 	grants map[netip.Addr]grant
-	// size counts the ports of all grants.
+	// size is the total number of open address and port pairs in grants.
 	size int
-	// aliases are the targets of CNAME records, which some clients ask for themselves.
+	// aliases maps CNAME targets, which some clients query themselves, to the allowed names that led to them.
 	aliases map[string]holders
 }
 
@@ -63,7 +67,8 @@ func (c *container) origins(r *rules, name string) holders {
 	return append(holders{{name: name}}, known.without(func(h holder) bool { return !r.until(h).After(now) })...)
 }
 
-// Answered implements resolver.Gate.
+// Answered opens the firewall for the addresses in a DNS answer before the container receives it. It returns an error
+// if the answer must be withheld. It implements resolver.Gate.
 func (c gate) Answered(a resolver.Answer) error {
 	r := c.rules()
 	c.observe(r, a)
@@ -134,7 +139,7 @@ func (c *container) addAlias(r *rules, alias string, h holder) {
 	c.aliases[alias] = c.aliases[alias].with(h)
 }
 
-// open grants the addresses in fresh, and returns once the firewall has them. It does not block if they are already
+// open allows the addresses in fresh, and returns once the firewall is updated. It does not block if they are already
 // open.
 func (c *container) open(fresh map[netip.Addr]holders) error {
 	next, size := c.renewed(c.rules(), fresh)
@@ -157,7 +162,8 @@ func (c *container) open(fresh map[netip.Addr]holders) error {
 	return err
 }
 
-// renewed returns the grants that change when the holders in fresh are added, and their total number of ports.
+// renewed returns the new state of each address that changes when the DNS results in fresh are added, and their total
+// number of ports.
 func (c *container) renewed(r *rules, fresh map[netip.Addr]holders) (next map[netip.Addr]grant, size int) {
 	next = make(map[netip.Addr]grant)
 	for _, address := range slices.SortedFunc(maps.Keys(fresh), netip.Addr.Compare) {
@@ -196,8 +202,8 @@ type hostAddresses struct {
 	all  map[netip.Addr]bool
 }
 
-// isHost reports whether address belongs to the host, from a cache at most one second old. The firewall blocks grants
-// to the host regardless; this check only makes flows and explanations agree with it.
+// isHost reports whether address belongs to the host, from a cache at most one second old. The firewall never lets a
+// DNS answer open a host address anyway; this check only makes flows and explanations agree with it.
 func (f *Feature) isHost(address netip.Addr) bool {
 	h := &f.host
 	h.mu.Lock()

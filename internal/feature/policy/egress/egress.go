@@ -1,8 +1,8 @@
 // Package egress is the feature that enforces egress policies, which restrict where a container may connect to.
 //
-// The addresses, subnets and containers that a policy allows are derived from the records, as parts. The addresses of
-// allowed DNS names come from the answers that a container receives. These become grants, which are installed in the
-// firewall before the answer is delivered and expire there.
+// The addresses, subnets and containers that a policy allows are derived from the records. The addresses of allowed DNS
+// names come from the answers that a container receives. Each becomes a grant, a temporary firewall entry that is
+// installed before the answer is delivered and that expires in the kernel.
 package egress
 
 import (
@@ -27,7 +27,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/undo"
 )
 
-// Firewall manages the firewall state that is not derived from records, such as grants. See kernel.Firewall.
+// Firewall manages the firewall state that is not derived from records, such as the addresses that DNS answers have
+// allowed. See kernel.Firewall.
 type Firewall interface {
 	Grant(context.Context, []netstate.Grant) error
 	Granted(context.Context) ([]netstate.Grant, error)
@@ -48,20 +49,21 @@ type Options struct {
 	Log *slog.Logger
 }
 
-// Feature implements cnm.Feature.
+// Feature enforces egress policies. It implements [cnm.Feature].
 type Feature struct {
 	Options
 	// editing serializes changes of egress policies, because policies of two networks may select the same container.
 	editing *semaphore.Weighted
 	// now caches data derived from the records. Each commit replaces it.
 	now atomic.Pointer[moment]
-	// containers has a *container by sandbox ID, and indexes an *index for each *cnm.Egress.
+	// containers maps sandbox IDs to *container, and indexes maps each *cnm.Egress to its *index.
 	containers, indexes sync.Map
 	host                hostAddresses
 	sweeper             sweeper
 }
 
-// Kinds of scope in the core's queue. The ID of kindGrants is a sandbox's, or empty for the whole firewall.
+// Kinds of background work (core.Scope.Kind). kindGrants is queued with a sandbox ID, or with an empty ID for all
+// sandboxes.
 const (
 	kindGrants = "the addresses of allowed DNS names"
 	kindSweep  = "the expiry of allowed addresses"
@@ -79,8 +81,9 @@ func New(options Options) *Feature {
 	return f
 }
 
-// Restore queues a reconciliation of the firewall's grants and hold with the feature's state, after a start or after
-// the rules were lost. It does not wait.
+// Restore queues work that brings two kinds of firewall state in line with memory: the addresses that DNS answers have
+// allowed, and the block on new ports of Docker's gateway bridge. Call it after a start, or after the rules were lost.
+// It does not wait.
 func (f *Feature) Restore() {
 	f.Core.Queue.Add(kindGrants, "")
 	f.Core.Queue.Add(kindHold, "")
@@ -114,8 +117,8 @@ func sandboxesOf(v *cnm.View, c *cnm.Change, networkIDs []string) []string {
 	return slices.Compact(ids)
 }
 
-// Reserve implements cnm.Feature. It relies on package policy to block joins and leaves while a network's policies
-// change.
+// Reserve serializes changes of egress policies, and rejects those that could not be enforced. It relies on package
+// policy to block joins and leaves while a network's policies change.
 func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change) error {
 	if len(edited(c)) > 0 {
 		if err := f.editing.Acquire(ctx, 1); err != nil {
@@ -153,8 +156,8 @@ func checkHosts(v *cnm.View, p cnm.Pair[cnm.Network]) error {
 	return v.Require(p.Is.Requirements(), p.Was.Requirements())
 }
 
-// check rejects a change that gives a container a policy or a network if its egress policies could then not be
-// enforced. Updates reported by its runtime are never rejected.
+// check rejects a change that adds a policy or a network to a container, if the container's egress policies could then
+// not be enforced. Updates reported by the container runtime are never rejected.
 func (f *Feature) check(ctx context.Context, before, after *cnm.View, c *cnm.Change, id string) error {
 	sb := after.Sandbox(id)
 	is := cnm.EgressOf(after, sb)
@@ -180,7 +183,8 @@ func (f *Feature) check(ctx context.Context, before, after *cnm.View, c *cnm.Cha
 	return nil
 }
 
-// Follow implements cnm.Feature.
+// Follow invalidates the cached policies, and schedules a re-evaluation of the addresses that DNS answers have allowed
+// for the affected containers. It also updates the block on new ports of Docker's gateway bridge.
 func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	close(f.now.Swap(f.newMoment()).over)
 	f.trackOpenConnections(v, c)

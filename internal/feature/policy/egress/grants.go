@@ -11,14 +11,15 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// This file keeps the firewall's grants equal to those of each container.
+// This file keeps the firewall in sync with each container's grants: the addresses that DNS answers have allowed.
 
-// mostGrants limits the address and port pairs granted to one container. Beyond it, the eighth of them that expire
-// first are dropped.
+// mostGrants limits the address and port pairs that DNS answers can open for one container. Beyond it, the eighth of
+// them that expire first are dropped.
 const mostGrants = 1 << 15
 
-// commit installs the grants in next, and moves all grants to the container's current bridge ports. With rewrite, it
-// makes no assumption about what the firewall has. It may add to next. The caller holds c.writing.
+// commit writes the per-address states in next to the firewall, and moves all open addresses to the container's current
+// bridge ports. If rewrite is true, it assumes nothing about the firewall's contents. It may add entries to next. The
+// caller holds c.writing.
 func (c *container) commit(ctx context.Context, r *rules, next map[netip.Addr]grant, rewrite bool) error {
 	if !slices.Equal(c.links, r.links) {
 		c.reconsider(r, next)
@@ -49,8 +50,8 @@ func (c *container) commit(ctx context.Context, r *rules, next map[netip.Addr]gr
 	return nil
 }
 
-// after returns the firewall update that turns the grant was into g, and whether one is needed. None is returned for a
-// closed grant.
+// after returns the firewall update that changes an address from its old state (was) to g, and whether one is needed.
+// It returns no update if g has no open ports.
 func (g grant) after(was grant, rewrite bool, now time.Time) (out netstate.Grant, differs bool) {
 	if len(g.ports) == 0 {
 		return out, false
@@ -84,7 +85,8 @@ func (c *container) store(r *rules, next map[netip.Addr]grant) {
 	}
 }
 
-// reconsider re-evaluates under r all grants that are not yet in next, and adds the results to it.
+// reconsider re-evaluates, under the policies r, each open address that is not yet in next, and adds the results to
+// next.
 func (c *container) reconsider(r *rules, next map[netip.Addr]grant) {
 	for address, was := range c.grants {
 		if _, decided := next[address]; !decided {
@@ -93,7 +95,8 @@ func (c *container) reconsider(r *rules, next map[netip.Addr]grant) {
 	}
 }
 
-// decide returns the grant that r allows for an address with the given holders.
+// decide returns the ports and expiry that the policies r allow for an address, given the DNS names that resolved to
+// it.
 func (c *container) decide(r *rules, address netip.Addr, all holders) grant {
 	if !c.f.opens(r.moment, address) {
 		return grant{}
@@ -101,7 +104,8 @@ func (c *container) decide(r *rules, address netip.Addr, all holders) grant {
 	return r.grantOf(all)
 }
 
-// evict closes the grants that expire first, if next would take the container beyond its limit. Those in next go last.
+// evict closes the addresses that expire first, if applying next would take the container beyond mostGrants. Addresses
+// in next are evicted last.
 func (c *container) evict(next map[netip.Addr]grant) {
 	size := c.size
 	for address, is := range next {
@@ -122,7 +126,8 @@ func (c *container) evict(next map[netip.Addr]grant) {
 	}
 }
 
-// applyGrants is the handler of kindGrants. It revokes what the rules no longer allow.
+// applyGrants closes the DNS-allowed addresses that a sandbox's policies no longer allow. With an empty id, it
+// reconciles the whole firewall instead. It is the queue handler for kindGrants.
 func (f *Feature) applyGrants(ctx context.Context, id string) error {
 	if id == "" {
 		return f.adopt(ctx)
@@ -143,7 +148,8 @@ func (f *Feature) applyGrants(ctx context.Context, id string) error {
 	return err
 }
 
-// adopt takes over the grants of an earlier process, revokes those that no policy allows, and adds those that the firewall has lost.
+// adopt takes over the DNS-allowed addresses that an earlier process left in the firewall, closes those that no policy
+// allows, and restores those that the firewall has lost.
 func (f *Feature) adopt(ctx context.Context) error {
 	if !f.now.Load().used() {
 		return nil
@@ -169,7 +175,7 @@ func (f *Feature) adopt(ctx context.Context) error {
 	return errors.Join(append(errs, f.Firewall.Grant(ctx, orphans))...)
 }
 
-// adopt takes over the grants found on the container's bridge ports, and removes them from found.
+// adopt takes over the firewall entries in found that are on the container's bridge ports, and removes them from found.
 func (c *container) adopt(ctx context.Context, found map[string][]netstate.Grant, then time.Time) error {
 	c.learns.Store(true)
 	c.writing.Lock()
@@ -192,7 +198,7 @@ func (c *container) adopt(ctx context.Context, found map[string][]netstate.Grant
 	return c.commit(ctx, r, next, true)
 }
 
-// merged returns g extended with the ports and names of a grant that was read from the firewall at the time then.
+// merged returns g extended with the ports and names of an entry that was read from the firewall at the given time.
 func (g grant) merged(found netstate.Grant, then time.Time) grant {
 	g.ports = slices.Concat(g.ports, found.Open)
 	slices.SortFunc(g.ports, comparePorts)

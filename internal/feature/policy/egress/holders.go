@@ -11,9 +11,10 @@ import (
 )
 
 const (
-	// longestTTL bounds how long an answer alone keeps an address open.
+	// longestTTL caps the TTL for which a DNS answer keeps an address open without any traffic.
 	longestTTL = 24 * time.Hour
-	// slack is added to each grant's lifetime, so that repeated answers within that time need no firewall update.
+	// slack is added to the lifetime of each open address, so that repeated answers within that time need no firewall
+	// update.
 	slack = 10 * time.Second
 	// mostHolders bounds the names that are remembered for one address or alias.
 	mostHolders = 16
@@ -23,13 +24,15 @@ const (
 // it.
 type holder struct {
 	name string
-	// used is the time of the last answer or packet; zero if an earlier process saw it. valid is when the answer's TTL ends.
+	// used is the time of the last answer or packet; zero if it was seen by an earlier process. valid is when the
+	// answer's TTL ends.
 	used, valid time.Time
-	// forgeable is true if the container could have forged the answer. Such a holder counts only in audit mode.
+	// forgeable is true if the container could have forged the answer. Such an answer counts only in audit mode.
 	forgeable bool
 }
 
-// holders is a list sorted by last answer, the latest first. It is copied on write.
+// holders lists the DNS names that keep one address or CNAME alias open, the most recently answered first. It is copied
+// on write.
 type holders []holder
 
 func later(a, b time.Time) time.Time {
@@ -39,7 +42,8 @@ func later(a, b time.Time) time.Time {
 	return b
 }
 
-// until returns when a holder expires. That is the zero Time if the rules do not allow its name or do not trust its answer.
+// until returns when the DNS answer h stops keeping its address open. It returns the zero Time if the policies do not
+// allow the name or do not trust the answer.
 func (r *rules) until(h holder) time.Time {
 	if h.forgeable && !r.Audit || !r.resolves(h.name) {
 		return time.Time{}
@@ -47,7 +51,7 @@ func (r *rules) until(h holder) time.Time {
 	return later(h.valid, h.used.Add(r.keepOpen(h.name)))
 }
 
-// lastOf returns when the last of the holders expires.
+// lastOf returns the latest expiry among the given DNS answers.
 func (r *rules) lastOf(all holders) (until time.Time) {
 	for _, h := range all {
 		until = later(until, r.until(h))
@@ -96,12 +100,13 @@ func (all holders) with(h holder) holders {
 	return out[:mostHolders]
 }
 
-// without returns the holders for which gone is false.
+// without returns a copy of the list without the entries for which the predicate gone is true.
 func (all holders) without(gone func(holder) bool) holders {
 	return slices.DeleteFunc(slices.Clone(all), gone)
 }
 
-// trusted returns the names of the holders that are not forgeable, which a later process may adopt.
+// trusted returns the DNS names whose answers the container could not have forged. Only these may be adopted by a later
+// process.
 func (all holders) trusted() (names []string) {
 	for _, h := range all {
 		if !h.forgeable {
@@ -111,7 +116,8 @@ func (all holders) trusted() (names []string) {
 	return names
 }
 
-// grant is the state of one address that is open for a container. The zero grant is closed.
+// grant is the state of one address that DNS answers have opened for a container. The zero value means that the address
+// is closed.
 type grant struct {
 	holders holders
 	// ports are the open ports, sorted.
@@ -119,7 +125,7 @@ type grant struct {
 	until time.Time
 }
 
-// grantOf returns the grant that the rules allow for an address with the given holders.
+// grantOf returns the ports and expiry that the policies allow for an address to which the given DNS names resolved.
 func (r *rules) grantOf(all holders) (g grant) {
 	var ranges []cnm.PolicyPorts
 	for _, h := range all {
@@ -140,7 +146,7 @@ func comparePorts(a, b netstate.GrantPort) int {
 	return cmp.Or(cmp.Compare(a.Protocol, b.Protocol), cmp.Compare(a.Port, b.Port))
 }
 
-// lacking returns the ports that another grant does not have.
+// lacking returns the ports that are open in g but not in other.
 func (g grant) lacking(other grant) []netstate.GrantPort {
 	return slices.DeleteFunc(slices.Clone(g.ports), func(p netstate.GrantPort) bool {
 		_, has := slices.BinarySearchFunc(other.ports, p, comparePorts)

@@ -46,7 +46,7 @@ type peer struct {
 	names   []string
 }
 
-// peersAt returns the containers of all hosts that have an address.
+// peersAt returns the containers, on any host, that have the given address.
 func peersAt(v *cnm.View, address netip.Addr) (out []peer) {
 	for _, n := range v.Networks() {
 		if !slices.ContainsFunc(slices.Concat(n.Subnets4, n.Subnets6), func(s cnm.Subnet) bool { return s.Pool.Prefix.Contains(address) }) {
@@ -66,8 +66,8 @@ func peersAt(v *cnm.View, address netip.Addr) (out []peer) {
 	return out
 }
 
-// grantedBy returns the DNS name that opened the destination, and the title of the policy that allows it. Both are
-// empty if it is not open.
+// grantedBy returns the DNS name that opened the destination, and the name (POLICY.NETWORK) of the policy that allows
+// it. Both are empty if it is not open.
 func (c *container) grantedBy(r *rules, protocol netstate.Protocol, to netip.AddrPort) (name, policy string) {
 	c.mu.Lock()
 	g := c.grants[to.Addr()]

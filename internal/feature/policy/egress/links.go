@@ -15,13 +15,15 @@ import (
 
 // This file detects paths out of a container that its egress policies cannot filter.
 
-// startTime is how long Docker may take to start a container before the hold on it is reported as a problem.
+// startTime is how long Docker may take to start a container. After that, the block on new gateway bridge ports that
+// the container causes is reported as a problem.
 const startTime = 30 * time.Second
 
 // dockerResolver is the address of Docker's DNS server inside its containers.
 const dockerResolver = "127.0.0.11:53"
 
-// Problems describes the containers whose egress policies are not enforced as they are written. Advice follows a semicolon.
+// Problems describes the containers whose egress policies are not enforced as they are written. Each description ends
+// with advice, after a semicolon.
 func (f *Feature) Problems(ctx context.Context) []string {
 	v := f.Core.View()
 	all := v.Sandboxes()
@@ -72,7 +74,7 @@ func (f *Feature) unfiltered(v *cnm.View, sb *cnm.Sandbox, c cnm.Confinement) (o
 	return out, err
 }
 
-// namespaceOf returns the path of a container's namespace, also before Docker has described the container.
+// namespaceOf returns the path of a container's namespace, even before Docker's API has reported on the container.
 func namespaceOf(sb *cnm.Sandbox) string {
 	if key, is := sb.Labels[cnm.LabelEngineNamespace].(string); is {
 		return key
@@ -93,7 +95,7 @@ func (f *Feature) foreign(ctx context.Context, v *cnm.View, sb *cnm.Sandbox) (ou
 	if err != nil {
 		return nil // the container has exited or not started
 	}
-	filtered := make(map[string]bool)     // by port; false for one of ours without policies
+	filtered := make(map[string]bool)     // by bridge port of ours: whether egress policies apply to it
 	for _, other := range v.Sandboxes() { // earlier releases gave a Docker container one sandbox per local network
 		if namespaceOf(other) == path {
 			ports, _, _ := f.ports(v, other) // on error, the interface is reported as foreign
@@ -148,16 +150,17 @@ func labelled(value string) func(*cnm.Endpoint) bool {
 	return func(ep *cnm.Endpoint) bool { return ep.Labels[cnm.LabelRuntimeLabels] == value }
 }
 
-// lacksGateway reports whether Docker connects a container to its gateway bridge by a port that is not known.
+// lacksGateway reports whether a Docker container needs Docker's gateway bridge, but its port on that bridge is not
+// known.
 func lacksGateway(sb *cnm.Sandbox, members []*cnm.Endpoint) bool {
 	return sb.Namespace.Kind == cnm.Handover && sb.Runtime.Uplink.Gateway == "" &&
 		slices.ContainsFunc(members, func(ep *cnm.Endpoint) bool { return ep.SeeksGateway }) &&
 		!slices.ContainsFunc(members, func(ep *cnm.Endpoint) bool { return ep.Gateway4.IsValid() || ep.Gateway6.IsValid() })
 }
 
-// wantedHold returns the hold for the gateway bridge while Docker is starting a container with enforced policies, and
-// otherwise nil. Docker adds the gateway port after its last plugin call, so the container could send through it before
-// the daemon has found it.
+// wantedHold returns the block on new ports of Docker's gateway bridge that is needed while Docker starts a container
+// with enforced policies, or nil. Docker adds the gateway port after its last plugin call, so the container could send
+// through it before the daemon has found it.
 func wantedHold(v *cnm.View) *netstate.Hold {
 	hold, wanted := &netstate.Hold{Bridge: cnm.GatewayNetwork}, false
 	for _, sb := range v.Sandboxes() {
@@ -187,7 +190,7 @@ func held(v *cnm.View, sb *cnm.Sandbox) bool {
 	return c.Selected() && !c.Audit
 }
 
-// handsOver reports whether a change concerns a Docker container.
+// handsOver reports whether a change affects a Docker container, that is, a sandbox of the kind cnm.Handover.
 func handsOver(v *cnm.View, c *cnm.Change) bool {
 	handover := func(sb *cnm.Sandbox) bool { return sb != nil && sb.Namespace.Kind == cnm.Handover }
 	return slices.ContainsFunc(c.Sandboxes, func(p cnm.Pair[cnm.Sandbox]) bool { return handover(p.Was) }) ||

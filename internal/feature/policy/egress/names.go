@@ -24,7 +24,7 @@ type moment struct {
 	clients func() map[netip.Addr]string
 	// subnets returns the subnets of all networks.
 	subnets func() []netip.Prefix
-	// starting returns the sandboxes that AwaitsGateway is true for.
+	// starting returns the containers that Docker is starting and whose gateway link is not known yet.
 	starting func() []*cnm.Sandbox
 	// gateway caches the subnets of Docker's gateway bridge, once they have been looked up.
 	gateway atomic.Pointer[[]netip.Prefix]
@@ -74,7 +74,7 @@ type index struct {
 	// names maps each name or wildcard in the policy to its allowed ports. A lookup-only name has none.
 	names  map[string][]cnm.PolicyPorts
 	others []cnm.Destination
-	// everything says that any name may be resolved, because some port of any address is allowed.
+	// everything is true if the policy has the destination "all", so that any name may be resolved.
 	everything bool
 	keepOpen   time.Duration
 }
@@ -131,10 +131,12 @@ func (x *index) resolves(name string) bool {
 type rules struct {
 	*moment
 	cnm.Confinement
-	// indexes has one entry for each policy in force, and links lists the container's bridge ports.
+	// indexes holds the destinations of each policy in force, in the order of Policies.
 	indexes []*index
-	links   []string
-	// unlabelled is the sandbox while its labels are pending and could bring it under an audit policy; otherwise nil.
+	// links lists the container's bridge ports.
+	links []string
+	// unlabelled is the sandbox's record if its labels are still pending and might match an audit policy; otherwise
+	// nil.
 	unlabelled *cnm.Sandbox
 }
 
@@ -188,20 +190,23 @@ type Lookup struct {
 	Addresses, Host []netip.Addr
 	// Type is the record type of an answer, unless that is A or AAAA.
 	Type string
-	// Refused says that no policy allows the name. With Audit it is forwarded all the same, and another Lookup has the answer.
+	// Refused is true if no policy allows the name. If Audit is also true, the query is forwarded anyway, and a second
+	// Lookup reports the answer.
 	Refused, Audit bool
 }
 
 // Observer is notified of DNS lookups before the containers get their answers. Its methods must not block.
 type Observer interface {
-	// Observe receives the lookups of containers that egress policies select, and of those for which Records is true.
+	// Observe receives the DNS lookups of containers that an egress policy selects or that are being recorded.
 	Observe(Lookup)
-	// Recording reports whether Records may be true for any sandbox.
+	// Recording reports whether the lookups of any sandbox may be recorded.
 	Recording() bool
+	// Records reports whether the lookups of the given sandbox are being recorded.
 	Records(sandboxID string) bool
 }
 
-// Gate returns the gate for a sandbox's DNS queries; nil if it needs none.
+// Gate returns the hook that checks a sandbox's DNS queries against its egress policies and reports them to o. It
+// returns nil if neither is needed.
 func (f *Feature) Gate(sandboxID string, o Observer) resolver.Gate {
 	observed := o.Recording() && o.Records(sandboxID)
 	if !observed && !f.now.Load().used() {
@@ -213,7 +218,8 @@ func (f *Feature) Gate(sandboxID string, o Observer) resolver.Gate {
 	return nil
 }
 
-// GateAt is Gate for a client of the DNS server on the host.
+// GateAt is like [Feature.Gate] for a query to the DNS server on the host, whose sandbox is identified by its source
+// address.
 func (f *Feature) GateAt(client netip.Addr, o Observer) resolver.Gate {
 	m := f.now.Load()
 	if !m.used() && !o.Recording() {
@@ -241,14 +247,15 @@ func (f *Feature) container(id string) *container {
 	return known.(*container)
 }
 
-// gate implements resolver.Gate for a container.
+// gate checks one container's DNS queries and answers against its egress policies. It implements resolver.Gate.
 type gate struct {
 	*container
 	observer Observer
 }
 
-// Ask implements resolver.Gate. The upstream queries of a confined container are sent by the host: it could forge the answers in its own
-// namespace, and no other DNS server is reachable from there.
+// Ask decides whether and how a container's query for name is forwarded. If an egress policy is enforced, the host
+// sends the upstream query: the container could forge answers in its own namespace, and can reach no other DNS server
+// from there.
 func (c gate) Ask(name string) resolver.Verdict {
 	r := c.rules()
 	switch {
@@ -267,7 +274,8 @@ func (c gate) Ask(name string) resolver.Verdict {
 	return resolver.Verdict{Refused: !r.Audit}
 }
 
-// JudgeName returns whether a container may resolve a name, and whether it may then connect to a port of it.
+// JudgeName returns whether a container may resolve a name, and whether it may then connect to the given port at that
+// name's addresses.
 func (f *Feature) JudgeName(sandboxID, name string, protocol uint8, port uint16) (resolves bool, connects cnm.EgressVerdict) {
 	c := f.container(sandboxID)
 	if c == nil {
@@ -284,7 +292,7 @@ func (f *Feature) JudgeName(sandboxID, name string, protocol uint8, port uint16)
 	return resolves || !r.Selected(), connects
 }
 
-// Resolving returns the titles of a container's policies that let it resolve a name.
+// Resolving returns the names (POLICY.NETWORK) of the egress policies that let a container resolve a DNS name.
 func (f *Feature) Resolving(sandboxID, name string) (titles []string) {
 	c := f.container(sandboxID)
 	if c == nil {
@@ -300,7 +308,8 @@ func (f *Feature) Resolving(sandboxID, name string) (titles []string) {
 	return titles
 }
 
-// byName returns the title of a policy that allows a port of a name; empty if none does.
+// byName returns the name (POLICY.NETWORK) of a policy that allows the given DNS name, protocol and port, or "" if none
+// does.
 func (r *rules) byName(name string, protocol uint8, port uint16) string {
 	for i, x := range r.indexes {
 		if slices.ContainsFunc(x.ports(name), func(p cnm.PolicyPorts) bool { return p.Cover(protocol, port) }) {

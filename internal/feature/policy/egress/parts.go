@@ -13,9 +13,9 @@ import (
 	"github.com/docker/libnetwork/internal/netstate/firewall"
 )
 
-// Parts implements cnm.Feature. A network owns the intents for the subnets that its policies allow. An endpoint owns
-// those that confine its port and those that allow it as a destination, so that one container's start never changes
-// another's parts.
+// Parts returns the firewall rules for egress policies. The rules for allowed subnets belong to the policy's network.
+// The rules that restrict a bridge port, and those that allow a container as a destination, belong to its endpoint, so
+// that starting one container never changes another's rules.
 func (f *Feature) Parts(v *cnm.View, c *cnm.Change) (out []netstate.Part, _ error) {
 	add := func(owner string, intents []netstate.Intent) {
 		if len(intents) > 0 {
@@ -29,7 +29,7 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) (out []netstate.Part, _ erro
 	}
 	targets := c.EgressTargets(v)
 	for _, id := range targets {
-		// For networks in the change itself, package overlay returns these intents.
+		// For networks in the change itself, package overlay returns these rules.
 		if n, forwarding := v.Network(id), v.Forwarding(id); forwarding != nil && !slices.Contains(c.NetworkIDs(), id) {
 			add(n.Owner(), Elsewhere(v, n, forwarding.Endpoints))
 		}
@@ -98,7 +98,8 @@ func (f *Feature) ports(v *cnm.View, sb *cnm.Sandbox) (out []port, unbridged []*
 	return out, unbridged, nil
 }
 
-// policies returns the intents that confine the port to its policies. Policies beyond the per-port limit allow nothing.
+// policies returns the firewall rules that subject the bridge port to its egress policies. Policies beyond the per-port
+// limit allow nothing.
 func (p port) policies(c cnm.Confinement) (out []netstate.Intent) {
 	if len(c.Policies) == 0 {
 		return []netstate.Intent{{Kind: netstate.Egress, Link: p.link, PolicyNumber: netstate.PendingPolicy}}
@@ -113,8 +114,8 @@ func inForce(c cnm.Confinement) []cnm.EgressPolicy {
 	return c.Policies[:min(len(c.Policies), netstate.MostPolicies)]
 }
 
-// sourceCheck returns anti-spoofing intents for Docker's gateway port, like those the drivers add for our own ports.
-// With a neighbour's address, a container could use that neighbour's open connections.
+// sourceCheck returns anti-spoofing rules for Docker's gateway port, like those the drivers add for our own ports. With
+// a neighbour's address, a container could use that neighbour's open connections.
 func sourceCheck(uplink cnm.Uplink, members []*cnm.Endpoint) []netstate.Intent {
 	if uplink.Gateway == "" || uplink.MAC.IsZero() {
 		return nil
@@ -129,8 +130,8 @@ func sourceCheck(uplink cnm.Uplink, members []*cnm.Endpoint) []netstate.Intent {
 	return p.Intents()
 }
 
-// resolving returns the intents that let Docker's resolver, which queries from inside the container, reach the daemon's
-// DNS server.
+// resolving returns the firewall rules that let Docker's resolver, which queries from inside the container, reach the
+// daemon's DNS server.
 func (f *Feature) resolving(sb *cnm.Sandbox, p port) (out []netstate.Intent) {
 	for _, source := range p.addresses {
 		if sb.Namespace.Kind == cnm.Handover && f.DNS.IsValid() && source.Is4() == f.DNS.Is4() {
@@ -140,8 +141,8 @@ func (f *Feature) resolving(sb *cnm.Sandbox, p port) (out []netstate.Intent) {
 	return out
 }
 
-// ofNetwork returns the intents for the mode (enforce or audit) and the allowed subnets of each egress policy in a
-// network.
+// ofNetwork returns the firewall rules for the mode (enforce or audit) and the allowed subnets of each egress policy in
+// a network.
 func ofNetwork(n *cnm.Network) (out []netstate.Intent) {
 	for _, p := range n.Policies {
 		if p.Egress == nil {
@@ -156,8 +157,8 @@ func ofNetwork(n *cnm.Network) (out []netstate.Intent) {
 	return out
 }
 
-// subnets returns the intents for a policy's allowed subnets. Intents must not overlap, so a nested subnet gets only
-// the ports that the enclosing ones lack.
+// subnets returns the firewall rules for a policy's allowed subnets. Rules must not overlap, so a nested subnet gets
+// only the ports that the enclosing ones lack.
 func subnets(p *cnm.Policy) (out []netstate.Intent) {
 	ports := make(map[netip.Prefix][]cnm.PolicyPorts)
 	for _, d := range p.Egress.Allow {
@@ -198,7 +199,7 @@ func merged(ports []cnm.PolicyPorts) []cnm.PolicyPorts {
 	return cnm.MergePorts(ports)
 }
 
-// without subtracts the port ranges in taken from ranges.
+// without returns the given port ranges minus the ranges in taken.
 func without(ranges, taken []cnm.PolicyPorts) []cnm.PolicyPorts {
 	for _, t := range taken {
 		var left []cnm.PolicyPorts
@@ -219,7 +220,7 @@ func without(ranges, taken []cnm.PolicyPorts) []cnm.PolicyPorts {
 	return ranges
 }
 
-// reachable returns the intents that allow this container as a destination in the given egress policies.
+// reachable returns the firewall rules that allow this container as a destination in the given egress policies.
 func (c peer) reachable(policies []cnm.EgressPolicy, addresses []netip.Addr) (out []netstate.Intent) {
 	for _, p := range policies {
 		var ports []cnm.PolicyPorts
@@ -239,7 +240,8 @@ func (c peer) reachable(policies []cnm.EgressPolicy, addresses []netip.Addr) (ou
 	return out
 }
 
-// Elsewhere returns the intents that allow a network's containers on other hosts as destinations in egress policies.
+// Elsewhere returns the firewall rules that allow a network's containers on other hosts as destinations in egress
+// policies.
 func Elsewhere(v *cnm.View, n *cnm.Network, places map[string]*cluster.Place) (out []netstate.Intent) {
 	policies := v.EgressPoliciesInto(n)
 	if len(policies) == 0 {
@@ -259,8 +261,8 @@ func Elsewhere(v *cnm.View, n *cnm.Network, places map[string]*cluster.Place) (o
 	return out
 }
 
-// backendNames is like Endpoint.MemberOf for a container on another host. It includes the services that currently
-// withhold connections from it.
+// backendNames returns the aliases and service names of a container on another host, including services that currently
+// send it no new connections.
 func backendNames(p *cluster.Place) []string {
 	names := slices.DeleteFunc(slices.Clone(p.Names), func(name string) bool { return name == p.Name || name == cnm.NameOfContainer(p.Container) })
 	return slices.AppendSeq(append(names, p.MemberOf), maps.Keys(p.Withheld))

@@ -38,7 +38,8 @@ func mayBeAudited(v *cnm.View, sb *cnm.Sandbox) bool {
 // a crashed runtime.
 func isNew(sb *cnm.Sandbox) bool { return time.Since(sb.Created) < startTime }
 
-// expects reports whether an unknown DNS client may be a container that is recorded or audited.
+// expects reports whether a DNS query from an unknown address might come from a starting container whose traffic is
+// recorded or audited.
 func (f *Feature) expects(m *moment, o Observer) bool {
 	return slices.ContainsFunc(m.starting(), func(sb *cnm.Sandbox) bool {
 		return isNew(sb) && (o.Recording() && o.Records(sb.ID) || mayBeAudited(f.Core.View(), sb))
@@ -67,7 +68,8 @@ type newcomer struct {
 	observer Observer
 }
 
-// Ask implements resolver.Gate.
+// Ask defers the query while its sender may still turn out to be a recorded or audited container. Once the sender is
+// known, that container's policies decide. It implements resolver.Gate.
 func (n newcomer) Ask(name string) resolver.Verdict {
 	m := n.f.now.Load()
 	id, known := m.clients()[n.client]
@@ -80,7 +82,8 @@ func (n newcomer) Ask(name string) resolver.Verdict {
 	return resolver.Verdict{}
 }
 
-// Answered implements resolver.Gate.
+// Answered passes the answer on to the gate of the client's container, if that is known by now. It implements
+// resolver.Gate.
 func (n newcomer) Answered(a resolver.Answer) error {
 	if gate := n.f.Gate(n.f.now.Load().clients()[n.client], n.observer); gate != nil {
 		return gate.Answered(a)

@@ -11,15 +11,15 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// The firewall closes an idle address by itself, even while the daemon is stopped. A sweep then removes what is left of
-// the grant. It also extends grants that are in use by their policy's KeepOpen, which the firewall does not know. No
-// sweeps run while there are no grants.
+// The firewall closes an idle DNS-allowed address by itself, even while the daemon is stopped. A periodic sweep then
+// removes the address's remaining entries. It also extends addresses that are in use by their policy's KeepOpen, which
+// the firewall does not know. No sweeps run while no address is open.
 
-// longestPause is the maximum time between two sweeps. It is shorter than the time for which the firewall remembers a
-// grant's last packet.
+// longestPause is the maximum time between two sweeps. It is shorter than the time for which the firewall remembers the
+// last packet to an open address.
 const longestPause = netstate.GrantIdleTime - time.Minute
 
-// sweeper schedules sweeps.
+// sweeper schedules the periodic removal of expired DNS-allowed addresses.
 type sweeper struct {
 	mu sync.Mutex
 	// due is the time of the next sweep; zero if none is scheduled.
@@ -27,7 +27,7 @@ type sweeper struct {
 	timer *time.Timer
 }
 
-// sweepBy schedules a sweep for a grant that expires at a time.
+// sweepBy ensures that a sweep runs shortly after the given expiry time, and within longestPause at the latest.
 func (f *Feature) sweepBy(expiry time.Time) {
 	s, pause := &f.sweeper, min(max(time.Until(expiry), 0)+slack, longestPause)
 	s.mu.Lock()
@@ -42,13 +42,14 @@ func (f *Feature) sweepBy(expiry time.Time) {
 	s.due, s.timer = due, time.AfterFunc(pause, func() { f.Core.Queue.Add(kindSweep, "") })
 }
 
-// use identifies a granted address on one bridge port.
+// use identifies a DNS-allowed address on one bridge port.
 type use struct {
 	link    string
 	address netip.Addr
 }
 
-// sweep is the handler of kindSweep.
+// sweep extends the DNS-allowed addresses that are in use, and removes the expired ones. It is the queue handler for
+// kindSweep.
 func (f *Feature) sweep(ctx context.Context, _ string) error {
 	f.sweeper.mu.Lock()
 	f.sweeper.due = time.Time{}
@@ -68,8 +69,8 @@ func (f *Feature) sweep(ctx context.Context, _ string) error {
 	return err
 }
 
-// sweep records when the container's granted addresses were last used, and drops the holders that had expired by the
-// time then.
+// sweep records when each of the container's DNS-allowed addresses was last used, and drops the DNS answers that had
+// expired by the given time.
 func (c *container) sweep(ctx context.Context, used map[use]time.Time, then time.Time) error {
 	c.writing.Lock()
 	defer c.writing.Unlock()

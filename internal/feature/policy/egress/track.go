@@ -11,11 +11,13 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// trackOpenConnections has conntrack learn the open connections of the containers that a change has taken off the fast path. Conntrack
-// has seen only their handshakes, and an egress policy drops segments that it neither allows nor finds there.
+// trackOpenConnections adds conntrack entries for the open connections of the containers that a change has taken off
+// the fast path. Conntrack has seen only their handshakes, and an egress policy drops segments that it neither allows
+// nor finds there.
 //
-// A container's sockets are trusted only at this moment. It was on the fast path, so no egress policy selected it, and it could have
-// opened any of these connections. The reason for leaving does not matter, because a policy may come later.
+// A container's sockets are trusted only at this moment. It was on the fast path, so no egress policy selected it, and
+// it could have opened any of these connections. Why it left the fast path does not matter, because a policy may come
+// later.
 func (f *Feature) trackOpenConnections(v *cnm.View, c *cnm.Change) {
 	for _, owner := range leftFastPath(c.Applied) {
 		ep := v.Endpoint(core.OwnerID("endpoint", owner))
@@ -36,7 +38,8 @@ func (f *Feature) trackOpenConnections(v *cnm.View, c *cnm.Change) {
 	}
 }
 
-// leftFastPath returns the owners whose fast path the changes remove and do not add again.
+// leftFastPath returns the owner tags ("endpoint/ID") of the links that the applied changes took off the fast path and
+// did not put back.
 func leftFastPath(applied netstate.Changes) (owners []string) {
 	for _, change := range applied {
 		if _, is := change.Object.(netstate.FastPath); !is {
