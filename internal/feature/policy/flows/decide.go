@@ -12,7 +12,8 @@ import (
 
 // reportedLater reports whether a packet that left a container will still pass rules that log their own verdict.
 func (f *Feature) reportedLater(s sighting) bool {
-	// The bridge leaves routed datagrams to conntrack, which knows the replies among them.
+	// The bridge's rules leave the verdict on routed non-TCP packets to the IP layer, where conntrack can recognize
+	// replies.
 	if s.routed && s.Protocol != netstate.TCP && len(f.egress(s.at.Container, Dropped))+len(f.egress(s.at.Container, Audited)) > 0 {
 		if verdict := f.judge(s.at.sandboxID, s); !verdict.Allowed || !verdict.Selected() {
 			return true
@@ -93,7 +94,7 @@ func (f *Feature) inbound(s sighting) (selecting, allowing []string) {
 	v := f.Core.View()
 	var rules cnm.Rules
 	for _, m := range to.memberships {
-		// A gateway link and a published port have the policies of all networks that they serve.
+		// Traffic through a gateway link or a published port is subject to the policies of all networks that it serves.
 		if m.network == s.To.Network || s.inbound && (s.at.gateway || s.uncounted) {
 			rules = append(rules, cnm.RulesFor(v.Network(m.networkID), m.labels)...)
 		}
@@ -116,7 +117,8 @@ func senderOf(from End) *cnm.Sender {
 	return out
 }
 
-// titles returns the rules as NAME.NETWORK. It leaves out the nameless rule of a container whose labels are not known yet.
+// titles returns the policies' names as NAME.NETWORK. It omits the nameless deny-all policy of a container whose labels
+// are not known yet.
 func titles(rules cnm.Rules) (out []string) {
 	for _, r := range rules {
 		if r.Name != "" {

@@ -13,18 +13,20 @@ const (
 	// departedTime is how long a deleted container stays in the directory, because the kernel may still deliver its
 	// last logged packets.
 	departedTime = 2 * time.Second
-	// mostPeers limits the size of the cache that maps addresses to flow ends.
+	// mostPeers limits the size of the cache that maps IP addresses to flow sources and destinations (End).
 	mostPeers = 1 << 12
 )
 
-// directory finds the containers of this host by their ports and addresses, and those of others by their addresses.
+// directory looks up containers for logged packets: local containers by bridge port or address, and remote ones by
+// address.
 type directory struct {
 	f         *Feature
 	residents map[string]*resident // by sandbox ID
 	byLink    map[string]attachment
 	byAddress map[netip.Addr]attachment
 	departed  []departure
-	// peers caches address lookups. It is valid for the feature's generation stored in generation.
+	// peers caches the results of address lookups. It is cleared when Feature.generation no longer equals the field
+	// generation.
 	peers      map[peerKey]End
 	generation uint64
 }
@@ -145,7 +147,8 @@ func (a attachment) end(address netip.Addr) End {
 	return End{Address: address, Container: a.Container, Network: a.network}
 }
 
-// peer identifies the owner of an address, as seen from the given attachment.
+// peer identifies the container, host or external machine that has an address, as seen from the given container and
+// network.
 func (d *directory) peer(from attachment, address netip.Addr) End {
 	if now := d.f.generation.Load(); now != d.generation || len(d.peers) >= mostPeers {
 		d.generation = now
@@ -160,8 +163,8 @@ func (d *directory) peer(from attachment, address netip.Addr) End {
 	return end
 }
 
-// find identifies the owner of an address. It looks in the given network first, because two networks can use the same
-// address.
+// find identifies the container, host or external machine that has an address. It looks in the given network first,
+// because two networks can use the same address.
 func (d *directory) find(networkID string, address netip.Addr) End {
 	v := d.f.Core.View()
 	local, isLocal := d.byAddress[address]

@@ -17,7 +17,7 @@ type Verdict string
 
 // Values of Verdict.
 const (
-	// Allowed says that no policy dropped the flow, not that it was answered.
+	// Allowed means that no policy dropped the flow. It does not imply that the destination answered.
 	Allowed Verdict = "allowed"
 	Dropped Verdict = "dropped"
 	// Audited flows would be dropped if their policies were enforced.
@@ -27,7 +27,8 @@ const (
 // Flow aggregates the connections from one source to one destination port that had the same verdict.
 type Flow struct {
 	From, To End
-	// Protocol is zero for a DNS lookup: either of a name that policies do not allow, or of records of type RecordType.
+	// Protocol is the transport protocol. It is zero if the flow is a DNS lookup: either of a name that policies do not
+	// allow, or of records of type RecordType.
 	Protocol   netstate.Protocol
 	Port       uint16
 	RecordType string
@@ -37,17 +38,19 @@ type Flow struct {
 	Policies    []string
 	Count       uint64
 	First, Last time.Time
-	// Sequence grows with each change of any flow.
+	// Sequence is the value of a host-wide counter at the flow's last update. It serves as a cursor for
+	// [Feature.Flows].
 	Sequence uint64
 }
 
 // End is the source or destination of a flow. The values it points to are shared, and must not be changed.
 type End struct {
-	// Address is the last one that was used; zero in a lookup.
+	// Address is the IP address that this end used most recently; zero for a DNS lookup.
 	Address netip.Addr
 	// Container is nil if the end is the host or an external address.
 	Container *Container
-	// Host says that the address is a gateway of one of this host's networks, or another of its addresses that a name resolved to.
+	// Host is true if the address belongs to this host: it is a network's gateway, or another host address that a DNS
+	// name resolved to.
 	Host bool
 	// Network is the name of the container's network, and Service names a service there that the container is a backend
 	// of.
@@ -141,7 +144,7 @@ func (c *Container) Selector(network string) map[string]string {
 	all := c.labelsIn(network)
 	out := maps.Clone(all)
 	maps.DeleteFunc(out, func(key, value string) bool {
-		// Keys with a domain, and maintainer, come from runtimes and images.
+		// Skip keys that contain a dot, and "maintainer": they come from runtimes and images.
 		return key == cnm.LabelName || key == "maintainer" || strings.Contains(key, ".") || cnm.CheckSelector(map[string]string{key: value}) != nil
 	})
 	names := strings.Split(all[cnm.LabelName], "\n")

@@ -29,21 +29,21 @@ type Options struct {
 	Core   *core.Core
 	Log    sys.PacketLog
 	Attach *attach.Feature
-	// Egress sees the containers' lookups, and knows which names have opened an address.
+	// Egress observes the containers' DNS lookups, and knows which names have opened an address in the firewall.
 	Egress *egress.Feature
 }
 
-// kind is the queue kind for updating the log reader and the traced ports.
+// kind names the background work (core.Scope.Kind) that updates the packet log reader and the traced ports.
 const kind = "flow recording"
 
-// Feature implements cnm.Feature.
+// Feature records containers' connections and the packets that policies drop. It implements [cnm.Feature].
 type Feature struct {
 	Options
 	enabled atomic.Bool
 	// recordings holds the active recordings. The slice is copied on write.
 	recordings atomic.Pointer[[]Recording]
-	// applied maps each sandbox ID to the recordings that its parts reflect. An entry changes only under the sandbox's
-	// lock, so that the parts before a change match the kernel.
+	// applied maps each sandbox ID to the recordings that its firewall trace rules reflect. An entry changes only under
+	// the sandbox's lock, so that the state computed for the start of a change matches the kernel.
 	applied sync.Map
 	// stop stops the log reader; nil if none is running. Only the queue's handler uses it.
 	stop func()
@@ -107,14 +107,16 @@ func (f *Feature) outdated(v *cnm.View, sandboxID string, current []Recording) b
 	return selects(f.appliedTo(sandboxID), v, sandboxID) != selects(current, v, sandboxID)
 }
 
-// Reserve implements cnm.Feature. A container that starts during a recording is traced from its first packet.
+// Reserve applies the active recordings to the change's sandboxes, so that a container that starts during a recording
+// is traced from its first packet.
 func (f *Feature) Reserve(_ context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change) error {
 	if !f.enabled.Load() {
 		return nil
 	}
 	current := f.current()
 	for _, id := range c.SandboxIDs() {
-		// A repair diffs against the kernel, but any other change against the old parts, which must then stay the same.
+		// A repair diffs against the kernel. Any other change diffs against the previous desired state, which this
+		// update must not alter.
 		if was := f.appliedTo(id); len(was)+len(current) > 0 && (c.Found != nil && c.Repair || !f.outdated(v, id, current)) {
 			f.setApplied(id, current)
 			u.Push("roll back the flow recording", func(context.Context) error { f.setApplied(id, was); return nil })
@@ -123,7 +125,7 @@ func (f *Feature) Reserve(_ context.Context, u *undo.Stack, v *cnm.View, c *cnm.
 	return nil
 }
 
-// Parts implements cnm.Feature.
+// Parts returns the firewall rules that log new connections on the bridge ports of recorded containers.
 func (f *Feature) Parts(v *cnm.View, c *cnm.Change) (out []netstate.Part, err error) {
 	if !f.enabled.Load() {
 		return nil, nil
@@ -165,7 +167,8 @@ func (f *Feature) ports(v *cnm.View, sb *cnm.Sandbox) (out []port, err error) {
 	return out, err
 }
 
-// Follow implements cnm.Feature.
+// Follow updates the index of containers, and queues an update of the log reader and trace rules if the change requires
+// one.
 func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	if !f.enabled.Load() {
 		return
@@ -197,7 +200,8 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 
 func hasPolicies(n *cnm.Network) bool { return n != nil && len(n.Policies) > 0 }
 
-// apply starts or stops the reader, and traces the sandboxes that recordings select.
+// apply starts or stops reading the kernel's packet log, and updates the trace rules of the sandboxes that recordings
+// select.
 func (f *Feature) apply(ctx context.Context, _ string) error {
 	v, current := f.Core.View(), f.current()
 	err := f.setReading(ctx, len(current) > 0 || slices.ContainsFunc(v.Networks(), hasPolicies))

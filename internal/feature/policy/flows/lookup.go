@@ -9,22 +9,23 @@ import (
 	"github.com/docker/libnetwork/internal/feature/policy/egress"
 )
 
-// Gate returns the gate for a sandbox's DNS queries, which enforces its egress policies and records its lookups. It returns nil if
-// there is nothing to do.
+// Gate returns the hook for a sandbox's DNS queries that enforces its egress policies and records its lookups. It
+// returns nil if there is nothing to do.
 func (f *Feature) Gate(sandboxID string) resolver.Gate { return f.Egress.Gate(sandboxID, f) }
 
-// GateAt is Gate for a client of the DNS server on the host.
+// GateAt is like [Feature.Gate] for a query to the DNS server on the host, whose sandbox is identified by its source
+// address.
 func (f *Feature) GateAt(client netip.Addr) resolver.Gate { return f.Egress.GateAt(client, f) }
 
-// Recording implements egress.Observer.
+// Recording reports whether any flow recording is active. It implements egress.Observer.
 func (f *Feature) Recording() bool { return len(f.current()) > 0 }
 
-// Records implements egress.Observer.
+// Records reports whether a flow recording covers the sandbox. It implements egress.Observer.
 func (f *Feature) Records(sandboxID string) bool {
 	return selects(f.appliedTo(sandboxID), f.Core.View(), sandboxID)
 }
 
-// Observe implements egress.Observer. It remembers an answer's addresses, to name the destinations of later flows. A
+// Observe implements egress.Observer. It remembers a DNS answer's addresses, to name the destinations of later flows. A
 // refused lookup is recorded as a flow, and so is an answer with non-address records, because no connection would show
 // that the container needs that name.
 func (f *Feature) Observe(l egress.Lookup) {

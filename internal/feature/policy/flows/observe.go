@@ -16,7 +16,8 @@ const (
 	mostRepeats = 1 << 12
 )
 
-// repeats recognises retransmissions, the datagrams of a dropped flow, and a packet that is logged at two ports.
+// repeats remembers recently seen connections, so that a retransmission, further datagrams of a dropped flow, or a
+// packet logged at two ports is not counted again.
 type repeats map[connection]time.Time
 
 type connection struct {
@@ -85,8 +86,8 @@ func (f *Feature) observe(p netstate.LoggedPacket, now time.Time) {
 	}
 }
 
-// owner returns the key of the table quota that a flow is charged to, which is its sender's. All non-container clients
-// of a container share one quota, separate from the container's own.
+// owner returns the key under which a flow counts against the per-sender limit of the flow table. All non-container
+// clients of a container share one key, separate from the container's own.
 func (f *Feature) owner(s sighting) string {
 	switch sender := s.From.Container; {
 	case sender == nil:

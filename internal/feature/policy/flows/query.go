@@ -18,8 +18,8 @@ const page = 500
 
 // Filter selects flows. Zero fields select all.
 type Filter struct {
-	// Selection matches either end of a flow. With Shared, it omits flows in which either end is a container outside
-	// all cluster networks.
+	// Selection matches either end of a flow. If Selection.Shared is set, flows are omitted if either end is a
+	// container that is in no cluster network.
 	Selection
 	// Network matches the network name of either end.
 	Network string
@@ -45,8 +45,8 @@ func (w Filter) wants(f *Flow) bool {
 	return w.has(f.From.Container) || w.has(f.To.Container)
 }
 
-// Flows returns the matching flows that changed after the Sequence number after, oldest change first. If more is true,
-// call it again with the last flow's Sequence.
+// Flows returns the matching flows whose Sequence is greater than after, in order of Sequence. If more is true, call it
+// again with the last flow's Sequence.
 func (f *Feature) Flows(filter Filter, after uint64) (flows []Flow, more bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -63,7 +63,7 @@ type Counters struct {
 	Unlogged, Lost, Evicted uint64
 }
 
-// Missed returns how many connections or packets no flow shows.
+// Missed returns the number of connections and packets that are missing from the recorded flows.
 func (c Counters) Missed() uint64 { return c.Unlogged + c.Lost + c.Evicted }
 
 // PolicyCount is how many packets a policy has dropped, or audited.

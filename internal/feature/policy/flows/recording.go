@@ -54,7 +54,8 @@ func covers(recordings []Recording, c *Container) bool {
 	return len(c.memberships) > 0 && slices.ContainsFunc(recordings, func(r Recording) bool { return r.has(c) || c.pending() && (!r.Shared || c.shared) })
 }
 
-// Record starts a recording, or replaces the one of that name. It returns when the running containers are traced.
+// Record starts a recording, or replaces the recording with the same name. It returns when the running containers are
+// traced.
 func (f *Feature) Record(ctx context.Context, r Recording) error {
 	const op = "record flows"
 	if err := f.Log.CanTrace(ctx); err != nil {
@@ -96,7 +97,7 @@ func (f *Feature) StopRecording(ctx context.Context, name string) {
 // Recordings returns the active recordings. The caller must not modify them.
 func (f *Feature) Recordings() []Recording { return f.current() }
 
-// edit replaces the recordings, and sets the timer for the first that ends.
+// edit replaces the list of recordings with the result of the callback, and sets a timer for the earliest expiry.
 func (f *Feature) edit(change func([]Recording) []Recording) {
 	f.editing.Lock()
 	defer f.editing.Unlock()

@@ -11,9 +11,9 @@ import (
 )
 
 const (
-	// mostFlows bounds the table; a flow takes about 1 KB.
+	// mostFlows is the maximum number of flows in the table; a flow takes about 1 KB.
 	mostFlows = 1 << 13
-	// mostOfOne bounds the flows of one sender, so that a scan displaces only its own.
+	// mostOfOne is the maximum number of flows per sender, so that a port scan evicts only the scanner's own flows.
 	mostOfOne = mostFlows / 4
 	// keepTime is how long a flow outlives its last connection.
 	keepTime = LongestRecording
@@ -27,7 +27,7 @@ type table struct {
 	byOwner map[string]*list.List
 	// sequence starts at the time of the first flow, so that it is higher than any cursor from an earlier process.
 	sequence uint64
-	// evicted counts the connections of flows that made room for others.
+	// evicted counts the connections in flows that were evicted to make room.
 	evicted uint64
 }
 
@@ -36,7 +36,7 @@ type entry struct {
 	key            key
 	owner          string
 	inAll, inOwner *list.Element
-	// generation is the feature's generation at which Policies was computed.
+	// generation is the value of Feature.generation when Policies was computed.
 	generation uint64
 }
 
@@ -67,7 +67,7 @@ func (e End) key() endKey {
 	return endKey{name: e.Names[0], address: e.Address} // a policy needs both the name and the private address
 }
 
-// add counts a connection of the flow, which is charged to an owner.
+// add counts one connection of flow f. The argument owner identifies the sender, for the per-sender limit.
 func (t *table) add(owner string, f Flow, now time.Time) *entry {
 	if t.entries == nil {
 		t.entries, t.byOwner, t.sequence = make(map[key]*entry), make(map[string]*list.List), uint64(now.UnixMicro())
@@ -91,8 +91,8 @@ func (t *table) add(owner string, f Flow, now time.Time) *entry {
 	return e
 }
 
-// describe updates a container's early flows with the name and labels that its runtime has reported since. policies
-// returns the egress policies that those labels select, for flows that were dropped or audited without them.
+// describe updates a container's early flows with the name and labels that its runtime has reported since. The policies
+// callback returns the egress policies that those labels select, for flows that were dropped or audited without them.
 //
 // A container that leaves a network before its runtime has answered keeps its old description, because filters would
 // hide the flows of a container that is in no cluster network.
@@ -115,14 +115,14 @@ func (t *table) describe(was, is *Container, policies func(*Container, Verdict) 
 		if e.From.Container == is && e.Verdict != Allowed && len(e.Policies) == 0 {
 			e.Policies = policies(is, e.Verdict)
 		}
-		t.sequence++ // so that followers whose filter skipped it see it again
+		t.sequence++ // so that readers whose filter skipped the flow see it again
 		e.Sequence = t.sequence
 		t.all.MoveToBack(e.inAll)
 	}
 }
 
-// makeRoom evicts the owner's oldest flow if it has reached its quota. Otherwise, if the table is full, it evicts from
-// the owner with the most flows.
+// makeRoom evicts the sender's oldest flow if that sender has reached its limit. Otherwise, if the table is full, it
+// evicts from the sender with the most flows.
 func (t *table) makeRoom(owner string) {
 	from := t.byOwner[owner]
 	if from == nil || from.Len() < mostOfOne {
@@ -149,7 +149,8 @@ func (t *table) remove(e *entry) {
 	}
 }
 
-// after returns the flows that have changed since a sequence number and that are wanted, the oldest change first.
+// after returns up to one page of the flows that changed after the given sequence number and match the predicate
+// wanted, oldest change first.
 func (t *table) after(sequence uint64, now time.Time, wanted func(*Flow) bool) (out []Flow) {
 	for t.all.Len() > 0 && now.Sub(t.all.Front().Value.(*entry).Last) > keepTime {
 		t.remove(t.all.Front().Value.(*entry))

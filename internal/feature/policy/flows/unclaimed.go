@@ -13,7 +13,7 @@ import (
 const (
 	// mostUnclaimed limits both the number of unknown ports and the packets kept for each.
 	mostUnclaimed = 256
-	// unclaimedTime is how long the packets of a port are kept at least.
+	// unclaimedTime is the minimum time for which packets from an unknown bridge port are kept.
 	unclaimedTime = 30 * time.Second
 )
 
@@ -47,7 +47,7 @@ func (u unclaimed) expire(now time.Time) {
 	maps.DeleteFunc(u, func(_ string, b *backlog) bool { return now.Sub(b.since) > unclaimedTime })
 }
 
-// observeOther processes a packet from a port that has no Trace of its own. The caller holds mu.
+// observeOther processes a packet from a port that has no trace rule of its own. The caller holds mu.
 func (f *Feature) observeOther(p netstate.LoggedPacket, now time.Time) {
 	at, known := f.directory.byLink[p.In]
 	if !known {
@@ -57,7 +57,8 @@ func (f *Feature) observeOther(p netstate.LoggedPacket, now time.Time) {
 	if !at.gateway || !covers(f.current(), at.Container) {
 		return
 	}
-	// The port had no egress rules yet. Where they are enforced, the hold has dropped the packet and the container sends it again.
+	// The port had no egress rules yet. If policies are enforced, the block on new gateway ports dropped the packet,
+	// and the container will send it again.
 	switch verdict := f.Egress.Judge(at.sandboxID, p.Protocol, p.To); {
 	case verdict.Allowed:
 		p.Reason = netstate.LogSent
