@@ -8,8 +8,8 @@ import (
 	"github.com/docker/libnetwork/internal/portmap"
 )
 
-// clientCheck returns a function that applies ingress policies to the clients of a holder's userland proxies. Proxies
-// start before their change is committed, and until then the draft view is used.
+// clientCheck returns a function that applies ingress policies to the clients of the userland proxies of one endpoint
+// or sandbox. Proxies start before their change is committed, and until then the uncommitted view draft is used.
 func (f *Feature) clientCheck(draft *cnm.View, holder portmap.Holder, entry *cnm.Endpoint) portmap.ClientCheck {
 	return func(port cnm.PortBinding, client netip.Addr) (allowed, restricted bool) {
 		port.Sandbox = holder.ID != entry.Owner()

@@ -25,7 +25,8 @@ func overlayPorts(v *cnm.View, sandboxID string) (out []cnm.PortBinding) {
 	return out
 }
 
-// sandboxPorts returns the ports that follow a sandbox's default route.
+// sandboxPorts returns the ports that are published through whichever endpoint has the sandbox's default route: the
+// sandbox's own ports, and its overlay endpoints' ports.
 func sandboxPorts(v *cnm.View, sandboxID string) []cnm.PortBinding {
 	sb := v.Sandbox(sandboxID)
 	if sb == nil {
@@ -44,8 +45,9 @@ func portsChanged(v, after *cnm.View, was, is *cnm.Endpoint) bool {
 		!slices.Equal(without(is.PortBindings, overlayPorts(v, is.SandboxID)), without(is.PortBindings, overlayPorts(after, is.SandboxID)))
 }
 
-// noteOverlayChange reports whether a change alters the overlay ports of a sandbox. It adds the owners that lose ports by it
-// to leaves, with the sandbox's ID.
+// noteOverlayChange reports whether a change alters the ports that a sandbox's overlay endpoints request. If the
+// sandbox or one of its endpoints may lose ports as a result, its owner tag is added to leaves, mapped to the sandbox
+// ID.
 func noteOverlayChange(v, after *cnm.View, sandboxID string, leaves map[string]string) bool {
 	sb := v.Sandbox(sandboxID)
 	if sb == nil || slices.Equal(overlayPorts(v, sandboxID), overlayPorts(after, sandboxID)) {

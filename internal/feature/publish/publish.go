@@ -19,28 +19,29 @@ import (
 	"github.com/docker/libnetwork/internal/util/undo"
 )
 
-// Feature implements cnm.Feature.
+// Feature reserves host ports and forwards them to containers. It implements [cnm.Feature].
 type Feature struct {
 	ports   *portmap.Mapper
 	drivers *providers.Set
 	view    *cnm.View
 	log     *slog.Logger
-	// assume is true if no sockets hold the ports between operations.
+	// assume is true if host ports are assumed to stay free between operations, instead of being held with sockets.
 	assume bool
 
 	mu sync.Mutex // guards held
-	// held maps endpoint and sandbox owners to their port reservations. Each has one, or several if some of its ports
-	// were in use when the rest were restored.
+	// held maps the owner tag of each endpoint or sandbox to its host port reservations. There is normally one, but
+	// several if some of its ports were in use when the others were restored.
 	held map[string][]*portmap.Reservation
 }
 
-// New returns the feature. With assume, which is for processes that exit after one operation, ports are not held with
-// sockets.
+// New returns the feature. If assume is true, as in processes that exit after one operation, host ports are not held
+// with sockets.
 func New(view *cnm.View, ports *portmap.Mapper, drivers *providers.Set, assume bool, log *slog.Logger) *Feature {
 	return &Feature{ports: ports, drivers: drivers, view: view, assume: assume, log: log, held: make(map[string][]*portmap.Reservation)}
 }
 
-// Reserve implements cnm.Feature.
+// Reserve binds the host ports that the affected sandboxes publish, and records the chosen ports in their endpoints.
+// During a repair it binds the recorded ports again.
 func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change) error {
 	if !c.Repair {
 		f.releaseEarly(u, v, c)
@@ -62,11 +63,12 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 	return nil
 }
 
-// releaseEarly releases early the ports that a change stops publishing, if it also publishes endpoint ports, which may be the
-// same ones. The firewall keeps forwarding to the old containers until it switches to the new ones.
+// releaseEarly frees, before the commit, the host ports that a change stops publishing, if the change also publishes
+// endpoint ports, which may be the same ones. The firewall keeps forwarding to the old containers until it switches to
+// the new ones.
 func (f *Feature) releaseEarly(u *undo.Stack, v *cnm.View, c *cnm.Change) {
 	after, takes := v.With(c), false
-	leaves := make(map[string]string) // sandbox IDs by owner
+	leaves := make(map[string]string) // sandbox IDs by owner tag
 	for _, p := range c.Endpoints {
 		edited := p.Was != nil && p.Is != nil && p.Was.SandboxID != "" && !slices.Equal(p.Was.PortBindings, p.Is.PortBindings)
 		takes = takes || p.Is != nil && len(p.Is.PortBindings) > 0 && (edited || cnm.Joins(p))
@@ -171,8 +173,8 @@ func (f *Feature) move(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.C
 	return nil
 }
 
-// take reserves ports of the host for bindings of an endpoint, and returns the reserved bindings:
-// none if its driver publishes none.
+// take reserves host ports for an endpoint's requested bindings, and returns the reserved bindings. It returns none if
+// the driver does not publish ports.
 func (f *Feature) take(ctx context.Context, u *undo.Stack, c *cnm.Change, holder portmap.Holder, v *cnm.View, ep *cnm.Endpoint, asked []cnm.PortBinding) ([]cnm.PortBinding, error) {
 	n := v.Network(ep.NetworkID)
 	groups := make([][]cnm.PortBinding, 0, len(asked))
@@ -205,8 +207,8 @@ func (f *Feature) take(ctx context.Context, u *undo.Stack, c *cnm.Change, holder
 	return reservation.Bindings(), nil
 }
 
-// hold replaces the reservations of an owner by another one, or by none if it is nil, and
-// releases the old ones.
+// hold makes reservation the only port reservation of an endpoint or sandbox, given by its owner tag, and releases the
+// previous ones. A nil reservation only releases them.
 func (f *Feature) hold(owner string, reservation *portmap.Reservation) {
 	f.mu.Lock()
 	before := f.held[owner]
@@ -280,7 +282,7 @@ func (f *Feature) restore(ctx context.Context, v *cnm.View, sandboxID string) er
 			has := func(r *portmap.Reservation) bool {
 				return slices.ContainsFunc(r.Bindings(), func(held cnm.PortBinding) bool {
 					held.Sandbox = b.Sandbox // reservations do not record who requested the port
-					held.IP = b.IP           // nor a new container address from DHCP
+					held.IP = b.IP           // nor do they record a new container address from DHCP
 					return held == b
 				})
 			}
@@ -293,7 +295,7 @@ func (f *Feature) restore(ctx context.Context, v *cnm.View, sandboxID string) er
 			if f.reserveAgain(ctx, holder, check, groups) == nil {
 				continue
 			}
-			// Another program has one of the ports, so reserve the rest one by one.
+			// Another program has bound one of the ports, so reserve them one by one to get the others.
 			for _, group := range groups {
 				errs = append(errs, cnm.Wrap(holder.Name, f.reserveAgain(ctx, holder, check, [][]cnm.PortBinding{group})))
 			}
@@ -329,7 +331,7 @@ func (f *Feature) serveAgain(v *cnm.View, sandboxID string) {
 	}
 }
 
-// Parts implements cnm.Feature.
+// Parts returns the firewall rules for the published ports of the affected sandboxes.
 func (f *Feature) Parts(v *cnm.View, c *cnm.Change) ([]netstate.Part, error) {
 	var out []netstate.Part
 	for _, id := range c.SandboxIDs() {
@@ -354,7 +356,7 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) ([]netstate.Part, error) {
 	return out, nil
 }
 
-// Follow implements cnm.Feature.
+// Follow releases the host ports of endpoints that left their sandbox, and of deleted sandboxes.
 func (f *Feature) Follow(_ context.Context, _ *cnm.View, c *cnm.Change) {
 	for _, p := range c.Endpoints {
 		if cnm.Leaves(p) {

@@ -20,7 +20,8 @@ func without(asked, others []cnm.PortBinding) []cnm.PortBinding {
 	return out
 }
 
-// subtract returns what is left of a binding: itself, nothing, or the parts below and above the other one.
+// subtract returns the ports of b that other does not cover: all of b, nothing, or the sub-ranges below and above
+// other.
 func subtract(b, other cnm.PortBinding) []cnm.PortBinding {
 	if b == other {
 		return nil
