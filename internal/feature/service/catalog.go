@@ -12,12 +12,14 @@ import (
 // catalog is an incremental index of cnm.View.Names for a network with services, with the backends of each VIP. A change of one
 // endpoint costs the same among thousands of services.
 type catalog struct {
-	// named holds all entries by endpoint ID. called indexes containers by name, including withheld names, and services
-	// indexes services by name.
-	named            map[string]cnm.Named
+	// named holds all containers and services by endpoint ID.
+	named map[string]cnm.Named
+	// called indexes containers by name, including the names of services that currently send them no new connections.
+	// services indexes services by name.
 	called, services index
-	// within maps the IDs of this host's endpoints to their sandbox IDs. sandboxes counts the endpoints of each sandbox.
-	within    map[string]string
+	// within maps the IDs of this host's endpoints to their sandbox IDs.
+	within map[string]string
+	// sandboxes counts the network's endpoints in each sandbox, by sandbox ID.
 	sandboxes map[string]int
 	// holders counts the endpoints that have each address. Clients keep their connections to an address while its count
 	// is positive.
@@ -25,7 +27,7 @@ type catalog struct {
 	// groups holds the backends of each VIP, partitioned by VIP. An empty group is nil.
 	groups [groupCount]*group
 	// down counts the endpoints whose hosts are down. Whether those remain backends depends on all other endpoints, so
-	// they force a full update.
+	// every update is a full one while this is positive.
 	down int
 }
 
@@ -55,13 +57,16 @@ func newCatalog() *catalog {
 // update collects one batch of changes to a catalog.
 type update struct {
 	*catalog
-	// names has the names of the changed endpoints, and addresses the VIPs of the changed or deleted services.
-	names     map[string]bool
+	// names is the set of names of the changed endpoints.
+	names map[string]bool
+	// addresses is the set of VIPs of the changed or deleted services.
 	addresses map[netip.Addr]bool
-	// left has the addresses that endpoints have given up, and bypassed the addresses of backends whose hosts have gone down.
+	// left lists the addresses that endpoints have given up. bypassed lists the addresses of backends whose hosts have
+	// gone down.
 	left, bypassed []netip.Addr
-	// ended has the endpoints that have left or whose hosts are lost, as they were. retired has the former names of services.
-	ended   []cnm.Named
+	// ended holds the previous state of the endpoints that can no longer serve their open connections.
+	ended []cnm.Named
+	// retired is the set of previous names of the changed or deleted services.
 	retired map[string]bool
 }
 
@@ -85,7 +90,7 @@ func (c *catalog) place(id, sandboxID string) {
 	c.sandboxes[sandboxID]++
 }
 
-// allNames returns an endpoint's names, including the withheld ones.
+// allNames returns an endpoint's names, including the names of services that currently send it no new connections.
 func allNames(one cnm.Named) []string {
 	return slices.AppendSeq(slices.Clone(one.Names), maps.Keys(one.Withheld))
 }
@@ -134,7 +139,8 @@ func (u *update) put(id string, is cnm.Named) {
 	}
 }
 
-// noteEnd notes an endpoint that can no longer serve its open connections, or the names of a service that changes.
+// noteEnd records an endpoint that can no longer serve its open connections, or the previous names of a changed
+// service.
 func (u *update) noteEnd(was, is cnm.Named) {
 	switch {
 	case was.Service:
@@ -146,8 +152,8 @@ func (u *update) noteEnd(was, is cnm.Named) {
 	}
 }
 
-// endedBackends returns the addresses of the ended endpoints that were backends. Searching a client's connections takes milliseconds,
-// which other containers' ends must not cost.
+// endedBackends returns the addresses of those endpoints in u.ended that were service backends. Other containers are
+// left out, because searching a client's connections takes milliseconds.
 func (u *update) endedBackends() (out []netip.Addr) {
 	for _, one := range u.ended {
 		if slices.ContainsFunc(allNames(one), func(name string) bool { return u.retired[name] || len(u.services[name]) > 0 }) {
@@ -157,7 +163,7 @@ func (u *update) endedBackends() (out []netip.Addr) {
 	return out
 }
 
-// serves reports whether new connections go to a reachable backend at an address.
+// serves reports whether the address belongs to a reachable backend that gets new connections.
 func (c *catalog) serves(address netip.Addr) bool {
 	if c.holders[address] == 0 {
 		return false
@@ -170,7 +176,7 @@ func (c *catalog) serves(address netip.Addr) bool {
 	return false
 }
 
-// of returns the index for services or the one for containers.
+// of returns the name index that an entry belongs in: c.services for a service, and c.called for a container.
 func (c *catalog) of(one cnm.Named) index {
 	if one.Service {
 		return c.services
@@ -241,14 +247,14 @@ func (c *catalog) readyBackends(service cnm.Named, address netip.Addr) backendSe
 	return out
 }
 
-// pending has the endpoints of a network that have changed since its catalog was updated.
+// pending lists the endpoints of a network that have changed since its service index (catalog) was last updated.
 type pending struct {
 	all       bool
 	endpoints map[string]bool // ids
 }
 
-// with updates a network's catalog and calls do with it, or with nil if the network has no services. Clients are
-// updated through the queue.
+// with brings a network's service index up to date, and passes it to the callback do, or nil if the network has no
+// services. The clients' VIP rules are updated through the queue.
 func (f *Feature) with(networkID string, do func(*catalog)) {
 	f.catalogMu.Lock()
 	defer f.catalogMu.Unlock()
@@ -263,7 +269,7 @@ func (f *Feature) with(networkID string, do func(*catalog)) {
 	do(f.catalogs[networkID])
 }
 
-// look brings a network's catalog up to date.
+// look applies the pending endpoint changes to a network's service index, and queues updates of the affected clients.
 func (f *Feature) look(networkID string, due *pending) {
 	v, c := f.Core.View(), f.catalogs[networkID]
 	var all []cnm.Named

@@ -10,7 +10,8 @@ import (
 )
 
 const (
-	// checkTimeout bounds one health check, and the pause between two checks of a failing backend.
+	// checkTimeout is the timeout of one health check, and also the longest pause between two checks of a failing
+	// backend.
 	checkTimeout = time.Second
 	// readyPause is the pause between two checks of a ready backend. It leaves time to tell all clients of a failure within a second.
 	readyPause = 7 * checkTimeout / 10

@@ -14,19 +14,22 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// client is the state of a sandbox that has VIPs.
+// client is the state of a sandbox whose namespace has load-balancing rules for VIPs.
 type client struct {
-	// departed has the addresses whose connections it has yet to end. The feature's mu guards it.
+	// departed holds the backend addresses to which the sandbox's connections have yet to be ended. Feature.mu guards
+	// it.
 	departed sys.Departed
-	// sticky holds the client's own copies of the groups with session affinity; nil until its earlier choices were read
-	// from the kernel. Only describe uses it.
+	// sticky holds this client's own slot tables for the VIP groups with session affinity. It is nil until the client's
+	// earlier backend choices have been read from the kernel. Only Feature.describe uses it.
 	sticky map[*group]*netstate.BalancerGroup
 }
 
-// maxWriters is the number of sandboxes whose VIPs are written at a time. A container can stall its own nftables, and then holds one slot.
+// maxWriters is the maximum number of sandboxes whose VIP rules are written concurrently. A container that stalls its
+// own nftables blocks one writer.
 const maxWriters = 32
 
-// wake queues sandboxes for new VIP rules, and for deleting their conntrack entries to some addresses.
+// wake queues an update of the sandboxes' VIP rules, and the deletion of their conntrack entries to the addresses in
+// departed.
 func (f *Feature) wake(sandboxes []string, departed sys.Departed) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -41,7 +44,7 @@ func (f *Feature) wake(sandboxes []string, departed sys.Departed) {
 	}
 }
 
-// clientTime bounds awaitClients, since a container can stall its own nftables.
+// clientTime is the timeout of awaitClients, needed because a container can stall its own nftables.
 const clientTime = 5 * time.Second
 
 // awaitClients waits until this host's containers in a network have the VIP rules for the current records.
@@ -56,7 +59,7 @@ func (f *Feature) awaitClients(ctx context.Context, networkID string) {
 	}
 }
 
-// writeVIPsLimited calls tell, limited to maxWriters sandboxes at a time.
+// writeVIPsLimited calls writeVIPs, for at most maxWriters sandboxes at a time.
 func (f *Feature) writeVIPsLimited(ctx context.Context, sandboxID string) error {
 	select {
 	case <-ctx.Done():
@@ -67,7 +70,8 @@ func (f *Feature) writeVIPsLimited(ctx context.Context, sandboxID string) error 
 	return f.writeVIPs(ctx, sandboxID)
 }
 
-// writeVIPs has the core keep the VIPs of a sandbox's networks in its namespace, and then ends its connections to backends that have gone.
+// writeVIPs installs and monitors the VIP rules of a sandbox's networks in its namespace, and then ends its connections
+// to backends that have gone.
 func (f *Feature) writeVIPs(ctx context.Context, sandboxID string) error {
 	var sb *cnm.Sandbox
 	var departed sys.Departed
@@ -90,14 +94,14 @@ func (f *Feature) writeVIPs(ctx context.Context, sandboxID string) error {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if c := f.clients[sandboxID]; c != nil { // for the next attempt
+	if c := f.clients[sandboxID]; c != nil { // keep the addresses for the next attempt
 		c.departed.Add(departed)
 	}
 	return cnm.Wrap(fmt.Sprintf("container %q", sb.ContainerID), err)
 }
 
 // client returns a sandbox's client state, or nil if it needs no VIPs and had none. It moves the pending conntrack
-// deletions into gone and unreachable.
+// deletions into departed.
 func (f *Feature) client(id string, sb *cnm.Sandbox, own []*cnm.Endpoint, departed *sys.Departed) *client {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -119,8 +123,8 @@ func (f *Feature) client(id string, sb *cnm.Sandbox, own []*cnm.Endpoint, depart
 	return c
 }
 
-// exceptServing removes the addresses that are a backend's again. New connections to those must not be reset, and the backend resets
-// the old ones itself.
+// exceptServing filters out the addresses that belong to a ready backend again. New connections to those must not be
+// reset, and the backend resets the old ones itself.
 func (f *Feature) exceptServing(own []*cnm.Endpoint, addresses []netip.Addr) []netip.Addr {
 	f.catalogMu.Lock()
 	defer f.catalogMu.Unlock()

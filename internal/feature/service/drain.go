@@ -18,7 +18,8 @@ const (
 	quietHere, quietElsewhere = 100 * time.Millisecond, time.Second
 )
 
-// followDrain starts the drain that a backend's record asks for. Start does so for the records that exist before it.
+// followDrain starts a goroutine to drain a backend if its record has a new drain deadline. Before Start it does
+// nothing; Start calls it for the existing records.
 func (f *Feature) followDrain(was, is *cnm.Endpoint) {
 	if is == nil || !is.Disabled || is.DrainUntil.IsZero() || was != nil && was.DrainUntil.Equal(is.DrainUntil) {
 		return
@@ -73,7 +74,8 @@ func (f *Feature) currentDrain(drained *cnm.Endpoint) *cnm.Endpoint {
 	return ep
 }
 
-// endNow moves the end of a drain to the present. The new record starts a drain that ends at once.
+// endNow ends a drain early by setting its deadline to now. Committing that record starts a new drain, which finishes
+// at once.
 func (f *Feature) endNow(ctx context.Context, drained *cnm.Endpoint) error {
 	return f.Edit(ctx, drained, func(draft *cnm.Endpoint) {
 		if draft.Disabled && draft.DrainUntil.Equal(drained.DrainUntil) {

@@ -30,7 +30,7 @@ type backendSet struct {
 // group holds a subset of a network's VIPs. Once a client has seen it, it is copied on write.
 type group struct {
 	behind map[netip.Addr]backendSet
-	// shared has the services without affinity, which are the same for all clients.
+	// shared holds the slot tables of the services without session affinity, which are the same for all clients.
 	shared *netstate.BalancerGroup
 }
 
@@ -63,8 +63,8 @@ func (g *group) set(vip netip.Addr, is backendSet) {
 // sticky reports whether the group has services with affinity.
 func (g *group) sticky() bool { return len(g.behind) > len(g.shared.Slots) }
 
-// of returns the group's slots for a client with the endpoints own, with a backend chosen for each service with
-// affinity.
+// of returns the group's slot tables for one client, identified by its endpoints (own). Each service with session
+// affinity gets a single backend; the callback before returns the client's previous choice.
 func (g *group) of(own []*cnm.Endpoint, before func(vip netip.Addr) netip.Addr) *netstate.BalancerGroup {
 	out := &netstate.BalancerGroup{Slots: maps.Clone(g.shared.Slots)}
 	for vip, b := range g.behind {

@@ -10,8 +10,8 @@ import (
 	"github.com/docker/libnetwork/internal/core"
 )
 
-// canSettle reports whether implied services can be created and deleted in a network now. Without quorum they stay as they are, so
-// that a service whose last backend restarts keeps its VIP.
+// canSettle reports whether implied services, which exist only while backends name them, can be created and deleted in
+// a network now. Without quorum they stay as they are, so that a service whose last backend restarts keeps its VIP.
 func (f *Feature) canSettle(n *cnm.Network) bool {
 	return n.Scope != cnm.Global || n.Dynamic || f.Table == nil || f.Core.View().Cluster().Live && !f.Table.Away()
 }
@@ -24,7 +24,8 @@ func (f *Feature) createImplied(ctx context.Context, networkID, name string) err
 	return f.Core.CreateEndpoint(ctx, service)
 }
 
-// settle creates the implied service of a name that has backends, or deletes one that has none.
+// settle creates a service automatically if backends use its name, and deletes such an implied service once it has no
+// backends.
 func (f *Feature) settle(ctx context.Context, networkID, name string) error {
 	if n := f.Core.View().Network(networkID); n != nil && !f.canSettle(n) {
 		return core.ErrPending
@@ -63,7 +64,7 @@ func (f *Feature) settle(ctx context.Context, networkID, name string) error {
 	}
 	if errors.Is(err, cnm.Exists) {
 		f.Log.Debug("another host is creating the service", "service", name, "network", networkID, "error", err)
-		return core.ErrPending // its creation may still fail
+		return core.ErrPending // retry, because the other host's creation may still fail
 	}
 	if errors.Is(err, cnm.NotFound) {
 		return nil

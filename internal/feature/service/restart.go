@@ -38,7 +38,8 @@ func (f *Feature) rewriteInherited(networkID string) {
 	f.wake(sandboxes, sys.Departed{})
 }
 
-// catalogLastView builds the catalogs before the store answers, so that clients learn which backends left while no process ran.
+// catalogLastView builds the service indexes from the cluster snapshot on disk, before the cluster store answers. The
+// store's first update then shows which backends left while no process ran.
 func (f *Feature) catalogLastView() {
 	v := f.Core.View()
 	for _, n := range v.Networks() {

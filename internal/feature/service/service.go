@@ -32,7 +32,7 @@ type Options struct {
 	Log       *slog.Logger
 }
 
-// Feature implements cnm.Feature.
+// Feature load-balances services, and runs their health checks and drains. It implements [cnm.Feature].
 type Feature struct {
 	Options
 	settling keylock.Mutex // held while an implied service is created or deleted
@@ -45,18 +45,20 @@ type Feature struct {
 	inherited map[string]bool
 
 	mu sync.Mutex // guards what follows; it may be taken while catalogMu is held
-	// due has the changes that the catalogs have not seen yet, by network ID.
+	// due holds the endpoint changes that have not been applied to catalogs yet, by network ID.
 	due map[string]*pending
-	// networks has the IDs of the networks with a service on any host. Containers of other networks cost nothing here.
+	// networks is the set of IDs of the networks with a service on any host. Changes to containers in other networks
+	// are ignored.
 	networks map[string]bool
 	clients  map[string]*client // by sandbox ID
 	// checks has the running health checks, by endpoint ID and service name.
 	checks map[string]map[string]runningCheck
-	// running is the context of Start. It is nil before, and after that context is done.
+	// running is the context passed to Start. It is nil before Start, and after that context is done.
 	running context.Context
 }
 
-// Queue kinds. kindCatalog and kindImplied are per network, and kindClient is per sandbox.
+// Kinds of background work (core.Scope.Kind). kindCatalog and kindImplied are queued by network ID, and kindClient by
+// sandbox ID.
 const (
 	kindCatalog = "the services of a network"
 	kindImplied = "the services that backends name"
@@ -76,7 +78,8 @@ func New(options Options) *Feature {
 	return f
 }
 
-// Reserve implements cnm.Feature. It keeps the names of services and containers apart, and marks new backends as unchecked.
+// Reserve rejects name conflicts between services and containers, and withholds connections from new backends until
+// they pass their health check.
 func (f *Feature) Reserve(_ context.Context, _ *undo.Stack, v *cnm.View, c *cnm.Change) error {
 	if c.Repair {
 		return nil
@@ -136,11 +139,11 @@ func isService(v *cnm.View, networkID, name string) bool {
 	return exists
 }
 
-// Parts implements cnm.Feature. It returns nothing: a container can stall its own nftables, so VIP rules are written
-// outside commits, by tell.
+// Parts returns nothing: a container can stall its own nftables, so VIP rules are written outside commits, by
+// writeVIPs.
 func (f *Feature) Parts(*cnm.View, *cnm.Change) ([]netstate.Part, error) { return nil, nil }
 
-// Follow implements cnm.Feature.
+// Follow updates VIP rules, health checks, drains and automatically created services to match a committed change.
 func (f *Feature) Follow(_ context.Context, _ *cnm.View, c *cnm.Change) {
 	for _, id := range c.Learned() {
 		f.changed(id)
@@ -204,7 +207,7 @@ func (f *Feature) followSandboxes(c *cnm.Change) map[string]bool {
 	return stale
 }
 
-// note queues a changed endpoint for its network's catalog, if the network has services.
+// note queues an update of the network's service index for a changed endpoint, if the network has services.
 func (f *Feature) note(ep *cnm.Endpoint) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -218,7 +221,7 @@ func (f *Feature) note(ep *cnm.Endpoint) {
 	f.Core.Queue.Add(kindCatalog, ep.NetworkID)
 }
 
-// changed queues all endpoints of a network for its catalog, including those of other hosts.
+// changed queues a full rebuild of a network's service index, including other hosts' endpoints.
 func (f *Feature) changed(networkID string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

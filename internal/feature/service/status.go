@@ -21,7 +21,7 @@ type Status struct {
 // Member is the current state of a backend.
 type Member struct {
 	cnm.Named
-	// Reason says why it gets no new connections; empty if it does.
+	// Reason says why the backend gets no new connections; empty if it is ready.
 	Reason string
 	// Connections counts its open connections. It is known only for this host's backends, whose Host is empty.
 	Connections int
@@ -29,10 +29,10 @@ type Member struct {
 	Until time.Time
 }
 
-// Ready counts the members that get new connections.
+// Ready returns the number of backends that get new connections.
 func (s Status) Ready() int { return s.count(func(m Member) bool { return m.Reason == "" }) }
 
-// Draining counts the members that are being drained.
+// Draining returns the number of backends that are being drained.
 func (s Status) Draining() int {
 	return s.count(func(m Member) bool { return m.Reason == cnm.BackendDraining })
 }
