@@ -10,7 +10,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// addressesOf returns the addresses at which the service publishes a binding's ports; nil if one binding is for all addresses.
+// addressesOf returns the host addresses at which the service publishes b's ports, or nil if it publishes them on all
+// addresses.
 func (s service) addressesOf(b cnm.PortBinding) (out []netip.Addr) {
 	for _, p := range s.ports {
 		if p.Protocol != b.Protocol || !p.HostPorts().Contains(b.HostPort) || p.Port-p.HostPort != b.Port-b.HostPort || floatingAddress(p) != floatingAddress(b) {
@@ -24,7 +25,7 @@ func (s service) addressesOf(b cnm.PortBinding) (out []netip.Addr) {
 	return out
 }
 
-// floatingAddress returns the zero Addr for a binding without one.
+// floatingAddress returns the binding's floating address, or the zero Addr if it has none.
 func floatingAddress(b cnm.PortBinding) netip.Addr {
 	if b.Floating && b.HostIP.IsGlobalUnicast() {
 		return b.HostIP
@@ -39,8 +40,8 @@ func (a Answer) Serves(address netip.Addr, fromHost bool) bool {
 	return !a.Closed && (!a.NoLoopback || !address.IsLoopback()) && (len(a.Addresses) == 0 || slices.Contains(a.Addresses, address) || byProxy)
 }
 
-// checkHosts returns an error if hosts of an earlier release would publish the ports otherwise than asked. Before are the ports that
-// the service has already.
+// checkHosts returns an error if hosts that run an earlier release would not publish the ports as requested. The
+// argument before lists the ports that the service already has.
 func checkHosts(v *cnm.View, n *cnm.Network, ports, before []cnm.PortBinding) error {
 	if n == nil || n.Scope != cnm.Global {
 		return nil
@@ -48,7 +49,8 @@ func checkHosts(v *cnm.View, n *cnm.Network, ports, before []cnm.PortBinding) er
 	return cmp.Or(checkAddresses(v, n, ports), v.Require(cnm.PortRequirements(ports), cnm.PortRequirements(before)))
 }
 
-// checkAddresses returns an error if one of the ports is for a single address, and hosts of an earlier release ignore that.
+// checkAddresses returns an error if one of the ports is limited to one host address while the cluster has hosts of an
+// earlier release, which would ignore that limit.
 func checkAddresses(v *cnm.View, n *cnm.Network, ports []cnm.PortBinding) error {
 	i := slices.IndexFunc(ports, func(b cnm.PortBinding) bool { return b.HostIP.IsValid() })
 	if i < 0 || n == nil || n.Scope != cnm.Global {

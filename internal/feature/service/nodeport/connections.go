@@ -9,7 +9,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// tcpBackends returns where the port's open TCP connections may go, sorted.
+// tcpBackends returns the backends that may keep the port's open TCP connections, sorted.
 func (p publication) tcpBackends(v *cnm.View, number func(host string) int) (out []netstate.IngressBackend) {
 	for _, m := range slices.Concat(p.members, p.withheld, p.down) {
 		if m.host != "" {
@@ -25,7 +25,8 @@ func (p publication) tcpBackends(v *cnm.View, number func(host string) int) (out
 	return slices.Compact(out)
 }
 
-// addresses returns all addresses of a backend on this host. Older connections may have entered it by another than its targets.
+// addresses returns all addresses of a backend on this host. Older connections may have been forwarded to an address
+// other than its current targets.
 func (m member) addresses(v *cnm.View) []netip.Addr {
 	out := slices.DeleteFunc(m.targets[:], func(a netip.Addr) bool { return !a.IsValid() })
 	if m.endpoint == nil {
@@ -40,7 +41,8 @@ func (m member) addresses(v *cnm.View) []netip.Addr {
 	return out
 }
 
-// disconnected returns the addresses of this host's backends that have left their networks, if their TCP ports have gone with them.
+// disconnected returns the addresses of local backends that have left their networks, for TCP ports that are no longer
+// published as before.
 func disconnected(v *cnm.View, before, after map[portKey]publication) (out []netip.Addr) {
 	for key, p := range before {
 		if key.protocol != uint8(netstate.TCP) || after[key].count == p.count {

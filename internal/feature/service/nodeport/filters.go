@@ -10,10 +10,11 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// filters apply the policies of the services' networks to this host's backends, whichever network a port enters them by.
+// filters returns the firewall rules that apply the policies of each service's network to its local backends, whichever
+// network the traffic enters them through.
 //
-// The firewall tells a backend's ports apart by the host port, and not by the host address. If one host port of two addresses leads to
-// a backend under different policies, it is closed.
+// The firewall tells a backend's ports apart by the host port, and not by the host address. If the same host port on
+// two addresses leads to one backend under different policies, the port is closed.
 func filters(v *cnm.View, wanted map[portKey]publication) (out []netstate.Intent) {
 	type entrance struct {
 		protocol uint8

@@ -40,24 +40,25 @@ type Options struct {
 	Log  *slog.Logger
 }
 
-// Feature implements cnm.Feature.
+// Feature publishes service ports on all hosts. It implements [cnm.Feature].
 type Feature struct {
 	Options
 
 	mu sync.Mutex // guards what follows
-	// due are the ids of networks whose services have changed.
+	// due is the set of IDs of the networks whose services must be read again.
 	due map[string]bool
-	// services holds the services with published ports, by network ID. published maps each host port to its service.
-	services  map[string][]service
+	// services holds the services with published ports, by network ID.
+	services map[string][]service
+	// published maps each host port to its service.
 	published map[portKey]publication
 
-	// held holds this host's port reservations. Only refresh uses it and open.
+	// held holds this host's port reservations. Only refresh accesses this field and the next.
 	held map[portKey]*heldPort
 	// open is true while the firewall may have ports that this process published.
 	open bool
 }
 
-// Kind is the queue kind for refreshing the published service ports.
+// Kind names the background work (core.Scope.Kind) that refreshes the published service ports.
 const Kind = "the published ports of services"
 
 // New returns the feature, and registers it with the core's queue.
@@ -67,7 +68,8 @@ func New(options Options) *Feature {
 	return f
 }
 
-// Reserve implements cnm.Feature.
+// Reserve rejects service ports that cannot be published: under a rootless daemon, or with options that other hosts'
+// releases do not support.
 func (f *Feature) Reserve(_ context.Context, _ *undo.Stack, v *cnm.View, c *cnm.Change) error {
 	for _, p := range c.Endpoints {
 		if f.Rootless && p.Is != nil && len(p.Is.IngressPorts) > 0 && (p.Was == nil || len(p.Was.IngressPorts) == 0) {
@@ -83,11 +85,11 @@ func (f *Feature) Reserve(_ context.Context, _ *undo.Stack, v *cnm.View, c *cnm.
 	return nil
 }
 
-// Parts implements cnm.Feature. It returns nothing: the forwarding table also depends on other hosts, so refresh writes
-// it outside commits.
+// Parts returns nothing: the forwarding table also depends on other hosts, so it is written in the background, outside
+// commits.
 func (f *Feature) Parts(*cnm.View, *cnm.Change) ([]netstate.Part, error) { return nil, nil }
 
-// Follow implements cnm.Feature.
+// Follow queues a refresh of the published ports if the change affects their services, backends or hosts.
 func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	for _, id := range c.Learned() {
 		f.changed(id)
@@ -103,8 +105,8 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	if c.Cluster != nil {
 		f.Core.Queue.Add(Kind, "")
 	}
-	// When a command returns, its policy is in force, and no port is forwarded to an address that a remaining backend has given up,
-	// or to a backend that it has disabled.
+	// Make the operation wait for the refresh. When it returns, its policy is then in force, and no port is forwarded
+	// to a disabled backend or to an address that a remaining backend has given up.
 	if f.followBackends(v, c) && (slices.ContainsFunc(c.Endpoints, cnm.Leaves) || slices.ContainsFunc(c.Endpoints, cnm.ChangesMembership)) ||
 		slices.ContainsFunc(policy.Changed(v, c), f.publishes) {
 		c.Later(f.Await)
@@ -145,10 +147,10 @@ func (f *Feature) followBackends(v *cnm.View, c *cnm.Change) (found bool) {
 	return found
 }
 
-// awaitTime bounds the wait for a refresh.
+// awaitTime is the longest time that Await waits.
 const awaitTime = 10 * time.Second
 
-// Await waits for a refresh that starts after the call.
+// Await queues a refresh of the published service ports, and waits up to awaitTime for it to finish.
 func (f *Feature) Await(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, awaitTime)
 	defer cancel()
@@ -183,17 +185,19 @@ type Answer struct {
 	Ready map[string]int
 	// Own lists the addresses and ports of this host's ready backends.
 	Own []netip.AddrPort
-	// Closed says that another program has the port here.
+	// Closed is true if this host does not accept clients on the port: another program has already bound it, or the
+	// service is published only on other hosts.
 	Closed bool
 	// Addresses limits the host addresses on which the port is published. Empty means all.
 	Addresses []netip.Addr
-	// NoLoopback is true in a range that is too long for the userland proxy.
+	// NoLoopback is true if the port is not served on 127.0.0.1, because its range is too long for the userland proxy.
 	NoLoopback bool
-	// InRange is true for a port of a range, at which backends need not listen.
+	// InRange is true if the port is published as part of a range. Backends need not listen on every port of a range.
 	InRange bool
 }
 
-// At returns what is published at a port; false if nothing is. Unless the address is a floating one, only its family matters.
+// At returns the service published at a host port and address, or false if there is none. Unless the address is a
+// floating address, only its IP family matters.
 func (f *Feature) At(protocol netstate.Protocol, port uint16, address netip.Addr) (Answer, bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -277,7 +281,7 @@ func (f *Feature) refresh(ctx context.Context) error {
 		table.Disconnected = disconnected(v, before, ports)
 		return core.OnHost(table), nil
 	})
-	if err != nil && len(ports) == 0 && !f.open { // as in a kernel without nftables
+	if err != nil && len(ports) == 0 && !f.open { // harmless if nothing is published, as on a kernel without nftables
 		f.Log.Debug("close the ports of services that ended while no process ran", "error", err)
 		return taken
 	}

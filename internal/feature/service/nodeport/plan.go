@@ -149,7 +149,7 @@ func (f *Feature) plan(v *cnm.View, wanted map[portKey]publication, tunnels []cn
 	return out
 }
 
-// backends returns the backends that may keep the port's existing flows, including withheld ones.
+// backends returns the backends that may keep the port's existing flows, including those that get no new connections.
 func (p publication) backends(number func(host string) int) (out []netstate.IngressBackend) {
 	for _, m := range slices.Concat(p.members, p.withheld) {
 		for family, reached := range m.reached {

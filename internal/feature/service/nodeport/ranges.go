@@ -7,12 +7,13 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// binding returns count host ports from k on, which lead to the ports from target on.
+// binding returns a binding of count host ports, starting at k.port, to the backend ports starting at target.
 func (k portKey) binding(target uint16, count int) cnm.PortBinding {
 	return cnm.PortBinding{Protocol: k.protocol, HostPort: k.port, Port: target}.Slice(0, count)
 }
 
-// cuts has, by protocol, the sorted host ports at which a binding starts or which follow its end.
+// cuts holds, by protocol, the sorted boundaries of all published port ranges: each first port, and each last port plus
+// one.
 type cuts map[uint8][]int
 
 func rangeCuts(all []service) cuts {
@@ -29,7 +30,8 @@ func rangeCuts(all []service) cuts {
 	return out
 }
 
-// split divides ranges at the cuts. Any two parts then have either the same host ports or none in common.
+// split divides port ranges at the boundaries in c. Any two resulting ranges then have either the same host ports or
+// none in common.
 func (c cuts) split(bindings []cnm.PortBinding) (out []cnm.PortBinding) {
 	for _, b := range bindings {
 		ports, first := c[b.Protocol], int(b.HostPort)
@@ -40,7 +42,7 @@ func (c cuts) split(bindings []cnm.PortBinding) (out []cnm.PortBinding) {
 	return out
 }
 
-// joinRanges merges consecutive publications that the firewall treats alike.
+// joinRanges merges published ports that are consecutive and that the firewall treats alike into ranges.
 func joinRanges(parts map[portKey]publication) map[portKey]publication {
 	out, latest := make(map[portKey]publication), make(map[uint8]portKey)
 	for _, key := range slices.SortedFunc(maps.Keys(parts), portKey.compare) {
@@ -57,7 +59,7 @@ func joinRanges(parts map[portKey]publication) map[portKey]publication {
 	return out
 }
 
-// find returns the publication that has a host port, with the backends' port for that one.
+// find returns the publication whose range contains a host port, with its backend port adjusted to that host port.
 func find(all map[portKey]publication, asked portKey) (publication, bool) {
 	for key, p := range all {
 		if offset := int(asked.port) - int(key.port); key.protocol == asked.protocol && key.floating == asked.floating && offset >= 0 && offset < p.count {
@@ -68,7 +70,8 @@ func find(all map[portKey]publication, asked portKey) (publication, bool) {
 	return publication{}, false
 }
 
-// inRange reports whether a port of the publication was published as part of a range, which other addresses' ports may have cut.
+// inRange reports whether the port was published as part of a range. The publication's count does not show that,
+// because ranges are split where they overlap other published ports.
 func (p publication) inRange(key portKey) bool {
 	return slices.ContainsFunc(p.ports, func(b cnm.PortBinding) bool {
 		return b.Count() > 1 && b.Protocol == key.protocol && floatingAddress(b) == key.floating && b.HostPorts().Contains(key.port)
@@ -77,12 +80,13 @@ func (p publication) inRange(key portKey) bool {
 
 // Range is a range of host ports that this host publishes for a service.
 type Range struct {
-	// Service is the service's name, with that of its network.
+	// Service is the service's qualified name, SERVICE.NETWORK.
 	Service string
 	cnm.PortBinding
 }
 
-// Ranges returns the ranges that HostPorts leaves out, in order. Those at floating addresses take no ports of the host, and are not among them.
+// Ranges returns the port ranges that this host publishes for services, in order. It omits ranges at floating
+// addresses, which occupy no host ports.
 func (f *Feature) Ranges() (out []Range) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

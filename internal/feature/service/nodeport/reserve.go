@@ -57,8 +57,8 @@ func isNamed(hosts []string) bool {
 	return len(hosts) == 0 || err == nil && slices.Contains(hosts, name)
 }
 
-// hold takes ports at those of the addresses that the host has now; none means all. An address that comes later, as with
-// keepalived, is served without a reservation.
+// hold binds ports on each of the given addresses that the host currently has, or on all addresses if the list is
+// empty. An address that is added later, as by keepalived, is served without a reservation.
 func (f *Feature) hold(ctx context.Context, holder portmap.Holder, ports cnm.PortBinding, addresses []netip.Addr) (*portmap.Reservation, error) {
 	var bindings []cnm.PortBinding
 	if len(addresses) == 0 || slices.ContainsFunc(addresses, netip.Addr.IsLoopback) {
@@ -101,7 +101,8 @@ func (f *Feature) loopbackBinding(ctx context.Context, binding cnm.PortBinding) 
 	return binding, err
 }
 
-// publisherOf names the container that publishes a port on this host, whose socket is the daemon's; empty if none does.
+// publisherOf names the container that publishes a port on this host, or returns "" if none does. The socket would only
+// name the daemon, which holds it.
 func (f *Feature) publisherOf(key portKey) string {
 	v := f.Core.View()
 	for _, sb := range v.Sandboxes() {

@@ -18,9 +18,10 @@ type service struct {
 	// hosts names the hosts that publish the ports. Empty means all.
 	hosts   []string
 	members []member
-	// withheld are backends that get no new connections, and keep those that they have.
+	// withheld lists the backends that get no new connections but keep their existing ones.
 	withheld []member
-	// down are those whose hosts cannot be reached. They keep only their TCP connections, and the lost ones not even those.
+	// down lists the backends whose hosts are unreachable; they keep only their TCP connections. lost lists those whose
+	// hosts have been unreachable for so long that TCP connections are reset too.
 	down, lost []member
 }
 
@@ -33,9 +34,9 @@ type member struct {
 	id string
 	// host is the engine ID of the backend's host; empty for this host.
 	host string
-	// reached says in which address families external traffic can reach the backend. For a local backend, targets holds
-	// the addresses to forward to.
+	// reached reports, per address family, whether external traffic can reach the backend.
 	reached [2]bool
+	// targets holds, per address family, the address of a local backend to forward to.
 	targets [2]netip.Addr
 	// endpoint is the record of a local backend; nil for a remote one.
 	endpoint *cnm.Endpoint
@@ -94,7 +95,7 @@ func (f *Feature) read(v *cnm.View, n *cnm.Network) (out []service, known bool) 
 		s := service{network: n, name: name, ports: ports[name], hosts: called.IngressHosts}
 		for _, backend := range all.Backends(called) {
 			switch m := f.member(v, backend.Named, places[backend.ID]); {
-			case backend.Lost: // even the last one: probes take the same tunnel as its connections would
+			case backend.Lost: // drop even the last backend: its connections would use the tunnel in which probes fail
 				s.lost = append(s.lost, m)
 			case backend.Reason == "":
 				s.members = append(s.members, m)
@@ -113,7 +114,7 @@ func (f *Feature) read(v *cnm.View, n *cnm.Network) (out []service, known bool) 
 	return out, true
 }
 
-// readSwarm returns the services of a swarm's ingress network. Their one member is this host's load balancer.
+// readSwarm returns the services of a swarm's ingress network. Their only backend is this host's load balancer.
 func (f *Feature) readSwarm(v *cnm.View, n *cnm.Network) (out []service, known bool) {
 	mesh := cnm.RoutingMeshOf(v, n.ID)
 	if mesh == nil {
@@ -153,7 +154,8 @@ type portKey struct {
 	floating netip.Addr
 }
 
-// published returns what is behind each port. Of two services that publish the same one, the first has it. Its ranges do not overlap.
+// published maps each host port, or non-overlapping port range, to its service. If two services publish the same port,
+// the first gets it and an error is returned.
 func published(all []service) (out map[portKey]publication, doubled error) {
 	out = make(map[portKey]publication)
 	cuts := rangeCuts(all)
@@ -183,6 +185,7 @@ type publication struct {
 	count int
 	// addresses limits the host addresses on which the port is published. Empty means all.
 	addresses []netip.Addr
-	// closed says that this host does not publish it: another program has the port, or the service names other hosts.
+	// closed is true if this host does not publish the port: another program has bound it, or the service is published
+	// only on other hosts.
 	closed bool
 }

@@ -8,13 +8,14 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// The local store has the ingress tunnels under keyTunnels, in the format tunnelsVersion.
+// keyTunnels is the local store key of the ingress tunnels, and tunnelsVersion is their format version.
 const (
 	keyTunnels     = "handovers"
 	tunnelsVersion = 1
 )
 
-// LoadTunnels reads the ingress tunnels into Self. Connections through them continue while the daemon is stopped.
+// LoadTunnels reads the stored ingress tunnels into this host's own record (cnm.Self). Connections through them
+// continue while the daemon is stopped.
 func (f *Feature) LoadTunnels(ctx context.Context, disk cnm.Store) {
 	var tunnels []cnm.IngressTunnel
 	err := disk.View(ctx, func(tx cnm.Tx) error {
