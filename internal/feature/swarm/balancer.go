@@ -73,7 +73,7 @@ func (f *Feature) forget(networkID string) {
 	f.changed(networkID)
 }
 
-// balancerOf returns the records of a network's load balancer; nil if it has none.
+// balancerOf returns the sandbox and endpoint of a network's load balancer, or nil if it has none.
 func balancerOf(v *cnm.View, n *cnm.Network) (*cnm.Sandbox, *cnm.Endpoint) {
 	for _, ep := range v.EndpointsOf(n.ID) {
 		if sb := v.Sandbox(ep.SandboxID); sb != nil && sb.Ingress {
@@ -121,7 +121,7 @@ func (f *Feature) balance(ctx context.Context, n *cnm.Network, places map[string
 	return nil
 }
 
-// create creates the load balancer's sandbox and endpoint. It first removes the remains of one that a user
+// create creates the load balancer's sandbox and endpoint. It first removes the remains of a load balancer that a user
 // disconnected.
 func (f *Feature) create(ctx context.Context, v *cnm.View, n *cnm.Network) error {
 	for _, sb := range v.Sandboxes() {
@@ -151,7 +151,7 @@ func (f *Feature) create(ctx context.Context, v *cnm.View, n *cnm.Network) error
 	return f.Core.Join(ctx, core.Attachment{Endpoint: ep, NewEndpoint: true, Sandbox: sb, NewSandbox: true})
 }
 
-// tasksOf returns the tasks of all hosts that have published ports.
+// tasksOf returns the network's tasks, on all hosts, that have published ports.
 func tasksOf(v *cnm.View, n *cnm.Network, places map[string]*cnm.Remote) (out []task) {
 	for _, ep := range v.EndpointsOf(n.ID) {
 		if ep.SandboxID != "" {

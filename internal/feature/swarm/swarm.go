@@ -30,7 +30,7 @@ type Options struct {
 	Log       *slog.Logger
 }
 
-// Feature implements cnm.Feature.
+// Feature serves Docker Swarm services on this host. It implements [cnm.Feature].
 type Feature struct {
 	Options
 
@@ -46,8 +46,8 @@ func New(options Options) *Feature {
 	return &Feature{Options: options, balancers: make(map[string]balancer)}
 }
 
-// Reserve implements cnm.Feature. The rules of a task are part of its join: without them all its ports would be open to the
-// tasks of other services.
+// Reserve keeps non-task endpoints off the ingress network, and installs a task's routing mesh rules as part of its
+// join. Without them, all its ports would be open to the tasks of other services.
 func (f *Feature) Reserve(_ context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change) error {
 	after := v.With(c)
 	for _, p := range c.Endpoints {
@@ -68,7 +68,7 @@ func (f *Feature) Reserve(_ context.Context, u *undo.Stack, v *cnm.View, c *cnm.
 			continue
 		}
 		c.Then(func(ctx context.Context) error {
-			if c.Repair { // the namespace may be a new one
+			if c.Repair { // the namespace may be new, so force a full rewrite
 				f.Core.Hold(core.Scope{Kind: kindRules, ID: id}, core.Kept{})
 			}
 			if err := f.keep(ctx, sb, is); err != nil {
@@ -113,7 +113,7 @@ func (f *Feature) ofTask(v *cnm.View, sandboxID string) (out netstate.Mesh) {
 	return out
 }
 
-// Parts implements cnm.Feature. It enables IP forwarding in the load balancer's sandbox.
+// Parts returns the sysctl that enables IP forwarding in the load balancer's sandbox.
 func (f *Feature) Parts(v *cnm.View, c *cnm.Change) (out []netstate.Part, _ error) {
 	for _, id := range c.SandboxIDs() {
 		if sb := v.Sandbox(id); sb != nil && sb.Ingress {
@@ -123,7 +123,7 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) (out []netstate.Part, _ erro
 	return out, nil
 }
 
-// Follow implements cnm.Feature.
+// Follow queues a reconciliation of the swarm networks whose local or remote endpoints changed.
 func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	for _, id := range c.Learned() {
 		f.changed(id)
@@ -136,7 +136,7 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 		}
 	}
 	for _, p := range c.Sandboxes {
-		if c.Repair && p.Is != nil && p.Is.Ingress { // its namespace may be a new one
+		if c.Repair && p.Is != nil && p.Is.Ingress { // the namespace may be new, so force a full rewrite
 			f.Core.Hold(core.Scope{Kind: kindRules, ID: p.Is.ID}, core.Kept{})
 			for _, ep := range v.Members(p.Is.ID) {
 				f.forget(ep.NetworkID)
@@ -145,7 +145,7 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	}
 }
 
-// Scope kinds: kind is per network, and kindRules per sandbox.
+// Values of core.Scope.Kind. The constant kind is used with a network ID, and kindRules with a sandbox ID.
 const (
 	kind      = "the swarm's services"
 	kindRules = "the routing mesh of a container"
