@@ -11,20 +11,21 @@ type Verb string
 // Verbs, and the objects they apply to. Each is idempotent, so a partially applied list of changes can be reapplied or
 // reversed.
 const (
-	// Create creates a Link with all its settings, leaves it down, and marks it with the owner. A Veth's peer is
-	// created with it, unmarked. An existing link of that name with the same owner's mark is updated instead; any other
-	// is an error, unless Adopt is set.
+	// Create creates a Link with all its settings, leaves it down, and marks it with Change.Owner. A Veth's peer is
+	// created with it, unmarked. An existing link of that name with the same mark is updated instead; any other
+	// existing link is an error, unless Adopt is set.
 	Create Verb = "create"
 	// Update sets the MAC, MTU and Master of a Link and marks it with the owner; unset fields are left unchanged. For a
 	// FastPath it sets TCPOnly and Direct.
 	Update Verb = "update"
-	// Raise brings a Link up (for a VLAN, also its Parent), after checking that it can be the parent that Carries
-	// requires.
+	// Raise brings a Link up (for a VLAN, also its Parent), after checking that it can support the child links
+	// described by Link.Carries.
 	Raise Verb = "raise"
 	// Delete removes a Link that has the owner's mark. A missing link is not an error, and a link without the mark is
 	// left alone.
 	Delete Verb = "delete"
-	// Add puts an Addr, Route, Neighbor, Forward, Channel, Limit, FastPath or Intent in place, replacing what differs.
+	// Add installs an Addr, Route, Neighbor, Forward, Channel, Limit, FastPath or Intent, replacing an existing one
+	// that differs.
 	Add Verb = "add"
 	// Remove deletes an Addr, Route, Neighbor, Forward, Channel, Limit, FastPath or Intent that we installed. A missing
 	// one is not an error.

@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// ChannelOwner is the owner of all IPsec channels, because the kernel stores no owner with them and networks share
-// them. It cannot collide with a parent link, whose name cannot contain a colon.
+// ChannelOwner is the Part.Owner of all IPsec channels, because the kernel cannot store an owner tag with them and
+// networks share them. It cannot collide with the tag of a parent link, because link names cannot contain a colon.
 const ChannelOwner = "parent/:channels"
 
 // Channel is the IPsec state that encrypts VXLAN traffic between this host and another: ESP in transport mode (RFC
@@ -20,8 +20,9 @@ type Channel struct {
 	Remote netip.Addr `json:"remote"`
 	// Port is the VXLAN UDP port.
 	Port uint16 `json:"port"`
-	// Sends is the outbound security association, and Takes are the inbound ones, sorted by SPI.
-	Sends Association   `json:"sends"`
+	// Sends is the outbound security association.
+	Sends Association `json:"sends"`
+	// Takes are the inbound security associations, sorted by SPI.
 	Takes []Association `json:"takes"`
 }
 

@@ -5,22 +5,24 @@ import (
 	"time"
 )
 
-// Count is an intent that charges the connections opened by MAC through the bridge Link to Account. The host drops new
-// connections of an account that has reached its [ConnectionLimit].
+// Count is a kind of firewall rule that counts the connections opened by the source MAC through the bridge Link against
+// Account, which identifies a container. The host drops new connections of an account that has reached its
+// [ConnectionLimit].
 const Count IntentKind = "count"
 
-// AccountOf returns the Account that all interfaces of a sandbox share. It is never zero.
+// AccountOf returns the number under which the firewall counts the connections of all of a sandbox's interfaces. It is
+// never zero.
 func AccountOf(sandboxID string) uint32 {
 	hash := fnv.New32a()
 	_, _ = hash.Write([]byte(sandboxID))
 	return max(hash.Sum32(), 1)
 }
 
-// ConnectionLimit is the state of the limit on each account's conntrack entries.
+// ConnectionLimit reports the per-container limit on conntrack entries, and the drops that it caused.
 type ConnectionLimit struct {
-	// Limit is how many connections an account can have open; zero if there is no limit.
+	// Limit is how many connections a container can have open; zero if there is no limit.
 	Limit int
-	// Drops holds the drop counters of the accounts that hit the limit within the last week.
+	// Drops holds drop counters for the containers that hit the limit within the last week, keyed by [AccountOf].
 	Drops map[uint32]LimitDrops
 }
 

@@ -57,18 +57,19 @@ func Diff(from, to []Part) Changes {
 
 type differ struct {
 	from, to *index
-	// gone holds the links in from that do not survive, even if a new link takes their name. deletes lists those that
-	// need their own Delete change.
-	gone    map[linkKey]bool
+	// gone holds the existing links that will be deleted, even if a new link takes their name.
+	gone map[linkKey]bool
+	// deletes lists the links in gone that need their own Delete change.
 	deletes []owned[Link]
-	// fresh holds the links in to that do not exist yet. A veth peer among them is created together with its other end.
+	// fresh holds the desired links that do not exist yet. A veth peer among them is created together with its other
+	// end.
 	fresh map[linkKey]bool
 	out   Changes
 }
 
 func (d *differ) emit(c Change) { d.out = append(d.out, c) }
 
-// classify fills gone, deletes and fresh.
+// classify determines which links must be deleted (gone, deletes) and which must be created (fresh).
 func (d *differ) classify() {
 	for _, key := range d.to.links.keys {
 		if !d.survives(key) {
@@ -90,8 +91,8 @@ func (d *differ) classify() {
 		}
 		d.gone[key] = true
 	}
-	// One end deletes both, so the other needs no change, and has gone whether or
-	// not it was listed.
+	// Deleting one end of a veth pair deletes both, so the peer needs no Delete change. It counts as gone even if
+	// d.from does not list it.
 	for _, key := range d.from.links.keys {
 		if !d.gone[key] {
 			continue
@@ -196,7 +197,8 @@ func (d *differ) removeRoutes(namespace string) {
 		row := d.from.routes.rows[key]
 		link := linkKey{row.namespace, row.object.Link}
 		_, wanted := d.to.routes.get(key)
-		// An Only route leaves an entry that blocks other routes, and that entry outlives the link.
+		// A route with Only set has a companion entry that blocks other routes. That entry outlives the link, so it
+		// needs an explicit removal.
 		stays := row.object.Only && row.owner != "" && row.namespace == namespace
 		if !wanted && (stays || d.removable(row.owner, row.namespace, namespace, link)) {
 			rows = append(rows, row)
@@ -208,8 +210,8 @@ func (d *differ) removeRoutes(namespace string) {
 	}
 }
 
-// removable reports whether an owned object on a link in namespace needs its own Remove change. Objects on a deleted
-// link disappear with it, unless the link may turn out to be adopted and survive.
+// removable reports whether an object needs its own Remove change in the pass over namespace: it must be ours and in
+// that namespace. Objects on a deleted link disappear with it, unless the link has Adopt set and so may survive.
 func (d *differ) removable(owner, itsNamespace, namespace string, link linkKey) bool {
 	return owner != "" && itsNamespace == namespace && (!d.gone[link] || d.from.links.rows[link].object.Adopt)
 }
@@ -356,8 +358,8 @@ func (d *differ) addAddrs(namespace string) {
 	}
 }
 
-// subnetRemoved reports whether an address of the same IPv4 subnet and link is
-// removed: if that was the primary one, its secondaries go with it.
+// subnetRemoved reports whether the diff removes an address in the same IPv4 subnet and on the same link as key. If
+// that was the primary address, the kernel removes the secondary ones too.
 func (d *differ) subnetRemoved(key addrKey) bool {
 	if !key.prefix.Addr().Is4() {
 		return false
@@ -392,7 +394,7 @@ func (d *differ) addRoutes(namespace string) {
 	}
 }
 
-// routeLost reports whether the route went with its link, or may have gone with
+// routeLost reports whether the kernel drops the route as a side effect of the diff: with its link, or possibly with
 // the link's last IPv4 address.
 func (d *differ) routeLost(row owned[Route]) bool {
 	link := linkKey{row.namespace, row.object.Link}
@@ -412,7 +414,7 @@ func hostLast(namespaces []string) []string {
 	return namespaces
 }
 
-// basesFirst puts links that others need, bridges and parents, first.
+// basesFirst orders links so that bridges and parents come before the links that depend on them.
 func basesFirst(a, b owned[Link]) int { return cmp.Compare(height(a.object), height(b.object)) }
 
 // height returns a link's depth in the stack of links, for ordering: bridges before their ports, and VLANs before the

@@ -2,8 +2,8 @@ package netstate
 
 import "slices"
 
-// deleteRestricted deletes the departing bridge ports that have policies or an Isolate intent. It runs before the
-// firewall changes, which would otherwise leave their containers open to every source until the ports are deleted.
+// deleteRestricted deletes the unwanted bridge ports that have policies or an Isolate rule. It runs before the firewall
+// changes, which would otherwise leave their containers open to every source until the ports are deleted.
 func (d *differ) deleteRestricted() {
 	restricted := make(map[string]bool)
 	for _, key := range d.from.intents.keys {

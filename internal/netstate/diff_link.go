@@ -56,7 +56,7 @@ func (d *differ) changedAttributes(from, to owned[Link]) string {
 		}
 	}
 	note("address", !want.MAC.IsZero() && want.MAC != have.MAC)
-	// An observed link never has Adopt, and has an owner only if we created it.
+	// An observed link never has Adopt set, and has an owner tag only if we created it.
 	if want.Kind == Existing || want.Kind == Adopted || want.Adopt && have.Adopt {
 		note("mtu", want.MTU != 0 && want.MTU != have.MTU)
 		return strings.Join(names, " ")
@@ -74,7 +74,8 @@ func (d *differ) changedAttributes(from, to owned[Link]) string {
 	return strings.Join(names, " ")
 }
 
-// rejoins reports whether a link returns to its bridge, which has forgotten the link's forwarding entries.
+// rejoins reports whether an existing link is being attached to its bridge again. The bridge has then lost the link's
+// FDB entries.
 func (d *differ) rejoins(link linkKey) bool {
 	want, wanted := d.to.links.get(link)
 	have, ok := d.from.links.get(link)

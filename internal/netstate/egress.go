@@ -7,33 +7,34 @@ import (
 	"time"
 )
 
-// Kinds of intent for egress policies.
+// Kinds of firewall rule for egress policies.
 const (
-	// Egress lets the bridge port Link open only the connections that one of its policies or a Grant allows. Place and
-	// PolicyNumber are as for Restrict. The policy at place 0 must have an Enforce or Audit intent, or be
-	// PendingPolicy.
+	// Egress lets the bridge port Link open only the connections that one of its egress policies, or a DNS answer (see
+	// [Grant]), allows. There is one per policy: PolicyNumber identifies the policy, and Place is its index among the
+	// port's policies. The policy at index 0 must have an Enforce or Audit rule, or be PendingPolicy.
 	Egress IntentKind = "egress"
-	// Enforce drops disallowed traffic from the ports that have this policy at place 0. Audit only logs it.
+	// Enforce drops disallowed traffic from the bridge ports whose first egress policy (Place 0) is PolicyNumber.
 	Enforce IntentKind = "enforce"
-	Audit   IntentKind = "audit"
-	// Reach allows a destination in an egress policy: the container at Target, or Prefix. Its ports are given as for
-	// PermitPorts, and ranges of one protocol must not overlap.
+	// Audit is like Enforce, but only logs the traffic.
+	Audit IntentKind = "audit"
+	// Reach allows a destination in the egress policy PolicyNumber: the container at Target, or any address in Prefix.
+	// Protocol, Port and PortEnd give the ports, as for PermitPorts. Ranges of one protocol must not overlap.
 	Reach IntentKind = "reach"
 	// Resolve lets the bridge port Link query the DNS server Target from the address Source, which identifies the
 	// container to that server.
 	Resolve IntentKind = "resolve"
 )
 
-// PendingPolicy is the number of a policy that is enforced and allows nothing.
+// PendingPolicy is the number of a built-in deny-all egress policy, for containers whose labels are not known yet.
 const PendingPolicy = 0xfffd << 16
 
-// IsEgress reports whether the intent belongs to an egress policy. These are always implemented in nftables, whichever
-// firewall backend is in use.
+// IsEgress reports whether the firewall rule belongs to an egress policy. These are always implemented in nftables,
+// whichever firewall backend is in use.
 func (i Intent) IsEgress() bool {
 	return i.Kind == Egress || i.Kind == Enforce || i.Kind == Audit || i.Kind == Reach || i.Kind == Resolve
 }
 
-// egress formats an egress intent for String.
+// egress returns the text form of an egress policy's firewall rule.
 func (i Intent) egress() string {
 	switch {
 	case i.Kind == Egress:
@@ -67,29 +68,34 @@ func (p *intentParser) egress(i *Intent) {
 	}
 }
 
-// GrantIdleTime is how long a Grant stays open after the last packet that it allowed, even if its Life is over.
+// GrantIdleTime is how long an address allowed by a DNS answer stays open after the last packet to it, even if
+// Grant.Life has passed.
 const GrantIdleTime = 5 * time.Minute
 
-// Grant temporarily lets a bridge port with an Egress intent reach one address. Grants come from DNS answers instead of
-// records, so they are not in any Part. A grant never opens an address of the host.
+// Grant is a temporary firewall opening that lets a bridge port under an egress policy reach one address. Grants come
+// from DNS answers instead of records, so they are not in any Part. A grant never opens an address of the host.
 type Grant struct {
 	Link    string
 	Address netip.Addr
-	// Open are the ports to add, and Close those to remove. Other ports stay as they are, and remain after the grant has expired.
+	// Open lists the destination ports to allow, and Close the ports to stop allowing. Other ports are unchanged, and
+	// their entries remain after the grant has expired.
 	Open, Close []GrantPort
 	// Names are the DNS names that resolved to the address. The firewall stores as many as fit with each port in Open.
 	Names []string
-	// Life is how long all ports of the address stay open from now. Zero revokes the grant, whose ports must be in Close.
+	// Life is how long, from now, the address stays reachable on all its allowed ports. Zero revokes the grant; Close
+	// must then list its ports.
 	Life time.Duration
 }
 
-// GrantPort is a destination port of a Grant. Protocol zero is all protocols. Port is zero for that and for ICMP.
+// GrantPort is a destination port that a [Grant] allows. A zero Protocol means all protocols. Port is zero in that case
+// and for ICMP.
 type GrantPort struct {
 	Protocol Protocol
 	Port     uint16
 }
 
-// Hold drops traffic from new ports of another program's bridge, until the containers behind them are identified.
+// Hold asks the firewall to drop traffic from new ports of another program's bridge, until the containers behind them
+// are identified.
 type Hold struct {
 	Bridge string
 	// Known lists ports that are exempt, in addition to those that the bridge had when the hold began.

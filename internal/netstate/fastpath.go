@@ -7,15 +7,15 @@ import (
 	"strings"
 )
 
-// FastPath lets a link of the host take part in the fast path, which hands frames from one port of a bridge to another, past
-// the bridge and the firewall. A frame takes it only if its bridge and both ports have a FastPath, its source is the port's own,
-// and it is one of these:
+// FastPath enables the eBPF fast path on a host link. The fast path hands frames from one bridge port directly to
+// another, bypassing the bridge and the firewall. A frame takes it only if the bridge and both ports have a FastPath,
+// its source address belongs to the sending port, and it is one of these:
 //
 //   - a TCP segment without SYN;
 //   - a UDP datagram of a flow that the full path has delivered within the last second.
 //
-// So the firewall still decides about every connection. No feature describes a FastPath: [FastPaths] derives it from what
-// else an owner has, and an owner with an intent that it does not know gets none.
+// So the firewall still decides on every connection. Only [FastPaths] creates a FastPath, from the links and firewall
+// rules of a network or endpoint. It creates none if it does not know one of those rules to be safe.
 type FastPath struct {
 	Link string `json:"link"`
 	// Bridge is the bridge that Link is a port of; empty for the bridge itself.
@@ -27,8 +27,8 @@ type FastPath struct {
 	Addresses []netip.Addr `json:"addresses,omitempty"`
 	// TCPOnly leaves UDP to the full path.
 	TCPOnly bool `json:"tcpOnly,omitempty"`
-	// Direct lets frames skip the port's queue. The kernel layer drops it for a port that has a qdisc, and before Linux 6.7,
-	// where the container's counters would miss them.
+	// Direct lets frames skip the port's transmit queue. Package kernel ignores it for a port that has a qdisc, and
+	// before Linux 6.7, where the container's counters would miss those frames.
 	Direct bool `json:"direct,omitempty"`
 	// Damaged, set only in observed parts, means that some of the link's fast path state is missing or stale.
 	Damaged bool `json:"damaged,omitempty"`
@@ -60,19 +60,19 @@ func (f FastPath) String() string {
 	return strings.Join(words, " ")
 }
 
-// Clearance says which of an owner's traffic may take the fast path.
+// Clearance says which traffic of a network or endpoint may take the fast path, given its firewall rules.
 type Clearance int
 
-// Values of Clearance, from the most to the least permissive.
+// Values of Clearance, from the most to the least permissive: all traffic, only TCP, or none.
 const (
 	ClearAll Clearance = iota
 	ClearTCP
 	ClearNothing
 )
 
-// Clearance returns which traffic the intent allows on the fast path. It is an allow-list: an intent qualifies if it
-// does not affect frames between two bridge ports once a connection has started. Anything unlisted, including a new
-// kind or field, forces its owner onto the full path.
+// Clearance returns which traffic may take the fast path despite this firewall rule. It is an allow-list: a rule
+// qualifies if it does not affect frames between two bridge ports once a connection has started. Any other rule,
+// including one with a new kind or field, forces its network or endpoint onto the full path.
 func (i Intent) Clearance() Clearance {
 	known := Intent{
 		Kind: i.Kind, Link: i.Link, From: i.From, IPv6: i.IPv6, Policy: i.Policy, Prefix: i.Prefix, Source: i.Source, MAC: i.MAC,
@@ -89,17 +89,18 @@ func (i Intent) Clearance() Clearance {
 		return ClearAll
 	case Tunneled, Admit, Relay: // these affect only outer packets, and frames sent back into their tunnel
 		return ClearAll
-	case Permit, PermitPorts, Enforce, Audit, Reach: // without effect until a port has a Restrict or an Egress
+	case Permit, PermitPorts, Enforce, Audit, Reach: // these have no effect until a port has a Restrict or Egress rule
 		return ClearAll
 	case Trace, Count: // these affect only first packets, which take the full path
 		return ClearAll
-	case Restrict: // judges TCP by its first segment, but needs to see all UDP
+	case Restrict: // filters TCP by its first segment, but needs to see all UDP
 		return ClearTCP
 	}
 	return ClearNothing
 }
 
-// Clearances returns the narrowest clearance among the intents of each owner. Owners with ClearAll are left out.
+// Clearances returns, by Part.Owner, the most restrictive Clearance among that owner's firewall rules. Owners with
+// ClearAll are left out.
 func Clearances(parts []Part) map[string]Clearance {
 	out := make(map[string]Clearance)
 	for _, p := range parts {
@@ -112,8 +113,8 @@ func Clearances(parts []Part) map[string]Clearance {
 	return out
 }
 
-// FastPaths derives the fast path parts for the host links in parts that are eligible. clearance must account for all
-// intents of an owner.
+// FastPaths returns the desired fast path state for the eligible host links in parts. The clearance callback must take
+// all firewall rules of a Part.Owner into account, not only those in parts.
 func FastPaths(parts []Part, clearance func(owner string) Clearance) (out []Part) {
 	for _, p := range parts {
 		if p.Namespace != "" || len(p.Links) == 0 {

@@ -2,11 +2,12 @@ package netstate
 
 import "net/netip"
 
-// Floating lists the floating addresses that the host holds. Only published ports of services are reachable at them.
+// Floating lists the floating (failover) addresses currently assigned to this host. Only the published ports of
+// services are reachable at them.
 type Floating struct {
 	// Addresses are sorted.
 	Addresses []FloatingAddr
-	// Mask is Ingress.Mask, which marks the connections to published services.
+	// Mask selects the connection mark bits that identify connections to published services. It equals Ingress.Mask.
 	Mask uint32
 }
 
@@ -19,10 +20,10 @@ type FloatingAddr struct {
 func (Floating) object() {}
 func (Floating) table()  {}
 
-// String names the table.
+// String returns the table's name, which identifies it in its namespace.
 func (Floating) String() string { return "the floating addresses" }
 
-// Segment is an address of the host on an Ethernet link that is not ours.
+// Segment describes an address of the host on an Ethernet link that this library did not create.
 type Segment struct {
 	Link string
 	MAC  MAC
@@ -30,12 +31,12 @@ type Segment struct {
 	Prefix netip.Prefix
 	// Carrier is true if the link is up and connected.
 	Carrier bool
-	// Floating is true if the address is one of Floating.
+	// Floating is true if the address is a floating address that this host has taken.
 	Floating bool
 }
 
-// SubnetAdmits reports whether a machine in a subnet can have an address. That excludes the subnet's own address and its
-// broadcast address.
+// SubnetAdmits reports whether address is a usable host address in subnet. That excludes the network and broadcast
+// addresses.
 func SubnetAdmits(subnet netip.Prefix, address netip.Addr) bool {
 	if !subnet.Contains(address) || subnet.Bits() >= address.BitLen()-1 { // RFC 3021 and RFC 6164
 		return subnet.Contains(address) && !subnet.IsSingleIP()
@@ -51,9 +52,9 @@ type ElectionKind uint8
 const (
 	// ElectionAnswer is any other ARP message or neighbour advertisement which says that MAC has the address.
 	ElectionAnswer ElectionKind = iota
-	// ElectionWatch is a standby's unicast probe of the holder.
+	// ElectionWatch is a unicast probe from a standby host to the host that has the address.
 	ElectionWatch
-	// ElectionClaim says that the sender will take the address unless somebody answers.
+	// ElectionClaim says that the sender will take the address unless another machine answers for it.
 	ElectionClaim
 	// ElectionHold says that the sender has the address.
 	ElectionHold
@@ -61,12 +62,12 @@ const (
 	ElectionLeave
 )
 
-// ElectionMessage is a frame about a floating address.
+// ElectionMessage is an ARP or neighbour discovery frame by which hosts decide which of them has a floating address.
 type ElectionMessage struct {
 	Kind ElectionKind
 	// MAC is the sender of a received message, and the receiver of a sent one; zero broadcasts it.
 	MAC MAC
-	// Term counts the moves of the address, and wraps around.
+	// Term counts how often the address has moved between hosts. It wraps around.
 	Term uint16
 	// Watched is true if a standby probes the sender. CutOff is true if the sender's tunnels reach no other host.
 	Watched, CutOff bool

@@ -16,9 +16,9 @@ type Gateway struct {
 	DNSOverUDP, DNSOverTCP netip.AddrPort
 }
 
-// HostGateway returns the gateway addresses through which a host reaches networks with host access, with the link's
-// prefix length. The host's own end has the next address of each. The IPv4 address is also the DNS server, which users
-// put into their configuration.
+// HostGateway returns the next-hop addresses, with their prefix lengths, through which the host's processes reach
+// networks that have host access enabled. The host's own end of the link has each address plus one. The IPv4 address is
+// also the DNS server that users put into their configuration.
 func HostGateway() (four, six netip.Prefix) {
 	return netip.MustParsePrefix("169.254.53.53/30"), netip.MustParsePrefix("fd48:abaf:743a::1/126")
 }

@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// owned is an object with its namespace and its owner.
+// owned is a kernel object together with the Namespace and Owner of the Part that it came from.
 type owned[T Object] struct {
 	owner, namespace string
 	object           T
@@ -16,8 +16,7 @@ func (o owned[T]) change(verb Verb) Change {
 	return Change{Verb: verb, Owner: o.owner, Namespace: o.namespace, Object: o.object}
 }
 
-// table is an ordered map: iteration follows the parts, so that the same parts
-// always give the same changes.
+// table is a map that iterates in insertion order, so that the same input to Diff always gives the same changes.
 type table[K comparable, T Object] struct {
 	keys []K
 	rows map[K]owned[T]
@@ -102,8 +101,8 @@ type limitKey struct {
 
 type sysctlKey struct{ namespace, key string }
 
-// intentKey identifies an intent by its whole value and its owner, because intents are added and removed but never
-// updated.
+// intentKey identifies a firewall rule by its whole value and its Part.Owner, because rules are added and removed but
+// never updated.
 type intentKey struct {
 	namespace, owner string
 	intent           Intent
@@ -124,7 +123,7 @@ type index struct {
 	fastPaths table[string, FastPath]
 	// creator maps the peer of each veth pair to the end that creates the pair.
 	creator map[linkKey]linkKey
-	// keeps has the owners of parts with KeepForwards.
+	// keeps is the set of Part.Owner values for which Part.KeepForwards is set.
 	keeps map[string]bool
 }
 
@@ -179,8 +178,8 @@ func (x *index) add(p Part) {
 	}
 }
 
-// namespaces returns the namespaces that hold more than sysctls and intents, sorted, so
-// that the host is first.
+// namespaces returns the sorted paths of the namespaces that have links or objects attached to links. The host ("")
+// comes first.
 func (x *index) namespaces() []string {
 	set := make(map[string]bool)
 	collect(set, x.links)

@@ -6,8 +6,9 @@ import "net/netip"
 // selects the slot, and so the backend. The number is constant so that all hosts choose alike.
 const IngressSlots = 256
 
-// ServiceMark is the bit of the packet mark that forwarded packets carry, in both directions, if this host has translated their
-// connection to a backend of a published service. Docker's firewall accepts them by it. ServiceMarkText is its value/mask form.
+// ServiceMark is a bit of the packet mark. It is set on forwarded packets, in both directions, if this host has DNATed
+// their connection to a backend of a published service, so that Docker's firewall can accept them. ServiceMarkText is
+// the same bit in value/mask form.
 const (
 	ServiceMark     = 0x8000000
 	ServiceMarkText = "0x8000000/0x8000000"
@@ -22,9 +23,11 @@ type Ingress struct {
 	// Hosts are the other hosts of the cluster.
 	Hosts []IngressHost
 	Ports []IngressPort
-	// Disconnected are the addresses of this host's backends that have left since the last table, together with their port.
+	// Disconnected lists the addresses of local backends that have left their networks since the previous table, and
+	// whose published TCP port was removed with them.
 	Disconnected []netip.Addr
-	// Filters are the FilterClients and AllowClients of this host's backends.
+	// Filters are the FilterClients and AllowClients rules, which restrict the clients that may reach this host's
+	// backends.
 	Filters []Intent
 	// MTU is the size in bytes of the largest packet that fits into a tunnel. The TCP MSS of forwarded connections is
 	// clamped to it.
@@ -46,22 +49,26 @@ type IngressHost struct {
 	IPv4, IPv6 netip.Addr
 }
 
-// IngressPort is a published port, or a range of them. IPv4 and IPv6 have IngressSlots slots, or none for a family that no member takes.
+// IngressPort is a service port, or port range, that is published on the hosts. IPv4 and IPv6 each have IngressSlots
+// entries, or none if no backend serves that family.
 type IngressPort struct {
 	Protocol Protocol
 	Port     uint16
-	// PortEnd, if it is not zero, ends a range. Targets have the backends' port for Port, and the others follow one by one.
+	// PortEnd, if not zero, is the last port of a range. The slots' targets give the backend port for Port, and later
+	// ports map to consecutive backend ports.
 	PortEnd uint16
-	// Floating is set for a port at a floating address. It overrides a port of the same number without one.
+	// Floating is the floating address at which the port is published, if any. Such a port overrides a port with the
+	// same number and no floating address.
 	Floating netip.Addr
 	// Closed is true if another program has bound the port on this host. The host then accepts only connections
 	// forwarded by other hosts.
 	Closed bool
-	// Addresses are the only ones at which it is published; none means all. With 127.0.0.1, the host's own processes reach
-	// it at any address, because the userland proxy is one of them.
+	// Addresses restricts the port to these host addresses; empty means all. If it includes 127.0.0.1, the host's own
+	// processes reach the port at any address, because the userland proxy is such a process.
 	Addresses  []netip.Addr
 	IPv4, IPv6 []IngressSlot
-	// Backends are all that may keep their UDP flows or TCP connections, draining and unhealthy ones too.
+	// Backends lists every backend that may keep its existing UDP flows and TCP connections, including draining and
+	// unhealthy ones.
 	Backends []IngressBackend
 }
 

@@ -7,7 +7,7 @@ import (
 	"strconv"
 )
 
-// Intent describes a firewall behaviour independently of the backend, which translates it into its own rules. Kind
+// Intent is an abstract firewall rule, which the nftables or iptables backend translates into its own rules. Kind
 // determines which fields are used; the others are zero, so that equal intents compare equal.
 //
 // Only the traffic that an intent names is affected: packets that neither come from nor go to one of our links pass as
@@ -21,7 +21,7 @@ type Intent struct {
 	// IPv6 selects the address family of Inbound and Confine; false means IPv4. Other kinds take their family from
 	// their address.
 	IPv6 bool `json:"ipv6,omitempty"`
-	// Policy, for Inbound, says which traffic is accepted.
+	// Policy, for the kind Inbound, selects which traffic is accepted.
 	Policy Policy `json:"policy,omitempty"`
 	// Prefix is the subnet of Hairpin and Masquerade.
 	Prefix netip.Prefix `json:"prefix,omitzero"`
@@ -45,22 +45,24 @@ type Intent struct {
 	TargetPort uint16 `json:"targetPort,omitempty"`
 	// TunnelID, for Tunneled and Admit, is a VXLAN network identifier.
 	TunnelID int `json:"tunnelID,omitempty"`
-	// Encrypted, for Tunneled, restricts the network's VXLAN traffic to links with an Encrypting intent.
+	// Encrypted, for the kind Tunneled, accepts the network's VXLAN traffic only from links marked by an Encrypting
+	// rule.
 	Encrypted bool `json:"encrypted,omitempty"`
 	// Channeled, for Tunneled, restricts the network's VXLAN traffic to an IPsec Channel.
 	Channeled bool `json:"channeled,omitempty"`
 	// PolicyNumber, for Restrict, Permit and PermitPorts, identifies a network policy.
 	PolicyNumber uint32 `json:"policyNumber,omitempty"`
-	// Place, for Restrict, is the policy's position among those of Link, from 0 to MostPolicies - 1 without gaps.
+	// Place, for the kinds Restrict and Egress, is the policy's index among the policies of Link, from 0 to
+	// MostPolicies - 1 without gaps.
 	Place int `json:"place,omitempty"`
-	// Account, for Count, identifies the container; see [AccountOf].
+	// Account, for the kind Count, identifies the container whose connections are counted; see [AccountOf].
 	Account uint32 `json:"account,omitempty"`
 }
 
 // IntentKind is the type of an Intent.
 type IntentKind string
 
-// Kinds of intent.
+// Kinds of firewall rule. Their comments refer to the fields of [Intent].
 const (
 	// Inbound says which packets of a family may be forwarded to Link.
 	Inbound IntentKind = "inbound"
@@ -93,7 +95,8 @@ const (
 	// source matches none of its Senders. It also drops router advertisements, redirects, DHCP server replies and all
 	// other protocols.
 	Bound IntentKind = "bound"
-	// Sender allows a Bound Link to send from the address pair MAC and Source.
+	// Sender allows the source address pair MAC and Source on the bridge port Link, as an exception to its Bound
+	// (anti-spoofing) rule.
 	Sender IntentKind = "sender"
 	// Tunneled drops VXLAN packets for the VNI TunnelID on UDP port Port, unless an Admit names the sending host.
 	Tunneled IntentKind = "tunneled"
@@ -104,8 +107,9 @@ const (
 	// Relay lets unicast IP packets that arrived on the bridge port Link be sent back out of it once. Their TTL is
 	// reduced, so that two hosts that forward to each other cannot loop them. The port must have Link.Hairpin set.
 	Relay IntentKind = "relay"
-	// Isolate drops frames between the port Link of a bridge and other such ports. Unlike Link.Isolated, it passes what
-	// was sent to the host and returned to the bridge by DNAT, which br_netfilter does without routing.
+	// Isolate drops frames between the bridge port Link and other ports that have an Isolate rule. Unlike
+	// Link.Isolated, it passes frames that were sent to the host and turned back into the bridge by DNAT, which
+	// br_netfilter does without routing.
 	Isolate IntentKind = "isolate"
 	// Restrict lets the bridge port Link receive only what one of its policies permits, and replies to its own traffic.
 	// Without it, the port receives everything that reaches the bridge.
@@ -116,18 +120,18 @@ const (
 	// PermitPorts allows ports in a policy: Port to PortEnd of Protocol, or all of ICMP. A zero Protocol allows
 	// everything.
 	PermitPorts IntentKind = "ports"
-	// FilterClients drops new connections that DNAT forwards from the host's Port up to PortEnd of Protocol to Target,
-	// unless an AllowClients matches.
+	// FilterClients drops new connections that DNAT forwards to Target from the host ports Port to PortEnd of Protocol,
+	// unless an AllowClients rule matches.
 	FilterClients IntentKind = "filter"
-	// AllowClients exempts sources in Prefix from the FilterClients with the same other fields.
+	// AllowClients exempts sources in Prefix from the FilterClients rule that has the same Protocol, ports and Target.
 	AllowClients IntentKind = "clients"
 )
 
 // MostPolicies is the maximum number of policies on one bridge port.
 const MostPolicies = 16
 
-// Guards reports whether the intent checks or accounts for packet sources. These are always implemented in nftables,
-// whichever firewall backend is in use.
+// Guards reports whether the firewall rule checks or accounts for packet sources. These are always implemented in
+// nftables, whichever firewall backend is in use.
 func (i Intent) Guards() bool {
 	switch i.Kind {
 	case Trace, Guard, Bound, Sender, Count, Tunneled, Admit, Encrypting, Relay, Isolate:
@@ -136,20 +140,21 @@ func (i Intent) Guards() bool {
 	return false
 }
 
-// Restricts reports whether the intent belongs to an ingress policy. These are always implemented in nftables,
+// Restricts reports whether the firewall rule belongs to an ingress policy. These are always implemented in nftables,
 // whichever firewall backend is in use.
 func (i Intent) Restricts() bool {
 	return i.Kind == Restrict || i.Kind == Permit || i.Kind == PermitPorts || i.Kind == FilterClients || i.Kind == AllowClients
 }
 
-// Policy selects what an Inbound intent accepts, in addition to replies and to what Allow accepts.
+// Policy selects the traffic that an Inbound rule accepts, in addition to replies and to traffic accepted by Allow
+// rules.
 type Policy string
 
 // Values of Policy.
 const (
 	// Published accepts packets that were forwarded from a published port.
 	Published Policy = "published"
-	// Opened accepts pings, and the ports named by Open intents.
+	// Opened accepts pings, and the ports named by firewall rules of the kind Open.
 	Opened Policy = "opened"
 	// Everything accepts all packets.
 	Everything Policy = "everything"
@@ -198,14 +203,14 @@ type PortUse struct {
 
 func (Intent) object() {}
 
-// Is6 reports whether the intent is about IPv6. Allow, Separate, Loopback, Guard, Bound, Tunneled,
-// Encrypting, Relay and Isolate are about both families, and report false.
+// Is6 reports whether the rule applies to IPv6. The kinds Allow, Separate, Loopback, Guard, Bound, Tunneled,
+// Encrypting, Relay and Isolate apply to both families, and report false.
 func (i Intent) Is6() bool {
 	address := cmp.Or(i.Target, i.Prefix.Addr(), i.Source)
 	return i.IPv6 || address.Is6()
 }
 
-// Wildcard reports whether a Publish is for any address of the host.
+// Wildcard reports whether a Publish rule applies to all host addresses of its family.
 func (i Intent) Wildcard() bool { return i.Host.IsUnspecified() }
 
 // String returns the intent on one line, such as
@@ -254,7 +259,7 @@ func (i Intent) String() string {
 	return i.restriction()
 }
 
-// restriction formats a policy intent for String.
+// restriction returns the text form of an ingress policy's firewall rule.
 func (i Intent) restriction() string {
 	switch i.Kind {
 	case AllowClients:

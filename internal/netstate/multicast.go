@@ -2,7 +2,7 @@ package netstate
 
 import "net/netip"
 
-// MulticastRoutes4 returns the routes that send IPv4 multicast and the limited broadcast by a link.
+// MulticastRoutes4 returns the routes that send IPv4 multicast and the limited broadcast out of the given link.
 func MulticastRoutes4(link string) []Route {
 	return []Route{
 		{Destination: netip.MustParsePrefix("224.0.0.0/4"), Link: link},
@@ -10,8 +10,8 @@ func MulticastRoutes4(link string) []Route {
 	}
 }
 
-// MulticastRoute6 returns the route that sends IPv6 multicast by a link. It takes precedence over those that the kernel adds for
-// every link, which have the metric 256.
+// MulticastRoute6 returns the route that sends IPv6 multicast out of the given link. It takes precedence over the
+// multicast routes that the kernel adds for every link, which have metric 256.
 func MulticastRoute6(link string) Route {
 	return Route{Destination: netip.MustParsePrefix("ff00::/8"), Link: link, Metric: 255}
 }

@@ -25,8 +25,8 @@ const (
 // It never appears in an IP packet.
 func ProbeAddress() netip.Addr { return netip.AddrFrom4([4]byte{247, 90, 0, 1}) }
 
-// TunnelPriority marks packets of the host's own processes that may enter a tunnel, until they are encapsulated: probes, and
-// connections to published services. Setting it needs CAP_NET_ADMIN.
+// TunnelPriority is the packet priority that lets the host's own traffic enter a tunnel: liveness probes, and
+// connections to published services. Packets carry it until they are encapsulated. Setting it needs CAP_NET_ADMIN.
 const TunnelPriority = 0x7ffc << 16
 
 // LinkName describes the names of one kind of host link.
@@ -34,7 +34,7 @@ type LinkName struct {
 	// Prefix is followed by Digits hexadecimal digits.
 	Prefix string
 	Digits int
-	// Hooks are the IP hooks at which a host firewall must accept the link.
+	// Hooks are the netfilter hooks ("forward", "input") at which a host firewall must accept the link's traffic.
 	Hooks []string
 }
 
@@ -110,8 +110,8 @@ func (p LinkPatterns) ForwardOnly() string {
 		strings.Join(p.NFTRules("iifname", "oifname"), "; ")+"; }; }")
 }
 
-// UnsavableLinks returns the intent's link names that would make a saved ruleset unloadable: nft has no escape for a double quote,
-// and reads a final asterisk as a wildcard.
+// UnsavableLinks returns the rule's link names that would make a saved ruleset unloadable: nft has no escape for a
+// double quote, and reads a final asterisk as a wildcard.
 func (i Intent) UnsavableLinks() []string {
 	return slices.DeleteFunc([]string{i.Link, i.From}, func(name string) bool { return !strings.Contains(name, `"`) && !strings.HasSuffix(name, "*") })
 }

@@ -2,12 +2,12 @@ package netstate
 
 import "net/netip"
 
-// Trace is an intent that logs the first packet of each connection from or to the bridge port Link. It is removed when
-// the process that added it exits.
+// Trace is a kind of firewall rule that logs the first packet of each connection from or to the bridge port Link. It is
+// removed when the process that added it exits.
 const Trace IntentKind = "trace"
 
-// OtherPorts is the Link of a Trace that covers all ports without their own Trace. Only their traffic to or through the
-// host is logged.
+// OtherPorts is the wildcard Link of a Trace rule that covers all bridge ports without a Trace rule of their own. Only
+// their traffic to or through the host is logged.
 const OtherPorts = "*"
 
 // LogReason says why the firewall logged a packet. It is the log prefix in the kernel.
@@ -17,16 +17,19 @@ type LogReason string
 const (
 	// LogInboundDrop is a packet to a container that no policy allows.
 	LogInboundDrop LogReason = "inbound-drop"
-	// LogClientDrop is a client of a published port that a FilterClients has dropped.
+	// LogClientDrop is a packet to a published port from a client that is not allowed (see FilterClients).
 	LogClientDrop LogReason = "client-drop"
 	// LogEgressDrop is a packet from a container that no egress policy allows.
 	LogEgressDrop LogReason = "egress-drop"
-	// LogEgressAudit would be a LogEgressDrop if the policies were enforced.
+	// LogEgressAudit is a packet that egress policies in audit mode would have dropped if they were enforced.
 	LogEgressAudit LogReason = "egress-audit"
-	// LogSent and LogReceived are the first packet of a connection from or to a port with a Trace, after policies have let it pass.
-	LogSent     LogReason = "sent"
+	// LogSent is the first packet of a connection from a bridge port with a Trace rule, after policies have let it
+	// pass.
+	LogSent LogReason = "sent"
+	// LogReceived is like LogSent, for a connection to such a port.
 	LogReceived LogReason = "received"
-	// LogOther is LogSent for OtherPorts.
+	// LogOther is the first packet of a connection from a bridge port that only the wildcard Trace rule (OtherPorts)
+	// covers.
 	LogOther LogReason = "other"
 )
 

@@ -98,7 +98,7 @@ func (p *intentParser) intent(kind IntentKind) Intent {
 	return i
 }
 
-// restriction parses the intent kinds that belong to policies.
+// restriction parses the fields of a firewall rule that belongs to an ingress or egress policy.
 func (p *intentParser) restriction(i *Intent) {
 	switch i.Kind {
 	case Enforce, Audit:

@@ -7,11 +7,13 @@ import (
 	"slices"
 )
 
-// Part is what one owner contributes to one network namespace.
+// Part is the kernel state (links, addresses, routes, firewall rules and so on) that one network, endpoint or sandbox
+// has in one network namespace. It describes either desired or observed state.
 type Part struct {
-	// Owner is "network/<id>", "endpoint/<id>", "sandbox/<id>", or "parent/<link>" for a parent shared by several
-	// networks. It is written to the kernel to mark our objects. It is empty only in observed parts, for other
-	// programs' objects, which are never changed or removed. Owners that start with Unmarked are ours too.
+	// Owner is the owner tag, which says whose state this is: "network/<id>", "endpoint/<id>", "sandbox/<id>", or
+	// "parent/<link>" for a parent shared by several networks. It is written to the kernel to mark our objects. It is
+	// empty only in observed parts, for other programs' objects, which are never changed or removed. Owners that start
+	// with Unmarked are ours too.
 	Owner string `json:"owner"`
 	// Namespace is the path of the namespace's file; empty means the host.
 	Namespace string     `json:"namespace,omitempty"`
@@ -22,25 +24,27 @@ type Part struct {
 	Forwards  []Forward  `json:"forwards,omitempty"`
 	// Channels are the IPsec channels. Only ChannelOwner has them.
 	Channels []Channel `json:"channels,omitempty"`
-	// KeepForwards is true while the owner's remote state is still unknown. Its existing Forwards, Neighbors, Channels,
-	// and Admit and Permit intents for remote addresses are then kept.
+	// KeepForwards is true while the other hosts' endpoints are not known yet. Diff then keeps this Owner's existing
+	// Forwards, Neighbors and Channels, and its Admit, Permit and Reach rules for remote addresses.
 	KeepForwards bool     `json:"keepForwards,omitempty"`
 	Limits       []Limit  `json:"limits,omitempty"`
 	Sysctls      []Sysctl `json:"sysctls,omitempty"`
-	// FastPaths are derived from the rest, in parts of their own; only the host's namespace has them.
+	// FastPaths are computed from the links and firewall rules by [FastPaths], and come in separate Parts. Only the
+	// host's namespace has them.
 	FastPaths []FastPath `json:"fastPaths,omitempty"`
-	// Intents are the firewall's desired behaviour. Only the host's namespace has them.
+	// Intents are the firewall rules, in backend-independent form. Only the host's namespace has them.
 	Intents []Intent `json:"intents,omitempty"`
-	// Tables never appear in observed parts; kernel.Host.Compare checks them on request.
+	// Tables are rule sets and configurations that are written as a whole. They never appear in observed state;
+	// kernel.Host.Compare checks them on request.
 	Tables []Table `json:"-"`
 }
 
-// Unmarked is the owner prefix of an observed link that has no mark yet, because an operation is still creating it or
-// its process was killed.
+// Unmarked is the prefix of Part.Owner for an observed link of ours that has no owner tag yet, because an operation is
+// still creating it or its process was killed.
 const Unmarked = "unmarked/"
 
-// IntentParts groups intents into host parts, one per owner, in a deterministic order. split extracts the owner and the
-// intent from an entry.
+// IntentParts groups firewall rules into one host-namespace Part per owner, in a deterministic order. The split
+// callback extracts the owner tag and the rule from an entry.
 func IntentParts[E any](entries iter.Seq[E], split func(E) (owner string, intent Intent)) []Part {
 	type entry struct {
 		owner, text string
@@ -90,10 +94,10 @@ const (
 	// IFB is a link that queues what another link receives, for a Limit.
 	IFB Kind = "ifb"
 	// Adopted is a link that another program created on the host under the name Source. It is moved and renamed as
-	// wanted, and moved back when its owner is deleted.
+	// wanted, and moved back when the endpoint that uses it is deleted.
 	Adopted Kind = "adopted"
-	// Existing is a link that already exists and outlives its owner, such as the loopback. It is brought up, but never
-	// marked, created or deleted.
+	// Existing is a link that we neither create nor remove, such as the loopback. It is brought up, but never marked as
+	// ours.
 	Existing Kind = "existing"
 )
 
@@ -146,12 +150,13 @@ type Link struct {
 	// Adopt, for a Bridge, uses another program's existing bridge of that name unchanged, and never deletes it; if
 	// there is none, the bridge is created as usual. For a VLAN it accepts any link of that name.
 	Adopt bool `json:"adopt,omitempty"`
-	// Handover says that another program moves the link into the container and manages it
-	// from then on. It is made and marked, and never brought up.
+	// Handover is true if another program moves the link into the container and manages it from then on. We create the
+	// link and mark it as ours, but never bring it up.
 	Handover bool `json:"handover,omitempty"`
 	// Down is true only in observed links.
 	Down bool `json:"down,omitempty"`
-	// Drift, in observed links, names changed attributes that have no field here because their value is fixed.
+	// Drift, in observed links, names the attributes that differ from the fixed values that we always set, and that
+	// therefore have no field in Link.
 	Drift string `json:"drift,omitempty"`
 }
 
@@ -167,7 +172,7 @@ const (
 	// ModeVEPA sends everything out by the parent: a switch there may send it back
 	// (IEEE 802.1Qbg).
 	ModeVEPA Mode = "vepa"
-	// ModePassthru, of a Macvlan only, uses the parent for one link alone.
+	// ModePassthru gives a single Macvlan link exclusive use of the parent. It is not valid for IPvlan.
 	ModePassthru Mode = "passthru"
 )
 
@@ -184,7 +189,7 @@ const (
 
 // Load describes the child links that a parent link must support. The zero Load means none.
 type Load struct {
-	// Kind is Macvlan or IPvlan: no link carries both.
+	// Kind is Macvlan or IPvlan; a parent cannot have children of both kinds.
 	Kind Kind `json:"kind,omitempty"`
 	// Mode and Flag are the IPvlan settings that all links on the parent must share.
 	Mode Mode `json:"mode,omitempty"`
@@ -239,7 +244,7 @@ type Route struct {
 	Link    string     `json:"link"`
 	// Metric zero is the kernel's default: 0 for IPv4, 1024 for IPv6.
 	Metric uint32 `json:"metric,omitempty"`
-	// Only says that packets to the destination leave by Link or not at all: while the link is down or gone,
+	// Only is true if packets to the destination must leave through Link or not at all: while the link is down or gone,
 	// they take no other route.
 	Only bool `json:"only,omitempty"`
 }
@@ -290,22 +295,21 @@ const (
 // LongestBurst bounds the burst of a Limit, in seconds at its rate.
 const LongestBurst = 270
 
-// Sysctl is one value under /proc/sys in a namespace. It is not reset when its owner is deleted, unless After is set,
-// because it usually belongs to a link that is deleted too.
+// Sysctl is one value under /proc/sys in a namespace. It is not reset when its network, endpoint or sandbox is deleted,
+// unless After is set, because it usually belongs to a link that is deleted too.
 type Sysctl struct {
 	// Key is a slash-separated path, for instance net/ipv4/conf/eth0/forwarding.
 	Key   string `json:"key"`
 	Value string `json:"value"`
 	// Optional tolerates a kernel that does not have the key.
 	Optional bool `json:"optional,omitempty"`
-	// After, if not empty, is the value to write when the owner is deleted. It is for links that may outlive the owner;
-	// a missing link is not an error.
+	// After, if not empty, is the value to write once the sysctl is no longer wanted. It is for links that may outlive
+	// the network or endpoint; a missing link is not an error.
 	After string `json:"after,omitempty"`
-	// Made, if not empty, names a link in the same namespace. The sysctl is written only if the owner created that
-	// link, and not if it adopted an existing one.
+	// Made, if not empty, names a link in the same namespace. The sysctl is written only if we created that link, and
+	// not if we adopted an existing one.
 	Made string `json:"made,omitempty"`
-	// Warning is logged when the write changes the value. It is for sysctls that affect more than the owner's own
-	// links.
+	// Warning is logged when the write changes the value. It is for sysctls that affect more than our own links.
 	Warning string `json:"warning,omitempty"`
 }
 
@@ -315,8 +319,9 @@ const (
 	Forwarding6 = "net/ipv6/conf/all/forwarding"
 )
 
-// ForwardingForContainers is the value of those sysctls while only container networks need forwarding. The kernel treats it
-// like 1. Other programs do not, so Docker still sets its DROP policy, and a later 1 shows that someone else needs forwarding.
+// ForwardingForContainers is the value written to Forwarding4 and Forwarding6 while only container networks need
+// forwarding. The kernel treats it like 1. Other programs do not, so Docker still sets its DROP policy, and a later
+// value of 1 shows that another program needs forwarding.
 const ForwardingForContainers = "2"
 
 // ServiceSlots returns the allowed sizes of a service's slot table, in ascending order. The client's port selects a

@@ -8,8 +8,10 @@ import (
 	"slices"
 )
 
-// Table is state of a namespace that is written and compared as a whole: [Balancers], [Redirect], [Mesh], [Gateway], [Ingress],
-// [Floating] or [Encryption]. Its String identifies it in its namespace. It is never removed: it goes with its namespace or link, or is written empty.
+// Table is a rule set or configuration of a namespace that is written and compared as a whole: [Balancers], [Redirect],
+// [Mesh], [Gateway], [Ingress], [Floating] or [Encryption]. Its String method returns a name that identifies it within
+// the namespace. Diff never removes a table: it disappears with its namespace or link, or is overwritten with an empty
+// one.
 type Table interface {
 	Object
 	table()
@@ -38,7 +40,8 @@ func (b Balancers) Except(o Balancers) map[netip.Addr][]netip.Addr {
 	return out
 }
 
-// slotsOutside returns the slots of those groups that are not among the others.
+// slotsOutside returns the slot tables, by VIP, of the elements of groups that are not in others. Groups are compared
+// by pointer.
 func slotsOutside(groups, others []*BalancerGroup) map[netip.Addr][]netip.Addr {
 	known := make(map[*BalancerGroup]bool, len(others))
 	for _, g := range others {
@@ -99,22 +102,22 @@ func (Gateway) table()    {}
 func (Ingress) table()    {}
 func (Encryption) table() {}
 
-// String names the table.
+// String returns the table's name, which identifies it in its namespace.
 func (Balancers) String() string { return "the rules for VIPs" }
 
-// String names the table.
+// String returns the table's name, which identifies it in its namespace.
 func (Redirect) String() string { return "the redirect to the DNS server" }
 
-// String names the table.
+// String returns the table's name, which identifies it in its namespace.
 func (Mesh) String() string { return "the rules for the swarm's routing mesh" }
 
-// String names the table.
+// String returns the table's name, which identifies it in its namespace.
 func (Gateway) String() string { return "the gateway for its client" }
 
-// String names the table.
+// String returns the table's name, which identifies it in its namespace.
 func (Ingress) String() string { return "the rules for published services" }
 
-// String names the table.
+// String returns the table's name, which identifies it in its namespace.
 func (e Encryption) String() string { return "WireGuard peers of " + e.Link }
 
 type tableKey struct{ namespace, name string }

@@ -74,7 +74,7 @@ type WireGuardPeer struct {
 	// Greet sends the peer immediate and frequent keepalives, so that a new key is confirmed before traffic depends on
 	// it.
 	Greet bool
-	// Steered is true if Endpoint is only an initial guess, which NAT traversal replaces through a Course.
+	// Steered is true if Endpoint is only an initial guess, which NAT traversal later replaces (see [Course]).
 	Steered bool
 	// Down is true if the peer does not answer liveness probes.
 	Down bool
@@ -90,7 +90,8 @@ type Session struct {
 // Course is an update to a WireGuard peer from NAT traversal. The zero Course changes nothing.
 type Course struct {
 	Endpoint netip.AddrPort
-	// Restart begins a handshake at once. WireGuard would wait 5 s after one that was sent to a wrong endpoint.
+	// Restart begins a new handshake at once. Otherwise WireGuard would wait 5 s after a handshake that it sent to a
+	// wrong endpoint.
 	Restart bool
 	// Keepalive holds the peer's NAT mappings open, once there has been a handshake.
 	Keepalive bool
