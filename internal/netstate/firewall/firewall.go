@@ -1,5 +1,5 @@
-// Package firewall derives the firewall intents for a network and its published ports. It is pure: settings in, intents
-// out. Package kernel turns the intents into rules.
+// Package firewall derives backend-independent firewall rules ([netstate.Intent]) for a network and its published
+// ports. It makes no system calls; package kernel installs the rules.
 //
 // The default is to deny. A container receives replies to its own traffic, packets to its published ports, and packets
 // from other containers on the same bridge unless they are isolated. All other forwarded traffic to it is dropped:
@@ -67,7 +67,7 @@ type Network struct {
 	Guarded bool
 }
 
-// Intents returns the network's own intents, without those of published ports.
+// Intents returns the network's own firewall rules, excluding the rules for published ports.
 func (n Network) Intents() []netstate.Intent {
 	var out []netstate.Intent
 	for _, ipv6 := range []bool{false, true} {
@@ -88,7 +88,7 @@ func (n Network) Intents() []netstate.Intent {
 		return out
 	}
 	for _, link := range n.Trusted {
-		if link != n.Bridge { // InterContainer decides that
+		if link != n.Bridge { // traffic within the bridge is governed by InterContainer
 			out = append(out, netstate.Intent{Kind: netstate.Allow, From: link, Link: n.Bridge})
 		}
 	}
@@ -98,8 +98,9 @@ func (n Network) Intents() []netstate.Intent {
 	return out
 }
 
-// IsolatesByRule reports whether each port of the bridge needs a netstate.Isolate in place of the kernel's port isolation, which
-// would block hairpin NAT. The inbound policy must then drop what containers route to each other.
+// IsolatesByRule reports whether containers must be isolated from each other by a firewall rule on each bridge port
+// (netstate.Isolate), because the kernel's port isolation would block hairpin NAT. The inbound policy must then drop
+// packets that containers route to each other.
 func (n Network) IsolatesByRule() bool {
 	return n.Hairpin && !n.InterContainer && n.Guarded && n.IPv4.onlyPublished() && n.IPv6.onlyPublished()
 }
@@ -149,15 +150,15 @@ func (n Network) family(ipv6 bool) []netstate.Intent {
 	return out
 }
 
-// Port is the port of a bridge that a container is behind.
+// Port is the bridge port that a container is attached to.
 type Port struct {
 	Link string
 	MAC  netstate.MAC
-	// Addresses are those that the container may send from.
+	// Addresses are the source addresses that the container may use.
 	Addresses []netip.Addr
 }
 
-// Intents returns the anti-spoofing intents that restrict the container to its own addresses.
+// Intents returns the anti-spoofing rules that restrict the container to its own addresses.
 func (p Port) Intents() []netstate.Intent {
 	out := []netstate.Intent{{Kind: netstate.Bound, Link: p.Link}}
 	for _, address := range p.Addresses {
@@ -178,8 +179,8 @@ type Publication struct {
 	Count int
 }
 
-// Publish returns the intents for a publication on the network. A range with equal host and container ports needs only
-// one intent.
+// Publish returns the firewall rules for a published port or port range. A range with equal host and container ports
+// needs only one rule.
 func (n Network) Publish(p Publication) []netstate.Intent {
 	f := n.IPv4
 	if p.Target.Is6() {
