@@ -16,9 +16,9 @@ import (
 // This file derives the IPsec parameters of an encrypted swarm network the way Docker Engine does. Every host computes
 // the same values from the cluster's shared keys, so no negotiation is needed.
 
-// Channels returns the IPsec channels from this host to each of the others, for encrypted swarm networks. The swarm
-// manager provides three keys, and replaces the oldest every 12 hours. A host sends with the second oldest key and
-// accepts all three, so hosts can rotate in any order.
+// Channels returns the IPsec security associations between this host and each of the others, for encrypted swarm
+// networks. The swarm manager provides three keys, and replaces the oldest every 12 hours. A host sends with the second
+// oldest key and accepts all three, so hosts can rotate in any order.
 func Channels(local netip.Addr, others []netip.Addr, port uint16, keys []Key) ([]netstate.Channel, error) {
 	if err := CheckChannel(local); err != nil {
 		return nil, err

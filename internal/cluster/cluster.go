@@ -23,16 +23,16 @@ const (
 	RecordVersion = 3
 	// EgressVersion is the record version of a network with egress policies.
 	EgressVersion = 4
-	// Reads is the highest record version that this release reads. It is also the release's format number; see
-	// cnm.Requirement.
+	// Reads is the highest version of shared records that this release can read. It also numbers the data format of
+	// this release; see [cnm.Requirement].
 	Reads = cnm.EgressOptionsFormat
 )
 
-// Place is an endpoint's record as it is shared between hosts.
+// Place is the record of an endpoint that its host publishes to the other hosts.
 type Place = cnm.Remote
 
-// ShortNode formats a Place's Node for display. An ID is cut to 12 characters. An IP address, which gossip uses to
-// identify hosts, is returned whole.
+// ShortNode formats a host identifier, such as Place.Node, for display. An ID is cut to 12 characters. An IP address,
+// which gossip uses to identify hosts, is returned whole.
 func ShortNode(node string) string {
 	if _, err := netip.ParseAddr(node); err == nil {
 		return node
@@ -40,14 +40,15 @@ func ShortNode(node string) string {
 	return node[:min(12, len(node))]
 }
 
-// MaxSubnets bounds Host.Subnets and Host.Segments.
+// MaxSubnets is the maximum length of Host.Subnets and of Host.Segments.
 const MaxSubnets = 64
 
-// Host is the record that a host publishes about itself.
+// Host is the record that a host writes about itself to the cluster store.
 type Host struct {
 	Schema int `json:"schema"`
-	// ID is the host's engine ID. Name is empty if the host has never sent a heartbeat.
-	ID   string `json:"id"`
+	// ID is the host's engine ID.
+	ID string `json:"id"`
+	// Name is the host name. It is empty if the host has never sent a heartbeat.
 	Name string `json:"name"`
 	// Address is the host's tunnel endpoint. It is the zero Addr if the host has no tunnels or accepts no inbound
 	// connections.
@@ -56,36 +57,37 @@ type Host struct {
 	MTU int `json:"mtu,omitzero"`
 	// Subnets are private IPv4 subnets that the host has routes to, which new networks avoid.
 	Subnets []netip.Prefix `json:"subnets,omitempty"`
-	// Segments and Candidacies are those of cnm.Self.
-	Segments    []netip.Prefix  `json:"segments,omitempty"`
+	// Segments are the subnets of the host's Ethernet links, in which it can hold floating addresses.
+	Segments []netip.Prefix `json:"segments,omitempty"`
+	// Candidacies have the host's state in the election for each floating address.
 	Candidacies []cnm.Candidacy `json:"floating,omitempty"`
 	// Keys are the host's WireGuard public keys and endpoints. A host without WireGuard has none, and a host has two
 	// during a key rotation.
 	Keys []Peer `json:"keys,omitempty"`
 	// Reach has the host's NAT traversal data. It is nil if the host does no NAT traversal.
 	Reach *Reach `json:"reach,omitempty"`
-	// Rotation is the number of the latest cluster-wide key rotation request that the host has acted on. Waits is the
-	// reason why its rotation is blocked, or empty.
-	Rotation int    `json:"rotation,omitzero"`
-	Waits    string `json:"waits,omitempty"`
+	// Rotation is the number of the latest cluster-wide key rotation request that the host has acted on.
+	Rotation int `json:"rotation,omitzero"`
+	// Waits is the reason why the host's key rotation is blocked, or empty if it is not.
+	Waits string `json:"waits,omitempty"`
 	// Seen is the time of the host's last heartbeat, by its own clock.
 	Seen time.Time `json:"seen"`
-	// Reads is the highest version of shared records that the host reads; zero stands for RecordVersion or less.
+	// Reads is the highest version of shared records that the host reads; zero means RecordVersion or less.
 	Reads int `json:"reads,omitempty"`
 	// Receipts is true if the host supports acknowledging endpoints in one record per pair of hosts, and allows workers
 	// to write those records.
 	Receipts bool `json:"receipts,omitempty"`
-	// Quiet is true if the host has stopped sending heartbeats, because its probes already show that its daemon is
-	// running.
+	// Quiet is true if the host has stopped writing heartbeats to the store, because the liveness probes that it sends
+	// already show that its daemon is running.
 	Quiet bool `json:"quiet,omitempty"`
 	// Questions are the host's pending requests to other hosts.
 	Questions []Question `json:"questions,omitempty"`
-	// Endpoints is the number of the host's endpoints on cluster networks. Networks has the sorted IDs of those
-	// networks.
-	Endpoints int      `json:"-"`
-	Networks  []string `json:"-"`
-	// Restricted is true if the host is a worker, or has no admission to the built-in etcd. Such a host is not an etcd
-	// member, whatever its Address is.
+	// Endpoints is the number of the host's endpoints on cluster networks.
+	Endpoints int `json:"-"`
+	// Networks has the sorted IDs of the cluster networks in which the host has endpoints.
+	Networks []string `json:"-"`
+	// Restricted is true if the host has the worker role, or has no [Admission] record. Such a host is never treated as
+	// an etcd member, even if its Address matches a member's.
 	Restricted bool `json:"-"`
 }
 
@@ -95,13 +97,14 @@ func (h Host) Current() bool { return h.Reads >= EgressVersion }
 
 // Question is a request from one host to others, sent through the cluster store.
 type Question struct {
-	// Serial is greater than those of the host's earlier questions.
+	// Serial numbers the sending host's requests in increasing order.
 	Serial int64 `json:"serial"`
 	// To has the IDs of the hosts that should answer. If empty, all hosts answer, including the sender.
 	To []string `json:"to,omitempty"`
 	// Text is the request's payload. The table does not interpret it.
 	Text json.RawMessage `json:"text,omitempty"`
-	// Once marks a request that changes state. It must not be carried out after the question was withdrawn.
+	// Once is true if the request changes state. Such a request must not be carried out after its sender has withdrawn
+	// it.
 	Once bool `json:"once,omitempty"`
 }
 
@@ -120,11 +123,11 @@ type Admission struct {
 // Admissions is the store key prefix of Admission records. The host ID follows it.
 const Admissions = "global/admission/"
 
-// Places holds endpoints by network ID, then endpoint ID. It has an entry for each of the host's networks, even one
-// without endpoints.
+// Places holds endpoint records by network ID, then endpoint ID. It has an entry for each of the host's networks, even
+// for a network without endpoints.
 type Places map[string]map[string]*Place
 
-// Table publishes this host's endpoints, and tracks the endpoints of the other hosts.
+// Table sends the records of this host's endpoints to the other hosts, and keeps a local copy of theirs.
 type Table interface {
 	// Run keeps the table up to date until ctx is done. It retries updates that fail.
 	Run(ctx context.Context)
@@ -165,8 +168,9 @@ type Member interface {
 	// SetProvider joins the provider's cluster. The host stays in it while the provider reports it as a member, and
 	// until ctx is done. A nil provider leaves the cluster.
 	SetProvider(ctx context.Context, provider Provider)
-	// Clustered reports whether a provider is set, and Manages whether the provider reports this host as a manager.
+	// Clustered reports whether a provider is set.
 	Clustered() bool
+	// Manages reports whether this host is a manager of the provider's cluster.
 	Manages() bool
 	// Wait blocks until this host has joined the cluster. Without a provider it returns at once.
 	Wait(ctx context.Context)
@@ -176,7 +180,7 @@ type Member interface {
 	Address() netip.Addr
 	// SetKeys replaces the cluster's encryption keys.
 	SetKeys(keys []Key) error
-	// Peers returns the nodes that have a network.
+	// Peers returns the nodes that take part in the given network.
 	Peers(networkID string) []cnm.Peer
 }
 

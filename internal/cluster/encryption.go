@@ -27,13 +27,13 @@ type PublicKey = netstate.PublicKey
 // PrivateKey is a host's WireGuard private key (X25519). It never leaves the host.
 type PrivateKey [keyBytes]byte
 
-// MarshalText implements encoding.TextMarshaler, for this host's own records.
+// MarshalText implements encoding.TextMarshaler. It exposes the key, so use it only for records that stay on this host.
 func (k PrivateKey) MarshalText() ([]byte, error) { return PublicKey(k).MarshalText() }
 
 // UnmarshalText implements encoding.TextUnmarshaler.
 func (k *PrivateKey) UnmarshalText(text []byte) error { return (*PublicKey)(k).UnmarshalText(text) }
 
-// NewPrivateKey makes a key.
+// NewPrivateKey generates a random WireGuard private key.
 func NewPrivateKey() (PrivateKey, error) {
 	key, err := ecdh.X25519().GenerateKey(rand.Reader)
 	if err != nil {
@@ -47,7 +47,7 @@ func NewPrivateKey() (PrivateKey, error) {
 	return out, nil
 }
 
-// Secret returns the key as a Secret, the type that parts use.
+// Secret returns the key as a [netstate.Secret], for use in a link's desired kernel state.
 func (k PrivateKey) Secret() netstate.Secret { return netstate.Secret(k[:]) }
 
 // Public returns the matching public key.
@@ -79,12 +79,14 @@ type OwnKey struct {
 // deletes that one.
 type Keys struct {
 	Schema int `json:"schema"`
-	// Own is the key that the host sends with. Next is its replacement and Last its predecessor; at most one of those
-	// two is set.
-	Own  OwnKey  `json:"own"`
+	// Own is the key that the host sends with.
+	Own OwnKey `json:"own"`
+	// Next is the key that will replace Own. It is set between the first and second steps of a rotation.
 	Next *OwnKey `json:"next,omitempty"`
+	// Last is the key that Own has replaced. It is set between the second and third steps, so never with Next.
 	Last *OwnKey `json:"last,omitempty"`
-	// Rotation is as in Host. It is 0 until a new host has learned the number of the latest rotation request.
+	// Rotation is the number of the latest cluster-wide key rotation request that this host has acted on. On a new host
+	// it is 0 until the host has learned the current number.
 	Rotation int `json:"rotation"`
 }
 

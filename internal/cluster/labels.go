@@ -2,7 +2,8 @@ package cluster
 
 import "github.com/docker/libnetwork/internal/cnm"
 
-// ContainerLabels returns the labels of each container of a network: those of this host, and those among the remote endpoints.
+// ContainerLabels returns the labels of each container in a network. It takes local containers from v, and the
+// containers of other hosts from remote.
 func ContainerLabels(v *cnm.View, networkID string, remote []*Place) (out []map[string]string) {
 	for _, ep := range v.EndpointsOf(networkID) {
 		if ep.SandboxID != "" {
@@ -17,8 +18,8 @@ func ContainerLabels(v *cnm.View, networkID string, remote []*Place) (out []map[
 	return out
 }
 
-// PolicyWarnings returns a function that lists the warnings about a policy of a network. Remote returns a network's endpoints on
-// other hosts.
+// PolicyWarnings returns a function that lists the warnings about a policy of a network. The remote argument returns a
+// network's endpoints on other hosts.
 func PolicyWarnings(v *cnm.View, n *cnm.Network, remote func(networkID string) []*Place) func(*cnm.Policy) []string {
 	warnings := TypedPolicyWarnings(v, n, remote)
 	return func(p *cnm.Policy) (out []string) {
@@ -29,7 +30,7 @@ func PolicyWarnings(v *cnm.View, n *cnm.Network, remote func(networkID string) [
 	}
 }
 
-// TypedPolicyWarnings is PolicyWarnings with the cause of each warning.
+// TypedPolicyWarnings is like PolicyWarnings, but the function that it returns also gives the cause of each warning.
 func TypedPolicyWarnings(v *cnm.View, n *cnm.Network, remote func(networkID string) []*Place) func(*cnm.Policy) []cnm.Warning {
 	containers := func(id string) []map[string]string { return ContainerLabels(v, id, remote(id)) }
 	own := containers(n.ID)

@@ -18,8 +18,8 @@ func MostHosts(serviceMask uint32) int {
 	return 1 << (min(max(bits.OnesCount32(serviceMask), defaultMarkBits), widest) - 1)
 }
 
-// CheckRoom returns a Forbidden error if a cluster already has the maximum number of hosts. A most of zero means no
-// limit.
+// CheckRoom returns a Forbidden error if a cluster is full, that is, if hosts has reached the limit given by most. A
+// limit of zero means no limit.
 func CheckRoom(hosts, most int) error {
 	if most == 0 || hosts < most {
 		return nil

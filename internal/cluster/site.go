@@ -12,26 +12,28 @@ import (
 // IPv6Room is how much longer an IPv6 header is than an IPv4 one, in bytes.
 const IPv6Room = 20
 
-// Reach is what a host publishes so that others find a path to it through NAT and firewalls. Hosts of earlier releases, and those
-// that share an external store, have none.
+// Reach is what a host publishes so that others find a path to it through NAT and firewalls. Hosts of earlier releases,
+// and hosts that use an external cluster store, do not publish it.
 type Reach struct {
-	// Key authenticates the host's pings, and the host at relays. Unlike its WireGuard keys, it is never rotated.
+	// Key is the public key that authenticates the host in NAT traversal pings and to relays. Unlike the host's
+	// WireGuard keys, it is never rotated.
 	Key PublicKey `json:"key"`
 	// NAT is true if the host accepts no inbound connections. Such a host has no Address.
 	NAT bool `json:"nat,omitempty"`
-	// Translated says that the host's Address is on none of its links, as behind 1:1 NAT.
+	// Translated is true if the host's Address is not assigned to any of its interfaces, as behind 1:1 NAT.
 	Translated bool `json:"translated,omitempty"`
-	// Testing is true while a host that has just joined waits for replies to its pings. Blocked is true if none came.
+	// Testing is true while a host that has just joined waits for replies to its UDP pings.
 	Testing bool `json:"testing,omitempty"`
+	// Blocked is true if those pings got no reply, so UDP to the other hosts is assumed to be blocked.
 	Blocked bool `json:"blocked,omitempty"`
-	// Detour says that the host reaches etcd only through another host.
+	// Detour is true if the host reaches etcd only through another host.
 	Detour bool `json:"detour,omitempty"`
-	// Relay says that the host offers to relay.
+	// Relay is true if the host offers to relay traffic between hosts that cannot reach each other directly.
 	Relay bool `json:"relay,omitempty"`
-	// Addresses are the addresses of the host's links. Mappings are the public endpoints of its WireGuard ports, as
-	// seen from outside its NAT.
+	// Addresses are the addresses of the host's interfaces.
 	Addresses []netip.Addr `json:"addresses,omitempty"`
-	Mappings  []Mapping    `json:"mappings,omitempty"`
+	// Mappings are the public endpoints of the host's WireGuard ports, as seen from outside its NAT.
+	Mappings []Mapping `json:"mappings,omitempty"`
 }
 
 // Mapping is a NAT mapping: the public address and port from which another host saw packets of a local port arrive.
@@ -49,7 +51,7 @@ func (r *Reach) Equal(o *Reach) bool {
 		r.Detour == o.Detour && r.Relay == o.Relay && slices.Equal(r.Addresses, o.Addresses) && slices.Equal(r.Mappings, o.Mappings)
 }
 
-// BehindNAT reports whether packets to and from the host are translated, which unencrypted tunnels do not survive.
+// BehindNAT reports whether the host is behind NAT, including 1:1 NAT. Unencrypted tunnels do not work through NAT.
 func (h Host) BehindNAT() bool { return h.Reach != nil && (h.Reach.NAT || h.Reach.Translated) }
 
 // UsesIPv6 reports whether the host's WireGuard endpoint is an IPv6 address.
@@ -68,22 +70,25 @@ func Steered(a, b Host) bool {
 type Site interface {
 	// Advertise adjusts this host's record for NAT before it is published.
 	Advertise(*Host)
-	// Run finds paths until ctx is done, and Look tells it that other hosts have changed. Look must not block.
+	// Run searches for paths to the other hosts until ctx is done.
 	Run(context.Context, Mesh)
+	// Look notifies Run that the records of other hosts have changed. It must not block.
 	Look()
-	// Paths returns the current path to each host for which Steered is true, by host ID.
+	// Paths returns the current path to each host that needs NAT traversal (see [Steered]), by host ID.
 	Paths() map[string]Path
-	// Trouble returns the error that keeps the site from finding or relaying paths, or nil.
+	// Trouble returns the error that prevents this host from finding paths or relaying traffic, or nil.
 	Trouble() error
 }
 
 // Mesh holds the dependencies of Site.Run.
 type Mesh struct {
-	// Self returns this host's published record. Others returns the other hosts' records, or nil until they are known.
-	Self   func() Host
+	// Self returns the record that this host publishes to the cluster.
+	Self func() Host
+	// Others returns the other hosts' records, or nil until they are known.
 	Others func() []Host
-	// View has this host's WireGuard links. Steer is kernel.Host.Steer.
-	View  *cnm.View
+	// View provides this host's WireGuard links.
+	View *cnm.View
+	// Steer calls decide for each peer of a WireGuard link, and applies the result; see kernel.Host.Steer.
 	Steer func(ctx context.Context, link string, decide func(PublicKey, netstate.Session) netstate.Course) error
 	// Changed is called when the result of Advertise has changed. It does not block.
 	Changed func()
@@ -92,7 +97,8 @@ type Mesh struct {
 // Path is the route that encrypted packets take to another host: direct or through a relay. The zero Path means
 // unreachable.
 type Path struct {
-	// Endpoint is the destination of a direct path. Otherwise Relay is the ID of the relaying host.
+	// Endpoint is the destination of a direct path. It is the zero value for a relayed path.
 	Endpoint netip.AddrPort
-	Relay    string
+	// Relay is the ID of the relaying host, or empty for a direct path.
+	Relay string
 }

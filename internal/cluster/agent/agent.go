@@ -1,6 +1,6 @@
-// Package agent connects this host to a cluster. It opens the shared tables, turns their contents into core records,
-// and publishes this host's endpoints. As a feature, it also claims the names of cluster networks and their endpoints
-// in the cluster store.
+// Package agent connects this host to a cluster. It opens the tables that track other hosts (see [cluster.Table]),
+// copies their contents into the core's view, and publishes this host's endpoints. As a feature, it also claims the
+// names of cluster networks and their endpoints in the cluster store.
 package agent
 
 import (
@@ -37,11 +37,11 @@ type Options struct {
 	Overlay *overlay.Feature
 	// Running is done when the engine is closed.
 	Running context.Context
-	// Disk has this host's records. Shared is the cluster store, or nil.
+	// Disk is the store of this host's own records. Shared is the cluster store, or nil if there is none.
 	Disk, Shared cnm.Store
 	// Pools configures the subnets of cluster networks.
 	Pools builtin.Config
-	// Address, Toward, Site, GossipMTU, ServiceMask and Transient are copied from engine.Config.
+	// Address and the next five fields are copies of the engine.Config fields of the same names.
 	Address     netip.Addr
 	Toward      func() netip.Addr
 	Site        cluster.Site
@@ -56,10 +56,11 @@ type Options struct {
 type Agent struct {
 	Local    *local.Host
 	Underlay *underlay.Underlay
-	// Table is nil without a cluster store, and so is IPAM, which serves the cluster's address space.
+	// Table mirrors the cluster store. It is nil without a cluster store.
 	Table *store.Table
-	IPAM  cnm.IPAM
-	// Member is nil if the program has not linked gossip.
+	// IPAM allocates from the cluster's address space. It is nil without a cluster store.
+	IPAM cnm.IPAM
+	// Member is the gossip-based table. It is nil if the binary was built without the gossip package.
 	Member cluster.Member
 
 	options Options
@@ -69,20 +70,21 @@ type Agent struct {
 	claims  *ipam.Keeper
 	monitor *liveness.Monitor
 
-	learning sync.Mutex    // held from reading the tables until the core has learned their contents
-	adopting keylock.Mutex // held while a service is adopted
+	learning sync.Mutex    // held while the tables are read and copied into the core's view
+	adopting keylock.Mutex // held while a service is taken over from another host
 
 	// matched is closed once this host has first copied all networks from the store.
 	matched     chan struct{}
 	markMatched func()
 	following   keylock.Mutex // guards the fields below, and is held while networks are synced with the store
-	// left is true once the host has left the cluster, and copies no networks any more.
+	// left is true once the host has left the cluster. It then stops copying networks from the store.
 	left bool
-	// unsettled has the outbox messages for claims that a previous process left incomplete.
+	// unsettled has the outbox messages for network changes in the cluster store that the previous run of the daemon
+	// left incomplete.
 	unsettled []*cnm.Message
 }
 
-// New returns an agent, and registers its work with the core's queue. It does not ask the cluster store.
+// New returns an agent, and registers its work with the core's queue. It does not query the cluster store.
 func New(ctx context.Context, o Options) (*Agent, error) {
 	a := &Agent{options: o, core: o.Core, Local: &local.Host{Core: o.Core, Drivers: o.Drivers}, matched: make(chan struct{})}
 	a.markMatched = sync.OnceFunc(func() { close(a.matched) })
@@ -155,7 +157,8 @@ func (a *Agent) Load(ctx context.Context, messages []*cnm.Message) {
 	}
 }
 
-// Start has the features review all networks, and passes each of the agent's loops to run.
+// Start notifies the features of the remote endpoints in all networks, then passes each of the agent's background loops
+// to run.
 func (a *Agent) Start(run func(func(context.Context))) {
 	a.learn(true, a.core.View().Networks())
 	if a.Member != nil {
@@ -175,10 +178,11 @@ func (a *Agent) Start(run func(func(context.Context))) {
 	}
 }
 
-// followStore follows the store and probes the other hosts until ctx is done.
+// followStore watches the cluster store and probes the other hosts until ctx is done.
 func (a *Agent) followStore(ctx context.Context) {
-	// Wait for room only if this host is new to the cluster. A host with a Site was already admitted by another host.
-	// One with a cached view or a cluster network is a member, even if the store has lost its record.
+	// Enforce the cluster's host limit only if this host is new to the cluster. A host with a Site was already admitted
+	// by another host. A host with a cached view or a cluster network is already a member, even if the store has lost
+	// its record.
 	if networks, _ := a.clusterNetworks(); a.options.Site == nil && len(networks) == 0 && a.Table.Others() == nil {
 		a.Table.AwaitRoom(ctx, cluster.MostHosts(a.options.ServiceMask))
 	}

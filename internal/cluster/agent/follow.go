@@ -10,10 +10,11 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Parts implements cnm.Feature.
+// Parts implements cnm.Feature. It returns nothing, because the agent needs no kernel state.
 func (*Agent) Parts(*cnm.View, *cnm.Change) ([]netstate.Part, error) { return nil, nil }
 
-// Follow implements cnm.Feature.
+// Follow implements cnm.Feature. After a commit, it publishes changes of this host's record and endpoints to the other
+// hosts, and makes the operation wait for their acknowledgements where needed.
 func (a *Agent) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	if a.Table != nil {
 		a.followSelf(c.Self)
@@ -30,7 +31,7 @@ func (a *Agent) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	a.publish(v, c)
 }
 
-// followSelf publishes a change of this host's own record.
+// followSelf republishes this host's record to the cluster store if a published field has changed.
 func (a *Agent) followSelf(p cnm.Pair[cnm.Self]) {
 	switch was, is := p.Was, p.Is; {
 	case is == nil:
@@ -42,13 +43,14 @@ func (a *Agent) followSelf(p cnm.Pair[cnm.Self]) {
 	}
 }
 
-// selfChanged publishes this host's new address or keys, on which its paths to the others depend.
+// selfChanged publishes this host's new address or keys to the cluster store. It also refreshes the records of the
+// other hosts, since the paths to them depend on those values.
 func (a *Agent) selfChanged() {
 	a.Table.Report()
 	a.learnHosts()
 }
 
-// publish notifies the tables of the local endpoints that a change affects.
+// publish tells the tables which local endpoints a commit has affected, so that they send them to the other hosts.
 func (a *Agent) publish(v *cnm.View, c *cnm.Change) {
 	if slices.ContainsFunc(c.Networks, func(p cnm.Pair[cnm.Network]) bool { return isGlobal(p.Is) || isGlobal(p.Was) }) {
 		for _, table := range a.tables {

@@ -21,7 +21,7 @@ func (a *Agent) probe(ctx context.Context) {
 			a.Table.Heard(node)
 		}
 		if len(result.Changed) > 0 {
-			a.Local.HostsChanged() // which also repairs a tunnel that has lost the host's key
+			a.Local.HostsChanged() // this also repairs a tunnel that has lost the host's key
 		}
 		if result.Unanswered || rotating(a.core.View()) {
 			a.core.Queue.Add(kindHandshakes, "")
@@ -34,10 +34,11 @@ func (a *Agent) probe(ctx context.Context) {
 	}
 }
 
-// kindHandshakes is the queue's scope for checking WireGuard handshakes. A link that hangs must not delay the probes.
+// kindHandshakes is the kind of queued work that checks WireGuard handshakes. The check is queued so that a link that
+// hangs cannot delay the probes.
 const kindHandshakes = "WireGuard handshakes"
 
-// handleHandshakes registers kindHandshakes, if this program has linked encryption.
+// handleHandshakes registers the queue handler for kindHandshakes, if the binary was built with WireGuard support.
 func (a *Agent) handleHandshakes() {
 	links, err := a.options.Host.WireGuard("")
 	if err != nil {
@@ -45,14 +46,15 @@ func (a *Agent) handleHandshakes() {
 	}
 	handshakes := &liveness.Handshakes{WireGuard: links, Steer: a.options.Host.Steer}
 	a.core.Queue.Handle(kindHandshakes, func(ctx context.Context, _ string) error {
-		if err := handshakes.Check(ctx, a.core.View().Self().WireGuard); err != nil { // the repair of the links reports it
+		if err := handshakes.Check(ctx, a.core.View().Self().WireGuard); err != nil { // link repair reports this error
 			a.options.Log.Debug("check WireGuard handshakes", "error", err)
 		}
 		return nil
 	})
 }
 
-// rotating reports whether this host, or another that is not down, has a second key. Probes use only one of the two.
+// rotating reports whether a key rotation is in progress on this host, or on another host that is not down. Such a host
+// has two WireGuard keys, and probes use only one of them.
 func rotating(v *cnm.View) bool {
 	return len(v.Self().WireGuard) > 1 ||
 		v.Cluster() != nil && slices.ContainsFunc(v.Cluster().Nodes, func(n cnm.Node) bool { return len(n.Peers) > 1 && !n.Peers[0].Down })
@@ -82,7 +84,7 @@ func (a *Agent) Down(n *cnm.Network, node string) bool {
 	return a.Fences(n.ID, node) || a.monitor.State(liveness.Path{Node: node, Encrypted: a.options.Drivers.PlanOf(n).Encrypted}) == liveness.Down
 }
 
-// lost reports whether a host has been down in a network for liveness.LostAfter.
+// lost reports whether a host has been unreachable in a network for at least liveness.LostAfter.
 func (a *Agent) lost(n *cnm.Network, node string) bool {
 	if n.TunnelID == 0 {
 		return a.monitor.Down(node) && (a.monitor.Lost(liveness.Path{Node: node}) || a.monitor.Lost(liveness.Path{Node: node, Encrypted: true}))
@@ -90,11 +92,11 @@ func (a *Agent) lost(n *cnm.Network, node string) bool {
 	return a.monitor.Lost(liveness.Path{Node: node, Encrypted: a.options.Drivers.PlanOf(n).Encrypted})
 }
 
-// Fences reports whether this host blocks another from a network, because it reused an address whose release that host
-// has not acknowledged.
+// Fences reports whether this host blocks the given host from a network. It does so after reusing an address whose
+// release that host has not acknowledged.
 func (a *Agent) Fences(networkID, node string) bool { return a.claims.Fences(networkID, node) }
 
-// Peer is another host as this one sees it.
+// Peer is another host's record, with its reachability from this host.
 type Peer struct {
 	cluster.Host
 	// Plain and Encrypted are the states of the unencrypted and encrypted tunnels to the host.

@@ -9,7 +9,8 @@ import (
 
 // This file copies the contents of the tables, and probe results, into the core's records. No other code does.
 
-// learnQueued handles local.KindLearn. It blocks only on concurrent calls of learn.
+// learnQueued handles local.KindLearn: it copies the remote endpoints of the given networks into the core's view. An
+// empty ID also refreshes the hosts. It blocks only on concurrent calls of learn.
 func (a *Agent) learnQueued(_ context.Context, ids []string) map[string]error {
 	hosts, v := slices.Contains(ids, ""), a.core.View()
 	var networks []*cnm.Network
@@ -28,7 +29,7 @@ func (a *Agent) learnQueued(_ context.Context, ids []string) map[string]error {
 }
 
 // learnHosts updates the core's records of the other hosts, and of the remote endpoints in all cluster networks and in
-// more.
+// any networks passed as arguments.
 func (a *Agent) learnHosts(more ...*cnm.Network) {
 	a.learn(true, append(slices.DeleteFunc(a.core.View().Networks(), func(n *cnm.Network) bool { return !isGlobal(n) }), more...))
 	a.Underlay.Look()
@@ -47,15 +48,15 @@ func (a *Agent) learn(hosts bool, networks []*cnm.Network) {
 	for _, n := range networks {
 		pair := cnm.Pair[cnm.Elsewhere]{Was: v.Elsewhere(n.ID), Is: a.remote(n.ID, v.Network(n.ID))}
 		if pair.Was == nil && pair.Is == nil {
-			pair.Was = &cnm.Elsewhere{NetworkID: n.ID} // so that features still review the network
+			pair.Was = &cnm.Elsewhere{NetworkID: n.ID} // so that features are still notified about the network
 		}
 		change.Elsewhere = append(change.Elsewhere, pair)
 	}
 	a.core.Learn(change)
 }
 
-// remote returns the record of a network's remote endpoints. It returns nil if they are not known, and if there are none and this host
-// lacks the network too.
+// remote returns the record of a network's remote endpoints. It returns nil if they are not known yet, or if there are
+// none and n, the local copy of the network, is nil.
 func (a *Agent) remote(id string, n *cnm.Network) *cnm.Elsewhere {
 	out := &cnm.Elsewhere{NetworkID: id, Down: make(map[string]bool), Fenced: make(map[string]bool), Lost: make(map[string]bool)}
 	clustered := n != nil && a.Table != nil

@@ -59,8 +59,8 @@ func (a *Agent) MayLeave() error {
 	return nil
 }
 
-// RemoveHost revokes a host's access, then frees its names and addresses. This host takes over its services. With
-// force, a service whose record is invalid is deleted.
+// RemoveHost revokes another host's access to the cluster, then frees its names and addresses. The local host takes
+// over the removed host's services. With force, a service whose record is invalid is deleted.
 func (a *Agent) RemoveHost(ctx context.Context, h cluster.Host, force bool) error {
 	if err := a.Table.Revoke(ctx, h, force); err != nil {
 		return err

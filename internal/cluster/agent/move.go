@@ -10,14 +10,15 @@ import (
 	"github.com/docker/libnetwork/internal/core"
 )
 
-// This file moves an endpoint without a container to another host. The owner deletes the endpoint and sends its record
-// to the other host, which creates it. If that is not confirmed, an outbox message recreates the endpoint here, even
-// after a restart.
+// This file moves an endpoint without a container to another host. The host that has it deletes the endpoint and sends
+// its record to the other host, which creates it. If that is not confirmed, an outbox message recreates the endpoint
+// here, even after a restart.
 
 // moveTimeout is how long the other host has to create the endpoint and to confirm that.
 const moveTimeout = 20 * time.Second
 
-// BeginMove deletes an endpoint that another host has asked for. The endpoint comes back unless that host creates it in time.
+// BeginMove deletes an endpoint that another host has asked for. The endpoint is recreated here unless that host
+// creates it within moveTimeout.
 func (a *Agent) BeginMove(ctx context.Context, ep *cnm.Endpoint) error {
 	m := moveMessage(ep)
 	m.NotBefore = time.Now().Add(moveTimeout)
@@ -58,7 +59,8 @@ func (a *Agent) takeBack(ctx context.Context, m *cnm.Message) error {
 	return a.core.CreateEndpoint(ctx, ep)
 }
 
-// DraftMoved returns the draft for an endpoint that moves to this host. It keeps its ID and its addresses.
+// DraftMoved returns the record from which this host creates an endpoint that moves here from another host. The
+// endpoint keeps its ID and its addresses.
 func DraftMoved(was cnm.Endpoint) (*cnm.Endpoint, error) {
 	if err := cnm.CheckID(was.ID); err != nil {
 		return nil, err

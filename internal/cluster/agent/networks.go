@@ -39,7 +39,7 @@ func (a *Agent) syncNetworks(ctx context.Context) error {
 		}
 	}
 	own, _ := a.clusterNetworks()
-	for _, n := range own { // first, since a new network may have the name or the subnet of a deleted one
+	for _, n := range own { // first, since a new network may reuse a deleted one's name or subnet
 		if _, exists := there[n.ID]; !exists {
 			note(n.Name, a.missing(ctx, n.ID))
 		}
@@ -83,8 +83,8 @@ func unlessDeleted(id string, err error) error {
 	return err
 }
 
-// missing handles a local network that the store lacks. An unused one is deleted. One in use is claimed again, since
-// that means the store was restored from a backup or a container started without quorum.
+// missing handles a local network that the store lacks. An unused one is deleted. A network in use is written to the
+// store again, since its absence means the store was restored from a backup or a container started without quorum.
 func (a *Agent) missing(ctx context.Context, id string) error {
 	if a.core.View().InUse(id) {
 		if err := a.Table.ForgetTaken(ctx); err != nil { // another host may have deleted its services
@@ -136,8 +136,8 @@ func (a *Agent) reclaim(ctx context.Context, n *cnm.Network) error {
 	return nil
 }
 
-// eachPool claims each of a network's shared pools if it does not hold it yet, and calls do for it. It fails if another
-// network holds a pool.
+// eachPool calls do for each of a network's subnets in the cluster's address space, after claiming the subnet's pool if
+// the network does not hold it yet. It fails if another network holds a pool.
 func (a *Agent) eachPool(ctx context.Context, n *cnm.Network, do func(cnm.Subnet) error) error {
 	_, space, err := a.pools.AddressSpaces(ctx)
 	if err != nil || n.IPAM.Driver != "default" || n.IPAM.AddressSpace != space {

@@ -11,8 +11,9 @@ import (
 	"github.com/docker/libnetwork/internal/util/undo"
 )
 
-// Reserve implements cnm.Feature. It claims names in the cluster store. The local commit is authoritative: if the
-// process dies between the two writes, an outbox message brings the cluster store in line.
+// Reserve implements cnm.Feature. It claims the names of new cluster networks and endpoints in the cluster store. The
+// local commit is authoritative: if the process dies between the local write and the cluster store write, an outbox
+// message later corrects the cluster store.
 func (a *Agent) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change) error {
 	if a.Table == nil || c.Repair || c.Here {
 		return nil
@@ -50,8 +51,9 @@ func (a *Agent) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.
 	return a.catchUp(ctx, u, after, c)
 }
 
-// catchUp delays this host's first container in an overlay network until the view is up to date. In a stale view, a
-// reused address would still have the names and rights of its previous holder.
+// catchUp delays this host's first container in an overlay network until the local copy of the cluster store is up to
+// date. In a stale copy, a reused address would still have the DNS names and policy permissions of the container that
+// had it before.
 func (a *Agent) catchUp(ctx context.Context, u *undo.Stack, after *cnm.View, c *cnm.Change) error {
 	for _, p := range c.Endpoints {
 		if !cnm.Joins(p) {
@@ -82,8 +84,8 @@ func (a *Agent) catchUp(ctx context.Context, u *undo.Stack, after *cnm.View, c *
 	return nil
 }
 
-// heldElsewhere reports whether the view has another host's endpoint at one of an endpoint's addresses. That happens if the store has
-// granted the address just before or after an outage.
+// heldElsewhere reports whether the local copy of the cluster store shows another host's endpoint at one of ep's
+// addresses. That happens if the store allocated the address to ep just before or after an outage.
 func (a *Agent) heldElsewhere(ep *cnm.Endpoint) bool {
 	return slices.ContainsFunc(cnm.Addresses(ep), func(address netip.Addr) bool {
 		p := a.Table.Holder(ep.NetworkID, address)

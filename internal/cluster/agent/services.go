@@ -14,8 +14,8 @@ import (
 	"github.com/docker/libnetwork/internal/ipams/shared"
 )
 
-// TakeService makes this host the owner of a service's record, so that it can change the service. The previous owner
-// may be down.
+// TakeService transfers a service from the host that manages it to this host, so that this host can change it. The
+// previous host may be down.
 func (a *Agent) TakeService(ctx context.Context, n *cnm.Network, id string) (*cnm.Endpoint, error) {
 	if err := a.takeService(ctx, n, id, false); err != nil {
 		return nil, err
@@ -46,7 +46,7 @@ func (a *Agent) handOver(ctx context.Context, n *cnm.Network, id, to string, rem
 	})
 }
 
-// adoptQueued handles local.KindAdopt.
+// adoptQueued handles local.KindAdopt: it calls adopt for the service that scope names as "NETWORK-ID/SERVICE-ID".
 func (a *Agent) adoptQueued(ctx context.Context, scope string) error {
 	networkID, id, _ := strings.Cut(scope, "/")
 	err := a.adopt(ctx, networkID, id)

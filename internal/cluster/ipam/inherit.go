@@ -10,7 +10,7 @@ import (
 )
 
 // ReleaseHost frees the addresses of a removed host, whose endpoints are already gone from the store. This host takes
-// over the addresses in overlay networks, which then rest until the other hosts acknowledge their release.
+// over the addresses in overlay networks, and does not reuse them until the other hosts acknowledge their release.
 func (k *Keeper) ReleaseHost(ctx context.Context, node string) error {
 	defer k.Verify() // Verify adds the inherited claims to the ledger
 	for poolID, n := range k.sharedPools(ctx) {
@@ -24,7 +24,8 @@ func (k *Keeper) ReleaseHost(ctx context.Context, node string) error {
 	return k.ReleaseNode(ctx, node)
 }
 
-// inherit transfers a removed host's claims in a pool to this host. It skips spares, which no other host knows.
+// inherit transfers a removed host's address claims in a pool to this host. It skips spare addresses, which other hosts
+// have never seen in use.
 func (k *Keeper) inherit(ctx context.Context, n *cnm.Network, poolID, node string) error {
 	claims, err := k.Claims(ctx, poolID)
 	if err != nil {
@@ -60,8 +61,8 @@ func (k *Keeper) inherit(ctx context.Context, n *cnm.Network, poolID, node strin
 	return nil
 }
 
-// inheritFence makes a fence wait for a release by this host, if the host whose release it waited for has left the cluster. It
-// reports whether it did.
+// inheritFence handles a fence that waits for the acknowledgement of a release by a host that has left the cluster. It
+// makes the fence wait for a new release by this host instead, and reports whether it did.
 func (k *Keeper) inheritFence(ctx context.Context, f fence) (bool, error) {
 	if f.Node == k.Node || k.Core.View().Network(f.NetworkID) == nil {
 		return false, nil

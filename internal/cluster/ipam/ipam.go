@@ -31,7 +31,8 @@ type Options struct {
 	Log     *slog.Logger
 }
 
-// Keeper implements cnm.IPAM on top of the shared IPAM driver, adding resting and spare addresses.
+// Keeper implements cnm.IPAM on top of the shared IPAM driver. It delays the reuse of released addresses, and keeps
+// spare addresses so that containers can start without quorum.
 type Keeper struct {
 	*shared.IPAM
 	*Ledger
@@ -40,8 +41,8 @@ type Keeper struct {
 	Node string
 }
 
-// Ledger tracks this host's address claims and fences, and persists its spares and fences on disk. It never queries the
-// cluster store.
+// Ledger tracks this host's address claims, and the hosts that it blocks from networks (fences). It persists the spare
+// addresses and the fences on disk. It never queries the cluster store.
 type Ledger struct {
 	Core *core.Core
 	Disk cnm.Store
@@ -76,14 +77,15 @@ const (
 // claim is an address that this host holds, or is about to hold, in the cluster store.
 type claim struct {
 	state
-	// endpoint is the ID of the endpoint that has or had the address. rights is that endpoint's published Rights.
-	// Either is empty if unknown.
+	// endpoint is the ID of the endpoint that has or had the address. rights is that endpoint's cnm.Remote.Rights, a
+	// digest of its names and labels. Either is empty if unknown.
 	endpoint, rights string
-	// release is set once the store no longer has the endpoint.
+	// release identifies the release that other hosts must acknowledge. It is set once the endpoint's record has been
+	// deleted from the cluster store.
 	release *store.Release
 	// stored is the claim's state in the cluster store, or nil if unknown.
 	stored *shared.Idle
-	// busy says that the claim is being changed in the store.
+	// busy is true while the claim is being changed in the store.
 	busy bool
 	// lost is true if the store assigns the address to another host.
 	lost bool
@@ -104,7 +106,7 @@ func NewLedger(c *core.Core, disk cnm.Store) *Ledger {
 	return &Ledger{Core: c, Disk: disk, claims: make(map[key]*claim)}
 }
 
-// New returns a keeper, and registers it with the core's queue.
+// New returns a Keeper, and registers its handler for local.KindClaims with the core's queue.
 func New(ipam *shared.IPAM, ledger *Ledger, options Options) *Keeper {
 	k := &Keeper{IPAM: ipam, Ledger: ledger, Options: options, Node: options.Local.ID()}
 	k.Core.Queue.Handle(local.KindClaims, func(ctx context.Context, _ string) error { return k.settle(ctx) })
@@ -119,7 +121,8 @@ func (k *Keeper) applyFences(ctx context.Context, networkID string) error {
 	return k.Overlay.Applied(ctx, networkID)
 }
 
-// Changed queues a review of the claims, after a change of endpoints, networks or hosts.
+// Changed queues an update of this host's address claims in the store. Call it when endpoints, networks or hosts have
+// changed.
 func (l *Ledger) Changed() { l.Core.Queue.Add(local.KindClaims, "") }
 
 // Verify queues a comparison of all claims with the store, which may have lost some. It does not wait for the result.
@@ -137,7 +140,7 @@ func (k *Keeper) Fences(networkID, node string) bool {
 	return slices.ContainsFunc(k.fences, func(f fence) bool { return f.NetworkID == networkID && f.Host == node })
 }
 
-// networkOf returns the network that has a pool; nil if none has.
+// networkOf returns the network that uses the given pool, or nil if there is none.
 func (k *Keeper) networkOf(poolID string) *cnm.Network {
 	for _, n := range k.Core.View().Networks() {
 		if slices.ContainsFunc(slices.Concat(n.Subnets4, n.Subnets6), func(s cnm.Subnet) bool { return s.Pool.ID == poolID }) {
@@ -206,7 +209,7 @@ func (k *Keeper) Load(ctx context.Context, shared func(*cnm.Network) bool) error
 	return cnm.Wrap(fmt.Sprintf("record %q", keyRecord), err)
 }
 
-// Adopt notes the addresses of a service that another host has transferred to this one.
+// Adopt marks the addresses of a service as used by this host, after another host has transferred the service here.
 func (k *Keeper) Adopt(ep *cnm.Endpoint) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -226,7 +229,7 @@ func (k *Keeper) use(ep *cnm.Endpoint) {
 	}
 }
 
-// save writes the record if it has changed.
+// save writes the spare addresses and fences to disk if they have changed.
 func (l *Ledger) save(ctx context.Context) error {
 	l.saving.Lock()
 	defer l.saving.Unlock()
@@ -259,7 +262,8 @@ func (k *Keeper) Discard(ctx context.Context) error {
 	return k.save(ctx)
 }
 
-// ReleaseAddress implements cnm.IPAM. It never waits for the store.
+// ReleaseAddress implements cnm.IPAM. It only updates the ledger, and never waits for the store. The address is freed
+// in the background once the other hosts have acknowledged its release.
 func (k *Keeper) ReleaseAddress(_ context.Context, poolID string, address netip.Addr) error {
 	at, rights, published := key{poolID, address.Unmap()}, "", false
 	if n := k.networkOf(poolID); n != nil {
@@ -285,7 +289,7 @@ func (k *Keeper) ReleaseAddress(_ context.Context, poolID string, address netip.
 	return nil
 }
 
-// ReleasePool implements cnm.IPAM.
+// ReleasePool implements cnm.IPAM. It also forgets this host's address claims in the pool.
 func (k *Keeper) ReleasePool(ctx context.Context, poolID string) error {
 	k.mu.Lock()
 	maps.DeleteFunc(k.claims, func(at key, _ *claim) bool { return at.Pool == poolID })
@@ -294,7 +298,8 @@ func (k *Keeper) ReleasePool(ctx context.Context, poolID string) error {
 	return k.IPAM.ReleasePool(ctx, poolID)
 }
 
-// ForgetNetwork drops the spares of a network that was deleted, on any host. The next network with its subnet has the same pool ID.
+// ForgetNetwork drops the spare addresses of a network that this or another host has deleted. They would otherwise
+// carry over to the next network with the same subnet, which gets the same pool ID.
 func (l *Ledger) ForgetNetwork(n *cnm.Network) {
 	l.mu.Lock()
 	maps.DeleteFunc(l.claims, func(at key, c *claim) bool { return c.state == spare && cnm.PoolOf(n, at.Address).ID == at.Pool })

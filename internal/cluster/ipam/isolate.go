@@ -8,9 +8,9 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Isolate is called when a container starts without quorum. If it is this host's first in the network, other hosts may
-// have reused addresses without waiting for this one. Isolate then blocks all other hosts from the network here, until
-// the view has caught up with the store.
+// Isolate blocks all other hosts from a network on this host, until the local copy of the cluster store has caught up.
+// Call it when a container starts without quorum. It acts only if this is the host's first container in the network,
+// since other hosts may then have reused addresses without waiting for this host.
 func (k *Keeper) Isolate(ctx context.Context, networkID string) error {
 	if k.Table.Listed(networkID) {
 		return nil
@@ -28,7 +28,7 @@ func (k *Keeper) Isolate(ctx context.Context, networkID string) error {
 // Isolated reports whether Isolate has cut off all other hosts from a network.
 func (k *Keeper) Isolated(networkID string) bool { return k.Fences(networkID, "") }
 
-// stillNeeded reports whether a fence must stay.
+// stillNeeded reports whether this host must keep blocking the host or hosts that f names.
 func (k *Keeper) stillNeeded(ctx context.Context, f fence) (bool, error) {
 	if f.Host == "" {
 		joined := func(ep *cnm.Endpoint) bool { return ep.SandboxID != "" }

@@ -14,15 +14,16 @@ import (
 )
 
 const (
-	// markTime is how long another host may take to mark a just-released address as resting. restTime is how long a
-	// request waits for other hosts to acknowledge a release.
+	// markTime is how long another host may take to mark a just-released address as resting (not yet reusable).
 	markTime = 2 * time.Second
+	// restTime is how long a request waits for other hosts to acknowledge the release of an address.
 	restTime = 6 * time.Second
 	// contendPause is the interval at which contend polls a pool's claims.
 	contendPause = 100 * time.Millisecond
 )
 
-// RequestAddress implements cnm.IPAM.
+// RequestAddress implements cnm.IPAM. It prefers an address that an endpoint with the same names and labels has just
+// released on this host, then a free address from the store, then a spare address if the store is unreachable.
 func (k *Keeper) RequestAddress(ctx context.Context, r cnm.AddressRequest) (cnm.Address, error) {
 	r.Address = r.Address.Unmap()
 	k.mu.Lock()
@@ -66,7 +67,7 @@ func prefixed(n *cnm.Network, address netip.Addr) cnm.Address {
 	return cnm.Address{Prefix: netip.PrefixFrom(address, cnm.PoolOf(n, address).Prefix.Bits())}
 }
 
-// isLast reports whether no other pool of the network is tried after this one.
+// isLast reports whether a pool is the network's last of its IP family, so that allocation has no further pool to try.
 func isLast(n *cnm.Network, poolID string) bool {
 	return slices.ContainsFunc([][]cnm.Subnet{n.Subnets4, n.Subnets6}, func(s []cnm.Subnet) bool { return len(s) > 0 && s[len(s)-1].Pool.ID == poolID })
 }
@@ -115,8 +116,8 @@ func (k *Keeper) take(n *cnm.Network, r cnm.AddressRequest, fits func(*claim) bo
 	return address, busy && best == nil
 }
 
-// takeBack reuses a resting address that an endpoint with the same rights had on this host. It returns the zero Addr if
-// there is none.
+// takeBack reuses a resting address that an endpoint with the same names and labels had on this host. It returns the
+// zero Addr if there is none.
 func (k *Keeper) takeBack(ctx context.Context, n *cnm.Network, r cnm.AddressRequest) (netip.Addr, error) {
 	same := func(c *claim) bool { return c.state == resting && r.Rights != "" && c.rights == r.Rights }
 	address, busy := k.take(n, r, same)
@@ -158,7 +159,7 @@ func (k *Keeper) takeSpare(n *cnm.Network, r cnm.AddressRequest) netip.Addr {
 }
 
 // contend tries to take over a spare or resting address. It is used when that specific address was requested, or the
-// pool has no free one. It returns the refusal error if there is none.
+// pool has no free one. If it finds no such address, it returns refusal, the error of the failed allocation.
 func (k *Keeper) contend(ctx context.Context, n *cnm.Network, r cnm.AddressRequest, refusal error) (cnm.Address, error) {
 	for start := time.Now(); ; {
 		if k.inUse(key{r.PoolID, r.Address}) {
@@ -199,8 +200,8 @@ func (k *Keeper) inUse(at key) bool {
 func (k *Keeper) takeIdle(ctx context.Context, n *cnm.Network, r cnm.AddressRequest, claims []shared.Claim, start time.Time) (_ netip.Addr, unaware []string, _ error) {
 	claims = slices.DeleteFunc(claims, func(c shared.Claim) bool {
 		wanted := r.Address == c.Address || !r.Address.IsValid() && automatic(n, r.PoolID).Contains(c.Address)
-		// Another host may be using its spares without quorum. So take its spare only if that address was requested and
-		// the host is up.
+		// Another host may be using its spare addresses while it has no quorum. Take one of them only if the caller
+		// requested that specific address and the host is up.
 		spare := c.Spare && (c.Node == k.Node || r.Address.IsValid() && !k.Table.Down(c.Node))
 		return !wanted || !spare && !c.Resting || k.inUse(key{c.Pool, c.Address})
 	})
@@ -249,7 +250,7 @@ func (k *Keeper) seize(ctx context.Context, idle shared.Claim, r cnm.AddressRequ
 	})
 	if taken {
 		k.claimed(at, r)
-		k.Changed() // a spare may be missing now
+		k.Changed() // replenish the spare addresses
 	} else if own != nil {
 		k.Verify()
 	}

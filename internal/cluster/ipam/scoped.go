@@ -25,7 +25,7 @@ func (m *Scoped) of(poolID string) cnm.IPAM {
 	return m.IPAM
 }
 
-// RequestPool implements cnm.IPAM.
+// RequestPool implements cnm.IPAM. It forwards the request to the driver for its address space.
 func (m *Scoped) RequestPool(ctx context.Context, r cnm.PoolRequest) (cnm.Pool, error) {
 	if r.AddressSpace == m.Space {
 		return m.Shared.RequestPool(ctx, r)
@@ -33,17 +33,17 @@ func (m *Scoped) RequestPool(ctx context.Context, r cnm.PoolRequest) (cnm.Pool, 
 	return m.IPAM.RequestPool(ctx, r)
 }
 
-// ReleasePool implements cnm.IPAM.
+// ReleasePool implements cnm.IPAM. It forwards the call to the driver that has the pool.
 func (m *Scoped) ReleasePool(ctx context.Context, poolID string) error {
 	return m.of(poolID).ReleasePool(ctx, poolID)
 }
 
-// RequestAddress implements cnm.IPAM.
+// RequestAddress implements cnm.IPAM. It forwards the request to the driver that has the pool.
 func (m *Scoped) RequestAddress(ctx context.Context, r cnm.AddressRequest) (cnm.Address, error) {
 	return m.of(r.PoolID).RequestAddress(ctx, r)
 }
 
-// ReleaseAddress implements cnm.IPAM.
+// ReleaseAddress implements cnm.IPAM. It forwards the call to the driver that has the pool.
 func (m *Scoped) ReleaseAddress(ctx context.Context, poolID string, address netip.Addr) error {
 	return m.of(poolID).ReleaseAddress(ctx, poolID, address)
 }

@@ -38,7 +38,7 @@ func (k *Keeper) settle(ctx context.Context) error {
 	return core.ErrPending
 }
 
-// sharedPools returns the networks by the ids of their pools in the shared address space.
+// sharedPools maps the ID of each pool in the cluster's address space to the network that uses it.
 func (k *Keeper) sharedPools(ctx context.Context) map[string]*cnm.Network {
 	_, space, _ := k.AddressSpaces(ctx) // never fails
 	out := make(map[string]*cnm.Network)
@@ -66,7 +66,8 @@ func (k *Keeper) verify(ctx context.Context) (err error) {
 		err = k.SweepPools(ctx)
 	}
 	for poolID, n := range k.sharedPools(ctx) {
-		if poolErr := k.verifyPool(ctx, n, poolID); err == nil && !errors.Is(poolErr, cnm.NotFound) { // the network is deleted, or claimed again
+		// NotFound means that the network was deleted, or is being written to the store again.
+		if poolErr := k.verifyPool(ctx, n, poolID); err == nil && !errors.Is(poolErr, cnm.NotFound) {
 			err = poolErr
 		}
 	}
@@ -165,7 +166,8 @@ func (k *Keeper) settleClaims(ctx context.Context) error {
 	return core.ErrPending
 }
 
-// acknowledged caches, for one pass, the lowest release count found unacknowledged in each network.
+// acknowledged caches, by network ID, the lowest release number (store.Release.Count) that some host has not
+// acknowledged. It lasts for one call of settleClaims.
 type acknowledged map[string]int64
 
 // rest releases a resting address once all hosts have acknowledged that its endpoint is gone. Until then it marks the
@@ -183,8 +185,8 @@ func (k *Keeper) rest(ctx context.Context, n *cnm.Network, at key, c claim, acks
 		}
 		k.mu.Unlock()
 	}
-	// Save the view first: after a restart, this host assumes that it still holds the address of every endpoint in the
-	// saved view.
+	// Save the local copy of the cluster store first: after a restart, this host assumes that it still holds the
+	// address of every local endpoint in the saved copy.
 	if err := k.Table.Save(ctx); err != nil {
 		return err
 	}
@@ -263,7 +265,7 @@ func (k *Keeper) rewrite(stored *shared.Claim, idle *shared.Idle) bool {
 	return mine
 }
 
-// liftFences removes the fences whose hosts have acknowledged the release.
+// liftFences unblocks each blocked host that has now acknowledged the address release for which it was blocked.
 func (k *Keeper) liftFences(ctx context.Context) error {
 	k.mu.Lock()
 	fences := slices.Clone(k.fences)

@@ -13,8 +13,9 @@ import (
 )
 
 const (
-	// baseSpares is how many new containers can start on a network without quorum. Each container of Docker, podman or CNI
-	// adds one, since it may not be recognised when it restarts.
+	// baseSpares is how many spare addresses a host keeps per network, so that this number of new containers can start
+	// without quorum. Each Docker, Podman or CNI container adds one more, since it may not be recognised when it
+	// restarts.
 	baseSpares = 4
 	// Spares are taken from the end of a range, skipping the top topGap addresses, which people like to assign by hand.
 	// Only the first 2^mostBits addresses of a range count, and a range with fewer than 2^leastBits gets no spares.
@@ -47,7 +48,8 @@ func (k *Keeper) stock(ctx context.Context) error {
 				err = errors.Join(err, k.update(ctx, at, claim{state: spare}, nil))
 			}
 		}
-		if !errors.Is(err, cnm.NotFound) && !errors.Is(err, cnm.Forbidden) { // the network is being deleted, or this host removed
+		// Those errors mean that the network is being deleted, or that this host was removed.
+		if !errors.Is(err, cnm.NotFound) && !errors.Is(err, cnm.Forbidden) {
 			errs = append(errs, err)
 		}
 	}
@@ -55,8 +57,8 @@ func (k *Keeper) stock(ctx context.Context) error {
 }
 
 // Withdraw must be called before endpoints are published to the store. It removes their addresses from the spares on
-// disk: other hosts will grant rights to them, so they must not become spares again, even after a crash. During an
-// outage it fails if any endpoint has a spare address.
+// disk: other hosts will allow those addresses in their policies, so they must not become spares again, even after a
+// crash. During an outage it fails if any endpoint has a spare address.
 func (l *Ledger) Withdraw(ctx context.Context, places map[string]*cnm.Remote, outage *store.Outage) error {
 	v := l.Core.View()
 	var keys []key

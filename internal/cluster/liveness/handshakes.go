@@ -14,8 +14,9 @@ import (
 const (
 	// sessionTime is how long WireGuard uses a session (REJECT_AFTER_TIME).
 	sessionTime = 3 * time.Minute
-	// The host with the greater key restarts an unfinished handshake after restartFirst. The other one follows after restartSecond,
-	// in case its peer's daemon is stopped or older. Both are longer than a round trip, and shorter than WireGuard's own retry.
+	// The host with the greater public key restarts an unfinished handshake after restartFirst. The other host does so
+	// after restartSecond, in case its peer's daemon is stopped or of an older release. Both delays are longer than a
+	// round trip, and shorter than WireGuard's own retry.
 	restartFirst, restartSecond = time.Second, 2500 * time.Millisecond
 )
 
@@ -24,18 +25,20 @@ const (
 // end takes them out of step. Handshakes is not safe for concurrent use.
 type Handshakes struct {
 	WireGuard sys.WireGuard
-	// Steer is that of kernel.Host.
+	// Steer calls decide for each peer of a WireGuard link, and applies the result; see kernel.Host.Steer.
 	Steer func(ctx context.Context, link string, decide func(netstate.PublicKey, netstate.Session) netstate.Course) error
-	// attempts has the peers without a session, by the names of the links.
+	// attempts tracks the peers that have no WireGuard session, by link name and then public key.
 	attempts map[string]map[netstate.PublicKey]attempt
 }
 
 // attempt is the state of a peer without a session.
 type attempt struct {
-	// met is the time of the last handshake, and received the peer's byte count when that session was found expired.
-	met      time.Time
+	// met is the time of the last completed handshake.
+	met time.Time
+	// received is the number of bytes that had been received from the peer when its session was found expired.
 	received int64
-	// since is when more bytes were first seen, which can only be an initiation. It is zero until then.
+	// since is when further bytes were first seen from the peer, which can only be a handshake initiation. It is zero
+	// until then.
 	since time.Time
 }
 

@@ -17,12 +17,13 @@ import (
 
 // Durations, counted in probe intervals.
 const (
-	// idleTicks is the pause between answered probes to a host without backends.
+	// idleTicks is the pause between answered probes to a host that has no service backends.
 	idleTicks = 12
-	// A new path is first probed after firstTicks, or firstIdleTicks without backends, so that containers' packets start the
-	// WireGuard handshake. The host with the higher id waits staggerTicks longer: two handshakes that cross both fail, for 5 s.
+	// A new path is first probed after firstTicks, or firstIdleTicks if the host has no service backends, so that
+	// containers' packets start the WireGuard handshake. The host with the higher ID waits staggerTicks longer: two
+	// handshakes that cross both fail, for 5 s.
 	firstTicks, firstIdleTicks, staggerTicks = 4, 25, 2
-	// downTicks is the pause between two reports of Result.Unanswered for a path that is down.
+	// downTicks is the interval at which Tick sets Result.Unanswered for a path that is down.
 	downTicks = 2
 )
 
@@ -37,7 +38,7 @@ type State int
 
 // States of a path.
 const (
-	// Unknown is for a path that has neither answered nor failed yet. It counts as up.
+	// Unknown means that the path has neither answered nor failed yet. It is treated as up.
 	Unknown State = iota
 	Up
 	Down
@@ -49,7 +50,8 @@ type path struct {
 	State
 	mac      netstate.MAC
 	backends bool
-	// wanted is the last tick in which the path was to be probed, and answered the last in which a reply arrived.
+	// wanted is the last tick in which the path was among those to probe. answered is the last tick in which a reply
+	// arrived.
 	wanted, answered int
 	// age counts the ticks since the path was added, idle the ticks since its last reply, and misses the probes sent
 	// since that reply.
@@ -71,16 +73,16 @@ type Monitor struct {
 	paths map[Path]*path
 	// silent has the hosts that cannot be probed and that Ping has found to be down.
 	silent map[string]bool
-	// unanswered counts the pings in a row that each of those has not answered.
+	// unanswered counts the consecutive unanswered pings of each host in silent.
 	unanswered map[string]int
 }
 
-// New returns a monitor for which all hosts are up.
+// New returns a monitor that initially treats all hosts as up.
 func New(view *cnm.View, ports sys.Ports, log *slog.Logger) *Monitor {
 	return &Monitor{view: view, ports: ports, log: log, sockets: make(map[bool]sys.ProbeSocket), byMAC: make(map[netstate.MAC]*path), paths: make(map[Path]*path)}
 }
 
-// State returns the state of a path.
+// State returns whether a path is up, down or not yet known.
 func (m *Monitor) State(p Path) State {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -99,7 +101,7 @@ func (m *Monitor) Down(node string) bool {
 	return (plain == Down || encrypted == Down) && plain != Up && encrypted != Up
 }
 
-// Up reports whether a host answers on a path.
+// Up reports whether a host answers probes on its encrypted or its unencrypted path.
 func (m *Monitor) Up(node string) bool {
 	return m.State(Path{node, false}) == Up || m.State(Path{node, true}) == Up
 }
@@ -116,19 +118,21 @@ func (m *Monitor) close(encrypted bool) {
 	delete(m.sockets, encrypted)
 }
 
-// Result is the outcome of one Tick, by host IDs.
+// Result is the outcome of one call of Tick. Its lists contain host IDs.
 type Result struct {
 	// Changed has the hosts with a path that has gone down or come up.
 	Changed []string
 	// Heard has the hosts whose own probes say that their daemons reach the cluster store.
 	Heard []string
-	// Unanswered says that an encrypted path has not answered yet or is down, so its handshake is to be checked.
+	// Unanswered is true if an encrypted path is down or has not answered yet. The caller should then check the
+	// WireGuard handshakes.
 	Unanswered bool
 }
 
 // Tick reads the replies and sends the probes that are due. Call it once per probe interval. It counts probes rather
-// than time, so a stall of this process marks no host down. peers has the hosts that answer probes, mapped to true if
-// they have backends. synced is sent in the probes, and tells peers that this host reaches the cluster store.
+// than time, so a stall of this process marks no host down. The peers map has the hosts that support probes, mapped to
+// true if they have service backends. The synced flag is sent in the probes, and tells peers that this host reaches the
+// cluster store.
 func (m *Monitor) Tick(ctx context.Context, peers map[string]bool, synced bool) (out Result) {
 	m.ticks++
 	tunnels := make(map[bool]bool)

@@ -12,10 +12,10 @@ import (
 // process does not add to it.
 const LostAfter = 30 * time.Second
 
-// lostPings is LostAfter in calls of Ping, with the one that finds the host down.
+// lostPings is LostAfter expressed in calls of Ping, including the call that first finds the host down.
 const lostPings = 1 + int(LostAfter/PingInterval)
 
-// lostMisses is the count of unanswered probes at which a path is lost.
+// lostMisses returns the number of unanswered probes that corresponds to being down for LostAfter.
 func lostMisses() int { return intervals.Get().Misses + 1 + int(LostAfter/intervals.Get().Probe) }
 
 // Lost reports whether a path has been down for LostAfter.
@@ -26,7 +26,7 @@ func (m *Monitor) Lost(p Path) bool {
 	return m.unanswered[p.Node] >= lostPings || known != nil && known.misses >= lostMisses()
 }
 
-// noteLost reports a path in the tick in which it is lost.
+// noteLost logs a path and adds its host to out.Changed, in the tick in which the path has been down for LostAfter.
 func (m *Monitor) noteLost(p *path, out *Result) {
 	if p.misses == lostMisses() {
 		m.log.Warn("a host is still down; connections to its backends are reset", "host", cluster.ShortNode(p.Node), "encrypted", p.Encrypted, "after", LostAfter)
@@ -34,7 +34,8 @@ func (m *Monitor) noteLost(p *path, out *Result) {
 	}
 }
 
-// countPings counts a call of Ping for the silent hosts, and reports whether one is lost by it.
+// countPings counts one more unanswered ping for each host in silent, and resets the other hosts. It reports whether
+// any host has just reached LostAfter.
 func (m *Monitor) countPings(silent map[string]bool) (lost bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

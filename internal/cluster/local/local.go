@@ -1,5 +1,6 @@
-// Package local is this host's side of the tables that hosts share. It derives the host's own shared records from the core's view, and
-// queues the cluster agent's work when a table has changed. The tables therefore need no reference to the agent.
+// Package local connects this host to the tables through which hosts share their records (see [cluster.Table]). It
+// builds the records that this host publishes from the core's view, and queues work for the cluster agent when a table
+// has changed. The tables therefore need no reference to the agent.
 package local
 
 import (
@@ -20,9 +21,9 @@ const (
 	KindLearn = "the records of other hosts"
 	// KindNetworks makes this host's copies of networks match the store.
 	KindNetworks = "the cluster's networks"
-	// KindClaims releases and prefetches addresses.
+	// KindClaims frees released addresses in the cluster store, and claims spare addresses.
 	KindClaims = "address claims"
-	// KindResync compares all claims with a store that may have lost some.
+	// KindResync compares this host's networks and address claims with the cluster store, which may have lost records.
 	KindResync = "the comparison with the cluster store"
 	// KindAdopt stores a service that was transferred to this host. Its ID is "NETWORK-ID/SERVICE-ID".
 	KindAdopt = "a service from another host"
@@ -32,17 +33,18 @@ const (
 type Host struct {
 	Core    *core.Core
 	Drivers *providers.Set
-	// Site adds what other hosts need to find a path through NAT. It may be nil.
+	// Site adds NAT traversal data to this host's record. It may be nil.
 	Site cluster.Site
 }
 
 // ID returns the engine ID, which identifies the host in the cluster.
 func (h *Host) ID() string { return h.Core.View().Self().ID }
 
-// EndpointsChanged queues a network whose endpoints on other hosts have changed.
+// EndpointsChanged tells the agent, through the queue, that a network's endpoints on other hosts have changed.
 func (h *Host) EndpointsChanged(networkID string) { h.Core.Queue.Add(KindLearn, networkID) }
 
-// HostsChanged queues a change of other hosts or their liveness, which concerns all cluster networks.
+// HostsChanged tells the agent, through the queue, that other hosts or their liveness have changed. This affects all
+// cluster networks.
 func (h *Host) HostsChanged() { h.Core.Queue.Add(KindLearn, "") }
 
 // AwaitLearned waits until the core's view has caught up with the tables for a network's remote endpoints.
@@ -56,7 +58,7 @@ func (h *Host) AwaitLearned(ctx context.Context, networkID string) error {
 // Record returns the host record to publish, with this host's address, MTU, subnets and keys.
 func (h *Host) Record() cluster.Host { return h.RecordOf(h.Core.View().Self()) }
 
-// RecordOf is Record for a Self that may not be committed yet.
+// RecordOf returns the host record to publish for the given local state, which need not be committed yet.
 func (h *Host) RecordOf(self *cnm.Self) cluster.Host {
 	out := cluster.Host{Address: self.Address, MTU: min(self.LinkMTU, cmp.Or(self.PathMTU, self.LinkMTU)), Subnets: self.Subnets}
 	out.Segments, out.Candidacies = self.Segments, self.Candidacies
@@ -97,7 +99,8 @@ func (h *Host) Endpoint(networkID, id string) *cnm.Remote {
 	return h.remote(v, n, ep)
 }
 
-// remote returns an endpoint's shared record. The agent's Follow must notice every change of its inputs.
+// remote builds the record of a local endpoint that is published to other hosts. Agent.Follow must detect every change
+// to the data used here, or the published record goes stale.
 func (h *Host) remote(v *cnm.View, n *cnm.Network, ep *cnm.Endpoint) *cnm.Remote {
 	r := &cnm.Remote{Schema: cluster.RecordVersion, Node: v.Self().ID, NetworkID: n.ID, Name: ep.Name}
 	if ep.Yielded {

@@ -26,7 +26,7 @@ const directLead = 500 * time.Millisecond
 // maxTunnels limits how many etcd connections a host forwards for other hosts.
 const maxTunnels = 1024
 
-// Access is how a host connects to the etcd members.
+// Access holds the TLS configuration and dialer with which a host connects to the etcd members.
 type Access struct {
 	TLS *tls.Config
 	// Dial opens the connection that TLS runs over, to the address and port of a member.
@@ -162,7 +162,8 @@ func (c Client) tunnel(ctx context.Context, server, member netip.AddrPort) (net.
 	return conn, nil
 }
 
-// serveTunnel connects a host of the cluster to an etcd member, and to nothing else. The member checks the host's rights.
+// serveTunnel handles HTTP CONNECT: it forwards a cluster host's connection to an etcd member, and refuses any other
+// target. The etcd member checks the host's permissions itself.
 func (d *JoinServer) serveTunnel(w http.ResponseWriter, r *http.Request) {
 	member, err := d.dialMember(r)
 	if err != nil {

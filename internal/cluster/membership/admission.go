@@ -30,7 +30,7 @@ const (
 var ErrRemoved = errors.New(`this host was removed from the cluster; to join it again, run here "dnet cluster leave --force", ` +
 	`and then the line that "dnet cluster token" prints on another host`)
 
-// Admission is the record of a host in the store, with its role.
+// Admission is the store record that allows a host to use the built-in etcd. It includes the host's role.
 type Admission = record.Admission
 
 // listedAdmission decodes another host's admission. A decoding error counts only for an administrator's record, because
@@ -43,7 +43,7 @@ func listedAdmission(entry cnm.KeyValue) (Admission, error) {
 	return a, nil
 }
 
-// admissionOf builds the admission record for a certificate's owner.
+// admissionOf builds the admission record for the host that a certificate was issued to.
 func admissionOf(certificate *x509.Certificate, name string) (*Admission, error) {
 	owner, err := ca.Owner(certificate)
 	if err != nil {
@@ -53,8 +53,8 @@ func admissionOf(certificate *x509.Certificate, name string) (*Admission, error)
 	return &Admission{Admission: cluster.Admission{Schema: cluster.RecordVersion, ID: owner.ID, Name: name, Address: owner.Address, KeySum: sum[:]}, Worker: owner.Worker}, nil
 }
 
-// Identify returns a certificate's owner, and reports whether the stored admission in value has the same ID and key.
-// Pass an empty value if the host has no admission.
+// Identify returns the host that a certificate was issued to, and reports whether value, the host's encoded Admission
+// record, has the same ID and key. Pass an empty value if the host has no such record.
 func Identify(certificate *x509.Certificate, value []byte) (owner ca.Host, admitted bool) {
 	own, err := admissionOf(certificate, "")
 	there, decodeErr := record.DecodeAdmission(value)
@@ -64,7 +64,7 @@ func Identify(certificate *x509.Certificate, value []byte) (owner ca.Host, admit
 	return ca.Host{ID: own.ID, Address: own.Address, Worker: own.Worker || there.Worker}, true
 }
 
-// Admissions returns the records of all hosts, by ID.
+// Admissions returns the admission records of all hosts, by host ID.
 func Admissions(ctx context.Context, store cnm.Store) (map[string]Admission, error) {
 	out := make(map[string]Admission)
 	err := store.View(ctx, func(tx cnm.Tx) error {
@@ -81,14 +81,15 @@ func Admissions(ctx context.Context, store cnm.Store) (map[string]Admission, err
 	return out, err
 }
 
-// Admit stores an admission for a certificate's owner under the given host name. It refuses a host whose ID or address
-// collides with another's. If begins is true, the host is starting a new store, so the colliding record comes from a
-// backup and is replaced.
+// Admit stores the admission record of the host that a certificate was issued to, under the given name. It refuses a
+// host whose ID or address collides with another's. If begins is true, the host is starting a new store, so the
+// colliding record comes from a backup and is replaced.
 func Admit(ctx context.Context, store cnm.Store, certificate []byte, name string, begins bool) error {
 	return admitAmong(ctx, store, certificate, name, begins, 0)
 }
 
-// admitAmong is Admit with a limit of most hosts. Zero means no limit.
+// admitAmong is like Admit, but refuses a new host if the cluster is full. The most argument is the maximum number of
+// hosts, or zero for no limit.
 func admitAmong(ctx context.Context, store cnm.Store, certificate []byte, name string, begins bool, most int) error {
 	parsed, err := ca.ParseCertificate(certificate)
 	if err != nil {
@@ -114,8 +115,9 @@ func Move(ctx context.Context, store cnm.Store, certificate *x509.Certificate, n
 	})
 }
 
-// writeAdmission writes the admission of a certificate's owner. It calls meet for each existing admission, and deletes those for
-// which meet returns true. The limit of most hosts applies only if the owner has no admission yet.
+// writeAdmission stores the admission record of the host that a certificate was issued to. It calls meet for each
+// existing record, and deletes those for which meet returns true. The most argument limits the number of hosts, but
+// only if this host has no record yet.
 func writeAdmission(ctx context.Context, store cnm.Store, certificate *x509.Certificate, name string, most int, meet func(own, other *Admission) (replaced bool, err error)) error {
 	own, err := admissionOf(certificate, name)
 	if err != nil {
@@ -167,8 +169,9 @@ func collision(own, other *Admission) error {
 	return nil
 }
 
-// admitted returns a certificate's owner with its stored role, and the address in its admission. It returns a Forbidden
-// error if the host is no longer in the cluster. With any other error, owner is taken from the certificate.
+// admitted returns the host that a certificate was issued to, with its stored role, and the address in its admission
+// record. It returns a Forbidden error if the host is no longer in the cluster. With any other error, owner is taken
+// from the certificate.
 func (d *JoinServer) admitted(ctx context.Context, certificate *x509.Certificate) (owner ca.Host, at netip.Addr, err error) {
 	if owner, err = ca.Owner(certificate); err != nil {
 		return owner, at, cnm.E("", cnm.Forbidden, err)

@@ -49,7 +49,7 @@ func (d *JoinServer) Backup(ctx context.Context, store cnm.Store, to io.Writer) 
 	return nil
 }
 
-// ReadBackup reads the file that a backup was written to.
+// ReadBackup reads a backup file written by JoinServer.Backup, and checks its version.
 func ReadBackup(path string) (*Backup, error) {
 	op := fmt.Sprintf("backup %q", path)
 	file, err := os.Open(path)

@@ -26,9 +26,10 @@ const probeTime = 30 * time.Second
 
 // probeReply is the answer to a host that asks whether another instance of it is running.
 type probeReply struct {
-	// Address is the host's address according to the cluster. Alive is true if an instance answers there.
+	// Address is the host's address according to the cluster.
 	Address netip.Addr `json:"address"`
-	Alive   bool       `json:"alive"`
+	// Alive is true if an instance of the host answers at Address.
+	Alive bool `json:"alive"`
 }
 
 // identify implements tls.Config.GetCertificate. It returns the host's certificate for identityName, and nil for other
@@ -50,7 +51,7 @@ func (f Directory) ServeIdentity(ctx context.Context, listener net.Listener, log
 	return serve(ctx, listener, http.NotFoundHandler(), &tls.Config{MinVersion: tls.VersionTLS13, GetCertificate: identify}, log)
 }
 
-// Answers reports whether the daemon of a host proves its identity at an address.
+// Answers reports whether the daemon of host h is running at h.Address, which it must prove with its certificate.
 func (c Client) Answers(ctx context.Context, h ca.Host) bool {
 	trusted, err := c.TLS()
 	if err != nil {
@@ -88,7 +89,8 @@ func (c Client) FindOriginal(ctx context.Context, host *Host) (netip.Addr, error
 		return netip.Addr{}, nil
 	case c.Answers(ctx, ca.Host{ID: host.ID, Address: host.Address}):
 		return host.Address, nil
-	case errors.Is(err, cnm.Unsupported): // a peer of an older release answered, so this host's link works and the original is really silent
+	// A peer of an older release answered, so this host's network works and the original is really silent.
+	case errors.Is(err, cnm.Unsupported):
 		return netip.Addr{}, ctx.Err()
 	}
 	return netip.Addr{}, err

@@ -18,7 +18,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/atomicfile"
 )
 
-// TCP ports of a cluster host. They avoid etcd's default ports, which Kubernetes may use on the same host.
+// TCP ports on which a cluster host listens. They avoid etcd's default ports, which Kubernetes may use on the same
+// host.
 const (
 	// JoinPort is the port of the join server.
 	JoinPort = 2386
@@ -31,7 +32,8 @@ const (
 // argument.
 const RecoverFlag = "--recover"
 
-// Directory holds a host's membership and credentials. It is created and removed atomically.
+// Directory is the path of the directory that holds a host's cluster membership and credentials. The directory is
+// created and removed atomically.
 type Directory string
 
 // Names of files in the directory.
@@ -54,37 +56,41 @@ const (
 type Host struct {
 	// Version is the format of the whole directory. The first format, 0, omits it.
 	Version int `json:"version,omitempty"`
-	// ID is the engine's ID, and Name the host name.
-	ID   string `json:"id"`
+	// ID is the host's engine ID.
+	ID string `json:"id"`
+	// Name is the host name.
 	Name string `json:"name"`
 	// Address is where the other hosts reach this one.
 	Address netip.Addr `json:"address"`
 	// Named is true if the user chose Address. Otherwise Address follows the source address of the route to the other
 	// hosts.
 	Named bool `json:"named,omitempty"`
-	// Local is the host's link address, set only if NAT hides it from the other hosts. NAT is true if they cannot
-	// connect to the host at all; Address is then only a placeholder for certificates.
+	// Local is the address of the host's interface. It is set only if NAT hides that address from the other hosts.
 	Local netip.Addr `json:"local,omitzero"`
-	NAT   bool       `json:"nat,omitempty"`
-	// Detour says that the host reached no etcd member at its address when it joined.
+	// NAT is true if other hosts cannot connect to this host at all. Address is then only a placeholder for
+	// certificates.
+	NAT bool `json:"nat,omitempty"`
+	// Detour is true if the host could not connect directly to any etcd member when it joined. It then also tries to
+	// reach etcd through a join server.
 	Detour bool `json:"detour,omitempty"`
 	// Worker is true if the host joined as a worker. The etcd members enforce the role regardless of this field.
 	Worker bool `json:"worker,omitempty"`
-	// JoinServer is the join server that this host tries first. Stores are the client endpoints of the voting etcd
-	// members.
-	JoinServer netip.AddrPort   `json:"door"`
-	Stores     []netip.AddrPort `json:"stores"`
+	// JoinServer is the join server that this host tries first.
+	JoinServer netip.AddrPort `json:"door"`
+	// Stores are the client endpoints of the voting etcd members.
+	Stores []netip.AddrPort `json:"stores"`
 	// StoreToken distinguishes an etcd cluster that this host created from earlier ones at the same addresses.
 	StoreToken string `json:"store_token,omitempty"`
-	// Member is true if the daemon runs an etcd member. MemberID is that member's ID, or 0 if it has only just started.
-	Member   bool   `json:"member"`
+	// Member is true if the daemon runs an etcd member.
+	Member bool `json:"member"`
+	// MemberID is the ID of that etcd member, or 0 if it has only just started.
 	MemberID uint64 `json:"member_id,omitempty"`
 	// Peers are the addresses of the etcd members at the time this host became one, including itself. It is empty on a
 	// cluster's first member.
 	Peers []netip.Addr `json:"peers,omitempty"`
 }
 
-// Credentials prove who a host is, in PEM form.
+// Credentials are a host's certificate and private key and the cluster's CA certificate, in PEM form.
 type Credentials struct {
 	Authority, Certificate, Key []byte
 	// AuthorityKey is the CA key; nil on hosts without a join server.
@@ -140,7 +146,7 @@ func (f Directory) Create(h Host, p Credentials) error {
 	return cnm.Wrap(op, f.replace(hidden, f))
 }
 
-// Update replaces the stored Host.
+// Update overwrites the Host record in the directory.
 func (f Directory) Update(h Host) error {
 	text, err := json.MarshalIndent(h, "", "  ")
 	if err != nil {
@@ -251,7 +257,7 @@ func (f Directory) AuthorityCertificate() (*x509.Certificate, error) {
 	return ca.ParseCertificate(text)
 }
 
-// trusted returns the fingerprint of the cluster's authority.
+// trusted returns the fingerprint of the cluster's CA.
 func (f Directory) trusted() (ca.Fingerprint, error) {
 	certificate, err := f.AuthorityCertificate()
 	if err != nil {

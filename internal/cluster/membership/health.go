@@ -9,8 +9,8 @@ import (
 type Health struct {
 	// Held is the reason why this host is kept out of the cluster, such as being a possible clone. It is nil otherwise.
 	Held error
-	// Starts and Expires bound the validity of this host's certificate, and CAStarts and CAExpires that of the CA's. They are zero if
-	// the certificate cannot be read.
+	// Starts and Expires are the validity period of this host's certificate, and CAStarts and CAExpires that of the CA
+	// certificate. They are zero if the certificate cannot be read.
 	Starts, Expires, CAStarts, CAExpires time.Time
 	// Members are the voting etcd members. It is empty while Held is set.
 	Members []MemberHealth
@@ -32,7 +32,7 @@ type MemberHealth struct {
 // Alarms returns the names of all alarms that etcd can raise.
 func Alarms() []string { return []string{"NOSPACE", "CORRUPT"} }
 
-// Tolerance returns how many more members may fail; it is negative without quorum.
+// Tolerance returns how many more etcd members can fail before quorum is lost. It is negative without quorum.
 func (h *Health) Tolerance() int {
 	up := 0
 	for _, m := range h.Members {

@@ -46,7 +46,7 @@ type JoinOptions struct {
 type Joined struct {
 	Host        Host
 	Credentials Credentials
-	// By is the host name of the join server.
+	// By is the name of the host that accepted the join request.
 	By string
 }
 
@@ -106,7 +106,7 @@ func Join(ctx context.Context, n Network, a JoinOptions) (*Joined, error) {
 		out.Host.Local = own.Addr().Unmap()
 	}
 	if issued, err := ca.ParseCertificate(w.Certificate); err == nil && time.Until(issued.NotAfter) > ca.HostLife+ca.ClockSkew {
-		return out, cnm.Wrap(op, errClocksApart()) // it would renew its certificate too late
+		return out, cnm.Wrap(op, errClocksApart()) // the certificate would be renewed too late
 	}
 	return out, cnm.Wrap(op, out.reachStore(ctx, n))
 }
@@ -227,7 +227,7 @@ func (a *Joined) reachStore(ctx context.Context, n Network) error {
 	for _, at := range a.Host.Stores {
 		conn, err := dialTLS(ctx, n, at.String(), configuration)
 		if err == nil {
-			_ = conn.Close() // a member that ends may have closed it
+			_ = conn.Close() // the member may have closed it while shutting down
 			return nil
 		}
 		errs = append(errs, err)

@@ -19,10 +19,11 @@ import (
 // endpoints.
 const blockedFile = "udp-blocked"
 
-// Translated reports whether other hosts reach the host at an address that is on none of its links.
+// Translated reports whether the host is behind 1:1 NAT: other hosts reach it at an address that none of its interfaces
+// has.
 func (h *Host) Translated() bool { return h.Local.IsValid() && !h.NAT }
 
-// LinkAddress returns the address that the host had on a link when it last took part in the cluster.
+// LinkAddress returns the address that the host's interface had when the host last took part in the cluster.
 func (h *Host) LinkAddress() netip.Addr { return cmp.Or(h.Local, h.Address) }
 
 // ListenAddress returns where the host's servers listen.
@@ -72,7 +73,8 @@ func placeholderAddress(k *joinRequest, from string) netip.Addr {
 	return netip.AddrFrom16(address)
 }
 
-// ReachKey derives the private half of cluster.Reach.Key from the key of this host's certificate, which renewal keeps.
+// ReachKey returns the private key that authenticates this host in NAT traversal; see cluster.Reach.Key. It is derived
+// from the key of the host's certificate, which does not change on renewal.
 func (f Directory) ReachKey() (cluster.PrivateKey, error) {
 	key, err := os.ReadFile(f.KeyFile())
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 type Network interface {
 	// Dial opens a TCP connection to host:port.
 	Dial(ctx context.Context, address string) (net.Conn, error)
-	// Listen is as net.Listen.
+	// Listen opens a listener, like net.Listen.
 	Listen(network, address string) (net.Listener, error)
 	// Addresses returns the addresses of the host's links, with their prefix lengths.
 	Addresses() []netip.Prefix
@@ -21,17 +21,17 @@ type Network interface {
 // HostNetwork is the TCP stack of this process.
 type HostNetwork struct{}
 
-// Dial implements Network.
+// Dial opens a TCP connection to host:port with a net.Dialer.
 func (HostNetwork) Dial(ctx context.Context, address string) (net.Conn, error) {
 	return new(net.Dialer).DialContext(ctx, "tcp", address)
 }
 
-// Listen implements Network.
+// Listen calls net.Listen.
 func (HostNetwork) Listen(network, address string) (net.Listener, error) {
 	return net.Listen(network, address)
 }
 
-// Addresses implements Network. It returns none if they cannot be read.
+// Addresses returns the addresses of the host's interfaces, or nil if they cannot be read.
 func (HostNetwork) Addresses() (out []netip.Prefix) {
 	all, _ := net.InterfaceAddrs()
 	for _, address := range all {
@@ -42,12 +42,12 @@ func (HostNetwork) Addresses() (out []netip.Prefix) {
 	return out
 }
 
-// IsLocal reports whether an address is on a link of the host.
+// IsLocal reports whether an address is assigned to one of the host's interfaces.
 func IsLocal(n Network, address netip.Addr) bool {
 	return slices.ContainsFunc(n.Addresses(), func(own netip.Prefix) bool { return own.Addr() == address.Unmap() })
 }
 
-// IsOnLink reports whether an address is in the subnet of a link of the host.
+// IsOnLink reports whether an address is in the subnet of one of the host's interfaces.
 func IsOnLink(n Network, address netip.Addr) bool {
 	return slices.ContainsFunc(n.Addresses(), func(own netip.Prefix) bool { return own.Contains(address.Unmap()) })
 }
@@ -58,7 +58,7 @@ type Client struct {
 	Network Network
 }
 
-// Client returns a client on the TCP stack of this process.
+// Client returns a Client that uses the directory's credentials and the real network.
 func (f Directory) Client() Client { return Client{f, HostNetwork{}} }
 
 // handshake dials address on n and completes a TLS handshake, like tls.Dialer.
@@ -69,11 +69,11 @@ func handshake(ctx context.Context, n Network, address string, configuration *tl
 	}
 	if configuration.ServerName == "" {
 		configuration = configuration.Clone()
-		configuration.ServerName, _, _ = net.SplitHostPort(address) // Dial has accepted it
+		configuration.ServerName, _, _ = net.SplitHostPort(address) // cannot fail: Dial accepted the address
 	}
 	conn := tls.Client(plain, configuration)
 	if err := conn.HandshakeContext(ctx); err != nil {
-		_ = plain.Close() // the handshake's error says more
+		_ = plain.Close() // the handshake error is more useful
 		return nil, err
 	}
 	return conn, nil

@@ -25,7 +25,8 @@ import (
 
 // Limits of the join server, whose clients are not authenticated yet.
 const (
-	// maxJoinConnections bounds concurrent connections. At the limit, the client with the most loses one.
+	// maxJoinConnections limits concurrent connections. At the limit, a connection of the client that has the most is
+	// closed.
 	maxJoinConnections = 32
 	joinTimeout        = 10 * time.Second
 	maxHeaderSize      = 8 << 10
@@ -34,7 +35,8 @@ const (
 	longestName = 255
 )
 
-// Request paths: to join, and for members to renew a certificate, fetch the CA key, and look for a clone.
+// URL paths of the join server. New hosts use joinPath. Hosts that have joined use the others to renew a certificate,
+// fetch the CA key, and check whether they are a clone.
 const (
 	joinPath  = "/join"
 	renewPath = "/renew"
@@ -46,7 +48,8 @@ const (
 type joinRequest struct {
 	// Secret is the join token's secret.
 	Secret string `json:"secret"`
-	// ID, Name and Address are as in Host.
+	// ID, Name and Address are the joining host's engine ID, its host name, and the address at which other hosts reach
+	// it.
 	ID      string     `json:"id"`
 	Name    string     `json:"name"`
 	Address netip.Addr `json:"address"`
@@ -59,7 +62,8 @@ type joinRequest struct {
 	Roles bool `json:"roles,omitempty"`
 	// NAT asks to join even if Address accepts no inbound connections.
 	NAT bool `json:"nat,omitempty"`
-	// Reads is as in cluster.Host. Release 52b1347 and earlier ones do not send it.
+	// Reads is the highest version of shared records that the host can read. Release 52b1347 and earlier ones do not
+	// send it.
 	Reads int `json:"reads,omitempty"`
 }
 
@@ -83,14 +87,14 @@ type joinReply struct {
 	StandIn netip.Addr `json:"stand_in,omitzero"`
 }
 
-// renewRequest asks for a new certificate for the owner of the client certificate.
+// renewRequest asks for a new certificate for the host that the TLS client certificate identifies.
 type renewRequest struct {
 	Request []byte `json:"request"`
 	// Moved requests a certificate for the request's source address.
 	Moved bool `json:"moved,omitempty"`
 }
 
-// credentialsReply is the reply to a member's request.
+// credentialsReply is the reply to a request for a renewed certificate or for the CA key.
 type credentialsReply struct {
 	Certificate  []byte `json:"certificate,omitempty"`
 	AuthorityKey []byte `json:"authority_key,omitempty"`
@@ -99,9 +103,10 @@ type credentialsReply struct {
 // JoinServer admits hosts to the cluster and renews their certificates. It is safe for concurrent use.
 type JoinServer struct {
 	// Tunnel reports whether the WireGuard link of the host with the given ID answers. If it is nil, no link counts as
-	// answering. Enforced returns an error unless all etcd members enforce roles. If it is nil, workers are refused.
-	// Set both before using the server.
-	Tunnel   func(ctx context.Context, id string) bool
+	// answering. Set it before using the server.
+	Tunnel func(ctx context.Context, id string) bool
+	// Enforced returns an error unless all etcd members enforce the worker role. If it is nil, workers are refused. Set
+	// it before using the server.
 	Enforced func(context.Context) error
 	// Traverses returns an error unless all hosts support NAT traversal. If it is nil, hosts that accept no inbound
 	// connections are refused.
@@ -109,7 +114,7 @@ type JoinServer struct {
 	// AdmitsOlder returns an error if the cluster uses a feature that a host of the given older format would mishandle.
 	// If it is nil, such hosts are admitted.
 	AdmitsOlder func(format int) error
-	// MostHosts is the size at which the cluster admits no new host; zero is no limit.
+	// MostHosts is the maximum number of hosts in the cluster. Zero means no limit.
 	MostHosts int
 
 	client    Client
@@ -147,7 +152,7 @@ func serve(ctx context.Context, listener net.Listener, handler http.Handler, con
 	s := &http.Server{
 		Handler: handler, Protocols: protocols, TLSConfig: configuration, ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 		ReadHeaderTimeout: joinTimeout, ReadTimeout: joinTimeout, WriteTimeout: joinTimeout, IdleTimeout: joinTimeout, MaxHeaderBytes: maxHeaderSize,
-		BaseContext: func(net.Listener) context.Context { return ctx }, // ends tunnels, which Close does not
+		BaseContext: func(net.Listener) context.Context { return ctx }, // closes hijacked connections, which Close does not
 	}
 	defer context.AfterFunc(ctx, func() { _ = s.Close() })()
 	err := s.ServeTLS(Bound(listener, maxJoinConnections), "", "")
@@ -157,7 +162,7 @@ func serve(ctx context.Context, listener net.Listener, handler http.Handler, con
 	return cnm.E("serve join requests", cnm.Unavailable, err)
 }
 
-// ServeHTTP implements http.Handler.
+// ServeHTTP implements http.Handler. It serves joins, requests from hosts of the cluster, and CONNECT tunnels to etcd.
 func (d *JoinServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch r.Method + r.URL.Path {
 	case http.MethodPost + joinPath:
@@ -224,7 +229,8 @@ func certified(r *http.Request) bool {
 	return len(r.TLS.PeerCertificates) > 0 && (r.URL.Path == renewPath && r.Method == http.MethodPost || ca.Current(r.TLS.PeerCertificates[0], time.Now()))
 }
 
-// serveMember answers a host that has a certificate of the cluster.
+// serveMember serves the requests that need a host certificate of the cluster: certificate renewal, the CA key, and the
+// check for a clone.
 func (d *JoinServer) serveMember(w http.ResponseWriter, r *http.Request) {
 	if !certified(r) {
 		writeError(w, cnm.E("", cnm.Forbidden, errors.New("only hosts of the cluster get an answer")))
@@ -236,7 +242,7 @@ func (d *JoinServer) serveMember(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	owner, at, err := d.admitted(r.Context(), r.TLS.PeerCertificates[0])
-	if r.URL.Path == probePath && !errors.Is(err, cnm.Forbidden) { // it needs no quorum
+	if r.URL.Path == probePath && !errors.Is(err, cnm.Forbidden) { // a probe needs no quorum
 		d.probe(w, r, ca.Host{ID: owner.ID, Address: at})
 		return
 	}
@@ -328,7 +334,7 @@ func (d *JoinServer) checkWorker(ctx context.Context, k *joinRequest) error {
 	if !k.Roles {
 		return cnm.E("", cnm.Forbidden, errors.New("the token is for workers, which the release of the joining host cannot be; upgrade it"))
 	}
-	// Rights are granted by key prefixes that end with the ID.
+	// A worker's write permissions are granted by key prefixes that end with its ID.
 	if strings.Contains(k.ID, "/") {
 		return cnm.E("", cnm.Invalid, errors.New("id of the host: must not contain a slash"))
 	}
@@ -353,18 +359,19 @@ func CheckAddress(a netip.Addr) error {
 	return nil
 }
 
-// Bound limits a listener to most concurrent connections. At the limit, the client with the most connections loses one.
+// Bound limits the number of concurrent connections that a listener accepts; most is the limit. At the limit, a
+// connection of the client that has the most connections is closed.
 func Bound(l net.Listener, most int) net.Listener {
 	return &boundedListener{Listener: l, level: connlimit.New(most)}
 }
 
-// boundedListener is what Bound returns.
+// boundedListener is a listener with a connection limit that is shared fairly among clients.
 type boundedListener struct {
 	net.Listener
 	level *connlimit.Level
 }
 
-// Accept implements net.Listener.
+// Accept returns the next connection that gets a slot under the limit, and closes those that get none.
 func (l *boundedListener) Accept() (net.Conn, error) {
 	for {
 		conn, err := l.Listener.Accept()
@@ -388,7 +395,7 @@ type boundedConn struct {
 	place *connlimit.Place
 }
 
-// Close implements net.Conn.
+// Close closes the connection and releases its slot.
 func (c *boundedConn) Close() error {
 	defer c.place.Leave()
 	return c.Conn.Close()

@@ -15,7 +15,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Limits of tokens.
+// Limits of join tokens.
 const (
 	// DefaultLife is the default lifetime of a join token.
 	DefaultLife = time.Hour
@@ -57,12 +57,14 @@ func (f Directory) saveInvitations(all []storedToken) error {
 	return cnm.Wrap("save the cluster's tokens", f.write(tokenFile, text))
 }
 
-// Invite creates a join token for administrators that is valid for life, and returns it with its expiry time.
+// Invite creates a join token for administrator hosts, and returns it with its expiry time. The life argument is how
+// long the token is valid.
 func (d *JoinServer) Invite(life time.Duration) (ca.Token, time.Time, error) {
 	return d.invite(life, false)
 }
 
-// InviteWorkers is Invite for workers.
+// InviteWorkers creates a join token for worker hosts, and returns it with its expiry time. It fails unless all etcd
+// members enforce the worker role.
 func (d *JoinServer) InviteWorkers(ctx context.Context, life time.Duration) (ca.Token, time.Time, error) {
 	if err := d.enforced(ctx); err != nil {
 		return ca.Token{}, time.Time{}, err

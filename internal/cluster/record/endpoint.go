@@ -15,12 +15,13 @@ import (
 	"github.com/docker/libnetwork/internal/ipams/shared"
 )
 
-// State is the rest of the cluster store, against which an endpoint is checked.
+// State gives CheckEndpoint access to the other records in the cluster store.
 type State interface {
-	// Network and Get return nil if there is no such record.
+	// Network returns the network with the given ID, or nil if there is none.
 	Network(id string) *cnm.Network
+	// Get returns the value at a store key, or nil if there is none.
 	Get(key string) []byte
-	// Worker reports whether a host is held to the rights of a worker.
+	// Worker reports whether a host has only the permissions of the worker role.
 	Worker(node string) bool
 	// Contested reports whether an endpoint on a host other than node has the address.
 	Contested(networkID string, address netip.Addr, node string) bool
@@ -30,15 +31,16 @@ type State interface {
 // two through separate watches, so valid records can cause this error briefly.
 type UnconfirmedError struct{ reason string }
 
-// Error implements error.
+// Error describes the supporting record that is missing.
 func (e *UnconfirmedError) Error() string { return e.reason }
 
 func unconfirmed(format string, args ...any) error {
 	return &UnconfirmedError{fmt.Sprintf(format, args...)}
 }
 
-// CheckEndpoint validates the endpoint record p at key. was is the last version that passed, or nil. Names and
-// addresses that was had stay valid without their claims, as after a restore, until another endpoint has them too.
+// CheckEndpoint validates the endpoint record p at key. The was argument is the last version of the record that passed,
+// or nil. Names and addresses in that version stay valid even if their claim records are missing, as after a restore,
+// until another endpoint has them too.
 //
 // An administrator can write any claim, so only a worker's records are compared with the claims.
 func CheckEndpoint(state State, key string, p, was *cluster.Place) error {

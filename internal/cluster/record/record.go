@@ -61,12 +61,13 @@ func Outline(key string, value []byte) *cluster.Place {
 // Admission is the record that lets a host use the built-in etcd, with its role.
 type Admission struct {
 	cluster.Admission
-	// Worker is also in the host's certificate, but a CA of an older release drops it there on renewal.
+	// Worker is true if the host has the worker role. The role is also in the host's certificate, but a CA of an older
+	// release drops it from there on renewal.
 	Worker bool `json:"worker,omitempty"`
 }
 
-// DecodeAdmission refuses a record of a later version, which may restrict a host in ways that this release would not enforce.
-// With an error, it still returns the fields that it could read.
+// DecodeAdmission decodes an admission record. It refuses a later version, which may restrict a host in ways that this
+// release would not enforce. With an error, it still returns the fields that it could read.
 func DecodeAdmission(value []byte) (a Admission, err error) {
 	err = json.Unmarshal(value, &a)
 	return a, errors.Join(cnm.CheckVersion(a.Schema, cluster.Reads), err)

@@ -7,13 +7,15 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Snapshot implements State over one revision of the store, for the records of a worker. Read returns nil if there is no such key.
+// Snapshot implements State over one revision of the store, for checking a worker's writes. Its Read function must
+// return nil for a missing key.
 type Snapshot struct {
 	Read     func(key string) []byte
 	networks map[string]*cnm.Network
 }
 
-// Network implements State. It accepts a record of any version, since checks need only the subnets.
+// Network returns the network with the given ID, or nil. It accepts a record of any version, since checks need only the
+// subnets.
 func (s *Snapshot) Network(id string) *cnm.Network {
 	n, known := s.networks[id]
 	if known {
@@ -29,11 +31,12 @@ func (s *Snapshot) Network(id string) *cnm.Network {
 	return n
 }
 
-// Get implements State.
+// Get returns the value at key, or nil if there is none.
 func (s *Snapshot) Get(key string) []byte { return s.Read(key) }
 
-// Worker implements State.
+// Worker always returns true, because a Snapshot is used only for a worker's records.
 func (*Snapshot) Worker(string) bool { return true }
 
-// Contested implements State. The store has no index by address, so this is left to the hosts that read the record.
+// Contested always returns false. The store has no index by address, so duplicate addresses are detected by the hosts
+// that read the record.
 func (*Snapshot) Contested(string, netip.Addr, string) bool { return false }

@@ -19,7 +19,8 @@ const (
 	// because large clusters take longer and their hosts need the store too.
 	firstPause = 3 * time.Millisecond
 	lastPause  = 25 * time.Millisecond
-	// sampleSize is how many missing receipts are polled. All receipts are reread only once those have arrived.
+	// sampleSize is how many of the hosts that have not acknowledged are polled. All acknowledgements are reread only
+	// once those hosts have answered.
 	sampleSize = 4
 )
 
@@ -37,7 +38,7 @@ func (a *Acks) Await(ctx context.Context, networkID, id string) {
 		late := !time.Now().Before(end)
 		if sample = a.stillUnaware(ctx, networkID, id, sample); len(sample) == 0 || late {
 			if len(sample) == 0 && len(left) > 0 && len(left) <= sampleSize {
-				return // the sample had them all
+				return // the sample included all remaining hosts
 			}
 			var err error
 			if left, err = a.unaware(ctx, networkID, id); err != nil || len(left) == 0 {
@@ -58,8 +59,8 @@ func (a *Acks) Await(ctx context.Context, networkID, id string) {
 	}
 }
 
-// awaitPublished waits up to awaitTime until the store has an endpoint that other hosts must acknowledge. None can do so sooner, and a
-// distant store must not use up their time.
+// awaitPublished waits up to awaitTime until the store has an endpoint that other hosts must acknowledge. No host can
+// acknowledge it sooner, and a slow store must not count against their timeout.
 func (a *Acks) awaitPublished(networkID, id string) {
 	for end := time.Now().Add(awaitTime); a.publishedAs(networkID, id) == 0 && time.Now().Before(end); time.Sleep(time.Millisecond) {
 		if a.table.Away() || len(a.withContainers(networkID, a.table.Node)) == 0 {
@@ -68,7 +69,8 @@ func (a *Acks) awaitPublished(networkID, id string) {
 	}
 }
 
-// publishedAs returns the cluster.Place.Published of a container of this host; zero while the store lacks it.
+// publishedAs returns the publication sequence number (cluster.Place.Published) of a local container's endpoint, or
+// zero while the store lacks the endpoint.
 func (a *Acks) publishedAs(networkID, id string) int64 {
 	a.table.mu.Lock()
 	defer a.table.mu.Unlock()
@@ -106,8 +108,8 @@ func (a *Acks) stillUnaware(ctx context.Context, networkID, id string, nodes []s
 	return nodes
 }
 
-// unaware returns the hosts that have not acknowledged the endpoint yet, each with the latest Published value that it
-// has acknowledged.
+// unaware returns the hosts that have not acknowledged the endpoint yet, each with the latest publication sequence
+// number (cluster.Place.Published) that it has acknowledged.
 func (a *Acks) unaware(ctx context.Context, networkID, id string) (known, error) {
 	published, nodes := a.publishedAs(networkID, id), a.withContainers(networkID, a.table.Node)
 	if len(nodes) == 0 {

@@ -13,19 +13,21 @@ import (
 	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
-// An address is reused once the hosts with containers in its network have acknowledged its release. A host that starts its first
-// container was not among them, and its view may still have the address's last holder. So it first marks the endpoint as starting,
-// which makes later releases wait for it, and then catches up with the earlier ones.
+// An address is reused once the hosts with containers in its network have acknowledged its release. A host that starts
+// its first container was not among them, and its copy of the store may still show the endpoint that last had the
+// address. So it first marks the endpoint as starting, which makes later releases wait for it, and then catches up with
+// the earlier ones.
 
-// catchUpTime is how long an operation waits for this host's view to catch up with the store.
+// catchUpTime is how long an operation waits for the table to catch up with the store.
 const catchUpTime = 10 * time.Second
 
 // startingMAC returns the MAC address in the record of a container that is starting. Hosts of all releases count a record with a MAC
 // address as a container. Without a tunnel address it gets no forwarding entry.
 func startingMAC() netstate.MAC { return netstate.MAC{0x02} }
 
-// Awaited reports whether the view has a running container of this host in a network. Other hosts then wait for this one's
-// acknowledgements, and the view has all releases from before they did.
+// Awaited reports whether the table shows a running container of this host in a network. If so, other hosts wait for
+// this host's acknowledgement before they reuse an address, and the table has all address releases from before they
+// began to wait.
 func (t *Table) Awaited(networkID string) bool {
 	v := t.local.Core.View()
 	return t.hasOwn(networkID, func(id string, p *cluster.Place) bool {
@@ -34,7 +36,7 @@ func (t *Table) Awaited(networkID string) bool {
 	})
 }
 
-// Listed reports whether the last view has a container of this host in a network, running or not.
+// Listed reports whether the table, even if out of date, has a container of this host in a network, running or not.
 func (t *Table) Listed(networkID string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -53,7 +55,8 @@ func (t *Table) Claiming(networkID string) bool {
 	return false
 }
 
-// hasOwn reports whether the view is live, and has an endpoint of this host that matches. It calls match with mu held.
+// hasOwn reports whether the table has been read from the store, and has a local endpoint in the network for which
+// match returns true. It calls match with mu held.
 func (t *Table) hasOwn(networkID string, match func(id string, p *cluster.Place) bool) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -65,14 +68,15 @@ func (t *Table) hasOwn(networkID string, match func(id string, p *cluster.Place)
 	return false
 }
 
-// MarkStarting marks an existing endpoint as starting, as ClaimEndpoint does for a new one. The caller must call
-// release once the join is committed or has failed, even if MarkStarting returns an error.
+// MarkStarting flags an existing endpoint's record in the store as a starting container, so that other hosts wait for
+// this host before they reuse an address. The caller must call release once the join is committed or has failed, even
+// if MarkStarting returns an error.
 func (t *Table) MarkStarting(ctx context.Context, ep *cnm.Endpoint) (release func(), err error) {
 	key := placeKey(ep.NetworkID, ep.ID)
 	if release = t.hold(key); t.Offline() {
 		return release, nil
 	}
-	unlock, err := t.lockPublishing(ctx) // a comparison that is under way would remove the mark
+	unlock, err := t.lockPublishing(ctx) // a running Compare would remove the flag
 	if err != nil {
 		return release, err
 	}
@@ -85,20 +89,21 @@ func (t *Table) MarkStarting(ctx context.Context, ep *cnm.Endpoint) (release fun
 		return p.edit(tx, func(p *cluster.Place) { p.Schema, p.MAC, p.Published = cluster.RecordVersion, startingMAC(), 0 })
 	})
 	if errors.Is(err, cnm.Unavailable) {
-		err = nil // the container starts from the last view
+		err = nil // start the container from the cached records
 	}
 	return release, err
 }
 
-// CatchUp waits until the table has all releases in a network that happened before other hosts began waiting for this
-// one. It fails with cnm.Unavailable without quorum, and with cnm.Timeout if the store answers but its changes do not
-// arrive.
+// CatchUp waits until the table has all address releases in a network that happened before other hosts began waiting
+// for this one. It fails with cnm.Unavailable without quorum, and with cnm.Timeout if the store answers but its changes
+// do not arrive.
 func (t *Table) CatchUp(ctx context.Context, networkID string) error {
 	starting := func(id string, p *cluster.Place) bool {
 		return p.MAC == startingMAC() && t.claimed[placeKey(networkID, id)] > 0
 	}
 	return t.awaitView(ctx, func() (bool, error) {
-		if t.hasOwn(networkID, starting) { // the counts may never be equal while containers keep stopping
+		// Check this first: the release counters may never match while containers keep stopping.
+		if t.hasOwn(networkID, starting) {
 			return true, nil
 		}
 		prefix, stored := releasedKey(networkID, ""), make(map[string]int64)
@@ -114,8 +119,8 @@ func (t *Table) CatchUp(ctx context.Context, networkID string) error {
 	})
 }
 
-// CountRelease counts a release by this host in a network, and waits until the table has it. A host that acknowledges this release
-// knows all earlier ones too, including those of a host that was removed.
+// CountRelease increments this host's counter of address releases in a network, and waits until the table has the new
+// value. A host that acknowledges this release knows all earlier ones too, including those of a host that was removed.
 func (t *Table) CountRelease(ctx context.Context, networkID string) (Release, error) {
 	r := Release{NetworkID: networkID, Node: t.Node, At: time.Now()}
 	err := t.store.Update(ctx, func(tx cnm.Tx) (err error) {
@@ -132,8 +137,8 @@ func (t *Table) CountRelease(ctx context.Context, networkID string) (Release, er
 	})
 }
 
-// Counted reports whether the store still has the release count that r refers to. A host's counts are deleted when it
-// is removed.
+// Counted reports whether the store still has the counter of address releases that r refers to. A host's counters are
+// deleted when it is removed.
 func (t *Table) Counted(ctx context.Context, r Release) (counted bool, err error) {
 	err = t.store.View(ctx, func(tx cnm.Tx) error {
 		value, err := get(tx, releasedKey(r.NetworkID, r.Node))
@@ -143,7 +148,7 @@ func (t *Table) Counted(ctx context.Context, r Release) (counted bool, err error
 	return counted, err
 }
 
-// countRelease increments this host's count of releases in a network, and returns it.
+// countRelease increments this host's counter of address releases in a network, and returns the new value.
 func (t *Table) countRelease(tx cnm.Tx, networkID string) (int64, error) {
 	value, err := get(tx, releasedKey(networkID, t.Node))
 	if err != nil {
@@ -153,7 +158,7 @@ func (t *Table) countRelease(tx cnm.Tx, networkID string) (int64, error) {
 	return next, put(tx, releasedKey(networkID, t.Node), count{Schema: cluster.FirstVersion, Count: next})
 }
 
-// awaitView calls done until it returns true or an error.
+// awaitView polls done until it returns true or an error. It fails if the store is offline, or after catchUpTime.
 func (t *Table) awaitView(ctx context.Context, done func() (bool, error)) error {
 	pause := backoff.Backoff{First: firstPause, Max: maxPoll}
 	for end := time.Now().Add(catchUpTime); ; {

@@ -25,7 +25,7 @@ func networkOf(key string) string {
 	return id
 }
 
-// hold makes Compare skip a key until the returned function is called.
+// hold stops Compare from writing or deleting the endpoint record at key, until the returned function is called.
 func (t *Table) hold(key string) (release func()) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -72,7 +72,7 @@ func (s *storedPlace) edit(tx cnm.Tx, change func(*cluster.Place)) error {
 	return put(tx, s.key, edited)
 }
 
-// nameOwner returns the id of the endpoint that has claimed a name; empty if none has.
+// nameOwner returns the ID of the endpoint that has claimed a name, or "" if the name is free.
 func nameOwner(tx cnm.Tx, networkID, name string) (id string, err error) {
 	value, err := get(tx, record.NameKey(networkID, name))
 	if value != nil && json.Unmarshal(value, &id) != nil {
@@ -94,7 +94,7 @@ func (t *Table) rival(tx cnm.Tx, networkID, name, owner string) (*storedPlace, e
 	return p, nil
 }
 
-// claimName gives a name to an endpoint. It takes the name from a container whose host is down.
+// claimName reserves a name for an endpoint in the store. It may take the name from a container whose host is down.
 func (t *Table) claimName(tx cnm.Tx, networkID, name, id string) error {
 	owner, err := nameOwner(tx, networkID, name)
 	if err != nil {
@@ -118,7 +118,8 @@ func (t *Table) claimName(tx cnm.Tx, networkID, name, id string) error {
 	return put(tx, record.NameKey(networkID, name), id)
 }
 
-// yield renames an endpoint record to its YieldedName, as its own host will once it learns that the name was taken.
+// yield gives an endpoint record a generated name (cnm.YieldedName), as the endpoint's host will do once it learns that
+// the name was taken.
 func yield(p *cluster.Place, id string) {
 	name := p.Name
 	p.Name = cnm.YieldedName(name, id)
@@ -172,7 +173,7 @@ func (t *Table) ClaimEndpoint(ctx context.Context, u *undo.Stack, n *cnm.Network
 	u.Push("withdraw the endpoint from other hosts", func(ctx context.Context) error {
 		defer release()
 		if t.Away() {
-			return nil // Compare does it
+			return nil // Compare removes the record later
 		}
 		return t.remove(ctx, map[string]*cluster.Place{key: place})
 	})
@@ -190,8 +191,8 @@ func (t *Table) nameFree(networkID, name string) error {
 	return nil
 }
 
-// Rename claims a new name for an endpoint across the cluster, and releases the old one. It returns a release function
-// like ClaimEndpoint.
+// Rename claims a new name for an endpoint across the cluster, and releases the old one. The caller must call the
+// returned function once the rename is stored locally or has failed.
 func (t *Table) Rename(ctx context.Context, u *undo.Stack, networkID, id, from, to string) (func(), error) {
 	key := placeKey(networkID, id)
 	release := t.hold(key)
@@ -242,7 +243,7 @@ func (t *Table) ReleaseEndpoints(ctx context.Context, gone []*cnm.Endpoint) {
 }
 
 // remove deletes endpoints from the store, except those that another host has taken over. The same commit increments
-// this host's release count, which other hosts acknowledge.
+// this host's counter of address releases, which other hosts acknowledge.
 func (t *Table) remove(ctx context.Context, gone map[string]*cluster.Place) error {
 	byNetwork := make(map[string][]string)
 	for _, key := range slices.Sorted(maps.Keys(gone)) {

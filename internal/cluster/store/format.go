@@ -8,7 +8,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// formats builds cnm.Cluster.Formats. If two hosts have the same name, the older format wins.
+// formats returns the highest record version that each host can read, by host name. If two hosts have the same name,
+// the lower version wins.
 func formats(hosts []cluster.Host) map[string]int {
 	out := make(map[string]int, len(hosts))
 	for _, h := range hosts {
@@ -20,7 +21,8 @@ func formats(hosts []cluster.Host) map[string]int {
 	return out
 }
 
-// AdmitsFormat returns an error if the cluster uses an option that a joining host of this format would ignore.
+// AdmitsFormat returns an error if the cluster uses an option that a joining host would ignore, given the highest
+// record version that it reads.
 func (t *Table) AdmitsFormat(format int) error {
 	if format < cluster.EgressVersion {
 		if err := t.AdmitsLegacy(); err != nil {
@@ -35,7 +37,8 @@ func (t *Table) AdmitsFormat(format int) error {
 	return nil
 }
 
-// requirements returns those of all networks and published services.
+// requirements returns the record versions that hosts must support for the options of all networks and published
+// services.
 func (t *Table) requirements() (out []cnm.Requirement) {
 	for _, n := range t.Networks() {
 		out = append(out, n.Requirements()...)

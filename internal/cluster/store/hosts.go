@@ -24,17 +24,17 @@ const (
 	keyHost = record.Hosts
 	// quietAfter is how long a host counts as alive after its last heartbeat. Hosts send one every compareEach.
 	quietAfter = 3 * compareEach
-	// offAfter is how long a host must neither answer probes nor report to count as switched off. It outlasts the first heartbeat of a
-	// host whose tunnel has failed.
+	// offAfter is how long a host must neither answer probes nor write its host record to count as switched off. It
+	// outlasts the first heartbeat of a host whose tunnel has failed.
 	offAfter = 30 * time.Second
 )
 
 // reported is the host record that this host wrote last.
 type reported struct {
 	value []byte
-	// final says that no heartbeat needs to follow.
+	// final is true if the record announced that this host stops sending heartbeats, and had no pending requests.
 	final bool
-	// unreached are the hosts that answered no probes then.
+	// unreached has the IDs of the hosts that answered no probes when the record was written.
 	unreached []string
 }
 
@@ -63,9 +63,10 @@ func (t *Table) report(ctx context.Context) error {
 	return nil
 }
 
-// quiet reports whether all other hosts get this one's probes, which tell them that its daemon runs, or are switched off. Heartbeats then
-// add nothing but history to the store. A host that comes back reports, which ends the quiet. Unreached has the sorted IDs of the hosts
-// that answer no probes.
+// quiet reports whether this host can stop sending heartbeats. It can if every other host either gets its probes, which
+// show that its daemon runs, or is switched off. Heartbeats would then only add history to the store. A host that comes
+// back writes its record, and heartbeats resume. The unreached result has the sorted IDs of the hosts that answer no
+// probes.
 func (t *Table) quiet() (quiet bool, unreached []string) {
 	quiet = t.Live() && len(t.Legacy()) == 0
 	for _, h := range t.Others() {
@@ -80,7 +81,8 @@ func (t *Table) quiet() (quiet bool, unreached []string) {
 // Down reports whether a host answers no probes.
 func (t *Table) Down(node string) bool { return t.liveness.Down(node) }
 
-// ProbeTargets returns the hosts that answer probes, with true for those with backends. The caller must not change the map.
+// ProbeTargets returns the IDs of the hosts that support liveness probes, mapped to true if the host has service
+// backends. The caller must not change the map.
 func (t *Table) ProbeTargets() map[string]bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -106,7 +108,8 @@ func (t *Table) SubnetsOfOthers() (out []netip.Prefix) {
 func (t *Table) needsHeartbeat() bool {
 	last := t.reported.Load()
 	quiet, unreached := t.quiet()
-	// Two hosts that lose each other must not both take the other for off, so each reports once.
+	// Two hosts that lose contact must not each assume that the other is switched off, so each sends one more
+	// heartbeat.
 	return last == nil || !last.final || !quiet || !slices.Equal(unreached, last.unreached)
 }
 
@@ -127,14 +130,14 @@ func (t *Table) Overdue() []cluster.Host {
 	}
 	return slices.DeleteFunc(t.Others(), func(h cluster.Host) bool {
 		overdue := intervals.Get().Overdue
-		if h.Quiet { // it must first notice that it is not heard
+		if h.Quiet { // allow it time to notice that its probes are lost
 			overdue = offAfter
 		}
 		return time.Since(h.Seen) < overdue
 	})
 }
 
-// NameOf returns the name of another host, or its short id if it has not reported.
+// NameOf returns the name of another host, or its short ID if the name is not known.
 func (t *Table) NameOf(node string) string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -152,7 +155,7 @@ func (t *Table) Others() []cluster.Host {
 	return t.vettedHosts()
 }
 
-// Administrators returns the addresses of the other hosts that are admitted, and not as workers.
+// Administrators returns the addresses of the other hosts that have the administrator role.
 func (t *Table) Administrators() (out []netip.Addr) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -164,7 +167,7 @@ func (t *Table) Administrators() (out []netip.Addr) {
 	return out
 }
 
-// Peers returns the keys of the other hosts, by their tunnel addresses.
+// Peers returns the WireGuard keys and endpoints of the other hosts, by their addresses inside the encrypted tunnel.
 func (t *Table) Peers() map[netip.Addr]cluster.Peer {
 	out := make(map[netip.Addr]cluster.Peer)
 	for _, h := range t.Others() {
@@ -233,15 +236,15 @@ func (t *Table) noteHosts(ctx context.Context, first bool, changes []cnm.StoreCh
 	return read
 }
 
-// sameHost reports whether two host records agree in all fields that features depend on.
+// sameHost reports whether two host records are equal in all fields that affect this host's configuration.
 func sameHost(a, b cluster.Host) bool {
 	return a.Address == b.Address && a.MTU == b.MTU && a.Rotation == b.Rotation && a.Reads == b.Reads && a.Name == b.Name &&
 		a.Receipts == b.Receipts && slices.Equal(a.Keys, b.Keys) && a.Reach.Equal(b.Reach) &&
 		slices.Equal(a.Segments, b.Segments) && slices.Equal(a.Candidacies, b.Candidacies)
 }
 
-// setHosts applies changes to t.others, and adds the readable ones to dirty. A mere heartbeat does not count as a
-// change, and takes constant time. The caller holds mu.
+// setHosts applies changes of host records to t.others, and adds them to dirty, the entries to save to disk. A mere
+// heartbeat does not count as a change, and takes constant time. The caller holds mu.
 func (t *Table) setHosts(first bool, changes []cnm.StoreChange, dirty map[string][]byte) (read []cluster.Host, changed bool) {
 	before, now := t.others, time.Now()
 	if changed = first; first {
@@ -380,7 +383,8 @@ func (t *Table) complete(out []cluster.Host, places []*cluster.Place) []cluster.
 		case is:
 			h.Seen = heard
 		case t.listening.IsZero():
-		case h.Seen.After(t.listening), h.Quiet && time.Since(t.listening) < intervals.Get().Overdue: // its probes are yet to come
+		// A quiet host's first probes may not have arrived yet.
+		case h.Seen.After(t.listening), h.Quiet && time.Since(t.listening) < intervals.Get().Overdue:
 			h.Seen = t.listening
 		}
 	}

@@ -13,18 +13,20 @@ import (
 )
 
 const (
-	// keyKnown is the key prefix of the record in which a host acknowledges a network's policies. Unless all hosts use
-	// receipts, it acknowledges endpoints there too. The network ID and host ID follow.
+	// keyKnown is the key prefix of the record in which a host acknowledges a network's policies. Unless all hosts
+	// support per-pair records (see keyReceipt), it acknowledges endpoints there too. The network ID and host ID
+	// follow.
 	keyKnown = "global/known/"
 	// knownVersion is the entry that holds the format version of a keyKnown record. The first format, 0, omits it.
 	knownVersion = "version"
 )
 
-// known maps a host ID to the highest cluster.Place.Published value acknowledged for that host's endpoints.
+// known is a host's acknowledgements in one network. It maps another host's ID to the latest publication sequence
+// number (cluster.Place.Published) acknowledged for that host's endpoints.
 type known map[string]int64
 
-// advances reports whether k acknowledges anything that before does not. Release counts and policy revisions also count
-// if they decreased, as happens after a restore.
+// advances reports whether k acknowledges anything that before does not. A decrease of an address release counter or a
+// policy revision also qualifies, as happens after a restore.
 func (k known) advances(before known) bool {
 	for key, value := range k {
 		if value > before[key] || value != before[key] && strings.Contains(key, "/") {
@@ -34,27 +36,32 @@ func (k known) advances(before known) bool {
 	return false
 }
 
-// Acks writes and reads acknowledgements, with which hosts tell each other which endpoints, releases and policies they
-// have applied to their kernels.
+// Acks writes and reads acknowledgements, with which hosts tell each other which endpoints, address releases and
+// policies they have applied to their kernels.
 type Acks struct {
 	table *Table
-	// applied has what this host has applied to its kernel, by network ID. silent has the last acknowledgement of each
-	// host that timed out. The table's lock guards both.
+	// applied has the acknowledgements for the state that this host has applied to its kernel, by network ID. The
+	// table's lock guards it.
 	applied map[string]known
-	silent  known
-	// acknowledged is the part of applied that is in the store. It is nil until it is read, and is reread if reread is
-	// set. receipts has the receipts that this host wrote, by key; a zero receipt means the write is in doubt. Only
-	// Table.Run uses these two maps.
+	// silent has the last acknowledgement of each host that timed out. The table's lock guards it.
+	silent known
+	// acknowledged is the subset of applied that has been written to the store, or nil until it has been read back.
+	// Only Table.Run uses it.
 	acknowledged map[string]known
-	receipts     map[string]receipt
-	reread       atomic.Bool
+	// receipts has the per-pair acknowledgements that this host wrote, by store key. A zero value means that the write
+	// may or may not have succeeded. Only Table.Run uses it.
+	receipts map[string]receipt
+	// reread makes the next pass read acknowledged from the store again.
+	reread atomic.Bool
 }
 
 func newAcks(t *Table) *Acks {
 	return &Acks{table: t, applied: make(map[string]known), silent: make(known), receipts: make(map[string]receipt)}
 }
 
-// Cursor returns the value of cnm.Elsewhere.Cursor for the endpoints that the table has in a network now.
+// Cursor returns the table's position in a network's changes: each other host's latest publication sequence number and
+// counter of address releases. Pass it to Applied once that state is in the kernel. It returns nil until the store has
+// been read.
 func (a *Acks) Cursor(networkID string) map[string]int64 {
 	a.table.mu.Lock()
 	defer a.table.mu.Unlock()
@@ -147,8 +154,8 @@ func (a *Acks) acknowledge(ctx context.Context) error {
 		}
 	}
 	for id, newest := range wanted {
-		// With receipts, remove the per-host entries that are no longer updated. Their counts would be wrong after a
-		// host leaves and rejoins.
+		// When per-pair records are in use, remove the per-host entries that are no longer updated. Their counters
+		// would be wrong after a host leaves and rejoins.
 		outdated := receipts && newest != nil && len(a.acknowledged[id]) > len(newest)
 		if outdated || newest.advances(a.acknowledged[id]) {
 			changes[id] = newest
@@ -165,7 +172,7 @@ func (a *Acks) acknowledge(ctx context.Context) error {
 	return nil
 }
 
-// writeKnown replaces a host's keyKnown records, by network ID. A nil value deletes the record.
+// writeKnown replaces a host's acknowledgement records (see keyKnown), by network ID. A nil value deletes the record.
 func (a *Acks) writeKnown(ctx context.Context, node string, changes map[string]known) error {
 	for ids := range slices.Chunk(slices.Sorted(maps.Keys(changes)), endpointsPerCommit) {
 		err := a.table.store.Update(ctx, func(tx cnm.Tx) (err error) {
@@ -187,7 +194,7 @@ func (a *Acks) writeKnown(ctx context.Context, node string, changes map[string]k
 
 func knownKey(networkID, node string) string { return keyKnown + networkID + "/" + node }
 
-// acknowledgedBy returns a host's keyKnown records, by network ID.
+// acknowledgedBy returns a host's acknowledgement records (see keyKnown), by network ID.
 func (a *Acks) acknowledgedBy(ctx context.Context, node string) (map[string]known, error) {
 	all, err := a.readKnown(ctx, keyKnown)
 	out := make(map[string]known)
@@ -207,8 +214,8 @@ func (a *Acks) readKnown(ctx context.Context, prefix string) (out map[string]kno
 	return out, err
 }
 
-// listKnown returns the keyKnown records under a prefix, keyed by the rest of their keys. An unreadable record counts
-// as empty.
+// listKnown returns the acknowledgement records under a key prefix, by the part of each key after the prefix. An
+// unreadable record counts as empty.
 func listKnown(tx cnm.Tx, prefix string) (map[string]known, error) {
 	entries, err := tx.List(prefix)
 	out := make(map[string]known)

@@ -70,7 +70,8 @@ func (t *Table) isLegacy(node string) bool {
 	return node != t.Node && !t.others[keyHost+node].Current()
 }
 
-// needsCurrent returns an Unsupported error if node is a legacy host. what names the action that such a host cannot do.
+// needsCurrent returns an Unsupported error if node is a legacy host. The what argument names the action that such a
+// host cannot do.
 func (t *Table) needsCurrent(node, what string) error {
 	if !t.isLegacy(node) {
 		return nil
@@ -98,7 +99,7 @@ func placeVersion(p *cluster.Place) int {
 	return cluster.FirstVersion
 }
 
-// networkVersion returns the lowest version that expresses a network.
+// networkVersion returns the lowest record version that can represent a network.
 func networkVersion(n *cnm.Network) int {
 	if n.HasEgress() {
 		return cluster.EgressVersion

@@ -69,7 +69,8 @@ func (t *Table) ReleaseNetwork(ctx context.Context, n *cnm.Network) error {
 			return err
 		}
 		if len(own) <= endpointsPerCommit {
-			// A host leaves its receipts behind if its daemon was down when its last container ended.
+			// Delete leftover acknowledgements. A host leaves them behind if its daemon was down when its last
+			// container ended.
 			if err := t.deleteAll(ctx, keyReceipt+n.ID+"/", ""); err != nil {
 				t.log.Info("acknowledgements for a deleted network stay in the store", "network", n.Name, "error", err)
 			}
@@ -81,8 +82,8 @@ func (t *Table) ReleaseNetwork(ctx context.Context, n *cnm.Network) error {
 	}
 }
 
-// onlyOwn returns a network's local and host access endpoints, by key. If it has any others, onlyOwn returns an error
-// that names their hosts.
+// onlyOwn returns the records of this host's endpoints in a network, and of all host access endpoints, by key. If the
+// network has any other endpoints, it returns an error that names their hosts.
 func (t *Table) onlyOwn(tx cnm.Tx, n *cnm.Network) (map[string]*cluster.Place, error) {
 	entries, err := tx.List(keyPlace + n.ID + "/")
 	if err != nil {
@@ -107,8 +108,9 @@ func (t *Table) onlyOwn(tx cnm.Tx, n *cnm.Network) (map[string]*cluster.Place, e
 	return nil, cnm.E("", cnm.Forbidden, fmt.Errorf("network %q: has endpoints%s; remove these first", n.Name, text))
 }
 
-// ChangePolicies writes the policies of to into the stored network. It returns a Conflict error if the stored policy
-// revision is no longer from, because another host has changed them.
+// ChangePolicies writes the policies of the given network to its record in the store. The from argument is the expected
+// policy revision. If the stored revision differs, another host has changed the policies, and a Conflict error is
+// returned.
 func (t *Table) ChangePolicies(ctx context.Context, from int, to *cnm.Network) error {
 	return t.store.Update(ctx, func(tx cnm.Tx) error {
 		value, err := tx.Get(keyNetwork + to.ID)
@@ -161,15 +163,15 @@ func decodeNetwork(id string, value []byte) (*cnm.Network, error) {
 	return n, nil
 }
 
-// Networks returns the networks that were last seen in the store, by id; nil before it has answered. One whose record cannot be read
-// is nil.
+// Networks returns the networks that were last seen in the store, by ID, or nil until the store has answered. A network
+// whose record cannot be decoded maps to nil.
 func (t *Table) Networks() map[string]*cnm.Network {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return maps.Clone(t.networks)
 }
 
-// FollowNetworks keeps the networks up to date until ctx is done.
+// FollowNetworks watches the network records in the store, and keeps the table's copy up to date until ctx is done.
 func (t *Table) FollowNetworks(ctx context.Context) {
 	t.watch(ctx, keyNetwork, func(_ bool, changes []cnm.StoreChange) {
 		t.noteNetworks(changes)

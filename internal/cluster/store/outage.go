@@ -22,14 +22,14 @@ func (t *Table) Outage() *Outage { return t.outage.Load() }
 // Away reports whether the last request to the store failed with an outage.
 func (t *Table) Away() bool { return t.Outage() != nil }
 
-// Offline reports whether the store is unreachable or has no quorum, so that this host works from its last view. A host that the
-// store refuses is not offline.
+// Offline reports whether the store is unreachable or has no quorum, so that this host works from cached records. A
+// host that the store refuses is not offline.
 func (t *Table) Offline() bool {
 	o := t.Outage()
 	return o != nil && (errors.Is(o.Err, cnm.Unavailable) || errors.Is(o.Err, cnm.Timeout))
 }
 
-// Trouble returns the error that keeps this host's records from being published, or nil.
+// Trouble returns the error that prevents this host from writing its records to the cluster store, or nil.
 func (t *Table) Trouble() error {
 	if err := t.trouble.Load(); err != nil {
 		return *err
@@ -40,18 +40,19 @@ func (t *Table) Trouble() error {
 // Store returns the cluster store, wrapped so that the table notices its outages.
 func (t *Table) Store() cnm.Store { return t.store }
 
-// watched is a store that tells the table when it is unavailable.
+// watched wraps the cluster store, and reports its outages to the table.
 type watched struct {
 	cnm.Store
 	t *Table
 }
 
-// View implements cnm.Store.
+// View runs a read-only transaction, and records an outage if the store is unavailable.
 func (w watched) View(ctx context.Context, fn func(cnm.Tx) error) error {
 	return w.note(ctx, w.Store.View(cnm.Optimistic(ctx), fn))
 }
 
-// Update implements cnm.Store.
+// Update runs a transaction, and records an outage if the store is unavailable. It fails at once while this host waits
+// for room in a full cluster.
 func (w watched) Update(ctx context.Context, fn func(cnm.Tx) error) error {
 	if refusal := w.t.refusal.Load(); refusal != nil {
 		return *refusal

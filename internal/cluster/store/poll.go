@@ -22,7 +22,7 @@ type polled struct {
 	committed chan struct{}
 }
 
-// watchable returns a store that implements cnm.Watcher.
+// watchable returns the store itself if it implements cnm.Watcher, or else a wrapper that polls it.
 func watchable(store cnm.Store) cnm.Store {
 	if _, is := store.(cnm.Watcher); is {
 		return store
@@ -30,7 +30,7 @@ func watchable(store cnm.Store) cnm.Store {
 	return &polled{Store: store, committed: make(chan struct{})}
 }
 
-// Update implements cnm.Store.
+// Update runs a transaction, and wakes all watches if it commits.
 func (p *polled) Update(ctx context.Context, fn func(cnm.Tx) error) error {
 	if err := p.Store.Update(ctx, fn); err != nil {
 		return err
@@ -42,7 +42,7 @@ func (p *polled) Update(ctx context.Context, fn func(cnm.Tx) error) error {
 	return nil
 }
 
-// Watch implements cnm.Watcher.
+// Watch implements cnm.Watcher by rereading the prefix and yielding the differences.
 func (p *polled) Watch(ctx context.Context, prefix string) iter.Seq2[[]cnm.StoreChange, error] {
 	return func(yield func([]cnm.StoreChange, error) bool) {
 		var last map[string][]byte

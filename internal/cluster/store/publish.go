@@ -13,14 +13,15 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// findings are the conflicts found by a comparison, which this host must resolve in its own records.
+// findings are the conflicts that Compare found between the local records and the cluster store. This host must resolve
+// them in its own records.
 type findings struct {
 	// nameConflicts has this host's endpoints whose names another host holds. handed has the services transferred to this
 	// host. Both are by key.
 	nameConflicts, handed map[string]*cluster.Place
 	// taken is true if another host has taken over one of this host's services.
 	taken bool
-	// lacking is true if a name claim was missing from the store.
+	// lacking is true if the store had no name claim for one of this host's endpoints.
 	lacking bool
 }
 
@@ -31,7 +32,8 @@ func (t *Table) Compare(ctx context.Context) error {
 	return t.compareStale(ctx)
 }
 
-// compareStale is Compare for only the endpoints marked as stale.
+// compareStale writes the endpoints marked as stale to the store, and resolves the conflicts that it finds in the local
+// records.
 func (t *Table) compareStale(ctx context.Context) error {
 	found, err := t.compare(ctx)
 	if found.lacking {
@@ -55,7 +57,7 @@ func (t *Table) compareStale(ctx context.Context) error {
 	return err
 }
 
-// yield makes an endpoint give up its name.
+// yield marks a local endpoint as having lost its name to another host's endpoint.
 func (t *Table) yield(ctx context.Context, id string) error {
 	err := t.local.Core.EditEndpoint(ctx, id, func(draft *cnm.Endpoint) error { draft.Yielded = true; return nil })
 	if errors.Is(err, cnm.NotFound) {
@@ -64,7 +66,8 @@ func (t *Table) yield(ctx context.Context, id string) error {
 	return err
 }
 
-// Flush is like Compare, but only writes to the store and changes no local records.
+// Flush writes all pending changes of this host's endpoints to the cluster store. Unlike Compare, it does not resolve
+// conflicts, so it changes no local records.
 func (t *Table) Flush(ctx context.Context) error {
 	if !t.Live() {
 		return cnm.E("", cnm.Unavailable, errors.New("the cluster store has not answered yet; try again"))
@@ -96,7 +99,8 @@ func (t *Table) compare(ctx context.Context) (found findings, err error) {
 			t.published = max(t.published+1, time.Now().UnixNano())
 			p.Schema, p.Published, changed[key] = placeVersion(p), t.published, p
 		}
-		if changed[key] != nil || len(p.Withheld) > 0 { // the reasons for withholding change without notification
+		// Withheld can change without a notification, so such records are checked again.
+		if changed[key] != nil || len(p.Withheld) > 0 {
 			again = append(again, key)
 		}
 	}
@@ -118,7 +122,7 @@ func (t *Table) compare(ctx context.Context) (found findings, err error) {
 	return found, err
 }
 
-// writeAll writes endpoints of this host, by key.
+// writeAll writes the given endpoint records of this host to the store in batches, and adds any conflicts to found.
 func (t *Table) writeAll(ctx context.Context, changed map[string]*cluster.Place, found *findings) error {
 	if t.spares != nil && len(changed) > 0 {
 		if err := t.spares.Withdraw(ctx, changed, t.Outage()); err != nil {
@@ -126,7 +130,7 @@ func (t *Table) writeAll(ctx context.Context, changed map[string]*cluster.Place,
 		}
 	}
 	for keys := range slices.Chunk(slices.Sorted(maps.Keys(changed)), endpointsPerCommit) {
-		var last findings // only those of the last attempt hold
+		var last findings // only the last attempt's findings are valid
 		err := t.store.Update(cnm.Optimistic(ctx), func(tx cnm.Tx) error {
 			last = findings{nameConflicts: make(map[string]*cluster.Place)}
 			for _, key := range keys {
@@ -145,14 +149,14 @@ func (t *Table) writeAll(ctx context.Context, changed map[string]*cluster.Place,
 	return nil
 }
 
-// snapshot takes and resets the set of stale keys; a nil set means all keys. It also returns the store's records of
-// this host for those keys, and the keys held by running operations.
+// snapshot returns and resets the set of endpoint keys that are marked as stale; a nil set means all keys. It also
+// returns the table's copies of this host's records at those keys, and the keys that running operations are changing.
 func (t *Table) snapshot() (there map[string]*cluster.Place, held, stale map[string]bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	stale, t.stale = t.stale, make(map[string]bool)
 	if !t.placesLive {
-		return nil, nil, nil // all are stale when it answers
+		return nil, nil, nil // all keys become stale once the store answers
 	}
 	there, held = make(map[string]*cluster.Place), make(map[string]bool)
 	if t.allStale.Swap(false) {
@@ -194,7 +198,7 @@ func (t *Table) own(keys map[string]bool) map[string]*cluster.Place {
 	return out
 }
 
-// write writes an endpoint, and claims its name if the store lacks that.
+// write stores an endpoint record, and claims its name if the store has no such claim. It adds conflicts to found.
 func (t *Table) write(tx cnm.Tx, key string, p *cluster.Place, found *findings) error {
 	id := idOf(key)
 	if p.Service {

@@ -19,13 +19,15 @@ const keyReceipt = "global/receipt/"
 // receipt is one host's acknowledgement of another's endpoints in a network.
 type receipt struct {
 	Schema int `json:"schema"`
-	// Published is the highest cluster.Place.Published value that the writer has applied.
+	// Published is the latest publication sequence number (cluster.Place.Published) among the endpoints that the
+	// acknowledging host has applied.
 	Published int64 `json:"published,omitempty"`
-	// Released is the keyReleased count that the writer has applied and saved.
+	// Released is the value of the other host's address release counter that the acknowledging host has applied and
+	// saved to disk.
 	Released int64 `json:"released,omitempty"`
 }
 
-// receiptsOf returns the key prefix of the receipts for a host's endpoints in a network.
+// receiptsOf returns the key prefix of the records that acknowledge a host's endpoints in a network.
 func receiptsOf(networkID, node string) string { return keyReceipt + networkID + "/" + node + "/" }
 
 // decodeReceipt decodes a receipt. It returns the zero receipt for an invalid value or an unknown version.
@@ -49,11 +51,12 @@ func (a *Acks) toReceipts(networks map[string]known) map[string]receipt {
 	return out
 }
 
-// writeReceipts writes the receipts in wanted that have changed, and deletes all others of this host.
+// writeReceipts writes the acknowledgements in wanted that have changed, and deletes this host's acknowledgements that
+// are not in wanted.
 func (a *Acks) writeReceipts(ctx context.Context, wanted map[string]receipt) error {
 	var due []string
 	for key, r := range wanted {
-		// A release count can also decrease, after a restore.
+		// The address release counter can also decrease, after a restore.
 		if was := a.receipts[key]; r.Schema != was.Schema || r.Published > was.Published || r.Released != was.Released {
 			due = append(due, key)
 		}
@@ -89,9 +92,9 @@ func (a *Acks) writeReceipts(ctx context.Context, wanted map[string]receipt) err
 	return nil
 }
 
-// usesReceipts reports whether all hosts support receipts. Until then, each host acknowledges all others in its
-// keyKnown record and writes no receipts, because an administrator host without support would reject a worker's. While
-// hosts disagree on the form, acknowledgements are only delayed.
+// usesReceipts reports whether all hosts support receipts, the acknowledgement records with one key per pair of hosts.
+// Until then, each host acknowledges all others in its keyKnown record and writes no receipts, because an administrator
+// host without support would reject a worker's. While hosts disagree on the form, acknowledgements are only delayed.
 func (a *Acks) usesReceipts() bool {
 	a.table.mu.Lock()
 	defer a.table.mu.Unlock()
@@ -125,8 +128,8 @@ func (a *Acks) readReceipts(tx cnm.Tx, networkID, node string) (map[string]recei
 	return out, err
 }
 
-// knowsUntil returns the highest cluster.Place.Published value of this host's endpoints in a network that node has
-// acknowledged.
+// knowsUntil returns the latest publication sequence number (cluster.Place.Published) that the given host has
+// acknowledged for this host's endpoints in a network.
 func (a *Acks) knowsUntil(tx cnm.Tx, networkID, node string) (int64, error) {
 	if !a.usesReceipts() {
 		value, err := get(tx, knownKey(networkID, node))
@@ -136,7 +139,8 @@ func (a *Acks) knowsUntil(tx cnm.Tx, networkID, node string) (int64, error) {
 	return decodeReceipt(value).Published, err
 }
 
-// knowUntil is knowsUntil for many hosts, by their ids.
+// knowUntil returns, for each of the given hosts, the latest publication sequence number that it has acknowledged for
+// this host's endpoints in a network.
 func (a *Acks) knowUntil(ctx context.Context, networkID string, nodes []string) (known, error) {
 	var there map[string]receipt
 	err := a.table.store.View(ctx, func(tx cnm.Tx) (err error) {
@@ -150,7 +154,7 @@ func (a *Acks) knowUntil(ctx context.Context, networkID string, nodes []string) 
 	return out, err
 }
 
-// forgetReceipts deletes the receipts of a host, and those for its endpoints.
+// forgetReceipts deletes the acknowledgements that a host has written, and the acknowledgements of its endpoints.
 func (a *Acks) forgetReceipts(ctx context.Context, node string) error {
 	err := a.table.deleteSome(ctx, keyReceipt, func(key string) bool { return slices.Contains(strings.Split(key[len(keyReceipt):], "/")[1:], node) })
 	if errors.Is(err, cnm.Forbidden) && !a.usesReceipts() {

@@ -11,14 +11,16 @@ import (
 )
 
 const (
-	// lookupTime bounds the reads of Refresh, and so the delay of "not found" when quorum has just been lost.
+	// lookupTime is the timeout for Refresh's reads. It limits how long a "not found" error is delayed when quorum has
+	// just been lost.
 	lookupTime = 1500 * time.Millisecond
-	// refreshTime bounds its wait for records that the store is known to have.
+	// refreshTime is how long Refresh waits for the watches to deliver records that it has found in the store.
 	refreshTime = 5 * time.Second
 )
 
-// Refresh waits until this host has the networks and policies that the store has now, and the endpoints that are called name, or NAME in
-// "NAME.NETWORK". Callers use it before they report a name as not found. During an outage it returns at once.
+// Refresh waits until this host has the networks and policies that are in the store now, and any endpoints with the
+// given name. The name may have the form "NAME.NETWORK". Callers use it before they report a name as not found. During
+// an outage it returns at once.
 func (t *Table) Refresh(ctx context.Context, name string) {
 	if t.Away() {
 		return
@@ -42,7 +44,8 @@ func (t *Table) Refresh(ctx context.Context, name string) {
 	}
 }
 
-// lookUp returns the store's networks, and the keys of the endpoints with a name. After an error it returns what it has read.
+// lookUp returns the store's networks, and the keys of the endpoints with a name. On error it returns the results so
+// far.
 func (t *Table) lookUp(ctx context.Context, name string) (networks []*cnm.Network, endpoints []string) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTime)
 	defer cancel()

@@ -9,9 +9,9 @@ import (
 	"github.com/docker/libnetwork/internal/util/intervals"
 )
 
-// AwaitRoom waits until the store has this host's record or fewer than most hosts, or until ctx is done. Call it before
-// Run. While the cluster is full, the table reports that as an outage, and all writes fail. Hosts that start at the
-// same moment can exceed the limit together.
+// AwaitRoom waits until the store has this host's record or the cluster has room for another host, or until ctx is
+// done. The most argument is the maximum number of hosts. Call it before Run. While the cluster is full, the table
+// reports that as an outage, and all writes fail. Hosts that start at the same moment can exceed the limit together.
 func (t *Table) AwaitRoom(ctx context.Context, most int) {
 	defer t.refusal.Store(nil)
 	for {

@@ -12,12 +12,12 @@ import (
 	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
-// Keys of a known map, besides host IDs.
+// Special keys in an acknowledgement map (type known), whose other keys are host IDs.
 const (
-	// knownReleased, followed by a host ID, holds that host's keyReleased count. A count is acknowledged only once it
-	// is saved to disk.
+	// knownReleased, followed by a host ID, is the key for that host's counter of address releases. A value is
+	// acknowledged only once it is saved to disk.
 	knownReleased = "released/"
-	// knownPolicies is the revision of the network's policies.
+	// knownPolicies is the key for the revision of the network's policies.
 	knownPolicies = "policies/"
 )
 
@@ -26,15 +26,17 @@ func releasedKey(networkID, node string) string { return keyReleased + networkID
 // Release identifies the deletion of an endpoint, which other hosts acknowledge before its address is reused.
 type Release struct {
 	NetworkID string `json:"networkID"`
-	// Node is the host that had the endpoint. Count is that host's release count in the network after the deletion.
-	Node  string `json:"node"`
-	Count int64  `json:"count"`
-	// At is when this host learned of it.
+	// Node is the ID of the host that had the endpoint.
+	Node string `json:"node"`
+	// Count is that host's counter of address releases in the network, after the deletion.
+	Count int64 `json:"count"`
+	// At is when this host learned of the deletion.
 	At time.Time `json:"at"`
 }
 
-// Released returns the Release for one of this host's addresses. done is false while the store still has an endpoint
-// with the address. id is the ID of the address's last endpoint, or empty if unknown.
+// Released returns the Release that other hosts must acknowledge before one of this host's addresses is reused. The
+// done result is false while the store still has an endpoint with the address. The id argument is the ID of the
+// address's last endpoint, or empty if unknown.
 func (a *Acks) Released(ctx context.Context, networkID, id string, address netip.Addr) (r Release, done bool, err error) {
 	if p := a.table.Holder(networkID, address); !a.table.Live() || p != nil && p.Node == a.table.Node {
 		return r, false, nil
@@ -57,15 +59,16 @@ func (a *Acks) Released(ctx context.Context, networkID, id string, address netip
 	return r, done && err == nil, err
 }
 
-// withContainers returns the IDs of the hosts that have containers in an overlay network, leaving out except.
+// withContainers returns the IDs of the hosts that have containers in an overlay network, other than the host given by
+// except.
 func (a *Acks) withContainers(networkID, except string) []string {
 	a.table.mu.Lock()
 	defer a.table.mu.Unlock()
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(a.table.containers[networkID])), func(node string) bool { return node == except })
 }
 
-// Unaware returns the hosts that have not acknowledged a release, and so may still grant the address the rights of its
-// last endpoint. Set urgent if a request is waiting for the address.
+// Unaware returns the hosts that have not acknowledged the release of an address, and so may still treat the address as
+// its last endpoint in their policies. Set urgent if a request is waiting for the address.
 func (a *Acks) Unaware(ctx context.Context, r Release, urgent bool) ([]string, error) {
 	nodes := a.withContainers(r.NetworkID, r.Node)
 	if len(nodes) == 0 {
@@ -106,7 +109,7 @@ func (a *Acks) Lagging(ctx context.Context, n *cnm.Network) ([]string, error) {
 // policiesTime is how long a change of policies waits for other hosts.
 const policiesTime = 3 * time.Second
 
-// AwaitPolicies waits a little until the hosts that are up enforce a network's policies.
+// AwaitPolicies waits, for at most policiesTime, until all hosts that are up enforce a network's current policies.
 func (a *Acks) AwaitPolicies(ctx context.Context, n *cnm.Network) {
 	ctx, cancel := context.WithTimeout(ctx, policiesTime)
 	defer cancel()
@@ -121,7 +124,7 @@ func (a *Acks) AwaitPolicies(ctx context.Context, n *cnm.Network) {
 	}
 }
 
-// sweepReleased deletes this host's counts in networks that no longer exist.
+// sweepReleased deletes this host's address release counters for networks that no longer exist.
 func (a *Acks) sweepReleased(ctx context.Context) error {
 	var stale []string
 	a.table.mu.Lock()

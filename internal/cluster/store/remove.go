@@ -68,7 +68,8 @@ func (t *Table) ForgetHost(ctx context.Context, id string, free func(ctx context
 	if err := errors.Join(t.Acks.writeKnown(ctx, id, acknowledged), t.Acks.forgetReceipts(ctx, id), t.Requests.deleteAnswers(ctx, id), free(ctx, id)); err != nil {
 		return err
 	}
-	// Its keyTaken records stay: if the host returns, it must not publish the services that others have taken over.
+	// Keep the records of services taken over from the host (keyTaken): if it returns, it must not publish those
+	// services again.
 	if err := t.deleteAll(ctx, keyReleased, "/"+id); err != nil {
 		return err
 	}
@@ -77,7 +78,8 @@ func (t *Table) ForgetHost(ctx context.Context, id string, free func(ctx context
 	})
 }
 
-// ForgetHost is Table.ForgetHost for a host whose engine is closed.
+// ForgetHost deletes a host's endpoints, names and other records from the cluster store, like Table.ForgetHost, but
+// needs no open engine.
 func ForgetHost(ctx context.Context, shared cnm.Store, id string, free func(ctx context.Context, id string) error) error {
 	empty := core.New(nil, nil, slog.Default())
 	return New(Options{Store: shared, Local: &local.Host{Core: empty}, Log: slog.Default()}).ForgetHost(ctx, id, free)

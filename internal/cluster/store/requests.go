@@ -50,12 +50,13 @@ type Requests struct {
 	// handlers is keyed by the top-level JSON field that selects the handler.
 	handlers map[string]handler
 
-	// answered has the serial of each host's last request, by host ID. Only the watcher of hosts uses it.
+	// answered has the serial number of the last request seen from each host, by host ID. Only the goroutine that
+	// watches host records uses it.
 	answered map[string]int64
 	// busy is a semaphore that limits how many requests are answered at a time.
 	busy chan struct{}
-	// swept is the value of serial when the answers to this host were last deleted, or -1 before that. Only Table.Run
-	// uses it.
+	// swept is the value that serial had when the answers to this host were last deleted, or -1 if they never were.
+	// Only Table.Run uses it.
 	swept int64
 }
 

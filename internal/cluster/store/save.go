@@ -12,8 +12,9 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Save makes sure that the disk has no older view than this process: it writes what has changed. If the disk is full and other hosts
-// wait for a release to be acknowledged, it deletes the view from the disk instead, until there is room.
+// Save writes the changed entries of the table to disk, so that the copy on disk is not older than the one in memory.
+// If the disk is full and other hosts are waiting for this host to acknowledge an address release, Save deletes the
+// copy from the disk instead, until there is room.
 func (t *Table) Save(ctx context.Context) error {
 	t.saving.Lock()
 	defer t.saving.Unlock()
@@ -37,13 +38,13 @@ func (t *Table) Save(ctx context.Context) error {
 	}
 	if awaited {
 		t.savedReleased = released
-		notify(t.wake) // they can be acknowledged now
+		notify(t.wake) // the saved releases can now be acknowledged
 	}
 	return nil
 }
 
-// writeView stores entries. After the view was dropped they are the whole view, which is tried only now and then, and may fail without
-// harm. The caller holds saving.
+// writeView writes the changed entries to disk. If the copy on disk was deleted for lack of space, dirty has all
+// entries; the write is then tried only periodically, and a full disk is not an error. The caller holds saving.
 func (t *Table) writeView(ctx context.Context, dirty map[string][]byte, whole bool) error {
 	dropped := !t.dropped.IsZero()
 	if dropped {
@@ -59,7 +60,8 @@ func (t *Table) writeView(ctx context.Context, dirty map[string][]byte, whole bo
 	case errors.Is(err, cnm.Exhausted):
 		t.dropped = time.Now()
 		return nil
-	default: // after another error, the disk may have the view or not
+	// After any other error, it is unknown whether the disk has the entries.
+	default:
 		if t.dropped = (time.Time{}); err == nil {
 			t.log.Info("the view of the cluster is on disk again")
 		}
@@ -67,10 +69,11 @@ func (t *Table) writeView(ctx context.Context, dirty map[string][]byte, whole bo
 	return err
 }
 
-// drop moves the view from the disk into dirty. It returns full if that fails too. The caller holds saving.
+// drop frees disk space by deleting the saved copy of the table, and moves its entries into dirty. If that fails too,
+// it returns full, the original error. The caller holds saving.
 func (t *Table) drop(ctx context.Context, dirty map[string][]byte, full error) error {
 	entries, err := deleteView(ctx, t.disk)
-	for _, entry := range entries { // also if the commit has failed, since it may have been made
+	for _, entry := range entries { // even on error: the commit may have been applied
 		key := strings.TrimPrefix(entry.Key, keyView+"/")
 		if _, changed := dirty[key]; !changed {
 			dirty[key] = entry.Value
@@ -85,8 +88,8 @@ func (t *Table) drop(ctx context.Context, dirty map[string][]byte, full error) e
 	return nil
 }
 
-// saveView writes the dirty entries. It writes the version key only once the view is complete; without that key, Load
-// loads nothing.
+// saveView writes the changed entries of the table to a transaction on the local store. It writes the version key only
+// once the copy is complete; without that key, Load loads nothing.
 func saveView(tx cnm.Tx, dirty map[string][]byte, whole bool) error {
 	for _, key := range slices.Sorted(maps.Keys(dirty)) {
 		before, err := get(tx, keyView+"/"+key)
@@ -107,7 +110,7 @@ func saveView(tx cnm.Tx, dirty map[string][]byte, whole bool) error {
 	return put(tx, keyView, count{Schema: viewVersion})
 }
 
-// keepSaved saves the view soon after each change, and when ctx is done.
+// keepSaved saves the table to disk soon after each change, and once more when ctx is done.
 func (t *Table) keepSaved(ctx context.Context) {
 	var again <-chan time.Time
 	for failing := false; ctx.Err() == nil; {
@@ -132,7 +135,8 @@ func (t *Table) keepSaved(ctx context.Context) {
 	}
 }
 
-// Discard deletes the last view from disk, and saves none again. It is for a host that leaves the cluster.
+// Discard deletes the saved copy of the table from disk, and stops further saves. It is for a host that leaves the
+// cluster.
 func (t *Table) Discard(ctx context.Context) error {
 	t.saving.Lock()
 	defer t.saving.Unlock()
@@ -145,7 +149,7 @@ func (t *Table) Discard(ctx context.Context) error {
 	return err
 }
 
-// deleteView deletes the last view, and returns its entries.
+// deleteView deletes the saved copy of the table from disk, and returns its entries.
 func deleteView(ctx context.Context, disk cnm.Store) (entries []cnm.KeyValue, err error) {
 	err = disk.Update(ctx, func(tx cnm.Tx) (err error) {
 		entries, err = tx.List(keyView + "/")

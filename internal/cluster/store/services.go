@@ -10,15 +10,15 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// A service belongs to its network, not to a host. One host owns and publishes its record, and any host can take it
-// over in one commit, even if the owner is down.
+// A service belongs to its network, not to a host. One host manages it and writes its record to the cluster store, and
+// any host can take it over in one commit, even if the managing host is down.
 
 // keyServices is a key that never exists and that workers may not delete. Deleting it in a transaction therefore
 // rejects a worker before anything changes.
 const keyServices = "global/services"
 
-// MayDeclare returns an error if this host is not allowed to declare services. A worker may only have services that its
-// containers imply.
+// MayDeclare returns an error if this host is not allowed to create services explicitly. A worker may only have the
+// services that are created implicitly for its containers.
 func (t *Table) MayDeclare(ctx context.Context) error {
 	return t.store.Update(ctx, func(tx cnm.Tx) error { return tx.Delete(keyServices) })
 }
@@ -33,8 +33,9 @@ func dropExecCheck(p *cluster.Place) {
 	}
 }
 
-// HandOver transfers a service to the host to, which adopts it on seeing the change. It calls move to transfer the VIPs
-// in the same commit. The previous owner's release must support handovers, unless that host is being removed.
+// HandOver transfers a service to the host whose ID is given as to; that host adopts it on seeing the change. It calls
+// move to transfer the VIPs in the same commit. The release of the service's current host must support transfers,
+// unless removed is true, meaning that host is being removed.
 func (t *Table) HandOver(ctx context.Context, networkID, id, to string, removed bool, move func(cnm.Tx, *cluster.Place) error) error {
 	return t.store.Update(ctx, func(tx cnm.Tx) error {
 		p, err := getPlace(tx, placeKey(networkID, id))
@@ -59,12 +60,13 @@ func (t *Table) HandOver(ctx context.Context, networkID, id, to string, removed 
 		return errors.Join(err, move(tx, &p.Place), put(tx, takenKey(p.Node, id), count{Schema: cluster.FirstVersion}),
 			p.edit(tx, func(p *cluster.Place) {
 				p.Node, p.HandedOver = to, true
-				dropExecCheck(p) // the new owner may run a release that does not drop it
+				dropExecCheck(p) // the new host may run a release that does not drop it
 			}))
 	})
 }
 
-// HandedOver returns a service that this host has been given and has not published yet; nil if there is none.
+// HandedOver returns the record of a service that was transferred to this host and that it has not adopted yet, or nil
+// if there is none.
 func (t *Table) HandedOver(ctx context.Context, networkID, id string) (out *cluster.Place, err error) {
 	err = t.store.View(ctx, func(tx cnm.Tx) error {
 		p, err := getPlace(tx, placeKey(networkID, id))
@@ -92,7 +94,8 @@ func (t *Table) ForgetTaken(ctx context.Context) error {
 		if err := t.forgetService(ctx, idOf(entry.Key)); err != nil {
 			return fmt.Errorf("service %q, which another host has taken over: %w", idOf(entry.Key), err)
 		}
-		// Wait for a running comparison, which may still hold the record and must find the key.
+		// Wait for a running Compare. It may still have the deleted service's record, and must find this key so that it
+		// does not write the record again.
 		unlock, err := t.lockPublishing(ctx)
 		if err != nil {
 			return err
@@ -106,8 +109,8 @@ func (t *Table) ForgetTaken(ctx context.Context) error {
 	return err
 }
 
-// forgetService deletes this host's record of a service. It first waits until the view has the new owner's record, or
-// clients would briefly lose the VIP.
+// forgetService deletes this host's record of a service. It first waits until the core's view has the record published
+// by the service's new host, or clients would briefly lose the VIP.
 func (t *Table) forgetService(ctx context.Context, id string) error {
 	if ep := t.local.Core.View().Endpoint(id); ep != nil {
 		if err := t.local.AwaitLearned(ctx, ep.NetworkID); err != nil {

@@ -1,5 +1,6 @@
-// Package store shares networks, endpoints and hosts through a store that all hosts reach, and keeps names and ids unique.
-// The store is needed to change the cluster, never to run it: a host keeps its last view on disk.
+// Package store shares networks, endpoints and hosts through a store that all hosts reach, and keeps names and IDs
+// unique. The store is needed to change the cluster, never to run it: each host keeps a copy of the hosts and endpoints
+// on disk, called its view.
 package store
 
 import (
@@ -28,10 +29,10 @@ const (
 	keyNetwork = record.Networks
 	keyName    = "global/name/" // and the network's name, escaped
 	keyPlace   = record.Endpoints
-	// keyReleased, followed by a network ID and a host ID, counts the commits that deleted that host's endpoints in the
-	// network.
+	// keyReleased, followed by a network ID and a host ID, is the key of a counter of address releases. It counts the
+	// commits that deleted that host's endpoints in the network.
 	keyReleased = "global/endpoint-released/"
-	// keyEndpoints covers keyPlace and keyReleased, so that one watch has both in order.
+	// keyEndpoints is the common prefix of keyPlace and keyReleased, so that one watch delivers both in order.
 	keyEndpoints = "global/endpoint"
 	// keyTaken, followed by a host ID and a service ID, tells the host that another has taken the service over.
 	keyTaken = "global/taken/"
@@ -41,10 +42,12 @@ const (
 // commit.
 const endpointsPerCommit = 20
 
-// Spares has this host's spare addresses, which it lists on disk for use without quorum.
+// Spares manages this host's spare addresses: addresses claimed in advance and listed on disk, so that containers can
+// start without quorum.
 type Spares interface {
-	// Withdraw removes the endpoints' addresses from that list before they are published. Calls are never concurrent.
-	// If it fails, the endpoints are not published. outage is nil while the store is reachable.
+	// Withdraw removes the endpoints' addresses from the list on disk, before the endpoints are written to the cluster
+	// store. Calls are never concurrent. If it fails, the endpoints are not written. The outage argument is nil while
+	// the store is reachable.
 	Withdraw(ctx context.Context, endpoints map[string]*cnm.Remote, outage *Outage) error
 }
 
@@ -54,7 +57,7 @@ type Options struct {
 	Store    cnm.Store
 	Local    *local.Host
 	Liveness *liveness.Monitor
-	// Disk stores the cached view. Disk and Spares may be nil.
+	// Disk is the local store, in which the table saves a copy of itself. Disk and Spares may be nil.
 	Disk   cnm.Store
 	Spares Spares
 	Log    *slog.Logger
@@ -72,23 +75,24 @@ type Table struct {
 	liveness *liveness.Monitor
 	spares   Spares
 	store    cnm.Store
-	// disk is nil if no last view is kept. saving guards it.
+	// disk is nil if the table is not saved to disk. The saving mutex guards it.
 	disk cnm.Store
 	log  *slog.Logger
-	// outage is set while the store does not answer, and trouble while this host's records are not published.
-	outage  atomic.Pointer[Outage]
+	// outage is set while the store does not answer.
+	outage atomic.Pointer[Outage]
+	// trouble points to the error of the last attempt to write this host's records to the store.
 	trouble atomic.Pointer[error]
 	// refusal is set while the cluster has no room for this host.
 	refusal atomic.Pointer[error]
-	// The channels have a buffer of one. due requests that the host record be written at once, and outdated at the next
-	// heartbeat.
+	// These channels wake the loops that publish, check for quorum, and save to disk. Each has a buffer of one.
 	wake, recheck, unsaved chan struct{}
-	due, outdated          atomic.Bool
-	allStale               atomic.Bool // the next comparison is of all endpoints
-	// reporting is held while the host record is written. reported is nil while it is unknown which version the store
-	// has.
+	// due requests that the host record be written at once. outdated requests it at the next heartbeat.
+	due, outdated atomic.Bool
+	allStale      atomic.Bool // makes the next comparison cover all endpoints
+	// reporting is held while this host's record is written.
 	reporting keylock.Mutex
-	reported  atomic.Pointer[reported]
+	// reported is the host record written last, or nil while it is unknown which version the store has.
+	reported atomic.Pointer[reported]
 	// publishing is a lock, held from reading this host's endpoints until they are written to the store.
 	publishing chan struct{}
 	saving     sync.Mutex
@@ -100,20 +104,23 @@ type Table struct {
 	claimed map[string]int
 	// stale has the keys of this host's endpoints that may differ from the store.
 	stale map[string]bool
-	// others are the other hosts, by key; nil until they were read. Seen is when this host last heard of their daemons.
+	// others has the records of the other hosts by store key, or is nil until they are read. Their Seen field is when
+	// this host last heard from their daemons.
 	others map[string]cluster.Host
 	// probed caches the result of ProbeTargets; nil after a change of hosts or backends.
 	probed map[string]bool
-	// recorded is this host's address in its record.
+	// recorded is the address in this host's stored host record.
 	recorded netip.Addr
-	// heard has the time of each host's last heartbeat, by key, since this host began watching at listening.
-	heard     map[string]time.Time
+	// heard has the time of each host's last heartbeat, by store key.
+	heard map[string]time.Time
+	// listening is when this host began to watch for heartbeats.
 	listening time.Time
 	// networks has the networks in the store, by ID, or is nil until they are read. A network whose record cannot be
 	// decoded is nil.
 	networks map[string]*cnm.Network
 
-	// published is the last Published value assigned to an endpoint. publishing guards it.
+	// published is the last publication sequence number (cluster.Place.Published) assigned to an endpoint. The
+	// publishing lock guards it.
 	published int64
 }
 
@@ -170,7 +177,7 @@ func get(tx cnm.Tx, key string) ([]byte, error) {
 	return value, err
 }
 
-// absent returns the error taken if key exists, and nil if it does not.
+// absent checks that key does not exist. If it does, absent returns the error passed as taken.
 func absent(tx cnm.Tx, key string, taken error) error {
 	value, err := get(tx, key)
 	if value != nil {
@@ -188,12 +195,12 @@ func (t *Table) list(ctx context.Context, prefix string) (out []cnm.KeyValue, er
 	return out, err
 }
 
-// deleteAll deletes the keys with a prefix and a suffix.
+// deleteAll deletes all keys that have both the given prefix and the given suffix.
 func (t *Table) deleteAll(ctx context.Context, prefix, suffix string) error {
 	return t.deleteSome(ctx, prefix, func(key string) bool { return strings.HasSuffix(key, suffix) })
 }
 
-// deleteSome deletes the keys with a prefix that match.
+// deleteSome deletes the keys under a prefix for which match returns true.
 func (t *Table) deleteSome(ctx context.Context, prefix string, match func(key string) bool) error {
 	there, err := t.list(ctx, prefix)
 	there = slices.DeleteFunc(there, func(entry cnm.KeyValue) bool { return !match(entry.Key) })

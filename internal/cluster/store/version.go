@@ -21,8 +21,9 @@ func fieldsOf[R cnm.Network | cluster.Place](record *R) (out fields, err error) 
 	return out, err
 }
 
-// rewrite applies the differences between was and is to the stored JSON of a network, from which was was decoded.
-// Unchanged fields and policies keep their stored form, including anything that a newer release added.
+// rewrite updates the stored JSON of a network. It applies the differences between the old record (was), which was
+// decoded from that JSON, and the new one (is). Unchanged fields and policies keep their stored form, including
+// anything that a newer release added.
 func rewrite(stored []byte, was, is *cnm.Network) (out fields, err error) {
 	const policiesField = "policies"
 	before, beforeErr := fieldsOf(was)
@@ -53,7 +54,8 @@ func rewrite(stored []byte, was, is *cnm.Network) (out fields, err error) {
 	return out, nil
 }
 
-// rewriteFields is rewrite for an endpoint.
+// rewriteFields applies the differences between an endpoint's old and new record to its stored JSON, preserving fields
+// that a newer release added.
 func rewriteFields(stored []byte, was, is *cluster.Place) (out fields, err error) {
 	before, beforeErr := fieldsOf(was)
 	after, afterErr := fieldsOf(is)

@@ -17,20 +17,22 @@ import (
 	"github.com/docker/libnetwork/internal/ipams/shared"
 )
 
-// vetting keeps other hosts' records out of the view until they pass the checks of package record.
+// vetting holds the state for validating other hosts' records. A record takes effect only after it passes the checks of
+// package record.
 type vetting struct {
 	// admissions has the built-in etcd's admission records, by host ID. An external store has none, and so no workers.
 	admissions map[string]record.Admission
-	// administrators are the hosts whose latest admission was an administrator's, even if it has been revoked since.
+	// administrators is true for each host whose latest admission record had the administrator role, even if it has
+	// been revoked since.
 	administrators map[string]bool
 	// evidence has the raw records that endpoints are checked against, by key: host records and, once the cluster has a
 	// worker, pools and address and name claims.
 	evidence map[string][]byte
 	// refused has the latest version of each record that failed its check, by key.
 	refused map[string]*refusal
-	// reads maps an endpoint's key to the keys that its check read, and readers is the reverse. When a key changes,
-	// only its readers are rechecked.
-	reads   map[string][]string
+	// reads maps an endpoint's store key to the keys that its validation read.
+	reads map[string][]string
+	// readers is the reverse of reads. When a key changes, only the endpoints listed for it are validated again.
 	readers map[string]map[string]bool
 	// admissionsRead, hostsRead, networksRead and claimsRead fire when those records have first been read from the
 	// store. claimsNeeded fires when a check first needs the claims.
@@ -111,15 +113,16 @@ func isUnconfirmed(err error) bool {
 	return errors.As(err, &unconfirmed)
 }
 
-// restricted reports whether a host is anything but an admitted administrator. A worker can delete its admission, and leave its
-// other records behind.
+// restricted reports whether a host lacks administrator permissions: it is a worker, or has no admission record while
+// other hosts do. The second case matters because a worker can delete its admission record and leave its other records
+// behind.
 func restricted(admissions map[string]record.Admission, node string) bool {
 	a, admitted := admissions[node]
 	return a.Worker || !admitted && len(admissions) > 0
 }
 
-// vettedHosts returns the other hosts. It drops any WireGuard key from a worker that an administrator also has, or the
-// worker could redirect that host's packets. The caller holds mu.
+// vettedHosts returns the other hosts. It drops a worker's WireGuard key if an administrator host has the same key,
+// since the worker could otherwise redirect that host's packets. The caller holds mu.
 func (t *Table) vettedHosts() []cluster.Host {
 	out := slices.AppendSeq(make([]cluster.Host, 0, len(t.others)), maps.Values(t.others))
 	isWorker := func(h cluster.Host) bool { return restricted(t.admissions, h.ID) }
@@ -141,15 +144,18 @@ func (t *Table) vettedHosts() []cluster.Host {
 	return out
 }
 
-// inquiry implements record.State over the table, and notes the keys that a check reads. Its user holds mu.
+// inquiry implements record.State over the table, and notes the keys that a check reads. The caller holds the table's
+// mu.
 type inquiry struct {
 	t    *Table
 	keys []string
-	// claims is true if the check read a claim. The result for a record that passed can only change if it did.
+	// claims is true if the check read a name or address claim, or a host record. Only then can the result for a valid
+	// record change later.
 	claims bool
 }
 
-// Network implements record.State. This host's copy stands in while the store has not answered, or has a record of a later version.
+// Network implements record.State. It falls back to this host's own copy of the network while the store has not
+// answered, or if the stored record has a later version.
 func (q *inquiry) Network(id string) *cnm.Network {
 	q.keys = append(q.keys, keyNetwork+id)
 	if n := q.t.networks[id]; n != nil {
@@ -158,20 +164,21 @@ func (q *inquiry) Network(id string) *cnm.Network {
 	return q.t.local.Core.View().Network(id)
 }
 
-// Get implements record.State.
+// Get implements record.State. It returns the cached value at key, and starts the watch of name and address claims if
+// necessary.
 func (q *inquiry) Get(key string) []byte {
 	q.t.claimsNeeded.pass()
 	q.keys, q.claims = append(q.keys, key), true
 	return q.t.evidence[key]
 }
 
-// Worker implements record.State.
+// Worker implements record.State. It reports whether a host lacks administrator permissions.
 func (q *inquiry) Worker(node string) bool {
 	q.keys = append(q.keys, cluster.Admissions+node)
 	return restricted(q.t.admissions, node)
 }
 
-// Contested implements record.State.
+// Contested implements record.State. It reports whether the table has another host's endpoint at the address.
 func (q *inquiry) Contested(networkID string, address netip.Addr, node string) bool {
 	return slices.ContainsFunc(q.t.holders[located{networkID, address}], func(p *cluster.Place) bool { return p.Node != node })
 }
@@ -192,13 +199,14 @@ func (t *Table) offer(key string, value []byte, u *update) {
 	}
 }
 
-// judge checks an endpoint's waiting version, if there is one, and otherwise rechecks the version in effect. The
-// version in effect is kept while the waiting one only lacks a claim. The caller holds mu.
+// judge validates the endpoint at key. It checks waiting, a newer version of the record that is not in effect yet, if
+// there is one, and otherwise rechecks the version in effect. The version in effect is kept while the newer one only
+// lacks a supporting name or address claim. The caller holds mu.
 func (t *Table) judge(key string, waiting *refusal, u *update) {
 	q, was := &inquiry{t: t}, t.placeAt(key)
 	check := func(p *cluster.Place) error {
 		if p.Node == t.Node {
-			return nil // Compare corrects it
+			return nil // Compare corrects this host's own records
 		}
 		return record.CheckEndpoint(q, key, p, was)
 	}
@@ -217,7 +225,7 @@ func (t *Table) judge(key string, waiting *refusal, u *update) {
 	if keep {
 		err := check(was)
 		if keep = err == nil; !keep && waiting == nil {
-			value, _ := json.Marshal(was) // it was decoded from JSON
+			value, _ := json.Marshal(was) // cannot fail: it was decoded from JSON
 			t.refuse(key, &refusal{was.Node, was.Name, err, was, value})
 		}
 	}
@@ -306,7 +314,8 @@ func (t *Table) noteAdmissions(_ bool, changes []cnm.StoreChange) {
 	t.admissionsRead.pass()
 }
 
-// noteEvidence updates records that endpoints are checked against.
+// noteEvidence updates the cached host, pool and claim records that endpoints are validated against, and revalidates
+// the affected endpoints.
 func (t *Table) noteEvidence(changes []cnm.StoreChange) {
 	t.mu.Lock()
 	for _, change := range changes {
@@ -318,7 +327,8 @@ func (t *Table) noteEvidence(changes []cnm.StoreChange) {
 	t.reconsider(changes)
 }
 
-// followClaims watches the claims of addresses and names from when they are needed, so a cluster without workers has no traffic for them.
+// followClaims watches the address and name claims. It starts only once a check needs them, so a cluster without
+// workers has no traffic for them.
 func (t *Table) followClaims(ctx context.Context) {
 	if !t.claimsNeeded.await(ctx) {
 		return

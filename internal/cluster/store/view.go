@@ -21,7 +21,7 @@ const (
 	// it, with the same keys and values as in the cluster store.
 	keyView     = "view"
 	viewVersion = 1
-	// saveTime is how long changes are gathered for one commit to disk.
+	// saveTime is how long changes are batched before they are written to disk in one commit.
 	saveTime = 250 * time.Millisecond
 )
 
@@ -30,25 +30,30 @@ type view struct {
 	// places has the endpoints by network ID, then endpoint ID. It is nil until they are read from the store or from
 	// disk.
 	places map[string]map[string]*cluster.Place
-	// sides has the same endpoints, split into this host's and the others'. Copying one side is cheaper than filtering.
+	// sides has the same endpoints, split into this host's and the others'. Copying one subset is cheaper than
+	// filtering all endpoints.
 	sides map[side]map[string]*cluster.Place
-	// holders has the same endpoints by address. Two can share an address while it moves between them.
+	// holders indexes the endpoints by network and address. Two endpoints can share an address while it moves between
+	// them.
 	holders map[located][]*cluster.Place
 	// keys maps each endpoint to its store key.
 	keys map[*cluster.Place]string
 	// containers counts the endpoints that have a MAC address, by network ID, then host ID.
 	containers map[string]map[string]int
-	// backends counts each host's backend endpoints, and ofFirstVersion its records of cluster.FirstVersion.
+	// backends counts each host's service backends, and ofFirstVersion its endpoint records of version
+	// cluster.FirstVersion. Both are by host ID.
 	backends, ofFirstVersion map[string]int
-	// released has the keyReleased counts, by "NETWORK/HOST". savedReleased has the counts that are saved on disk.
+	// released has each host's counter of address releases (see keyReleased), by "NETWORK/HOST". savedReleased has the
+	// values that are saved on disk.
 	released, savedReleased map[string]int64
 	// placesLive and hostsLive are true once the endpoints and hosts have been read from the store.
 	placesLive, hostsLive bool
 	// savedWhole is true once the view on disk is complete and has its version key. Table.saving guards it.
 	savedWhole bool
-	// dropped is when the view last did not fit, while the disk has none and dirty has all entries; otherwise zero. Table.saving guards it.
+	// dropped is nonzero while the saved copy is deleted because the disk is full; dirty then has all entries. It is
+	// the time at which saving last failed. Table.saving guards it.
 	dropped time.Time
-	// dirty has the entries that are not on disk yet; nil stands for a deletion.
+	// dirty has the entries that are not saved to disk yet, by key. A nil value means a deletion.
 	dirty map[string][]byte
 	// onDisk has the keys that were loaded from disk and not yet compared with the store.
 	onDisk map[string]bool
@@ -69,7 +74,7 @@ func newView() view {
 	}
 }
 
-// count is the value of keyReleased, and without Count of keyView and keyTaken.
+// count is the JSON value of a keyReleased counter. keyView and keyTaken records use it too, with Count omitted.
 type count struct {
 	Schema int   `json:"schema"`
 	Count  int64 `json:"count,omitempty"`
@@ -83,14 +88,16 @@ func decodeCount(value []byte) int64 {
 	return c.Count
 }
 
-// Live reports whether the view comes from the store, and not from disk.
+// Live reports whether the table's hosts and endpoints have been read from the cluster store, rather than only loaded
+// from disk.
 func (t *Table) Live() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.placesLive && t.hostsLive
 }
 
-// Places implements cluster.Table.
+// Places implements cluster.Table. It returns the other hosts' endpoints in a network by ID, or nil if they are not
+// known yet.
 func (t *Table) Places(networkID string) map[string]*cluster.Place {
 	return t.placesOf(networkID, false)
 }
@@ -119,10 +126,10 @@ type side struct {
 }
 
 func (t *Table) sideOf(networkID string, p *cluster.Place) side {
-	return side{networkID, p.Node == t.Node && !p.HandedOver} // a service that was handed over has no record here yet
+	return side{networkID, p.Node == t.Node && !p.HandedOver} // a service transferred here is not local until it is adopted
 }
 
-// Holder returns the endpoint that has an address, on any host; nil if none is known.
+// Holder returns the endpoint, on any host, that has the given address in a network. It returns nil if none is known.
 func (t *Table) Holder(networkID string, address netip.Addr) *cluster.Place {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -132,14 +139,14 @@ func (t *Table) Holder(networkID string, address netip.Addr) *cluster.Place {
 	return nil
 }
 
-// Count returns how many endpoints all hosts have in a network.
+// Count returns the number of endpoints in a network, on all hosts.
 func (t *Table) Count(networkID string) int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return len(t.places[networkID])
 }
 
-// Known returns how many endpoints of all hosts are in the store.
+// Known returns the number of endpoints in the table, over all hosts and networks.
 func (t *Table) Known() (total int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -165,10 +172,11 @@ func (t *Table) remember(prefix string, first bool, changes []cnm.StoreChange) [
 	return changes
 }
 
-// update collects what a batch of changes does to the endpoints in the view.
+// update collects the effects of a batch of endpoint changes on the table.
 type update struct {
-	// dirty collects the entries to save to disk, and touched the IDs of the networks that features must review.
-	dirty   map[string][]byte
+	// dirty collects the entries to save to disk.
+	dirty map[string][]byte
+	// touched has the IDs of the networks whose endpoint changes must be passed on to the core.
 	touched map[string]bool
 	changed bool
 }
@@ -186,7 +194,7 @@ func (t *Table) note(first bool, changes []cnm.StoreChange) {
 	t.mu.Unlock()
 	t.announce(u)
 	if first {
-		t.local.HostsChanged() // networks without endpoints are known now, too
+		t.local.HostsChanged() // networks without endpoints are now known too
 		t.resync()
 		notify(t.wake)
 	}
@@ -202,7 +210,8 @@ func (t *Table) announce(u *update) {
 	notify(t.wake)
 }
 
-// notePlaces applies changes, and adds those that take effect to dirty. The caller holds mu.
+// notePlaces applies changes of endpoint records and release counters to the table. It adds those that take effect to
+// dirty, the entries to save to disk. The caller holds mu.
 func (t *Table) notePlaces(changes []cnm.StoreChange, dirty map[string][]byte) *update {
 	u := newUpdate(dirty)
 	if t.places == nil {
@@ -241,7 +250,8 @@ func (t *Table) placeAt(key string) *cluster.Place {
 	return t.places[networkID][id]
 }
 
-// admit puts an endpoint into the view, or removes it if is is nil. value is its raw record. The caller holds mu.
+// admit sets the table's endpoint at key to the given record, or removes it if the record is nil. The value argument is
+// the raw JSON. The caller holds mu.
 func (t *Table) admit(key string, is *cluster.Place, value []byte, u *update) {
 	networkID, id := splitPlaceKey(key)
 	was := t.places[networkID][id]
@@ -261,8 +271,9 @@ func (t *Table) admit(key string, is *cluster.Place, value []byte, u *update) {
 	}
 }
 
-// concernsFeatures reports whether features must be told of a change to p. It is false for a bare name claim, and for
-// local containers that are not backends, which features know from the local records.
+// concernsFeatures reports whether a change to p must be passed on to the core's features, such as DNS and overlay
+// forwarding. It is false for a record that only reserves a name, and for local containers that are not backends, which
+// the core knows from its own records.
 func (t *Table) concernsFeatures(p *cluster.Place) bool {
 	if p.Service || p.HandedOver || p.Backend || len(p.IngressPorts) > 0 {
 		return true
@@ -270,7 +281,7 @@ func (t *Table) concernsFeatures(p *cluster.Place) bool {
 	return p.Node != t.Node && (len(p.Names) > 0 || len(p.Addresses) > 0 || !p.MAC.IsZero() && p.MAC != startingMAC())
 }
 
-// add changes a count, and deletes it at zero.
+// add adds delta to counts[key], and deletes the entry if it becomes zero.
 func add(counts map[string]int, key string, delta int) {
 	if counts[key] += delta; counts[key] == 0 {
 		delete(counts, key)
@@ -336,7 +347,7 @@ func (t *Table) setPlace(networkID, id string, p *cluster.Place) {
 	}
 }
 
-// Load reads the last view from disk, if there is one. It queues nothing.
+// Load restores the hosts and endpoints from the copy saved on disk, if there is one. It queues no work for the agent.
 func (t *Table) Load(ctx context.Context) error {
 	if t.disk == nil {
 		return nil

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// releaseTime is how long an operation waits at most until its claims are released in the
+	// releaseTime is the longest that an operation waits for its endpoints and their names to be deleted from the
 	// store.
 	releaseTime = time.Second
 	// compareEach is the interval at which all of this host's endpoints are compared with the store, even without a
@@ -20,13 +20,15 @@ const (
 	compareEach = 30 * time.Second
 )
 
-// Look implements cluster.Table.
+// Look implements cluster.Table. It makes Run compare all of this host's endpoints with the store, and write the
+// differences.
 func (t *Table) Look() {
 	t.allStale.Store(true)
 	notify(t.wake)
 }
 
-// LookAt is Look for some endpoints, which may have been deleted. Its cost does not depend on how many others there are.
+// LookAt makes Run compare only the given endpoints with the store; they may have been deleted. Unlike with Look, the
+// cost does not depend on the number of other endpoints.
 func (t *Table) LookAt(endpoints []*cnm.Endpoint) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -42,7 +44,8 @@ func (t *Table) Report() {
 	t.Look()
 }
 
-// Run implements cluster.Table. In a cluster with workers, it reads no endpoints before FollowNetworks has read the networks.
+// Run implements cluster.Table. It watches the store and writes this host's records to it until ctx is done. In a
+// cluster with workers, it reads no endpoints before FollowNetworks has read the networks.
 func (t *Table) Run(ctx context.Context) {
 	var group sync.WaitGroup
 	defer group.Wait()

@@ -15,7 +15,7 @@ const keyUnderlay = "underlay"
 
 // storedMTU keeps the cluster's MTU across a restart, until the other hosts are known again.
 type storedMTU struct {
-	// Version is the format of the record; the first, 0, omits it.
+	// Version is the record's format version. The first version is 0, which is omitted.
 	Version int  `json:"version,omitempty"`
 	MTU     int  `json:"mtu"`
 	PathMTU int  `json:"path,omitempty"`

@@ -35,27 +35,28 @@ type destination struct {
 type measured struct {
 	// mtu is zero until a measurement has had a result. It stays while the host is down, so that an outage changes no network.
 	mtu int
-	// destination is where the last pings went, and ceiling this host's own MTU at that time. Both are zero before the first.
+	// destination is where the last pings were sent, or zero before the first measurement.
 	destination destination
-	ceiling     int
-	due         time.Time
-	pause       time.Duration
+	// ceiling is this host's own MTU at the last measurement, or zero before the first.
+	ceiling int
+	due     time.Time
+	pause   time.Duration
 }
 
 // paths has the path MTUs to other hosts.
 type paths struct {
 	mu sync.Mutex // guards what follows
 	to map[string]measured
-	// from is the result of position for this host when all paths were last invalidated.
+	// from has this host's addresses and NAT mappings at the time all paths were last invalidated.
 	from []netip.AddrPort
-	// complete is true once every path has been measured since this process started, or the deadline patience has
-	// passed.
+	// complete is true once every path has been measured since this process started, or once patience has passed.
 	complete bool
+	// patience is the deadline for the first measurement of all paths.
 	patience time.Time
 }
 
 // narrowest returns the smallest path MTU that is below this host's link MTU, or zero if there is none. Until all paths
-// are measured, it also considers the previous value, before.
+// are measured, the result is no greater than before, the previous value, unless that is zero.
 func (p *paths) narrowest(before int) (mtu int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -15,15 +15,17 @@ const (
 type search struct {
 	// size is the size of the next long ping, in bytes.
 	size int
-	// passes is the largest size that got a reply, and limit the largest that still might.
+	// passes is the largest packet size that got a reply. limit is the largest size that has not been ruled out.
 	passes, limit int
 	// ceiling is the upper bound that does not rely on lost pings: this host's own MTU, or one reported by ICMP.
 	ceiling int
-	// unconfirmed says that shorter pings were answered since lost ones set the limit. The path may have widened meanwhile.
+	// unconfirmed is true if a smaller ping was answered after lost pings had lowered limit. The path MTU may have
+	// grown meanwhile, so limit must be tested again.
 	unconfirmed bool
 	// reported is the MTU in an ICMP error; zero without one.
 	reported int
-	// lost counts the rounds in which only the short ping was answered, and silent those in which none was.
+	// lost counts the rounds in which only the short ping was answered. silent counts the rounds in which neither ping
+	// was.
 	lost, silent int
 	// result is the path MTU found, or zero if the search was inconclusive.
 	result int
@@ -31,8 +33,8 @@ type search struct {
 
 func newSearch(ceiling int) *search { return &search{size: ceiling, limit: ceiling, ceiling: ceiling} }
 
-// advance updates the search after a round. long and short tell which pings were answered, and reported is the kernel's
-// path MTU. It reports whether the search has ended.
+// advance updates the search after a round. The long and short arguments tell which of the two pings were answered, and
+// reported is the kernel's path MTU. It reports whether the search has ended.
 func (s *search) advance(long, short bool, reported int) (ended bool) {
 	switch {
 	case long && s.size > s.limit && s.size < s.ceiling: // the limit no longer holds

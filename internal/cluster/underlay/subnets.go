@@ -42,7 +42,8 @@ func (u *Underlay) readSegments(ctx context.Context) (out []netip.Prefix, err er
 	return out[:min(len(out), cluster.MaxSubnets)], err
 }
 
-// FollowSubnets publishes both kinds of subnet until ctx is done.
+// FollowSubnets periodically rereads this host's routed private subnets and the subnets of its Ethernet links, and
+// stores changes in its own record, until ctx is done.
 func (u *Underlay) FollowSubnets(ctx context.Context) {
 	for {
 		select {
@@ -51,10 +52,10 @@ func (u *Underlay) FollowSubnets(ctx context.Context) {
 		case <-time.After(subnetsPause):
 		}
 		if subnets, err := u.readSubnets(ctx); err == nil && !slices.Equal(subnets, u.Core.View().Self().Subnets) {
-			_ = u.Core.SetSelf(ctx, func(self *cnm.Self) { self.Subnets = subnets }) // the next round commits them again
+			_ = u.Core.SetSelf(ctx, func(self *cnm.Self) { self.Subnets = subnets }) // the next round retries
 		}
 		if segments, err := u.readSegments(ctx); err == nil && !slices.Equal(segments, u.Core.View().Self().Segments) {
-			_ = u.Core.SetSelf(ctx, func(self *cnm.Self) { self.Segments = segments }) // likewise
+			_ = u.Core.SetSelf(ctx, func(self *cnm.Self) { self.Segments = segments }) // the next round retries
 		}
 	}
 }

@@ -25,25 +25,27 @@ import (
 // leastHostMTU is the packet size that every host must accept (RFC 791 section 3.1). A record with a lower MTU is wrong.
 const leastHostMTU = 576
 
-// Underlay keeps the address, MTUs and subnets in Self up to date. Until Open, the host has none.
+// Underlay keeps this host's address, MTUs and subnets up to date in its [cnm.Self] record. They are unset until Open
+// is called.
 type Underlay struct {
 	Core  *core.Core
 	Local *local.Host
 	Host  kernel.Host
-	// Address and Toward are copied from engine.Config.
+	// Address is this host's configured address, or the zero Addr to detect it.
 	Address netip.Addr
-	Toward  func() netip.Addr
-	Log     *slog.Logger
+	// Toward, if not nil, returns the address of another host. The route to it determines this host's address.
+	Toward func() netip.Addr
+	Log    *slog.Logger
 
 	shared *store.Table
 	paths  paths
 	// link is the index of the interface that linkMTU found last.
 	link int
-	// wake has a buffer of one.
+	// wake makes Follow check for changes at once. It has a buffer of one.
 	wake chan struct{}
 }
 
-// Look signals that the other hosts have changed. It does not block.
+// Look wakes the MTU tracking and NAT traversal after other hosts have changed. It does not block.
 func (u *Underlay) Look() {
 	if u.Local.Site != nil {
 		u.Local.Site.Look()
@@ -88,7 +90,8 @@ func (u *Underlay) Outside(ctx context.Context) netip.Addr {
 	return ownAddress(conn)
 }
 
-// Source returns the address that this host sends to another one from; the zero Addr if it has no route.
+// Source returns the source address that this host uses for packets to the given address, or the zero Addr if it has no
+// route.
 func (u *Underlay) Source(ctx context.Context, to netip.Addr) netip.Addr {
 	conn, err := u.Host.Ports().Dial(ctx, "udp", netip.AddrPortFrom(to, 9).String())
 	if err != nil {

@@ -41,9 +41,9 @@ type Authority struct {
 type Host struct {
 	// ID is the daemon's engine ID.
 	ID string
-	// Address is where other hosts reach it.
+	// Address is the address at which other hosts reach this host.
 	Address netip.Addr
-	// Worker says that the host may write only its own records. Its certificate is not valid for servers.
+	// Worker is true if the host may write only its own records. A worker's certificate is not valid for TLS servers.
 	Worker bool
 }
 
@@ -84,7 +84,7 @@ func Load(certificate, key []byte) (*Authority, error) {
 	return &Authority{certificate: parsed, key: private}, nil
 }
 
-// PEM returns the certificate, which is no secret, and the key.
+// PEM returns the CA's certificate and its private key, in PEM form. Only the key is secret.
 func (a *Authority) PEM() (certificate, key []byte, err error) {
 	key, err = keyPEM(a.key)
 	return certificatePEM(a.certificate), key, err
@@ -102,7 +102,7 @@ func FingerprintOf(c *x509.Certificate) (out Fingerprint) {
 
 // ServerTLS returns the TLS configuration for a server that clients identify by the CA's fingerprint. A client
 // certificate is optional, but must be signed by this CA. The server must check its dates itself, so that a host can
-// renew a certificate that a wrong clock has dated.
+// renew a certificate whose dates came from a wrong clock.
 func (a *Authority) ServerTLS() *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13, ClientAuth: tls.RequestClientCert, ClientCAs: a.pool(),

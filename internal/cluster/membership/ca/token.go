@@ -14,7 +14,7 @@ import (
 // so each token has exactly one spelling.
 const partSize = 20
 
-// Fingerprint is the beginning of the SHA-256 sum of an authority's certificate.
+// Fingerprint is the first 160 bits of the SHA-256 hash of a CA certificate.
 type Fingerprint [partSize]byte
 
 // Secret is the random part of a join token.
@@ -33,7 +33,7 @@ type Token struct {
 // tokenPrefix is the prefix of every token. It includes the format version.
 const tokenPrefix = "dnet-1-"
 
-// Invite makes a token with a new secret.
+// Invite generates a join token with a new random secret.
 func (a *Authority) Invite() Token {
 	t := Token{Authority: a.Fingerprint()}
 	rand.Read(t.Secret[:]) //nolint:errcheck // never fails, by its documentation
@@ -48,13 +48,13 @@ func tokenEncoding() *base32.Encoding {
 	return base32.NewEncoding("abcdefghijkmnpqrstuvwxyz23456789").WithPadding(base32.NoPadding)
 }
 
-// String returns the form that ParseToken reads: letters, digits and dashes, which a double click selects
-// and no shell changes.
+// String returns the token in the form that ParseToken reads. It has only letters, digits and dashes, so it can be
+// selected with a double click and needs no shell quoting.
 func (t Token) String() string {
 	return tokenPrefix + tokenEncoding().EncodeToString(t.Authority[:]) + "-" + t.Secret.String()
 }
 
-// String returns the form that ParseSecret reads.
+// String returns the secret in base32, as ParseSecret reads it.
 func (s Secret) String() string { return tokenEncoding().EncodeToString(s[:]) }
 
 // ParseToken parses a join token. Errors never include the token, since they may be logged.

@@ -11,7 +11,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// chosenAddress returns the cluster address from a request, or else from the settings; the zero Addr if neither has one.
+// chosenAddress returns this host's cluster address as chosen by the user: the address or name in a request, or else
+// the address in the settings. It returns the zero Addr if there is none.
 func (m *Manager) chosenAddress(ctx context.Context, asked netip.Addr, name string) (netip.Addr, error) {
 	switch {
 	case asked.IsValid() && name != "":
@@ -56,9 +57,9 @@ func (r *reconciler) reconnect(ctx context.Context) error {
 	return nil
 }
 
-// followAddress updates the cluster when this host's address has changed. all is the etcd member list, or nil if etcd
-// is unreachable. An etcd member can move only if there are other members, which remove it and add it again at the new
-// address.
+// followAddress updates the cluster when this host's address has changed. The all argument is the etcd member list, or
+// nil if etcd is unreachable. An etcd member can move only if there are other members, which remove it and add it again
+// at the new address.
 func (r *reconciler) followAddress(ctx context.Context, all []members.Member) error {
 	was, server := r.state()
 	address := r.sourceAddress(ctx)
@@ -115,7 +116,7 @@ func (m *Manager) publishAddress(ctx context.Context) error {
 	return errors.Join(membership.Move(ctx, store, certificate, m.hostName()), store.Close())
 }
 
-// savePrivateAddress stores the new link address of a host behind NAT. Its cluster address stays.
+// savePrivateAddress stores the new interface address of a host behind NAT. Its cluster address does not change.
 func (m *Manager) savePrivateAddress(address netip.Addr) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()

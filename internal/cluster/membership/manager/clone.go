@@ -27,8 +27,8 @@ const (
 	originalGrace = 5 * time.Minute
 	// bootReadTimeout is how long a boot waits to read this host's address from the store.
 	bootReadTimeout = time.Second
-	// addressCheck is how often a held host checks whether its cluster address has been configured, which may happen
-	// late in a boot.
+	// addressCheck is how often a host that is kept out as a possible clone checks whether its cluster address has been
+	// configured, which may happen late in a boot.
 	addressCheck = 250 * time.Millisecond
 )
 
@@ -48,8 +48,8 @@ func (m *Manager) displaced(host *membership.Host) (displaced bool, successor ne
 	}
 	others := otherStores(host)
 	if !membership.IsLocal(m.Network, host.LinkAddress()) {
-		// Do not hold a sole member behind 1:1 NAT: it has no peer to ask, and the NAT decides which copy the others
-		// reach.
+		// Do not treat the only etcd member as a clone if it is behind 1:1 NAT: it has no peer to ask, and the NAT
+		// decides which copy the other hosts reach.
 		return !host.Translated() || len(others) > 0, successor
 	}
 	access, err := m.dir.Access(host)
@@ -103,14 +103,14 @@ func (m *Manager) hold(host *membership.Host, successor netip.Addr) {
 	}))
 }
 
-// setHeld records why this host is held, and logs a new reason.
+// setHeld records why this host is kept out of the cluster, and logs the reason if it has changed.
 func (m *Manager) setHeld(why error) {
 	if before := m.held.Swap(&why); before == nil || (*before).Error() != why.Error() {
 		m.Log.Warn("this host starts no tunnel and publishes nothing", "reason", why)
 	}
 }
 
-// whyHeld returns the error for requests that need the cluster while this host is held.
+// whyHeld returns the error for requests that need the cluster while this host is kept out of it as a possible clone.
 func (m *Manager) whyHeld() error {
 	if why := m.held.Load(); why != nil {
 		return cnm.E("", cnm.Unavailable, *why)
@@ -118,7 +118,7 @@ func (m *Manager) whyHeld() error {
 	return errChanging
 }
 
-// seekOriginal asks peers for another instance of this host until none is found, and then closes cleared.
+// seekOriginal asks peers for another instance of this host until none is found, and then closes the cleared channel.
 func (m *Manager) seekOriginal(ctx context.Context, host *membership.Host, cleared chan<- struct{}) {
 	var seen time.Time
 	for {
@@ -144,7 +144,8 @@ func (m *Manager) seekOriginal(ctx context.Context, host *membership.Host, clear
 	}
 }
 
-// release ends the hold and joins the cluster. It returns false if another membership change is in progress.
+// release lets a host that was suspected of being a clone take part in the cluster. It returns false if another
+// membership change is in progress.
 func (m *Manager) release(ctx context.Context, stopSeeking func()) bool {
 	if !m.changing.TryLock() {
 		return false
@@ -165,8 +166,8 @@ func (m *Manager) release(ctx context.Context, stopSeeking func()) bool {
 	return true
 }
 
-// tunnelAnswers reports whether another host's WireGuard link answers. It does so even while that host's daemon is
-// stopped.
+// tunnelAnswers reports whether another host's WireGuard link answers. The link answers even while that host's daemon
+// is stopped.
 func (m *Manager) tunnelAnswers(ctx context.Context, id string) bool {
 	table, err := m.table()
 	if err != nil {

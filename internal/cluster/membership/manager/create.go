@@ -15,7 +15,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Create implements httpserver.Membership.
+// Create implements httpserver.Membership. It starts a new cluster on this host, or restores one from a backup, and
+// returns a join token.
 func (m *Manager) Create(ctx context.Context, asked httpapi.ClusterCreate) (out httpapi.ClusterInvitation, err error) {
 	const op = "create a cluster"
 	if !m.changing.TryLock() {
@@ -103,7 +104,8 @@ func (m *Manager) checkPorts(address netip.Addr) error {
 	return nil
 }
 
-// bootstrap creates the CA and the first etcd member, from a backup unless that is nil. It leaves nothing behind if it fails.
+// bootstrap creates the CA and the first etcd member, restoring them from backup if it is not nil. It leaves nothing
+// behind if it fails.
 func (m *Manager) bootstrap(ctx context.Context, host membership.Host, backup *membership.Backup) error {
 	authority, err := ca.New()
 	if backup != nil {
@@ -135,7 +137,8 @@ func (m *Manager) bootstrap(ctx context.Context, host membership.Host, backup *m
 	return nil
 }
 
-// startEmpty starts an etcd member without data, and writes the first records: the backup's unless that is nil, and this host's admission.
+// startEmpty starts an etcd member without data. It then writes the records of the backup, if there is one, and this
+// host's admission record.
 func (m *Manager) startEmpty(ctx context.Context, backup *membership.Backup) error {
 	member, err := m.startServices()
 	if err == nil {

@@ -21,10 +21,10 @@ func (m *Manager) Configure(c *engine.Config) (err error) {
 	case host == nil:
 		return nil
 	case held:
-		// A held host must not start tunnels. The engine restores its cached tunnels only if it has the address at
+		// A possible clone must not start tunnels. The engine restores its cached tunnels only if it has the address at
 		// which it cached them.
 		c.Address, c.Toward = successor, m.toward
-	case host.Local.IsValid(): // behind NAT, a configured address is on no link
+	case host.Local.IsValid(): // behind NAT, no interface has the configured address
 		c.Address, c.Toward = netip.Addr{}, m.toward
 	case !c.Address.IsValid():
 		if c.Toward = m.toward; host.Named {
@@ -98,7 +98,7 @@ func otherStores(host *membership.Host) (out []string) {
 	return out
 }
 
-// table returns the engine's copy of the shared records.
+// table returns the engine's local copy of the cluster store.
 func (m *Manager) table() (*store.Table, error) {
 	e := m.Daemon.Engine()
 	if e == nil || e.Inside().Shared == nil {

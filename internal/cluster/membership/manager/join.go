@@ -13,7 +13,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Join implements httpserver.Membership.
+// Join implements httpserver.Membership. It joins an existing cluster with a token, reopens the engine, and warns of
+// overlapping subnets or a missing path to the other hosts.
 func (m *Manager) Join(ctx context.Context, asked httpapi.ClusterJoin) (out httpapi.ClusterJoined, err error) {
 	const op = "join a cluster"
 	if !m.changing.TryLock() {

@@ -14,7 +14,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// Leave implements httpserver.Membership.
+// Leave implements httpserver.Membership. It removes this host's etcd member, cluster networks and records, then
+// deletes its credentials. With force, it leaves even if the cluster is unreachable or needs this host.
 func (m *Manager) Leave(ctx context.Context, force bool) (out httpapi.ClusterLeft, err error) {
 	const op = "leave the cluster"
 	if !m.changing.TryLock() {
@@ -102,8 +103,9 @@ func (m *Manager) deleteRecords(ctx context.Context, host *membership.Host) (war
 	return "the cluster store does not answer, and keeps this host's names and addresses; to free them, run on another host: " + remove
 }
 
-// Expel implements httpserver.Membership. It removes the host's etcd member at once. The leader would do so a few
-// seconds later, but until then that member would receive every write.
+// Expel implements httpserver.Membership. It removes another host from the cluster, by calling remove. It removes that
+// host's etcd member first. The etcd leader would do so a few seconds later, but until then the member would receive
+// every write.
 func (m *Manager) Expel(ctx context.Context, address netip.Addr, remove func(context.Context) error) error {
 	op := "remove host at " + address.String()
 	host, access := m.credentials()

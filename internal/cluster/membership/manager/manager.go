@@ -33,24 +33,25 @@ var (
 	errWorker   = errors.New("this host is a worker; do this on an administrator host")
 )
 
-// Daemon is the program that owns the engine.
+// Daemon is the process that runs the engine, and can close and reopen it.
 type Daemon interface {
 	// Engine returns the running engine; nil before the first one is open.
 	Engine() *engine.Engine
-	// Reopen closes the engine, runs change unless that is nil, and opens a new engine with [Manager.Configure].
+	// Reopen closes the engine, calls change if it is not nil, and opens a new engine configured by
+	// [Manager.Configure].
 	Reopen(ctx context.Context, change func(context.Context) error) error
 }
 
 // Options are a manager's settings and dependencies.
 type Options struct {
 	Daemon Daemon
-	// DataDir and ExecRoot are as in engine.Config. ExecRoot must exist.
+	// DataDir and ExecRoot are the engine's directories for persistent and run-time files. ExecRoot must exist.
 	DataDir, ExecRoot string
 	// Address is the cluster address from the settings; the zero Addr if they have none.
 	Address netip.Addr
 	// ExternalStore is the URL of a cluster store from the settings. With one, the manager neither creates nor joins a cluster.
 	ExternalStore string
-	// ServiceMask is as in engine.Config. It limits the number of hosts.
+	// ServiceMask has the packet mark bits that services use; see engine.Config. Its width limits the number of hosts.
 	ServiceMask uint32
 	Log         *slog.Logger
 
@@ -84,9 +85,9 @@ type Manager struct {
 	member *localMember
 	access membership.Access
 	finder *paths.Finder
-	// successor is the address of a copy that has replaced this host, if that is why it is held.
+	// successor is the address of a clone that has replaced this host in the cluster, if there is one.
 	successor netip.Addr
-	// stops end the manager's goroutines.
+	// stops has the functions that stop the manager's goroutines.
 	stops []func()
 }
 
@@ -216,7 +217,7 @@ func (m *Manager) state() (*membership.Host, *membership.JoinServer) {
 	return m.host, m.server
 }
 
-// credentials returns the host, nil outside a cluster, and how it connects to etcd.
+// credentials returns this host's membership, which is nil outside a cluster, and the settings for connecting to etcd.
 func (m *Manager) credentials() (*membership.Host, membership.Access) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -228,7 +229,8 @@ func (m *Manager) hostName() string {
 	return cmp.Or(m.HostName, name, "unnamed")
 }
 
-// Members implements httpserver.Membership.
+// Members implements httpserver.Membership. It returns the addresses of the voting etcd members, or nil outside a
+// cluster.
 func (m *Manager) Members() (out []netip.Addr) {
 	if host, _ := m.state(); host != nil {
 		for _, at := range host.Stores {

@@ -14,7 +14,8 @@ import (
 const (
 	// startTimeout is how long a new etcd member may take to answer.
 	startTimeout = time.Minute
-	// A member that exits is restarted after a pause that grows from firstRestart to maxRestart. A run of stableTime resets it.
+	// A member that exits is restarted after a pause that grows from firstRestart to maxRestart. The pause is reset
+	// once a member has run for stableTime.
 	firstRestart = 500 * time.Millisecond
 	maxRestart   = 30 * time.Second
 	stableTime   = time.Minute
@@ -26,7 +27,7 @@ type Etcd interface {
 	Installed() error
 	// Run runs the member that the directory describes, until it exits or ctx is done. It calls ready when the member answers.
 	Run(ctx context.Context, dir membership.Directory, flags []string, ready func()) error
-	// Open returns a client for a host. Endpoints returns the current members, as host:port.
+	// Open returns an etcd client for the given host. The endpoints function returns the current members, as host:port.
 	Open(hostID string, access membership.Access, endpoints func() []string) (cnm.Store, error)
 }
 
@@ -48,7 +49,7 @@ func (m *Manager) startMember(flags ...string) *localMember {
 	report := func(err error) {
 		select {
 		case member.started <- err:
-		default: // only the first result counts
+		default: // only the first result is reported
 		}
 	}
 	member.stop = background(context.Background(), func(ctx context.Context) {

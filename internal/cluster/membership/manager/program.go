@@ -44,13 +44,13 @@ func findProgram() (string, error) {
 	return path, nil
 }
 
-// Installed implements Etcd.
+// Installed returns an error unless dnet-store is in the same directory as the daemon's binary.
 func (storeProgram) Installed() error {
 	_, err := findProgram()
 	return err
 }
 
-// Open implements Etcd.
+// Open returns a client of the etcd cluster at the given endpoints.
 func (s storeProgram) Open(hostID string, access membership.Access, endpoints func() []string) (cnm.Store, error) {
 	store, err := engine.OpenStore("etcd", strings.Join(endpoints(), ","), engine.StoreOptions{
 		Log: s.log, TLS: access.TLS, Dial: access.Dial, Servers: endpoints, Client: hostID,
@@ -58,7 +58,8 @@ func (s storeProgram) Open(hostID string, access membership.Access, endpoints fu
 	return store, cnm.Wrap("cluster store", err)
 }
 
-// Run implements Etcd. The program runs until its standard input closes, so it also exits when the daemon is killed.
+// Run runs dnet-store and logs its output. The program runs until its standard input closes, so it also exits when the
+// daemon is killed.
 func (s storeProgram) Run(ctx context.Context, dir membership.Directory, flags []string, ready func()) error {
 	path, err := findProgram()
 	if err != nil {
@@ -96,11 +97,11 @@ func (s storeProgram) Run(ctx context.Context, dir membership.Directory, flags [
 	return errors.New(cmp.Or(last, fmt.Sprint(err)))
 }
 
-// copyLog logs the program's messages, repeated ones only as summaries, and returns the last one.
+// copyLog copies dnet-store's output to the daemon's log, summarising repeated lines. It returns the last line.
 func (s storeProgram) copyLog(ctx context.Context, messages io.Reader) (last string) {
 	lines, seen := bufio.NewReaderSize(messages, maxLine), make(repeats)
 	for {
-		line, _, err := lines.ReadLine() // a longer one comes in pieces
+		line, _, err := lines.ReadLine() // a line longer than maxLine is split
 		if err != nil {
 			return last
 		}

@@ -22,7 +22,8 @@ const (
 	heartbeatTimeout = 100 * time.Second
 	// certificateInterval is how often the host checks whether its certificate is due for renewal.
 	certificateInterval = time.Hour
-	// failuresToWarn is how many rounds must fail in a row before a warning. Hosts learn of a change at different times.
+	// failuresToWarn is how many rounds must fail in a row before a warning is logged. A few failures are normal,
+	// because hosts learn of a change at different times.
 	failuresToWarn = 4
 )
 
@@ -61,7 +62,8 @@ func (r *reconciler) run(ctx context.Context) {
 	}
 }
 
-// reconcile runs one round.
+// reconcile runs one round: it updates this host's certificate, address, etcd member and join server to match the
+// cluster.
 func (r *reconciler) reconcile(ctx context.Context) error {
 	if time.Since(r.certificateChecked).Abs() > certificateInterval {
 		r.certificateChecked = time.Now().Round(0) // by the wall clock, so that setting the clock triggers a check
@@ -110,7 +112,8 @@ func (r *reconciler) reconcile(ctx context.Context) error {
 	return nil
 }
 
-// settled reports whether the member list needs no change, by the hosts that the engine watches. It saves reading them all from the store.
+// settled reports whether the etcd member list needs no change. It uses the engine's cached host records, to avoid
+// reading them all from the store.
 func (r *reconciler) settled(all []members.Member, own netip.Addr) bool {
 	table, err := r.table()
 	return err == nil && table.Live() && members.Settled(all, append(table.Administrators(), own))
@@ -136,7 +139,7 @@ func (r *reconciler) followRestore(ctx context.Context) error {
 	return nil
 }
 
-// renew renews the host's certificate if that is due.
+// renew renews the host's certificate if it is due for renewal.
 func (r *reconciler) renew(ctx context.Context) error {
 	due, err := r.dir.Due(time.Now())
 	if err != nil || !due {
@@ -144,7 +147,8 @@ func (r *reconciler) renew(ctx context.Context) error {
 	}
 	if err := r.dir.Renew(ctx, false); err != nil {
 		if own, readErr := r.dir.Certificate(); readErr == nil && !ca.Current(own, time.Now()) && !errors.Is(err, cnm.Forbidden) {
-			r.certificateChecked = time.Time{} // nothing works without it, so the next round tries again
+			// Nothing works without a valid certificate, so retry in the next round.
+			r.certificateChecked = time.Time{}
 		}
 		return err
 	}
@@ -211,7 +215,8 @@ func (m *Manager) replaceMember(host *membership.Host) (*membership.Host, error)
 	return host, nil
 }
 
-// candidates returns the hosts that are or could be etcd members. A host is alive while this one hears of it: clocks are not compared.
+// candidates returns the hosts that are or could be etcd members. A host counts as alive if this host has recently
+// heard from it, measured by the local clock only.
 func (r *reconciler) candidates(ctx context.Context) (out []members.Host, err error) {
 	e := r.Daemon.Engine()
 	if e == nil {
@@ -244,7 +249,7 @@ func (r *reconciler) candidates(ctx context.Context) (out []members.Host, err er
 		}
 		alive := !silent[h.ID]
 		// A host that proves its identity counts as alive even without heartbeats. Hosts of older releases cannot prove
-		// it, and must not become members if there are workers, since they would give workers all rights.
+		// it, and must not become members if there are workers, since they would give workers full access.
 		if choosing && (!alive || workers > 0) && !slices.Contains(voters, h.Address) {
 			alive = r.dir.Answers(ctx, ca.Host{ID: h.ID, Address: h.Address})
 		}

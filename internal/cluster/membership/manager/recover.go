@@ -20,7 +20,8 @@ import (
 // quorumTimeout is how long all members must lack quorum before it counts as lost. It is longer than several elections.
 const quorumTimeout = 10 * time.Second
 
-// Recover implements httpserver.Membership. The engine stays open, and just sees a longer store outage.
+// Recover implements httpserver.Membership. It restores quorum by restarting this host's etcd member as the only
+// member. The engine stays open, and just sees a longer store outage.
 func (m *Manager) Recover(ctx context.Context) (out httpapi.ClusterRecovered, err error) {
 	const op = "recover the cluster"
 	if !m.changing.TryLock() {

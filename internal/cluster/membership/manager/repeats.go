@@ -8,19 +8,20 @@ import (
 )
 
 const (
-	// The pause between two summaries of a message grows from firstSummary to lastSummary.
+	// The interval between two logged summaries of a repeated message grows from firstSummary to lastSummary.
 	firstSummary, lastSummary = 5 * time.Minute, 24 * time.Hour
-	// forgetAfter is how long a message must not have come for the next one to count as a new fault.
+	// forgetAfter is how long a message must be absent before its next occurrence counts as a new fault.
 	forgetAfter = 10 * time.Minute
-	// mostKinds bounds the messages that are remembered.
+	// mostKinds is the maximum number of distinct messages that are tracked.
 	mostKinds = 256
 )
 
-// repeats thins out etcd's log, which repeats some warnings with every Raft heartbeat while a member is off.
+// repeats rate-limits etcd's log by kind of message. etcd repeats some warnings with every Raft heartbeat while a
+// member is down.
 type repeats map[string]*repeated
 
 type repeated struct {
-	// last is when the message came last, and due when it is next logged.
+	// last is when the message last occurred, and due is the earliest time at which it is logged again.
 	last, due time.Time
 	omitted   int
 	pause     backoff.Backoff
@@ -48,7 +49,8 @@ func (r repeats) admit(line string) (admitted bool, omitted int) {
 	return true, omitted
 }
 
-// kindOf returns a line's message and the member that it is about, without the other fields.
+// kindOf returns the key by which repeated log lines are grouped: the message text and the ID of the etcd member that
+// it is about.
 func kindOf(line string) string {
 	message, fields, _ := strings.Cut(line, ` {"`)
 	for _, name := range []string{`remote-peer-id": "`, `remote-member-id": "`} {

@@ -22,7 +22,8 @@ import (
 // listenRetry is the pause between attempts to open the join port.
 const listenRetry = 3 * time.Second
 
-// Invite implements httpserver.Membership.
+// Invite implements httpserver.Membership. It creates a join token, which is valid for the default lifetime if life is
+// zero.
 func (m *Manager) Invite(ctx context.Context, life time.Duration, worker bool) (out httpapi.ClusterInvitation, err error) {
 	const op = "invite hosts"
 	life = cmp.Or(life, membership.DefaultLife)
@@ -44,7 +45,7 @@ func (m *Manager) Invite(ctx context.Context, life time.Duration, worker bool) (
 	return out, nil
 }
 
-// Revoke implements httpserver.Membership.
+// Revoke implements httpserver.Membership. It invalidates all join tokens that this host has issued.
 func (m *Manager) Revoke() error {
 	_, server, err := m.joinServer()
 	if err == nil {
@@ -53,7 +54,7 @@ func (m *Manager) Revoke() error {
 	return cnm.Wrap("revoke tokens", err)
 }
 
-// Backup implements httpserver.Membership.
+// Backup implements httpserver.Membership. It writes the cluster's CA and all store records as JSON.
 func (m *Manager) Backup(ctx context.Context, to io.Writer) error {
 	_, server, err := m.joinServer()
 	if err != nil {

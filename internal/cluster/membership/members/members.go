@@ -31,7 +31,7 @@ const (
 type Client struct {
 	client *clientv3.Client
 	worker bool
-	// own is the connection to this host's member; nil until it is needed, and after an error.
+	// own is the connection to this host's etcd member. It is nil until it is needed, and again after an error.
 	own *grpc.ClientConn
 	// Store is the etcd cluster ID from the last List. It changes when the store is recreated.
 	Store uint64
@@ -63,12 +63,12 @@ func (c *Client) Use(stores []netip.AddrPort) { c.client.SetEndpoints(endpoints(
 // Close closes the client's connections.
 func (c *Client) Close() {
 	c.closeOwn()
-	_ = c.client.Close() // nothing is lost
+	_ = c.client.Close() // no writes are buffered
 }
 
 func (c *Client) closeOwn() {
 	if c.own != nil {
-		_ = c.own.Close() // nothing is lost
+		_ = c.own.Close() // no writes are buffered
 		c.own = nil
 	}
 }

@@ -27,7 +27,7 @@ type Member struct {
 	Address netip.Addr
 	// Learner is true for a member that replicates data but does not vote yet.
 	Learner bool
-	// Started is true once the member's host has started it, and Ready once it has caught up.
+	// Started is true once the host has started the member, and Ready once the member has caught up with the leader.
 	Started, Ready bool
 }
 
@@ -38,7 +38,8 @@ type change struct {
 	promote []uint64
 }
 
-// Settled reports whether members are right for the administrator hosts at some addresses, so that Lead would change nothing.
+// Settled reports whether the etcd member list already suits a cluster whose administrator hosts have the given
+// addresses, so that Lead would change nothing.
 func Settled(members []Member, administrators []netip.Addr) bool {
 	want := 1
 	if len(administrators) >= Enough {

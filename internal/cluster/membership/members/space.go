@@ -15,12 +15,14 @@ import (
 // Space keeps a member's database below its quota. etcd itself compacts by age only, never shrinks its file while it runs, and
 // never clears the alarm NOSPACE.
 type Space struct {
-	// Client and Endpoint connect to the member. Quota is its database size limit, in bytes.
+	// Client and Endpoint connect to the etcd member.
 	Client   *clientv3.Client
 	Endpoint string
-	Quota    int64
+	// Quota is the size limit of the member's database, in bytes.
+	Quota int64
 
-	// floor is the size of the file after space was last reclaimed, and reclaimed the revision at that time.
+	// floor is the size of the database file after space was last reclaimed. reclaimed is the revision up to which it
+	// was then compacted.
 	floor, reclaimed int64
 	// earlier is the revision at the previous check. Compacting only up to it does not break running transactions.
 	earlier int64
@@ -56,7 +58,7 @@ func (s *Space) Check(ctx context.Context) (cleared bool, err error) {
 // reclaim drops the history before a revision on all members, shrinks this member's file, and returns its size.
 func (s *Space) reclaim(ctx context.Context, upTo int64) (int64, error) {
 	_, err := s.Client.Compact(ctx, upTo, clientv3.WithCompactPhysical())
-	if err != nil && !errors.Is(err, rpctypes.ErrCompacted) { // another member may have been first
+	if err != nil && !errors.Is(err, rpctypes.ErrCompacted) { // another member may have compacted first
 		return 0, fmt.Errorf("compact: %w", err)
 	}
 	if _, err := s.Client.Defragment(ctx, s.Endpoint); err != nil {

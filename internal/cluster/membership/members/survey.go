@@ -19,8 +19,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// ListMethod is the gRPC method of dnet-store that lists the members, with the messages of etcd's MemberList. Workers may call
-// it. Releases that do not enforce roles do not have it.
+// ListMethod is the gRPC method of dnet-store that lists the etcd members. It uses the request and response types of
+// etcd's MemberList, but workers may call it. Releases that do not enforce roles do not have it.
 const ListMethod = "/dnet.Store/Members"
 
 // answer is one etcd member's result in askEach.

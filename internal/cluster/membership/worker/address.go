@@ -10,7 +10,7 @@ import (
 	"github.com/docker/libnetwork/internal/ipams/shared"
 )
 
-// pool and claim are the records of package ipams/shared.
+// pool and claim mirror the address pool and address claim records that package ipams/shared stores.
 type (
 	pool struct {
 		Instance string       `json:"instance"`
@@ -51,7 +51,7 @@ func (c *commit) address(rest string, w remotestore.Write) error {
 	if is.Node != c.ID || is.Gateway {
 		return errForeign
 	}
-	// One claim that other hosts cannot load would make the whole pool unusable.
+	// A single claim record that other hosts cannot parse would make the whole pool unusable.
 	if address, err := netip.ParseAddr(text); err != nil || address.String() != text || !usable(subnet, address) || is.Schema != claimVersion {
 		return errors.New("it is not a valid claim of an address in a pool")
 	}

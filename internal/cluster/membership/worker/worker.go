@@ -1,5 +1,6 @@
-// Package worker decides what a host with the role worker may write to the cluster's store: its own record, endpoints and claims.
-// A key that is not listed here is refused, so a new kind of shared record that workers write needs a rule.
+// Package worker decides what a host with the role worker may write to the cluster's store: its own host record,
+// endpoints, and name and address claims. A key that is not listed here is refused, so a new kind of shared record that
+// workers write needs a rule.
 package worker
 
 import (
@@ -117,7 +118,7 @@ func stored[R any](c *commit, key string) (out R, found bool) {
 	return out, found
 }
 
-// listed decodes the records below a prefix, by the rest of their keys.
+// listed decodes the records under a key prefix. The map is keyed by the part of each key after the prefix.
 func listed[R any](c *commit, prefix string) map[string]R {
 	entries, err := c.state.List(prefix)
 	c.failure = errors.Join(c.failure, err)
@@ -177,8 +178,8 @@ func (c *commit) amongHosts(is *cluster.Host) error {
 	return nil
 }
 
-// commands reports whether a question may ask for a change, that is, anything other than a measurement or a packet
-// trace.
+// commands reports whether a request to other hosts might change their state. Only measurements and packet traces are
+// known not to.
 func commands(q cluster.Question) bool {
 	var harmless struct {
 		Packet json.RawMessage `json:"packet"`
@@ -223,8 +224,8 @@ func (c *commit) endpoint(_ string, w remotestore.Write) error {
 	if is.Node != c.ID {
 		return errForeign
 	}
-	// A worker may own a service that a leaving administrator transferred to it. Aliases have no claims, so it may not
-	// add any.
+	// A worker may manage a service that a leaving administrator transferred to it. Aliases are not reserved in the
+	// store, so the worker may not add any.
 	if is.Service && !is.Implied {
 		aliases := is.Names[min(1, len(is.Names)):]
 		if !was.Service || was.Implied || slices.ContainsFunc(aliases, func(alias string) bool { return !slices.Contains(was.Names, alias) }) {
@@ -269,7 +270,8 @@ func (c *commit) perNetwork(rest string, _ remotestore.Write) error {
 	return nil
 }
 
-// receipt lets a worker acknowledge other hosts' endpoints, and delete the receipts for its own.
+// receipt checks a write to an acknowledgement record. A worker may acknowledge other hosts' endpoints, and delete the
+// acknowledgements of its own endpoints.
 func (c *commit) receipt(rest string, w remotestore.Write) error {
 	_, hosts, _ := strings.Cut(rest, "/")
 	return c.answer(hosts, w)
@@ -283,7 +285,8 @@ func (c *commit) notice(rest string, w remotestore.Write) error {
 	return nil
 }
 
-// answer lets a worker answer other hosts, and delete the answers that it got.
+// answer checks a write to the reply to a request between hosts. A worker may write its own replies, and delete the
+// replies sent to it.
 func (c *commit) answer(rest string, w remotestore.Write) error {
 	if asker, host, _ := strings.Cut(rest, "/"); host != c.ID && (asker != c.ID || !w.Delete) {
 		return errForeign

@@ -25,23 +25,26 @@ const relayRoom = (relay.Overhead + cluster.IPv6Room + 15) / 16 * 16
 
 // Options configure a Finder, mostly with what the host learned when it joined.
 type Options struct {
-	// Node is the host's ID, and Key the private half of Reach.Key.
+	// Node is this host's ID.
 	Node string
-	Key  cluster.PrivateKey
-	// Address is the host's public cluster address, used if Translated is set. The flags are as in cluster.Reach.
-	Address                                          netip.Addr
+	// Key is the private key that matches cluster.Reach.Key.
+	Key cluster.PrivateKey
+	// Address is the host's public cluster address, used if Translated is set.
+	Address netip.Addr
+	// These flags are the initial values of the cluster.Reach fields of the same names.
 	NAT, Translated, Detour, Relay, Testing, Blocked bool
 	// Entry is the address at which the host joined the cluster. It may be a member's public address that the member
 	// itself does not know.
 	Entry netip.Addr
 	// Members returns the addresses of the etcd members.
 	Members func() []netip.Addr
-	// SetBlocked stores a change of Blocked.
+	// SetBlocked saves whether direct UDP to other hosts is blocked. It is called when that changes.
 	SetBlocked func(bool) error
-	// Membership is the directory with the host's certificate. Directory is dnet-relay's run-time directory.
+	// Membership is the directory with the host's certificate.
 	Membership string
-	Directory  relay.Directory
-	Log        *slog.Logger
+	// Directory is dnet-relay's run-time directory.
+	Directory relay.Directory
+	Log       *slog.Logger
 }
 
 // Finder finds paths to other hosts through NAT. It implements cluster.Site. Create one with New.
@@ -51,23 +54,23 @@ type Finder struct {
 
 	mu    sync.Mutex // guards what follows
 	reach cluster.Reach
-	// mixed says that another host has an endpoint in the other IP family.
+	// mixed is true if another host's WireGuard endpoint is in a different IP family from this host's.
 	mixed bool
-	// alone says that no other host answers pings: all are of an earlier release.
+	// alone is true if no other host can answer pings, because all run an earlier release.
 	alone   bool
 	paths   map[string]cluster.Path
 	trouble error
 }
 
-// New returns a finder.
+// New returns a Finder, which does nothing until Run is called.
 func New(o Options) *Finder {
 	return &Finder{Options: o, wake: make(chan struct{}, 1), reach: cluster.Reach{
 		Key: o.Key.Public(), NAT: o.NAT, Translated: o.Translated, Detour: o.Detour, Relay: o.Relay, Testing: o.Testing, Blocked: o.Blocked,
 	}}
 }
 
-// Advertise implements cluster.Site. A host that may be relayed over UDP lowers its MTU by the relay's overhead, which
-// also lowers the MTU of all cluster networks.
+// Advertise implements cluster.Site. It adds the NAT traversal data to this host's record. A host that may be relayed
+// over UDP lowers its MTU by the relay's overhead, which also lowers the MTU of all cluster networks.
 func (f *Finder) Advertise(h *cluster.Host) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -86,7 +89,7 @@ func (f *Finder) Advertise(h *cluster.Host) {
 	}
 }
 
-// Look implements cluster.Site.
+// Look implements cluster.Site. It wakes Run to reread the hosts' records, and does not block.
 func (f *Finder) Look() {
 	select {
 	case f.wake <- struct{}{}:
@@ -94,14 +97,15 @@ func (f *Finder) Look() {
 	}
 }
 
-// Paths implements cluster.Site.
+// Paths implements cluster.Site. It returns the current path to each host that needs NAT traversal, by host ID.
 func (f *Finder) Paths() map[string]cluster.Path {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return maps.Clone(f.paths)
 }
 
-// Trouble implements cluster.Site.
+// Trouble implements cluster.Site. It returns the current error from opening the raw socket or managing dnet-relay, or
+// nil.
 func (f *Finder) Trouble() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -111,7 +115,7 @@ func (f *Finder) Trouble() error {
 // Verdict is the result of a new host's connectivity test.
 type Verdict int
 
-// Verdicts, the worst first.
+// Results of the connectivity test, from worst to best.
 const (
 	Unreached Verdict = iota
 	Relayed

@@ -12,7 +12,7 @@ import (
 // mostAddresses limits how many addresses and NAT mappings a host publishes, and how many of another host's are tried.
 const mostAddresses = 8
 
-// links are this host's addresses, with the lengths of their subnets.
+// links lists this host's interface addresses, with their prefix lengths.
 type links []netip.Prefix
 
 // readLinks returns this host's global unicast addresses. It skips the links of container networks, whose addresses are

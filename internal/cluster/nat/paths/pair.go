@@ -14,7 +14,7 @@ const (
 	// idleTicks is the pause between a reply and the next ping. A path is suspect after suspectTicks without a reply,
 	// and dead after deadTicks.
 	idleTicks, suspectTicks, deadTicks = 8, 12, 20
-	// burst is how many pings in a row a new candidate gets. After that it gets one every seekTicks, or every
+	// burst is how many pings in a row a new candidate endpoint gets. After that it gets one every seekTicks, or every
 	// betterTicks while another path works.
 	burst, seekTicks, betterTicks = 12, 4, 12
 	// A WireGuard handshake is restarted up to mostRestarts times, restartTicks apart. The two hosts alternate, because
@@ -22,10 +22,10 @@ const (
 	mostRestarts, restartTicks = 3, 4
 )
 
-// mostLearned limits how many candidates are learned from the source addresses of pings.
+// mostLearned limits how many candidate endpoints are learned from the source addresses of pings.
 const mostLearned = 4
 
-// rank orders candidates, the best first.
+// rank is the kind of path to a candidate endpoint. A lower rank is preferred.
 type rank int
 
 const (
@@ -42,11 +42,12 @@ type candidate struct {
 	server string
 	// learned is true if the endpoint is not in the peer's record.
 	learned bool
-	// added, pinged and answered are the ticks of these events, or zero for never. misses counts the pings since the
-	// last reply.
+	// added, pinged and answered are the ticks at which the candidate was added, last pinged and last answered, or zero
+	// for never.
 	added, pinged, answered int64
-	misses                  int
-	// seen is where the peer saw this host's last ping come from.
+	// misses counts the pings since the last reply.
+	misses int
+	// seen is the source address of this host's last ping, as the peer saw it.
 	seen netip.AddrPort
 }
 
@@ -76,8 +77,8 @@ func (p *pair) find(at netip.AddrPort) *candidate {
 	return nil
 }
 
-// offer replaces the candidates that come from the peer's record. A direct candidate that still works is kept as a
-// learned one.
+// offer replaces the candidate endpoints that come from the peer's host record. A direct candidate that is no longer
+// offered but still works is kept, and marked as learned.
 func (p *pair) offer(now int64, offered []candidate) {
 	for _, c := range p.candidates {
 		c.learned = c.learned || c.rank != relayed && c.alive(now)

@@ -13,7 +13,7 @@ import (
 	"github.com/docker/libnetwork/internal/cluster/nat/relay"
 )
 
-// magic starts a ping, with the version of its format. No WireGuard message starts like it.
+// magic is the first four bytes of a ping, and includes the format version. No WireGuard message starts with them.
 const magic = 'd'<<24 | 'n'<<16 | 'p'<<8 | 1
 
 // tagBytes is the length of the HMAC that ends a ping.
@@ -32,7 +32,7 @@ type ping struct {
 	Run    uint64
 	Tick   int64
 	Target endpoint
-	// Seen, in an answer, is where the request came from.
+	// Seen is set in a reply. It is the source address of the request, as the replying host saw it.
 	Seen endpoint
 }
 
@@ -77,17 +77,18 @@ func (s secret) tag(body []byte) []byte {
 
 func (s secret) seal(p ping) []byte {
 	p.Magic = magic
-	body, _ := binary.Append(nil, binary.BigEndian, p) // its size is fixed
+	body, _ := binary.Append(nil, binary.BigEndian, p) // cannot fail: ping has a fixed size
 	return append(body, s.tag(body)...)
 }
 
-// parse decodes a ping without authenticating it. The caller needs the From field to select the secret for sealed.
+// parse decodes a ping without authenticating it. The caller needs the From field to select the secret with which to
+// authenticate it.
 func parse(packet []byte) (p ping, ok bool) {
 	n, err := binary.Decode(packet, binary.BigEndian, &p)
 	return p, err == nil && len(packet) == n+tagBytes && p.Magic == magic
 }
 
-// sealed reports whether a packet that parse has accepted was sealed with the secret.
+// sealed reports whether a packet has a valid HMAC for this secret. The packet must have passed parse.
 func (s secret) sealed(packet []byte) bool {
 	end := len(packet) - tagBytes
 	return hmac.Equal(packet[end:], s.tag(packet[:end]))

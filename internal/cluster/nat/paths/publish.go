@@ -8,10 +8,12 @@ import (
 	"github.com/docker/libnetwork/internal/cluster"
 )
 
-// testTicks is how long a new host waits for an answer at the recorded endpoints before it counts as blocked.
+// testTicks is how long a new host waits for a ping reply from the other hosts' published endpoints before it considers
+// its UDP traffic blocked.
 const testTicks = 12
 
-// publish recomputes this host's Reach record and its current paths, and notifies the mesh of changes.
+// publish recomputes this host's Reach record and its current paths. If the record has changed, it calls Mesh.Changed
+// so that it is written to the cluster store.
 func (s *search) publish() {
 	if s.self.Reach == nil {
 		return
@@ -42,7 +44,8 @@ func (s *search) publish() {
 	}
 }
 
-// currentPaths returns the path to each steered peer, between the links that the two hosts send with. It logs changes.
+// currentPaths returns the path to each peer that needs NAT traversal, for the WireGuard links that the two hosts
+// currently send with. It logs the paths that differ from before.
 func (s *search) currentPaths(before map[string]cluster.Path) map[string]cluster.Path {
 	out := make(map[string]cluster.Path)
 	for _, p := range s.peers {
@@ -91,9 +94,9 @@ func (s *search) mappings(published []cluster.Mapping) (out []cluster.Mapping) {
 	return slices.SortedFunc(maps.Values(chosen), func(a, b cluster.Mapping) int { return cmp.Or(cmp.Compare(a.Port, b.Port), a.Public.Compare(b.Public)) })
 }
 
-// judge reports whether this host's connectivity test is still running, and whether its direct UDP is blocked. It is
-// not blocked once some host answers at its recorded endpoint and none needs another path because of this host. A host
-// that does not answer at all proves nothing, since it may be down.
+// judge reports whether this host's connectivity test is still running, and whether its direct UDP is blocked. UDP
+// counts as open once some peer answers at its published endpoint, and no peer needs a different path because of this
+// host. A host that does not answer at all proves nothing, since it may be down.
 func (s *search) judge(was cluster.Reach) (testing, blocked bool) {
 	if !was.Testing && !was.Blocked {
 		return false, false

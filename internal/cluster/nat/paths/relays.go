@@ -12,10 +12,11 @@ import (
 	"github.com/docker/libnetwork/internal/cluster/nat/relay"
 )
 
-// mostRelays is how many hosts of a cluster relay.
+// mostRelays is the maximum number of hosts in a cluster that act as relays.
 const mostRelays = 4
 
-// relaysOf returns the hosts that relay, which are the same for all hosts. etcd members come first: every host reaches one.
+// relaysOf selects the hosts that act as relays; every host computes the same list. etcd members are preferred, because
+// every host can reach at least one of them.
 func relaysOf(hosts []cluster.Host, members []netip.Addr) []cluster.Host {
 	out := slices.DeleteFunc(slices.Clone(hosts), func(h cluster.Host) bool { return h.Reach == nil || !h.Reach.Relay || !h.Address.IsValid() })
 	order := func(h cluster.Host) int {
@@ -61,10 +62,10 @@ func (s *search) relayConfig() *relay.Config {
 	return c
 }
 
-// serve makes this host a relay for all others, and a client of itself.
+// serve adds a relay server on this host to c. It accepts all other hosts as clients, and this host too.
 func (s *search) serve(c *relay.Config) {
 	loopback := netip.AddrFrom4([4]byte{127, 0, 0, 1})
-	own, _ := agree(s.Key, s.Key.Public()) // its own key is valid
+	own, _ := agree(s.Key, s.Key.Public()) // cannot fail with this host's own key
 	c.Listen, c.Passwords = append(s.links.addresses(), loopback), map[string]string{s.self.ID: own.password}
 	if address := s.self.Address; !s.Translated && !slices.Contains(c.Listen, address) {
 		c.Listen = append(c.Listen, address)

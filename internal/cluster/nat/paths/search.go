@@ -38,9 +38,9 @@ type peer struct {
 type search struct {
 	*Finder
 	mesh cluster.Mesh
-	// run is a random ID that distinguishes replies to this process from replies to an earlier one. now is the current
-	// tick.
+	// run is a random ID that distinguishes replies to this process from replies to an earlier one.
 	run uint64
+	// now is the current tick.
 	now int64
 	// socket is nil while no host needs pings.
 	socket *rawudp.Conn
@@ -52,11 +52,12 @@ type search struct {
 	peers   map[relay.HostID]*peer
 	// relaying is true if dnet-relay should be running.
 	relaying bool
-	// tested is the tick at which this host's test began.
+	// tested is the tick at which this host's connectivity test began.
 	tested int64
 }
 
-// Run implements cluster.Site.
+// Run implements cluster.Site. Until ctx is done, it pings the peers' candidate endpoints, answers their pings, and
+// points WireGuard at the best path to each peer.
 func (f *Finder) Run(ctx context.Context, mesh cluster.Mesh) {
 	s := &search{Finder: f, mesh: mesh, run: rand.Uint64(), now: 1, peers: make(map[relay.HostID]*peer)} //nolint:gosec // pings are authenticated
 	defer func() { _ = s.listen(false) }()
@@ -158,7 +159,7 @@ func (s *search) matchPeers() (active bool) {
 	return active
 }
 
-// offer gives each pair its candidates.
+// offer updates the candidate endpoints of every peer, from the peer's host record and the relay routes in config.
 func (s *search) offer(config *relay.Config) {
 	type target struct {
 		node string
@@ -190,7 +191,7 @@ func (s *search) offer(config *relay.Config) {
 	}
 }
 
-// direct returns the candidates for one of a peer's links that need no relay.
+// direct returns the candidate endpoints at which one of a peer's WireGuard links may be reached without a relay.
 func (s *search) direct(p *peer, recorded netip.AddrPort) (out []candidate) {
 	all := []netip.AddrPort{recorded}
 	if p.steered {
@@ -246,7 +247,7 @@ func (s *search) setTrouble(err error) {
 	s.trouble = err
 }
 
-// ping sends the requests that are due.
+// ping sends a ping to each candidate endpoint that is due for one.
 func (s *search) ping() {
 	for _, p := range s.peers {
 		for key, pair := range p.pairs {
@@ -295,7 +296,7 @@ func (s *search) receive(d rawudp.Datagram) (changed bool) {
 	return pair.choose(s.now)
 }
 
-// steer sets WireGuard's peer endpoints to the current paths, and publishes the result.
+// steer sets WireGuard's peer endpoints to the current paths, and then calls publish.
 func (s *search) steer(ctx context.Context) {
 	defer s.publish()
 	type link struct {

@@ -36,7 +36,7 @@ const (
 	version = 1
 )
 
-// HostID is a host's id in packets.
+// HostID is the short form of a host's ID that is used in packets.
 type HostID [8]byte
 
 // IDOf returns the HostID for an engine ID.
@@ -48,42 +48,45 @@ func IDOf(node string) HostID {
 // Config is the configuration file of dnet-relay.
 type Config struct {
 	Version int `json:"version"`
-	// Node is this host's id, and Membership the directory with its certificate.
-	Node       string `json:"node"`
+	// Node is this host's ID.
+	Node string `json:"node"`
+	// Membership is the directory with this host's certificate.
 	Membership string `json:"membership"`
-	// Listen has the addresses at which this host runs a relay server. Passwords has the passwords of its clients, by
-	// host ID.
-	Listen    []netip.Addr      `json:"listen,omitempty"`
+	// Listen has the addresses at which this host runs a relay server.
+	Listen []netip.Addr `json:"listen,omitempty"`
+	// Passwords has the passwords of that server's clients, by host ID.
 	Passwords map[string]string `json:"passwords,omitempty"`
-	// Servers are the relays that this host uses, by id, and Routes the paths through them, by loopback address.
-	Servers map[string]Server    `json:"servers,omitempty"`
-	Routes  map[netip.Addr]Route `json:"routes,omitempty"`
+	// Servers are the relay servers that this host uses, by host ID.
+	Servers map[string]Server `json:"servers,omitempty"`
+	// Routes are the paths through those servers, by the loopback address that WireGuard sends to.
+	Routes map[netip.Addr]Route `json:"routes,omitempty"`
 }
 
-// Server is a host that relays.
+// Server describes how to connect to a relay server.
 type Server struct {
-	// Name is the address in the server's certificate. Addresses are the addresses at which to try to reach it.
-	Name      netip.Addr   `json:"name"`
+	// Name is the IP address in the server's certificate.
+	Name netip.Addr `json:"name"`
+	// Addresses are the addresses at which to try to reach the server.
 	Addresses []netip.Addr `json:"addresses"`
 	Password  string       `json:"password"`
 }
 
-// Route leads through a server to a WireGuard port of another host.
+// Route is a path through a relay server to a WireGuard port of another host.
 type Route struct {
 	Server string `json:"server"`
 	Node   string `json:"node"`
 	Port   uint16 `json:"port"`
 }
 
-// Directory has the configuration and the log of dnet-relay. It belongs among the run-time files.
+// Directory is the path of the run-time directory that holds dnet-relay's configuration and log.
 type Directory string
 
-// File returns the path of the configuration.
+// File returns the path of dnet-relay's configuration file.
 func (d Directory) File() string { return filepath.Join(string(d), "config.json") }
 
 func (d Directory) log() string { return filepath.Join(string(d), "log") }
 
-// Read returns the configuration.
+// Read reads dnet-relay's configuration file, and checks its version.
 func (d Directory) Read() (*Config, error) {
 	text, err := os.ReadFile(d.File())
 	if err != nil {
@@ -97,7 +100,7 @@ func (d Directory) Read() (*Config, error) {
 	return c, nil
 }
 
-// Write replaces the configuration, if it differs.
+// Write atomically replaces dnet-relay's configuration file, unless its content is unchanged.
 func (d Directory) Write(c Config) error {
 	c.Version = version
 	text, err := json.Marshal(c)
