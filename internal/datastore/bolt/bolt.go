@@ -45,7 +45,7 @@ type Options struct {
 	LockTimeout time.Duration
 }
 
-// Store implements cnm.Store.
+// Store is a cnm.Store in a bbolt file.
 type Store struct {
 	path    string
 	options Options
@@ -190,7 +190,7 @@ func storeError(op, path string, err error) error {
 	return cnm.E(op, cnm.Internal, err)
 }
 
-// View implements cnm.Store.
+// View runs fn in a read-only bbolt transaction.
 func (s *Store) View(ctx context.Context, fn func(cnm.Tx) error) error {
 	const op = "read store"
 	if err := ctx.Err(); err != nil {
@@ -228,11 +228,12 @@ func (s *Store) Update(ctx context.Context, fn func(cnm.Tx) error) error {
 // update is one caller's function within a shared transaction, and its result.
 type update struct {
 	fn func(cnm.Tx) error
-	// refusal is the error from fn. Only end copies it to err, because the transaction may still fail before that.
+	// refusal is the error that fn returned. It is kept apart from err until end is called, because the transaction may
+	// still fail.
 	refusal error
 	// err is the caller's result: the unwrapped error from fn, or else the transaction's error.
 	err error
-	// done says that the transaction has ended.
+	// done is true once the transaction has ended.
 	done bool
 }
 
@@ -312,7 +313,7 @@ func (s *Store) run(op string, transaction func(*bbolt.DB, func(*bbolt.Tx) error
 	return storeError(op, s.path, err)
 }
 
-// Close implements cnm.Store. It waits for transactions under way.
+// Close waits for running transactions, and closes the file.
 func (s *Store) Close() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

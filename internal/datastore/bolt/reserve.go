@@ -7,35 +7,37 @@ import (
 )
 
 const (
-	// reserveSize is how many bytes beyond the last page are kept allocated. bbolt copies each page that it changes, so a deletion
-	// needs room too. The reserve grows by reserveStep.
+	// reserveSize is how many bytes beyond the last page are kept allocated. bbolt copies each page that it changes, so
+	// a deletion needs space too. The file is extended in steps of reserveStep bytes.
 	reserveSize, reserveStep = 128 << 10, 32 << 10
-	// reserveFill tells the reserve from a hole in the sparse file.
+	// reserveFill is the byte that fills the reserve. It is nonzero to distinguish allocated space from a hole in the
+	// sparse file.
 	reserveFill = 0xff
 )
 
 // reserve is disk space for the transactions that add no data, so that records can be deleted on a full disk.
 type reserve struct {
-	// file is bbolt's own.
+	// file is the database file that bbolt has open.
 	file *os.File
 	// end is the offset up to which the file is known to be allocated.
 	end int64
 }
 
-// open is bbolt's OpenFile.
+// open implements bbolt.Options.OpenFile, and remembers the file.
 func (r *reserve) open(path string, flag int, mode fs.FileMode) (_ *os.File, err error) {
 	r.file, err = os.OpenFile(path, flag, mode)
 	return r.file, err
 }
 
-// extend allocates the reserve behind the bytes that are in use. It must be called in a write transaction.
+// extend allocates the reserved space, starting at the offset given by used. It must be called in a write transaction.
 func (r *reserve) extend(used int64) error {
 	end := (used + reserveSize + reserveStep - 1) / reserveStep * reserveStep
 	if r.end >= end {
 		return nil
 	}
 	var last [1]byte
-	if _, err := r.file.ReadAt(last[:], end-1); err != nil || last[0] != reserveFill { // or an earlier process has allocated it
+	// If the last byte is already filled, an earlier process has allocated the space.
+	if _, err := r.file.ReadAt(last[:], end-1); err != nil || last[0] != reserveFill {
 		from := max(used, r.end)
 		if _, err := r.file.WriteAt(bytes.Repeat([]byte{reserveFill}, int(end-from)), from); err != nil {
 			return err

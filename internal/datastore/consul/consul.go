@@ -34,7 +34,7 @@ const (
 	mostBytes      = 512 << 10
 )
 
-// Timeouts.
+// Timeouts for requests to Consul.
 const (
 	connectTimeout = 2 * time.Second
 	// waitTime is how long a blocking query waits for a change. waitGrace is the extra time allowed for its response.
@@ -75,10 +75,10 @@ func Open(address string, options Options) (*versioned.Store, error) {
 	return versioned.New(s.name, options, s), nil
 }
 
-// server implements versioned.Server.
+// server implements versioned.Server on Consul's HTTP API.
 type server struct {
 	name      string
-	prefix    string // with a slash at the end
+	prefix    string // ends with a slash
 	transport *http.Transport
 	clients   []*api.Client
 	// answering selects the client in use. It is incremented when that client's agent does not answer.
@@ -105,7 +105,8 @@ type refusals struct{ http.RoundTripper }
 // longestReason limits how much of an error response is read, in bytes.
 const longestReason = 1 << 10
 
-// RoundTrip implements http.RoundTripper.
+// RoundTrip sends the request, and returns an api.StatusError if a transaction gets an error status other than 409
+// Conflict.
 func (t refusals) RoundTrip(request *http.Request) (*http.Response, error) {
 	response, err := t.RoundTripper.RoundTrip(request)
 	if err != nil || request.URL.Path != "/v1/txn" || response.StatusCode < http.StatusBadRequest || response.StatusCode == http.StatusConflict {
@@ -158,7 +159,7 @@ func (s *server) headKey() string { return s.prefix + ".head" }
 
 func (s *server) key(key string) string { return s.prefix + remotestore.EscapeKey(key, "/") }
 
-// Head implements versioned.Server.
+// Head reads the head entry, whose version is its Consul ModifyIndex.
 func (s *server) Head(ctx context.Context) (version uint64, value []byte, err error) {
 	err = s.ask(func(client *api.Client) error {
 		pair, _, err := client.KV().Get(s.headKey(), consistent(ctx))
@@ -170,7 +171,7 @@ func (s *server) Head(ctx context.Context) (version uint64, value []byte, err er
 	return version, value, err
 }
 
-// Load implements versioned.Server.
+// Load reads all entries under the prefix in one request.
 func (s *server) Load(ctx context.Context) (map[string][]byte, error) {
 	out := make(map[string][]byte)
 	err := s.ask(func(client *api.Client) error {
@@ -185,7 +186,7 @@ func (s *server) Load(ctx context.Context) (map[string][]byte, error) {
 	return out, err
 }
 
-// Fetch implements versioned.Server.
+// Fetch reads the given keys one by one, and omits those that do not exist.
 func (s *server) Fetch(ctx context.Context, keys []string) (map[string][]byte, error) {
 	out := make(map[string][]byte)
 	err := s.ask(func(client *api.Client) error {
@@ -203,7 +204,7 @@ func (s *server) Fetch(ctx context.Context, keys []string) (map[string][]byte, e
 	return out, err
 }
 
-// Commit implements versioned.Server.
+// Commit writes the head and the entries in one Consul transaction, with a check-and-set on the head.
 func (s *server) Commit(ctx context.Context, version uint64, head []byte, writes []remotestore.Write) (uint64, error) {
 	operations := api.TxnOps{{KV: &api.KVTxnOp{Verb: api.KVCAS, Key: s.headKey(), Value: head, Index: version}}}
 	for _, w := range writes {
@@ -253,7 +254,7 @@ func (s *server) refusal(reasons api.TxnErrors) error {
 	}
 }
 
-// Wait implements versioned.Server.
+// Wait waits for the head to change, with a Consul blocking query.
 func (s *server) Wait(ctx context.Context, version uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, waitTime+waitGrace)
 	defer cancel()
@@ -270,7 +271,7 @@ func (s *server) Wait(ctx context.Context, version uint64) error {
 	})
 }
 
-// Close implements versioned.Server.
+// Close closes the idle HTTP connections.
 func (s *server) Close() error {
 	s.transport.CloseIdleConnections()
 	return nil

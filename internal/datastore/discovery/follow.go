@@ -60,7 +60,7 @@ func (m *Membership) leave(ctx context.Context) {
 	}
 }
 
-// register registers this node, as soon as the store answers.
+// register registers this node in the store, retrying until it succeeds or ctx is done.
 func (m *Membership) register(ctx context.Context) {
 	if m.Self.Host == "" {
 		return

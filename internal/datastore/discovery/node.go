@@ -32,10 +32,10 @@ func (n Node) String() string {
 
 func compare(a, b Node) int { return cmp.Or(cmp.Compare(a.Host, b.Host), cmp.Compare(a.Port, b.Port)) }
 
-// longestHost is what DNS allows for a name (RFC 1035 section 2.3.4).
+// longestHost is the maximum length of a DNS name, in bytes (RFC 1035 section 2.3.4).
 const longestHost = 255
 
-// ParseNode reads host:port or a host alone. Anything else is Invalid.
+// ParseNode parses host:port, or a host without a port. Any other input is an Invalid error.
 func ParseNode(text string) (Node, error) {
 	if address, err := netip.ParseAddr(text); err == nil && address.Zone() == "" {
 		return Node{Host: address.String()}, nil
@@ -92,7 +92,7 @@ type Change struct {
 	Joined, Left []Node
 }
 
-// Difference returns what has changed between two lists of nodes.
+// Difference returns the nodes that joined and left between two lists, together with the sorted new list.
 func Difference(before, now []Node) Change {
 	before, now = slices.SortedFunc(slices.Values(before), compare), slices.SortedFunc(slices.Values(now), compare)
 	return Change{Nodes: now, Joined: difference(now, before), Left: difference(before, now)}
@@ -138,7 +138,7 @@ func ParseStatic(text string) (Static, error) {
 	return out, nil
 }
 
-// expand expands the ranges in a pattern. It fails if there are more than most results.
+// expand expands the ranges in a pattern. It fails if the number of results exceeds most.
 func expand(pattern string, most int) ([]string, error) {
 	out := []string{""}
 	for rest := pattern; ; {
@@ -226,7 +226,7 @@ func (s span) numbers(most int) ([]string, error) {
 	return out, nil
 }
 
-// Watch implements Watcher.
+// Watch implements Watcher. It yields the list once, then blocks until ctx is done.
 func (s Static) Watch(ctx context.Context) iter.Seq2[Change, error] {
 	return func(yield func(Change, error) bool) {
 		if ctx.Err() == nil && yield(Change{Nodes: slices.Clone(s), Joined: slices.Clone(s)}, nil) {

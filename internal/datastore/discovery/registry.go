@@ -113,7 +113,7 @@ func (r *Registry) Register(ctx context.Context, node Node) error {
 		close(h.done)
 		return cnm.Wrap(op, err)
 	}
-	go r.live(beating, node, h) // ends with stop; Close waits for it
+	go r.live(beating, node, h) // runs until stop is called; Close waits for it
 	return nil
 }
 
@@ -198,7 +198,7 @@ func (r *Registry) Close(ctx context.Context) error {
 				return err
 			}
 			var record beatRecord
-			_ = json.Unmarshal(sign, &record) // one that cannot be read is not ours
+			_ = json.Unmarshal(sign, &record) // an unreadable record is not this session's
 			if record.Session != h.session {
 				return nil // the node has registered elsewhere since
 			}
@@ -237,7 +237,8 @@ func (r *Registry) deleteExpired(ctx context.Context, dead []string, beats map[s
 	}
 }
 
-// Watch implements Watcher.
+// Watch implements Watcher. It rereads the nodes at each heartbeat interval and when the store reports a change, and
+// deletes expired nodes from the store.
 func (r *Registry) Watch(ctx context.Context) iter.Seq2[Change, error] {
 	return func(yield func(Change, error) bool) {
 		ctx, cancel := context.WithCancel(ctx)

@@ -9,14 +9,14 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Keys in the store. Heartbeats are apart from nodes, so that a watch of the nodes does
-// not get an event for each heartbeat.
+// Keys in the store. Heartbeats are stored separately from nodes, so that a watch of the nodes does not get an event
+// for each heartbeat.
 const (
 	nodeKeys = "nodes/"
 	beatKeys = "beats/"
 )
 
-// schemaVersion is the version of the records below. A reader passes over higher ones.
+// schemaVersion is the version of the node and heartbeat records. Readers skip nodes with a higher version.
 const schemaVersion = 1
 
 type nodeRecord struct {
@@ -64,7 +64,7 @@ type lastBeat struct {
 	since time.Time
 }
 
-// missed notes that the store did not answer.
+// missed records that a read of the store failed, so that every node gets a full TTL after the next read.
 func (r *roster) missed() { r.blind = true }
 
 // look returns the live nodes in a snapshot, and the names of the expired ones.
@@ -73,7 +73,7 @@ func (r *roster) look(now time.Time, s snapshot) (alive []Node, dead []string) {
 	for name, text := range s.nodes {
 		node, ok := decodeNode(name, text)
 		if !ok {
-			continue // another version's, or another program's
+			continue // written by another version or another program
 		}
 		seen, known := r.beats[name]
 		if beat := s.beats[name]; !known || r.blind || seen.beat != beat {
@@ -106,12 +106,12 @@ func decodeNode(name, text string) (Node, bool) {
 // heartbeat gets the minimum TTL.
 func ttlOf(beat string) time.Duration {
 	var record beatRecord
-	_ = json.Unmarshal([]byte(beat), &record) // the zero value will do
+	_ = json.Unmarshal([]byte(beat), &record) // on error, the TTL stays zero
 	ttl := time.Duration(min(max(record.TTL, leastTTL.Milliseconds()), longestTTL.Milliseconds())) * time.Millisecond
 	return ttl + ttl/2
 }
 
-// difference returns the nodes in from that are not in without. Both lists are sorted.
+// difference returns the nodes of the first list that are not in the second. Both lists are sorted.
 func difference(from, without []Node) []Node {
 	var out []Node
 	for _, node := range from {

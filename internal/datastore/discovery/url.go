@@ -12,8 +12,8 @@ import (
 type Source struct {
 	// Static is the node list of a nodes:// URL.
 	Static Static
-	// Provider and Address identify the store otherwise: a provider name of package datastore, and the address for its
-	// Open function.
+	// Provider and Address identify the store if the URL is not a nodes:// URL. Provider is a provider name of package
+	// datastore, and Address is passed to its Open function.
 	Provider, Address string
 }
 

@@ -22,10 +22,10 @@ import (
 // Limits of a transaction.
 const (
 	// serverLimit is the default of etcd's --max-txn-ops. It limits the longest list in a transaction, including the
-	// comparisons. A nested transaction may use only what that list leaves over.
+	// comparisons. A nested transaction may use only the remainder of the limit.
 	serverLimit = 128
-	// ownOperations is the number of operations that a commit adds to the caller's writes: one for the slot, and one
-	// for the key that marks deletions.
+	// ownOperations is the number of operations that a commit adds to the caller's writes: one for the key that records
+	// the commit's ID (see slot), and one for the key that marks deletions.
 	ownOperations   = 2
 	mostComparisons = 100
 	mostOperations  = 60
@@ -41,7 +41,7 @@ const (
 // commit never will.
 type slot struct {
 	key      string
-	revision int64 // of the last change; 0 if the key is missing
+	revision int64 // revision of the key's last change; 0 if the key is missing
 }
 
 // slotAge is the age at which slots left behind by other processes are deleted.
@@ -51,7 +51,7 @@ const slotAge = 30 * 24 * time.Hour
 // closed.
 const mostCommits = 64
 
-// enter waits until fewer than mostCommits commits are running, and takes a turn.
+// enter blocks until fewer than mostCommits commits are running, and acquires the s.committing semaphore.
 func (s *Store) enter(ctx context.Context) error {
 	timeout := time.NewTimer(s.options.Timeout)
 	defer timeout.Stop()
@@ -108,16 +108,17 @@ func (s *Store) commit(ctx context.Context, r *reader, writes []remotestore.Writ
 	return err
 }
 
-// transaction is a commit without its slot.
+// transaction has the comparisons and operations of a commit, before send adds those for the key that records the
+// commit's ID.
 type transaction struct {
 	comparisons []clientv3.Cmp
 	writes      []remotestore.Write
-	// reads are made in place of the writes if a comparison fails.
+	// reads are executed instead of the writes if a comparison fails.
 	reads []clientv3.Op
 }
 
-// commitIf makes the writes if all comparisons hold. Otherwise it returns remotestore.ErrLost, with the results of the reads unless the
-// answer was lost.
+// commitIf applies the writes if all comparisons hold. Otherwise it returns remotestore.ErrLost, together with the
+// results of t.reads unless the response was lost.
 func (s *Store) commitIf(ctx context.Context, t transaction) (*clientv3.TxnResponse, error) {
 	if err := s.enter(ctx); err != nil {
 		return nil, err
@@ -127,7 +128,7 @@ func (s *Store) commitIf(ctx context.Context, t transaction) (*clientv3.TxnRespo
 	response, err := s.send(ctx, sl, id, t)
 	made := err == nil && response.Succeeded
 	if errors.Is(err, errUnsure) {
-		if made, err = s.findOutcome(ctx, sl, id); err != nil { // the slot is in doubt, and not used again
+		if made, err = s.findOutcome(ctx, sl, id); err != nil { // the slot's state is unknown, so it is not reused
 			return nil, cnm.E(s.name, cnm.KindOf(err), fmt.Errorf("it is not known whether the change was committed: %w", err))
 		}
 	}
@@ -149,7 +150,7 @@ func (s *Store) commitIf(ctx context.Context, t transaction) (*clientv3.TxnRespo
 // errUnsure means that the response to a commit was lost, so its outcome is unknown. Do not modify it.
 var errUnsure = errors.New("the answer was lost")
 
-// send sends a commit once, with its ID for the slot.
+// send sends a commit once. The commit also writes id to the slot's key, so that its outcome can be read later.
 func (s *Store) send(ctx context.Context, sl *slot, id string, t transaction) (*clientv3.TxnResponse, error) {
 	short, cancel := context.WithTimeout(ctx, s.options.AttemptTimeout())
 	defer cancel()
@@ -189,7 +190,7 @@ func (s *Store) findOutcome(ctx context.Context, sl *slot, id string) (made bool
 	}
 	fence := "fence " + newCommitID()
 	rest := s.options
-	rest.Timeout -= rest.AttemptTimeout() // which the commit has used
+	rest.Timeout -= rest.AttemptTimeout() // already spent on the commit
 	err = rest.Ask(lasting, s.name, func(ctx context.Context) error {
 		client, err := s.connect(ctx)
 		if err != nil {
@@ -223,7 +224,7 @@ func (s *Store) findOutcome(ctx context.Context, sl *slot, id string) (made bool
 			sl.revision = found.Kvs[0].ModRevision
 			return nil
 		}
-		// A restore took the slot back to before the commit.
+		// The store was restored from a backup that predates the commit.
 		if now := revisionOf(found); now < sl.revision && (now != 0 || response.Header.Revision < sl.revision) {
 			sl.revision = now
 			return nil

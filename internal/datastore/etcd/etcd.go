@@ -46,16 +46,16 @@ const (
 // Options configure the connection to the servers.
 type Options = remotestore.Options
 
-// Store implements cnm.Store and cnm.Watcher. It is safe for concurrent use.
+// Store is a cnm.Store and cnm.Watcher backed by etcd. It is safe for concurrent use.
 type Store struct {
-	name    string // for errors
+	name    string // used in error messages
 	address remotestore.Address
 	options Options
 	gate    remotestore.Gate
-	// process is the part of the slot keys that is unique to this Store.
+	// process is unique to this Store. It is part of the keys that record commit IDs; see slot.
 	process string
 
-	// connecting is held while the client is made.
+	// connecting is a lock that is held while the etcd client is created.
 	connecting chan struct{}
 	// committing is a semaphore that limits concurrent commits, and with them the number of slots.
 	committing chan struct{}
@@ -200,7 +200,7 @@ func (s *Store) loginAgain(client *clientv3.Client, err error) {
 // root returns the prefix of all entries' keys. It is also the marker key that deletions write.
 func (s *Store) root() string { return s.address.Prefix + "/" }
 
-// Close implements cnm.Store. It cancels running operations.
+// Close cancels running operations, deletes this store's bookkeeping keys, and closes the etcd client.
 func (s *Store) Close() error {
 	if !s.gate.Close() {
 		return nil
@@ -245,7 +245,8 @@ func (s *Store) Update(ctx context.Context, fn func(cnm.Tx) error) error {
 	}
 	defer leave()
 	next := &reader{store: s, ctx: ctx}
-	// While the servers are silent, a read comes first: it fails without leaving a commit in doubt.
+	// While the servers are unresponsive, start with a read. Unlike a commit, it can fail without leaving the outcome
+	// unknown.
 	if cnm.IsOptimistic(ctx) && ctx.Err() == nil && !s.options.Silent() {
 		if next, err = s.tryCached(ctx, fn); next == nil {
 			return err
@@ -278,7 +279,7 @@ type reader struct {
 	revision int64            // 0 before the first request
 	keys     map[string]int64 // keys read, with the revision of their last change, or 0 if missing
 	prefixes []string         // prefixes listed
-	// fetched has the keys that an earlier request has read at this revision.
+	// fetched has the responses for keys that an earlier request has already read at this revision.
 	fetched map[string]*clientv3.GetResponse
 }
 
@@ -303,7 +304,7 @@ func (r *reader) get(key string, options ...clientv3.OpOption) (*clientv3.GetRes
 	return response, nil
 }
 
-// Get implements remotestore.Reader.
+// Get reads a key at the reader's revision, and records it for the commit's conflict check.
 func (r *reader) Get(key string) ([]byte, bool, error) {
 	response := r.fetched[key]
 	if response == nil {
@@ -326,7 +327,7 @@ func (r *reader) Get(key string) ([]byte, bool, error) {
 	return append([]byte{}, entry.Value...), true, nil
 }
 
-// List implements remotestore.Reader.
+// List reads the keys under a prefix at the reader's revision, and records the prefix for the commit's conflict check.
 func (r *reader) List(prefix string) ([]cnm.KeyValue, error) {
 	root := r.store.root()
 	response, err := r.get(root+prefix, clientv3.WithPrefix())

@@ -14,8 +14,9 @@ import (
 	"github.com/docker/libnetwork/internal/datastore/remotestore"
 )
 
-// This file implements updates with cnm.Optimistic. The first attempt reads from a cache, and takes a key that is not cached for missing.
-// Its commit compares the values that it has assumed. If one differs, the same request returns them all for the next attempt.
+// This file implements updates with cnm.Optimistic. The first attempt reads from a cache, and assumes that an uncached
+// key does not exist. Its commit compares the values that it has assumed. If one differs, the same request returns them
+// all for the next attempt.
 
 // Bounds of the cache, in entries and in bytes of one value.
 const (
@@ -64,7 +65,8 @@ type guess struct {
 	assumed map[string][]byte
 }
 
-// Get implements remotestore.Reader.
+// Get returns the cached value of a key, treating an uncached key as missing. It records the result, which the commit
+// must verify.
 func (g *guess) Get(key string) ([]byte, bool, error) {
 	value, repeated := g.assumed[key]
 	if !repeated {
@@ -79,7 +81,7 @@ func (g *guess) Get(key string) ([]byte, bool, error) {
 	return bytes.Clone(value), value != nil, nil
 }
 
-// List implements remotestore.Reader.
+// List always fails with errNotCached, because the cache may lack keys under the prefix.
 func (*guess) List(string) ([]cnm.KeyValue, error) { return nil, errNotCached }
 
 // tryCached runs fn on the cache, and commits its writes if the store has the values that it read. Otherwise it returns the reader for

@@ -69,7 +69,7 @@ func (s *Store) Watch(ctx context.Context, prefix string) iter.Seq2[[]cnm.StoreC
 // watch holds the state of one call of Watch.
 type watch struct {
 	store  *Store
-	prefix string // with the root
+	prefix string // includes the store's root prefix
 	known  map[string]version
 	// cluster and revision are the etcd cluster ID and revision of the known state.
 	cluster  uint64
@@ -116,7 +116,7 @@ func (w *watch) follow(ctx context.Context, yield func([]cnm.StoreChange) bool) 
 			}
 			return true, nil
 		}
-		if response.Canceled { // by compaction
+		if response.Canceled { // the revision was compacted
 			return true, nil
 		}
 		if changes := w.changes(response.Events); len(changes) > 0 && !yield(changes) {
@@ -148,7 +148,7 @@ func (w *watch) open(ctx, attempt context.Context, client *clientv3.Client) (_ p
 	if err != nil {
 		return nil, nil, rpctypes.Error(err)
 	}
-	// If the watch was denied, so is the list, and with an error that has a code.
+	// If permission for the watch was denied, the list fails too, and its error has a gRPC code.
 	listed, err := client.Get(attempt, w.prefix, clientv3.WithPrefix())
 	switch {
 	case err != nil:
@@ -161,7 +161,8 @@ func (w *watch) open(ctx, attempt context.Context, client *clientv3.Client) (_ p
 	return stream, listed, nil
 }
 
-// compare returns how a list differs from the known state, and makes it the known state.
+// compare returns the differences between a fresh listing and the last known state, and then makes the listing the
+// known state.
 func (w *watch) compare(listed *clientv3.GetResponse) []cnm.StoreChange {
 	before, header := w.known, listed.Header
 	if before != nil && (header.ClusterId != w.cluster || header.Revision < w.revision) {

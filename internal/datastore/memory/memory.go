@@ -14,8 +14,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Store implements cnm.Store. Its snapshots are maps that are never changed once
-// they have been published.
+// Store is an in-memory cnm.Store. Each commit replaces the whole map, so readers see immutable snapshots.
 type Store struct {
 	writer sync.Mutex // serialises Update
 
@@ -39,7 +38,7 @@ func (s *Store) snapshot(ctx context.Context) (map[string][]byte, error) {
 	return s.entries, nil
 }
 
-// View implements cnm.Store.
+// View runs fn on a read-only snapshot of the entries.
 func (s *Store) View(ctx context.Context, fn func(cnm.Tx) error) error {
 	entries, err := s.snapshot(ctx)
 	if err != nil {
@@ -48,7 +47,7 @@ func (s *Store) View(ctx context.Context, fn func(cnm.Tx) error) error {
 	return fn(&tx{entries: entries})
 }
 
-// Update implements cnm.Store.
+// Update runs fn on a copy of the entries, and keeps the copy if fn succeeds. Updates run one at a time.
 func (s *Store) Update(ctx context.Context, fn func(cnm.Tx) error) error {
 	s.writer.Lock()
 	defer s.writer.Unlock()
@@ -69,7 +68,7 @@ func (s *Store) Update(ctx context.Context, fn func(cnm.Tx) error) error {
 	return nil
 }
 
-// Close implements cnm.Store.
+// Close discards all entries. Later calls of View and Update return Unavailable.
 func (s *Store) Close() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

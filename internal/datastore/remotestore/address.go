@@ -10,7 +10,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// DefaultPrefix is where keys are kept unless the address says otherwise.
+// DefaultPrefix is the key prefix used if a store's address has none.
 const DefaultPrefix = "libnetwork"
 
 // Limits of an address. A cluster with more servers could not reach consensus in time.
@@ -21,7 +21,7 @@ const (
 
 // Address is the parsed address of a store: its servers and key prefix.
 type Address struct {
-	// Servers are host:port, at least one.
+	// Servers has at least one server, as host:port.
 	Servers []string
 	// Prefix starts all keys; it is not empty, and has no slash at either end.
 	Prefix string
@@ -30,8 +30,8 @@ type Address struct {
 // String returns the address in the form that ParseAddress reads.
 func (a Address) String() string { return strings.Join(a.Servers, ",") + "/" + a.Prefix }
 
-// ParseAddress parses "host:port,host:port/prefix". port is the default for servers without one, and the prefix
-// defaults to DefaultPrefix. Malformed input is an Invalid error.
+// ParseAddress parses "host:port,host:port/prefix". Servers without a port get the given port, and the prefix defaults
+// to DefaultPrefix. Malformed input is an Invalid error.
 func ParseAddress(text string, port int) (Address, error) {
 	text = strings.TrimSpace(text)
 	if scheme, rest, ok := strings.Cut(text, "://"); ok {

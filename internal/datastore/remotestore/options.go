@@ -74,7 +74,7 @@ func (o Options) CheckLogin() error {
 	return nil
 }
 
-// Silent reports whether the last operation has waited for the servers in vain.
+// Silent reports whether the servers are unresponsive: an operation has timed out, and none has succeeded since.
 func (o Options) Silent() bool { return o.silent.Load() }
 
 // patience returns the timeout for the next operation.
@@ -85,5 +85,5 @@ func (o Options) patience() time.Duration {
 	return o.Timeout
 }
 
-// AttemptTimeout is the part of Timeout that one request may take.
+// AttemptTimeout returns the timeout for a single request, which is a fraction of Timeout.
 func (o Options) AttemptTimeout() time.Duration { return o.Timeout / attempts }

@@ -20,8 +20,7 @@ const (
 	lastAnswerPause    = 500 * time.Millisecond
 )
 
-// attempts is how many attempts fit into the time-out, so that one server that is
-// silent leaves time to ask another.
+// attempts is how many requests fit into Options.Timeout, so that an unresponsive server leaves time to try another.
 const attempts = 3
 
 // longestLogged is the number of write conflicts at which Race starts logging. It logs again each time the number

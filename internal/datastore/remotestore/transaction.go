@@ -12,9 +12,9 @@ import (
 
 // Reader reads from one consistent snapshot of a store.
 type Reader interface {
-	// Get returns a value that the caller may keep, and whether there is one.
+	// Get returns the value of a key, and whether the key exists. The caller may keep the value.
 	Get(key string) ([]byte, bool, error)
-	// List returns entries in byte order that the caller may keep.
+	// List returns the entries under a prefix, sorted by key in byte order. The caller may keep them.
 	List(prefix string) ([]cnm.KeyValue, error)
 }
 
@@ -65,7 +65,7 @@ func (t *Transaction) fail(err error) error {
 	return err
 }
 
-// Get implements cnm.Tx.
+// Get returns the value of a key, taking the buffered writes into account. A missing key is a NotFound error.
 func (t *Transaction) Get(key string) ([]byte, error) {
 	if w, ok := t.writes[key]; ok {
 		if w.Delete {
@@ -90,7 +90,7 @@ func notFound(key string) error {
 	return cnm.E("", cnm.NotFound, fmt.Errorf("key %q: not found", key))
 }
 
-// Put implements cnm.Tx.
+// Put buffers a write of a key.
 func (t *Transaction) Put(key string, value []byte) error {
 	if err := cnm.CheckWrite(key, t.writable); err != nil {
 		return err
@@ -99,7 +99,7 @@ func (t *Transaction) Put(key string, value []byte) error {
 	return nil
 }
 
-// Delete implements cnm.Tx.
+// Delete buffers the deletion of a key.
 func (t *Transaction) Delete(key string) error {
 	if err := cnm.CheckWrite(key, t.writable); err != nil {
 		return err
@@ -108,7 +108,7 @@ func (t *Transaction) Delete(key string) error {
 	return nil
 }
 
-// List implements cnm.Tx.
+// List returns the entries under a prefix, sorted by key, with the buffered writes applied.
 func (t *Transaction) List(prefix string) ([]cnm.KeyValue, error) {
 	entries, err := t.reader.List(prefix)
 	if err != nil {

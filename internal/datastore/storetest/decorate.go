@@ -22,7 +22,7 @@ func Counting(store cnm.Store) *CountingStore { return &CountingStore{Store: sto
 // Updates returns the number of calls of Update.
 func (c *CountingStore) Updates() int { return int(c.updates.Load()) }
 
-// Update implements cnm.Store.
+// Update counts the call, and passes it to the wrapped store.
 func (c *CountingStore) Update(ctx context.Context, fn func(cnm.Tx) error) error {
 	c.updates.Add(1)
 	return c.Store.Update(ctx, fn)
@@ -57,7 +57,7 @@ func (f *FailingStore) Calls() int {
 
 var errInjected = errors.New("injected failure")
 
-// Update implements cnm.Store.
+// Update passes the call to the wrapped store, but makes it fail if it is the one selected by FailAt.
 func (f *FailingStore) Update(ctx context.Context, fn func(cnm.Tx) error) error {
 	f.mu.Lock()
 	f.calls++

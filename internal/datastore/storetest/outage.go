@@ -68,7 +68,7 @@ func note(tx cnm.Tx, writer, i int) error {
 	if err != nil && !errors.Is(err, cnm.NotFound) {
 		return err
 	}
-	n, _ := strconv.Atoi(string(count)) // 0 at first
+	n, _ := strconv.Atoi(string(count)) // a missing key gives 0
 	text := strings.TrimSpace(string(log) + " " + strconv.Itoa(i))
 	return errors.Join(tx.Put(key, []byte(text)), tx.Put("count", []byte(strconv.Itoa(n+1))))
 }
@@ -88,7 +88,8 @@ func Serves(t testing.TB, s cnm.Store, key, value string) {
 	}
 }
 
-// Refused checks that a store whose servers reject it returns Unavailable, with an error that eventually contains why.
+// Refused checks that a store whose servers reject it returns Unavailable, with an error whose text eventually contains
+// the string why.
 func Refused(t testing.TB, s cnm.Store, why string) {
 	t.Helper()
 	for start := time.Now(); ; {
@@ -105,9 +106,9 @@ func Refused(t testing.TB, s cnm.Store, why string) {
 	}
 }
 
-// Outage checks that a store returns Unavailable within its timeout after gone stops its servers, whether they refuse
-// connections or hang. After back, it checks that the store recovers by itself and that a watch yields the changes it
-// missed.
+// Outage checks how a store behaves while its servers refuse connections or hang. It calls gone to stop them, and
+// checks that operations return Unavailable within the timeout. It then calls back to restart them, and checks that the
+// store recovers by itself and that a watch yields the changes it missed.
 func Outage(t *testing.T, s cnm.Store, timeout time.Duration, gone, back func()) {
 	t.Helper()
 	Serves(t, s, "before", "1")
@@ -122,7 +123,7 @@ func Outage(t *testing.T, s cnm.Store, timeout time.Duration, gone, back func())
 			state := make(map[string]string)
 			for changes, err := range w.Watch(ctx, "") {
 				if err != nil {
-					continue // as long as there are no servers
+					continue // expected while the servers are down
 				}
 				apply(t, state, changes)
 				copied := make(map[string]string)

@@ -18,7 +18,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Factory makes stores for Run.
+// Factory creates the stores that the contract tests run against.
 type Factory struct {
 	// Open returns an empty store.
 	Open func(t testing.TB) cnm.Store

@@ -10,7 +10,7 @@ import (
 	"github.com/docker/libnetwork/internal/datastore/remotestore"
 )
 
-// Limits on the history in a head.
+// Limits on the commit history in the head, the entry that every commit writes.
 const (
 	mostCommits = 64
 	// mostKeys limits the total number of keys listed in a head. Commits beyond that are listed without keys, which
@@ -35,7 +35,7 @@ type head struct {
 // commit lists the keys that one commit changed.
 type commit struct {
 	ID string `json:"id"`
-	// Keys are base64, since keys are bytes and JSON is text.
+	// Keys are the changed keys in base64, since a key may have bytes that a JSON string cannot.
 	Keys []string `json:"keys,omitempty"`
 	// Many is true if the keys were omitted because there are too many.
 	Many bool `json:"many,omitempty"`
@@ -47,7 +47,7 @@ func newID() string {
 	return base64.RawURLEncoding.EncodeToString(id)
 }
 
-// parseHead reads a head; a store that has none yet has an empty one.
+// parseHead decodes the head entry. An empty value, as in a new store, gives an empty head.
 func parseHead(value []byte) (head, error) {
 	if len(value) == 0 {
 		return head{Form: formVersion}, nil
@@ -93,8 +93,8 @@ func (h head) last() string {
 	return h.Commits[len(h.Commits)-1].ID
 }
 
-// follows returns the commits made between earlier and h. It returns false if they are unknown, because there were too
-// many or the store was recreated.
+// follows returns the commits made between an earlier head and h. It returns false if they are unknown, because there
+// were too many or the store was recreated.
 func (h head) follows(earlier head) ([]commit, bool) {
 	if h.Sequence < earlier.Sequence || h.Sequence-earlier.Sequence > uint64(len(h.Commits)) {
 		return nil, false
@@ -122,8 +122,8 @@ func (h head) since(earlier head) ([]string, bool) {
 	return keys, ok
 }
 
-// made reports whether h includes the commit id, which was based on the head earlier. known is false if h's history
-// does not reach back far enough to tell.
+// made reports whether h includes the commit with the given ID, which was based on an earlier head. The known result is
+// false if h's history does not reach back far enough to tell.
 func (h head) made(id string, earlier head) (made, known bool) {
 	for _, c := range h.Commits {
 		if c.ID == id {

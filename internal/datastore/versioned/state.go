@@ -12,16 +12,16 @@ import (
 
 // state is an immutable snapshot of the store at one head.
 type state struct {
-	version uint64 // of the head
+	version uint64 // version of the head entry
 	head    head
-	entries []cnm.KeyValue // by key
+	entries []cnm.KeyValue // sorted by key
 }
 
 func (s *state) find(key string) (int, bool) {
 	return slices.BinarySearchFunc(s.entries, key, func(e cnm.KeyValue, key string) int { return strings.Compare(e.Key, key) })
 }
 
-// Get implements remotestore.Reader.
+// Get returns a copy of a key's value in the snapshot, and whether the key exists.
 func (s *state) Get(key string) ([]byte, bool, error) {
 	at, ok := s.find(key)
 	if !ok {
@@ -30,7 +30,7 @@ func (s *state) Get(key string) ([]byte, bool, error) {
 	return append([]byte{}, s.entries[at].Value...), true, nil
 }
 
-// List implements remotestore.Reader.
+// List returns copies of the snapshot's entries under a prefix, sorted by key.
 func (s *state) List(prefix string) ([]cnm.KeyValue, error) {
 	var out []cnm.KeyValue
 	for _, e := range s.below(prefix) {

@@ -16,8 +16,8 @@ import (
 // Server is the backend of a Store. An Unavailable error means that a retry may succeed, and that the request may have
 // been carried out.
 type Server interface {
-	// Head returns the current head and its version. The version differs for each value, and is 0 if there is no head
-	// yet.
+	// Head returns the version and value of the head, the entry that every commit writes. The version differs for each
+	// value, and is 0 if there is no head yet.
 	Head(ctx context.Context) (version uint64, value []byte, err error)
 	// Load returns all entries. They need not be a consistent snapshot.
 	Load(ctx context.Context) (map[string][]byte, error)
@@ -31,7 +31,7 @@ type Server interface {
 	Close() error
 }
 
-// Store implements cnm.Store and cnm.Watcher. It is safe for concurrent use.
+// Store is a cnm.Store and cnm.Watcher on top of a Server. It caches all entries, and is safe for concurrent use.
 type Store struct {
 	name    string
 	options remotestore.Options
@@ -78,10 +78,11 @@ func (s *Store) askHead(ctx context.Context) (*state, error) {
 	return out, err
 }
 
-// catchUpLimit limits how often current rereads entries that keep changing.
+// catchUpLimit is the maximum number of times that Store.current rereads entries that keep changing.
 const catchUpLimit = 100
 
-// current returns the latest state.
+// current returns an up-to-date snapshot of the store. It rereads only the keys that changed since the cached one, if
+// possible.
 func (s *Store) current(ctx context.Context) (*state, error) {
 	st := s.cached()
 	for range catchUpLimit {
@@ -103,7 +104,8 @@ func (s *Store) current(ctx context.Context) (*state, error) {
 	return nil, cnm.E(s.name, cnm.Conflict, errors.New("the store changes faster than it can be read; try again"))
 }
 
-// read returns the entries for a head, from those of an earlier state if possible.
+// read returns the store's entries as of head h. If possible, it fetches only the keys that changed since the earlier
+// snapshot, from.
 func (s *Store) read(ctx context.Context, from *state, h head) ([]cnm.KeyValue, error) {
 	var keys []string
 	known := false
@@ -133,7 +135,7 @@ func (s *Store) read(ctx context.Context, from *state, h head) ([]cnm.KeyValue, 
 	return with(from.entries, writes), nil
 }
 
-// View implements cnm.Store.
+// View brings the cached snapshot up to date, and runs fn on it.
 func (s *Store) View(ctx context.Context, fn func(cnm.Tx) error) error {
 	ctx, leave, err := s.gate.Enter(ctx, s.name)
 	if err != nil {
@@ -186,14 +188,14 @@ func (s *Store) Update(ctx context.Context, fn func(cnm.Tx) error) error {
 	})
 }
 
-// failureLimit is the minimum number of consecutive attempts at a commit that the servers keep failing, although they
-// answer other requests.
+// failureLimit is the minimum number of consecutive failed commits before Update gives up, when the servers fail
+// commits but answer other requests.
 const failureLimit = 8
 
 // notMadeError reports a commit that failed as if the servers were down, and is known not to have been applied.
 type notMadeError struct{ cause error }
 
-// Error implements error.
+// Error returns the text of the underlying error.
 func (e *notMadeError) Error() string { return e.cause.Error() }
 
 // commit applies the writes if st is still the latest state. Otherwise it returns remotestore.ErrLost. A *notMadeError
@@ -265,7 +267,7 @@ func (s *Store) findOutcome(ctx context.Context, st *state, id string) (made boo
 			if !errors.Is(err, remotestore.ErrLost) {
 				return err
 			}
-			return cnm.E(s.name, cnm.Unavailable, errors.New("another commit came in between")) // look again
+			return cnm.E(s.name, cnm.Unavailable, errors.New("another commit came in between")) // makes Ask retry
 		}
 		h, err := parseHead(value)
 		if err != nil {
@@ -280,7 +282,7 @@ func (s *Store) findOutcome(ctx context.Context, st *state, id string) (made boo
 	return made, err
 }
 
-// Watch implements cnm.Watcher.
+// Watch implements cnm.Watcher. Each time the head changes, it yields the differences under the prefix.
 func (s *Store) Watch(ctx context.Context, prefix string) iter.Seq2[[]cnm.StoreChange, error] {
 	return func(yield func([]cnm.StoreChange, error) bool) {
 		ctx, leave, err := s.gate.Enter(ctx, s.name)
@@ -321,7 +323,7 @@ func (s *Store) Watch(ctx context.Context, prefix string) iter.Seq2[[]cnm.StoreC
 	}
 }
 
-// Close implements cnm.Store. It cancels running operations.
+// Close cancels running operations, and closes the Server.
 func (s *Store) Close() error {
 	if !s.gate.Close() {
 		return nil

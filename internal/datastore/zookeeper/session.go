@@ -22,7 +22,7 @@ type session struct {
 	conn   *zk.Conn
 	events <-chan zk.Event
 
-	login    chan struct{} // is held during a login, and guards loggedIn
+	login    chan struct{} // a lock, held during a login; guards loggedIn
 	loggedIn bool
 
 	mu      sync.Mutex // guards what follows
@@ -61,7 +61,7 @@ func (s *session) trouble() string {
 // silent is a zk.Logger that discards everything. Failures are reported through errors.
 type silent struct{}
 
-// Printf implements zk.Logger.
+// Printf discards the message.
 func (silent) Printf(string, ...any) {}
 
 // connection returns the client once it has a session.
@@ -83,8 +83,8 @@ func (s *server) connection(ctx context.Context) (*zk.Conn, error) {
 	}
 }
 
-// open returns the session, creating one on the first call or when the old one is worn. The client connects in its own
-// goroutine.
+// open returns the session, creating one on the first call or when the old client must be replaced. The client connects
+// in its own goroutine.
 func (s *server) open() (*session, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -167,11 +167,11 @@ const (
 type firstAnswer struct {
 	net.Conn
 	limit    time.Duration
-	note     func(error) // gets the reason if there is no answer
+	note     func(error) // called with the error if the server does not answer
 	answered atomic.Bool
 }
 
-// Read implements net.Conn.
+// Read reads from the connection, and records whether the server has answered or why it has not.
 func (c *firstAnswer) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	if n > 0 {
@@ -183,7 +183,7 @@ func (c *firstAnswer) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// SetReadDeadline implements net.Conn.
+// SetReadDeadline sets the read deadline, but caps it at c.limit from now until the server has answered.
 func (c *firstAnswer) SetReadDeadline(t time.Time) error {
 	if soon := time.Now().Add(c.limit); !c.answered.Load() && t.After(soon) {
 		t = soon
@@ -224,11 +224,11 @@ func (s *session) close() {
 type hosts struct {
 	mu      sync.Mutex // guards what follows
 	servers []string
-	tries   int // since a server has answered
+	tries   int // attempts since a server last answered
 	at      int
 }
 
-// Init implements zk.HostProvider.
+// Init stores the list of servers, without resolving their names.
 func (h *hosts) Init(servers []string) error {
 	if len(servers) == 0 {
 		return errors.New("there are no servers")
@@ -237,10 +237,10 @@ func (h *hosts) Init(servers []string) error {
 	return nil
 }
 
-// Len implements zk.HostProvider.
+// Len returns the number of servers.
 func (h *hosts) Len() int { return len(h.servers) }
 
-// Next implements zk.HostProvider.
+// Next returns the next server to try. retryStart is true each time a whole round of servers has failed.
 func (h *hosts) Next() (server string, retryStart bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -249,7 +249,7 @@ func (h *hosts) Next() (server string, retryStart bool) {
 	return h.servers[h.at], h.tries > len(h.servers) && (h.tries-1)%len(h.servers) == 0
 }
 
-// Connected implements zk.HostProvider.
+// Connected resets the count of failed attempts.
 func (h *hosts) Connected() {
 	h.mu.Lock()
 	defer h.mu.Unlock()

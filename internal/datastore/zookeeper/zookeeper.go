@@ -70,10 +70,10 @@ func Open(address string, options Options) (*versioned.Store, error) {
 	return versioned.New(s.name, options, s), nil
 }
 
-// server implements versioned.Server.
+// server implements versioned.Server on a ZooKeeper client.
 type server struct {
 	name    string
-	root    string // the node of the prefix
+	root    string // path of the parent node of all keys
 	servers []string
 	options Options
 	acl     []zk.ACL
@@ -118,13 +118,13 @@ func (s *server) wrap(err error) error {
 	case errors.Is(err, zk.ErrBadArguments), errors.Is(err, zk.ErrInvalidPath), errors.Is(err, zk.ErrAPIError), errors.Is(err, zk.ErrShortBuffer):
 		return cnm.E(s.name, cnm.Internal, err)
 	}
-	// The rest is about connections and sessions, and about servers that have no leader.
+	// All other errors concern connections, sessions, or servers without a leader.
 	return cnm.E(s.name, cnm.Unavailable, err)
 }
 
 func (s *server) node(key string) string { return s.root + "/" + remotestore.EscapeKey(key, "") }
 
-// Head implements versioned.Server. A server may be behind; a sync makes it catch up.
+// Head reads the head entry from the root node. It syncs first, because the connected server may lag behind the leader.
 func (s *server) Head(ctx context.Context) (uint64, []byte, error) {
 	type found struct {
 		version uint64
@@ -146,7 +146,7 @@ func (s *server) Head(ctx context.Context) (uint64, []byte, error) {
 	return f.version, f.value, err
 }
 
-// Load implements versioned.Server.
+// Load lists the children of the root node, and reads them all.
 func (s *server) Load(ctx context.Context) (map[string][]byte, error) {
 	names, err := call(ctx, s, func(conn *zk.Conn) ([]string, error) {
 		names, _, err := conn.Children(s.root)
@@ -167,7 +167,7 @@ func (s *server) Load(ctx context.Context) (map[string][]byte, error) {
 	return s.Fetch(ctx, keys)
 }
 
-// Fetch implements versioned.Server.
+// Fetch reads the given keys concurrently, and omits those that do not exist.
 func (s *server) Fetch(ctx context.Context, keys []string) (map[string][]byte, error) {
 	return call(ctx, s, func(conn *zk.Conn) (map[string][]byte, error) {
 		var mu sync.Mutex // guards what follows
@@ -199,7 +199,7 @@ func (s *server) Fetch(ctx context.Context, keys []string) (map[string][]byte, e
 	})
 }
 
-// Commit implements versioned.Server.
+// Commit writes the head and the entries in one ZooKeeper multi operation, conditional on the root node's version.
 func (s *server) Commit(ctx context.Context, version uint64, head []byte, writes []remotestore.Write) (uint64, error) {
 	size := len(head)
 	for _, w := range writes {
@@ -213,7 +213,7 @@ func (s *server) Commit(ctx context.Context, version uint64, head []byte, writes
 		if err := s.makeRoot(ctx); err != nil {
 			return 0, err
 		}
-		version = 1 // of a root that was just made
+		version = 1 // the version of a newly created root node
 	}
 	return call(ctx, s, func(conn *zk.Conn) (uint64, error) {
 		operations := []any{&zk.SetDataRequest{Path: s.root, Data: head, Version: int32(version - 1)}}
@@ -269,7 +269,7 @@ func (s *server) makeRoot(ctx context.Context) error {
 	return nil
 }
 
-// Wait implements versioned.Server.
+// Wait waits for the head to change, with a ZooKeeper watch on the root node.
 func (s *server) Wait(ctx context.Context, version uint64) error {
 	type watch struct {
 		changed bool
@@ -297,7 +297,7 @@ func (s *server) Wait(ctx context.Context, version uint64) error {
 	}
 }
 
-// Close implements versioned.Server.
+// Close ends the session, and waits for requests that are still running.
 func (s *server) Close() error {
 	s.mu.Lock()
 	session := s.session
