@@ -79,8 +79,8 @@ func (s *Server) deletePeer(r *request) (any, error) {
 	return nil, cnm.Wrap("remove "+quote("peer", name), s.engine.Access.RemovePeer(r.Context(), name))
 }
 
-// checkContainer returns a Forbidden error for an access sandbox. The daemon manages such a sandbox's networks, and
-// would undo any change.
+// checkContainer returns a Forbidden error for a sandbox that provides host access or serves a WireGuard peer. The
+// daemon manages such a sandbox's networks, and would undo any change.
 func (s *Server) checkContainer(sandboxID string) error {
 	sb := s.engine.View().Sandbox(sandboxID)
 	switch {
@@ -101,7 +101,7 @@ func (s *Server) container(key string) (*engine.Sandbox, error) {
 	return sb, s.checkContainer(sb.ID)
 }
 
-// deleteOwn deletes an endpoint of this host, unless it is in an access sandbox.
+// deleteOwn deletes an endpoint of this host, unless its sandbox provides host access or serves a WireGuard peer.
 func (s *Server) deleteOwn(ctx context.Context, ep *engine.Endpoint, force bool) error {
 	if err := s.checkContainer(ep.SandboxID); err != nil {
 		return err

@@ -49,7 +49,7 @@ const (
 	rollback
 )
 
-// declare applies or previews a declaration.
+// declare applies or previews a declaration, the desired networks, services and containers sent by "dnet apply".
 func (s *Server) declare(ctx context.Context, in *httpapi.Apply, mode applyMode) (report httpapi.ApplyReport, err error) {
 	d := engine.Declared{
 		Owner: in.Owner, Add: in.Add, Source: in.Source, DefaultOwner: in.DefaultOwner, Keep: in.Keep, Rollback: mode == rollback,
@@ -120,8 +120,8 @@ func (s *Server) needsUnknownNetwork(in *httpapi.Apply) bool {
 	})
 }
 
-// ownLabels rejects labels with the reserved prefix "dnet.", except the allowed ones. They record the owner, which a
-// declaration must not choose.
+// ownLabels rejects labels with the reserved prefix "dnet.", except the allowed ones. Such labels record which
+// declaration an object belongs to, which the declaration must not set itself.
 func ownLabels(labels map[string]string, allowed ...string) error {
 	for key := range labels {
 		if strings.HasPrefix(key, "dnet.") && !slices.Contains(allowed, key) {
@@ -245,8 +245,8 @@ func (s *Server) getDeclaration(r *request) (any, error) {
 	return out, nil
 }
 
-// declarationOf builds a declaration of the objects that owner has declared, or of all objects if owner is empty. It
-// omits those that the engine creates by itself.
+// declarationOf exports the current state in the form that "dnet apply" takes. It covers the objects that were applied
+// under the name owner, or all objects if owner is empty. It omits those that the engine creates by itself.
 func declarationOf(v *engine.View, owner string) httpapi.Declaration {
 	out := httpapi.Declaration{Networks: make(map[string]httpapi.DeclaredNetwork), Services: make(map[string]httpapi.DeclaredService), Containers: make(map[string]httpapi.DeclaredContainer)}
 	names := make(map[string]string)
@@ -290,7 +290,8 @@ func declarationOf(v *engine.View, owner string) httpapi.Declaration {
 	return out
 }
 
-// addContainerSettings adds the labels and ports that an owner has given containers, or all of them if the owner is empty.
+// addContainerSettings adds to each container the labels and ports that the declaration named owner gave it, or all its
+// labels and ports if owner is empty.
 func addContainerSettings(to map[string]httpapi.DeclaredContainer, v *engine.View, owner string) {
 	for _, sb := range v.Sandboxes() {
 		c, attached := to[sb.ContainerID]
@@ -390,7 +391,7 @@ func textOfPorts(all []engine.PortBinding) (out []string) {
 	return out
 }
 
-// draftOfNetwork makes the draft of a network that is to be created, with the daemon's defaults.
+// draftOfNetwork converts a create request to a network record, and fills in the daemon's defaults.
 func (s *Server) draftOfNetwork(in *httpapi.NetworkCreate) (draft engine.Network, err error) {
 	if meaning := httpapi.MeaningOfNetwork(in.Name); meaning != "" && strings.Contains(in.Name, ":") && !s.private {
 		return draft, invalid("network %q: the name stands for %s; choose another", in.Name, meaning)

@@ -117,8 +117,8 @@ func (s *Server) deleteBalanced(r *request) (any, error) {
 	return nil, s.deleteAnywhere(r.Context(), n, one.ID, one.Names[0])
 }
 
-// deleteAnywhere deletes a service, whichever host owns it. If the owner runs an earlier release, it asks that host to
-// do so.
+// deleteAnywhere deletes a service, whichever host manages it. If that host runs an earlier release, it is asked to
+// delete the service itself.
 func (s *Server) deleteAnywhere(ctx context.Context, n *engine.Network, id, name string) error {
 	ep, err := s.engine.OwnService(ctx, n, id)
 	if there := s.engine.Places(n.ID)[id]; there != nil && errors.Is(err, cnm.Unsupported) {
@@ -162,7 +162,7 @@ func (s *Server) createBalanced(r *request) (any, error) {
 	return ep.ID, nil
 }
 
-// checkHosts returns a NotFound error for a name that is not a known host's.
+// checkHosts returns a NotFound error if any of the names does not belong to a known host.
 func (s *Server) checkHosts(names []string) error {
 	if len(names) == 0 {
 		return nil

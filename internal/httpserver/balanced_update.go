@@ -53,7 +53,7 @@ func (s *Server) serviceEdit(in *httpapi.BalancedServiceUpdate) (func(*engine.En
 	}, nil
 }
 
-// given returns the value of an optional field, or zero.
+// given returns the value of an optional request field, or the zero value if it is absent.
 func given[T any](field *T) (value T) {
 	if field != nil {
 		return *field

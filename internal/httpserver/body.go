@@ -52,8 +52,8 @@ func decodeBody(w http.ResponseWriter, req *http.Request, into any, optional boo
 	return nil
 }
 
-// decodeError returns a decoding error that names the offending field. Errors from text unmarshalers, such as for addresses,
-// lack the name, so misfit looks for the first field that fails to decode on its own.
+// decodeError returns a decoding error that names the offending field. Errors from text unmarshalers, such as for
+// addresses, lack the name, so it looks for the first field that fails to decode on its own.
 func decodeError(text []byte, into any, err error) error {
 	var wrongType *json.UnmarshalTypeError
 	var fields map[string]json.RawMessage

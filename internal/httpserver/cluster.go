@@ -157,7 +157,7 @@ type trackingWriter struct {
 	any bool
 }
 
-// Write implements io.Writer.
+// Write writes to the response, and sets the Content-Type header on the first call.
 func (b *trackingWriter) Write(text []byte) (int, error) {
 	if !b.any {
 		b.any = true

@@ -12,11 +12,12 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// keyConfirm is the key prefix of pending confirmations. The owner's name follows.
+// keyConfirm is the store key prefix of applied declarations that await confirmation. The declaration's owner name
+// follows.
 const keyConfirm = "confirm/"
 
 // confirmation records an applied declaration that is rolled back at Until unless it is confirmed. Before is the
-// owner's previous declaration.
+// declaration to restore.
 type confirmation struct {
 	Schema int           `json:"schema"`
 	Until  time.Time     `json:"until"`
@@ -26,8 +27,8 @@ type confirmation struct {
 // longestConfirm is how long a declaration may wait to be confirmed.
 const longestConfirm = 7 * 24 * time.Hour
 
-// applyConfirmed applies a declaration. With ConfirmSeconds, it is rolled back unless confirmed in time. Without, it
-// also confirms the owner's earlier declarations.
+// applyConfirmed applies a declaration. With ConfirmSeconds, it is rolled back unless confirmed in time. Without it,
+// the call also confirms earlier declarations with the same owner name.
 func (s *Server) applyConfirmed(ctx context.Context, in *httpapi.Apply) (report httpapi.ApplyReport, err error) {
 	if !(in.ConfirmSeconds >= 0 && in.ConfirmSeconds <= longestConfirm.Seconds()) {
 		return report, invalid("confirm_seconds %g: want 0 to %g", in.ConfirmSeconds, longestConfirm.Seconds())
@@ -80,7 +81,8 @@ func (s *Server) confirm(r *request) (any, error) {
 	return nil, s.keepConfirmation(r.Context(), owner, nil)
 }
 
-// confirmations returns the pending confirmations of the owners whose names start with begin, by owner.
+// confirmations returns the declarations that await confirmation, by owner name. It includes only the names with the
+// prefix begin.
 func (s *Server) confirmations(ctx context.Context, begin string) (map[string]*confirmation, error) {
 	out := make(map[string]*confirmation)
 	err := s.engine.Store.View(ctx, func(tx cnm.Tx) error {
@@ -100,7 +102,7 @@ func (s *Server) confirmations(ctx context.Context, begin string) (map[string]*c
 	return out, err
 }
 
-// keepConfirmation records a confirmation, or deletes it if it is nil.
+// keepConfirmation stores the pending confirmation for a declaration's owner name, or deletes it if c is nil.
 func (s *Server) keepConfirmation(ctx context.Context, owner string, c *confirmation) error {
 	err := s.engine.Store.Update(ctx, func(tx cnm.Tx) error {
 		if c == nil {
@@ -158,7 +160,8 @@ func (s *Server) GoBack(ctx context.Context) {
 	}
 }
 
-// rollBackDeclaration restores an owner's previous declaration, leaving out containers that no longer exist.
+// rollBackDeclaration restores the previous declaration with the given owner name, leaving out containers that no
+// longer exist.
 func (s *Server) rollBackDeclaration(ctx context.Context, owner string) error {
 	release, err := s.declaring.Acquire(ctx, quote("owner", owner))
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 
 type connectionKey struct{}
 
-// WithConnection is an http.Server's ConnContext that makes Connection work.
+// WithConnection stores conn in ctx, for Connection to return. Use it as an http.Server's ConnContext.
 func WithConnection(ctx context.Context, conn net.Conn) context.Context {
 	return context.WithValue(ctx, connectionKey{}, conn)
 }

@@ -11,7 +11,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// This file converts request bodies to engine drafts. It does not repeat the engine's validation.
+// This file converts request bodies to the records that the engine creates objects from ("drafts"). It does not repeat
+// the engine's validation.
 
 func networkDraft(in *httpapi.NetworkCreate) (engine.Network, error) {
 	draft := engine.Network{
@@ -84,8 +85,8 @@ func parseAliases(aliases []string) (map[string]string, error) {
 	return out, nil
 }
 
-// mostPorts limits how many ports one request may publish, to the number that a protocol has. A short range can expand
-// to many ports, each of which needs memory and a socket on the host.
+// mostPorts limits how many ports one request may publish, to the number of ports in one protocol. A short range can
+// expand to many ports, each of which needs memory and a socket on the host.
 const mostPorts = 1<<16 - 1
 
 // bindings converts port mappings to engine port bindings. In a range without host ports, each port gets any free host
@@ -127,7 +128,7 @@ func protocolOf(m httpapi.PortMapping) uint8 {
 	return uint8(netstate.TCP)
 }
 
-// exposedPorts reads ports such as 80 and 53/udp.
+// exposedPorts parses ports such as "80" and "53/udp".
 func exposedPorts(names []string) ([]cnm.Port, error) {
 	var out []cnm.Port
 	for _, name := range names {
@@ -192,7 +193,7 @@ func sandboxDraft(in *httpapi.SandboxCreate) (draft engine.Sandbox, err error) {
 	return draft, nil
 }
 
-// oldBinding converts a port binding in the 2017 API's format.
+// oldBinding converts a port binding from the format of the legacy libnetwork API.
 func oldBinding(in httpapi.PortBinding) (engine.PortBinding, error) {
 	out := engine.PortBinding{Protocol: in.Proto, Port: in.Port, HostPort: in.HostPort, HostPortEnd: in.HostPortEnd}
 	for _, address := range []struct {
@@ -222,7 +223,8 @@ func (s *Server) defaultNetwork(name string) (string, error) {
 	return s.DefaultNetwork, nil
 }
 
-// withHostname returns an endpoint's aliases and its container's host name, which servers such as Kafka advertise to their clients.
+// withHostname returns an endpoint's aliases with its container's host name added. Servers such as Kafka advertise that
+// name to their clients, so it must resolve.
 func withHostname(ep *engine.Endpoint, hostname string) []string {
 	same := func(name string) bool { return strings.EqualFold(name, hostname) }
 	if slices.ContainsFunc([]string{"", "localhost", ep.Name, ep.Service}, same) || slices.ContainsFunc(ep.MyAliases, same) {

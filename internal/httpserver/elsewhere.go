@@ -23,7 +23,8 @@ import (
 // This file handles endpoints that other hosts have in cluster networks. Each host owns its endpoints, so an operation
 // on one is sent to its host through the cluster store.
 
-// service is an endpoint on this host (here) or on another host (there).
+// service is an endpoint as the /services routes see it. The here field is set if it is on this host, and there if it
+// is on another host.
 type service struct {
 	id, name, networkID string
 	here                *engine.Endpoint
@@ -55,7 +56,7 @@ func (s *Server) services(networkID string) []service {
 	return out
 }
 
-// serviceOfPath finds the service that the path names, on any host.
+// serviceOfPath finds the endpoint named in the request path, on any host.
 func (s *Server) serviceOfPath(r *request) (service, error) {
 	key := r.PathValue("endpoint")
 	return findInCluster(r.Context(), s, key, func() (service, error) { return s.findService("", key, s.services) })
@@ -145,7 +146,7 @@ func printable(text string) string {
 	}, text)
 }
 
-// Actions that a host can request from an endpoint's owner.
+// Actions that a host can request from the host that has an endpoint.
 const (
 	actionDelete   = "delete"
 	actionLeave    = "leave"
@@ -267,7 +268,8 @@ func (s *Server) askHost(ctx context.Context, x service, asked serviceRequest) (
 	return reply.Service, nil
 }
 
-// errorOfHost returns the error with which another host has answered.
+// errorOfHost converts an error in another host's reply to a local error. It sanitizes the message, and treats an
+// unknown kind as Internal.
 func errorOfHost(host string, failure httpapi.Error) error {
 	if !slices.Contains(cnm.Kinds(), failure.Kind) {
 		failure.Kind = cnm.Internal
@@ -315,7 +317,7 @@ func (s *Server) takeOver(ctx context.Context, x service, sb *engine.Sandbox, in
 	if err = s.engine.WhileTaken(ctx, join); err != nil {
 		kept := s.engine.WhileTaken(ctx, func() error { return s.engine.KeepEndpoint(ctx, ep) })
 		if err = errors.Join(err, kept); kept != nil {
-			return err // the former host recreates it
+			return err // the endpoint's former host will recreate it
 		}
 	}
 	if _, unheard := s.askHost(ctx, x, serviceRequest{Action: actionTaken}); unheard != nil {

@@ -12,8 +12,8 @@ import (
 // selection is an endpoint filter from a query. An empty ID matches any network or sandbox.
 type selection struct{ networkID, sandboxID string }
 
-// selects resolves the query's network and container filters. none is true if either does not exist, so that nothing
-// matches.
+// selects resolves the query's network and container filters. The none result is true if either does not exist, so that
+// nothing matches.
 func (s *Server) selects(r *request) (wanted selection, none bool, err error) {
 	if key := r.query.Get("network"); key != "" {
 		n, err := s.knownNetwork(key)
@@ -62,7 +62,7 @@ func (s *Server) listEndpoints(r *request) (any, error) {
 	return out, nil
 }
 
-// networkOfPath returns the id of the network that the path names; an empty one if it names none.
+// networkOfPath returns the ID of the network named in the request path, or "" if the route has no network parameter.
 func (s *Server) networkOfPath(r *request) (string, error) {
 	key := r.PathValue("network")
 	if key == "" {
@@ -132,7 +132,7 @@ func (s *Server) join(r *request) (any, error) {
 	return s.joinService(r, service{here: ep})
 }
 
-// attachService is join for an endpoint that may be on another host.
+// attachService joins an endpoint to a local sandbox. If the endpoint is on another host, it is moved here first.
 func (s *Server) attachService(r *request) (any, error) {
 	x, err := s.serviceOfPath(r)
 	if err != nil {
@@ -181,7 +181,7 @@ func (s *Server) leave(r *request) (any, error) {
 	return nil, s.engine.Leave(r.Context(), ep, sb)
 }
 
-// detachService is leave for an endpoint that may be on another host, with its sandbox.
+// detachService removes an endpoint from its sandbox. If the endpoint is on another host, it asks that host to do so.
 func (s *Server) detachService(r *request) (any, error) {
 	x, err := s.serviceOfPath(r)
 	if err != nil {
@@ -203,7 +203,7 @@ func (s *Server) createService(r *request) (any, error) {
 	return s.create(r, network, &in.EndpointCreate)
 }
 
-// deleteService refuses a body that names another service than the path.
+// deleteService deletes an endpoint on any host. It rejects a request whose body and path name different endpoints.
 func (s *Server) deleteService(r *request) (any, error) {
 	in := r.body.(*httpapi.ServiceDelete)
 	x, err := s.serviceOfPath(r)
@@ -223,7 +223,7 @@ func (s *Server) deleteService(r *request) (any, error) {
 	return nil, s.deleteOwn(r.Context(), x.here, in.Force)
 }
 
-// backends lists the sandbox that the service is in, if it is in one.
+// backends returns a list with the sandbox that an endpoint has joined, or an empty list.
 func (s *Server) backends(r *request) (any, error) {
 	x, err := s.serviceOfPath(r)
 	if err != nil {

@@ -54,7 +54,8 @@ func find[R any](what, key string, all []R, id func(R) string, names func(R) []s
 	return found, cnm.E(quote(what, key), cnm.Invalid, fmt.Errorf("is ambiguous; name one of %s", strings.Join(ids, ", ")))
 }
 
-// notFound returns an error that suggests existing names. They include the network's name if key has a dot.
+// notFound returns an error that suggests similar existing names. If key has a dot, the suggestions have the form
+// NAME.NETWORK.
 func notFound[R any](key string, all []R, id func(R) string, names func(R) []string) error {
 	var known []string
 	for _, r := range all {
@@ -70,8 +71,9 @@ func notFound[R any](key string, all []R, id func(R) string, names func(R) []str
 	return errors.New("not found; " + spelling.Advice(key, known))
 }
 
-// findInCluster calls lookup. If that finds nothing, it calls it again once this host has what other hosts have created by now.
-// Endpoint is the key if it may name an endpoint or a service, and else empty.
+// findInCluster calls lookup. If that returns NotFound, it waits until this host has caught up with the cluster store,
+// and calls lookup again. The endpoint argument is the name being looked up if that may be an endpoint or a service,
+// and otherwise empty.
 func findInCluster[R any](ctx context.Context, s *Server, endpoint string, lookup func() (R, error)) (R, error) {
 	found, err := lookup()
 	if !errors.Is(err, cnm.NotFound) || s.engine.Shared == nil {
@@ -111,7 +113,8 @@ func (s *Server) endpoint(networkID, key string) (*engine.Endpoint, error) {
 	return found.here, err
 }
 
-// findService is like endpoint, but searches the candidates that among returns for networkID.
+// findService finds an endpoint by ID, ID prefix, NAME or NAME.NETWORK. The among function returns the candidates for a
+// network.
 func (s *Server) findService(networkID, key string, among func(networkID string) []service) (service, error) {
 	if ep := s.engine.View().Endpoint(key); ep != nil && (networkID == "" || networkID == ep.NetworkID) {
 		return service{id: ep.ID, name: ep.Name, networkID: ep.NetworkID, here: ep}, nil

@@ -22,7 +22,7 @@ func (s *Server) floatingOf(networkID, service string) (out []httpapi.FloatingAd
 	return out
 }
 
-// addFloating gives hosts the floating addresses that they hold.
+// addFloating sets the Floating field of each host to the floating addresses currently assigned to it.
 func (s *Server) addFloating(hosts []httpapi.ReachHost) {
 	held := make(map[string][]netip.Addr)
 	for _, a := range s.engine.FloatingAddresses() {
@@ -35,7 +35,8 @@ func (s *Server) addFloating(hosts []httpapi.ReachHost) {
 	}
 }
 
-// updatePorts returns a service's ports after an update. Its addresses stay floating unless the update says otherwise, or leaves none.
+// updatePorts returns a service's published ports after an update. If the service had floating addresses, the new
+// ports' addresses are floating too, unless the update says otherwise or they cannot be.
 func updatePorts(ports, updated []engine.PortBinding, in *httpapi.BalancedServiceUpdate) ([]engine.PortBinding, error) {
 	floated := len(cnm.FloatingAddresses(ports)) > 0
 	replace(&ports, in.IngressPorts, updated)

@@ -49,9 +49,9 @@ type flowQuery struct {
 	Verdict   string            `json:"verdict,omitempty"`
 	Policy    string            `json:"policy,omitempty"`
 	Port      uint16            `json:"port,omitempty"`
-	// Since is an age, because the hosts' clocks may differ.
+	// Since is the maximum age of the flows to return. It is a duration because the hosts' clocks may differ.
 	Since time.Duration `json:"since,omitempty"`
-	// After has the last sequence number that is known of each host, by its ID.
+	// After has the sequence number of the last flow already received from each host, by shortened host ID.
 	After map[string]uint64 `json:"after,omitempty"`
 }
 
@@ -144,7 +144,7 @@ func (s *Server) stopFlows(r *request) (any, error) {
 	return s.tellFlows(r, flowRequest{Stop: r.PathValue("recording")})
 }
 
-// tellFlows has the hosts start or stop a recording. It fails if none does.
+// tellFlows asks the hosts to start or stop recording flows. It fails only if all of them fail.
 func (s *Server) tellFlows(r *request, asked flowRequest) (any, error) {
 	hosts, err := s.flowHosts(r)
 	if err != nil {
@@ -164,7 +164,8 @@ func (s *Server) tellFlows(r *request, asked flowRequest) (any, error) {
 // cluster networks.
 func (s *Server) serveFlows(ctx context.Context, asked flowRequest, remote bool) (reply flowReply) {
 	feature := s.engine.Flows
-	// Other hosts' recordings have names of their own, so that they cannot replace or stop those of this one.
+	// Add a suffix to the names of recordings that other hosts request, so that they cannot replace or stop this host's
+	// own.
 	name := func(text string) string {
 		if remote {
 			return text + remoteRecording

@@ -11,7 +11,8 @@ import (
 // flowTime is how long to wait for other hosts to answer a flow request.
 const flowTime = 3 * time.Second
 
-// flowHosts returns the hosts that a request is for, this one first. Those that cannot be asked have an Error.
+// flowHosts returns the hosts to query for a flow request, starting with this one. Hosts that are down have their Error
+// field set.
 func (s *Server) flowHosts(r *request) ([]httpapi.FlowHost, error) {
 	local, err := r.flag("local")
 	out := []httpapi.FlowHost{{ID: s.engine.ID()}}
@@ -47,7 +48,7 @@ func (s *Server) flowHostName(id string) string {
 	return s.hostName(id)
 }
 
-// askFlows returns a reply for each host, in their order.
+// askFlows sends a flow request to the hosts, and returns one reply for each, in the same order.
 func (s *Server) askFlows(ctx context.Context, hosts []httpapi.FlowHost, asked flowRequest) (out []flowReply) {
 	var others []string
 	for _, h := range hosts {

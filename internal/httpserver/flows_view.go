@@ -15,7 +15,7 @@ import (
 // cluster store are limited to 256 KiB.
 const longestFlowAnswer = 200 << 10
 
-// flowPage returns the next flows of this host.
+// flowPage returns the next page of this host's flows that match q.
 func (s *Server) flowPage(q flowQuery, remote bool) (reply flowReply) {
 	filter := flows.Filter{
 		Selection: flows.Selection{Container: q.Container, Labels: q.For, Shared: remote},
@@ -41,11 +41,11 @@ func (s *Server) flowPage(q flowQuery, remote bool) (reply flowReply) {
 	return reply
 }
 
-// flowViews converts the flows of one request.
+// flowViews converts flows to their API form, for one request.
 type flowViews struct {
 	server   *Server
 	selector map[string]string
-	hosts    map[string]string // names, by ID
+	hosts    map[string]string // host names by ID
 }
 
 func (v flowViews) flow(f flows.Flow) httpapi.Flow {

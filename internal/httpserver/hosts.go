@@ -24,7 +24,7 @@ func (s *Server) listHosts(r *request) (any, error) {
 	return reply(out, err)
 }
 
-// clusterReach shows which hosts reach each other.
+// clusterReach measures the connectivity between all hosts of the cluster.
 func (s *Server) clusterReach(r *request) (any, error) {
 	hosts, err := s.reachHosts(r, false)
 	if err != nil {
@@ -57,7 +57,7 @@ type reached struct {
 }
 
 // readHosts returns the hosts in the store. If lastView is true and the store is unreachable, it returns the hosts from
-// the cached view, with stale = true.
+// this host's cached copy instead, and sets stale.
 func (s *Server) readHosts(ctx context.Context, lastView bool) (hosts []engine.ClusterHost, stale bool, err error) {
 	if shared := s.engine.Shared; !lastView || shared == nil || !shared.Offline() {
 		if hosts, err = s.engine.Cluster().Hosts(ctx); !lastView || !errors.Is(err, cnm.Unavailable) {
@@ -70,7 +70,8 @@ func (s *Server) readHosts(ctx context.Context, lastView bool) (hosts []engine.C
 	return hosts, true, nil
 }
 
-// statusOfHosts returns the Status of hosts, by id.
+// statusOfHosts returns the API status of each host whose state is known, by host ID. If stale is true, this host is
+// reported as having no quorum.
 func (s *Server) statusOfHosts(stale bool) map[string]string {
 	status := map[string]string{s.engine.ID(): httpapi.HostUp}
 	if stale {
@@ -86,7 +87,8 @@ func (s *Server) statusOfHosts(stale bool) map[string]string {
 	return status
 }
 
-// reachHosts returns the hosts with their networks.
+// reachHosts returns the cluster's hosts in API form, with their networks. If lastView is true, it falls back to cached
+// records when the store is unreachable.
 func (s *Server) reachHosts(r *request, lastView bool) ([]httpapi.ReachHost, error) {
 	hosts, stale, err := s.readHosts(r.Context(), lastView)
 	if err != nil {
@@ -176,7 +178,7 @@ func (s *Server) removeHost(r *request) (any, error) {
 	remove := func(ctx context.Context) error { return s.engine.Cluster().RemoveHost(ctx, h, force) }
 	if s.Membership != nil && s.engine.Cluster().MayRemove(h, force) == nil {
 		member := h.Address
-		if h.Restricted { // it may have published the address of an etcd member
+		if h.Restricted { // a worker may have published an etcd member's address as its own
 			member = netip.Addr{}
 		}
 		return nil, s.Membership.Expel(r.Context(), member, remove)

@@ -36,8 +36,8 @@ func (s *Server) endManager(r *request) (any, error) {
 	return nil, s.engine.Cluster().EndManaged(r.Context(), force)
 }
 
-// findNetwork is like network, but also finds a network that only the cluster's manager knows, and creates this host's
-// copy of it.
+// findNetwork finds a network of this host or its cluster. In a managed cluster such as a swarm, it also finds a
+// network that only the manager knows, and creates this host's copy of it.
 func (s *Server) findNetwork(ctx context.Context, key string) (*engine.Network, error) {
 	n, err := s.network(ctx, key)
 	if err == nil && s.mayBeStale(n, key) {
@@ -56,8 +56,8 @@ func (s *Server) findNetwork(ctx context.Context, key string) (*engine.Network, 
 	return n, there
 }
 
-// mayBeStale reports whether a network found by its name is an idle copy of a swarm's network. Only containers keep the manager from
-// deleting a network and creating another of the same name.
+// mayBeStale reports whether a network found by name is an unused local copy of a swarm network. Without containers on
+// it, the manager may have deleted the network and created another with the same name.
 func (s *Server) mayBeStale(n *engine.Network, key string) bool {
 	return n.Dynamic && !n.Ingress && n.Name == key && s.engine.Cluster().Managed() && !s.engine.View().InUse(n.ID)
 }

@@ -45,7 +45,8 @@ func (s *Server) createNetwork(r *request) (any, error) {
 	return n.ID, nil
 }
 
-// deleteNetwork deletes a network. The default network and those of container engines need force.
+// deleteNetwork deletes a network. Deleting the default network, or one that belongs to a container engine, requires
+// the force parameter.
 func (s *Server) deleteNetwork(r *request) (any, error) {
 	force, err := r.flag("force")
 	if err != nil {
@@ -83,7 +84,7 @@ func (s *Server) pruneNetworks(r *request) (any, error) {
 		if s.checkUnneeded(n) != nil || !r.matchLabels(n.Labels) || s.engine.View().InUse(n.ID) {
 			continue
 		}
-		view := s.networkView(n, false) // while it still has its links
+		view := s.networkView(n, false) // before the deletion removes its links
 		switch err := s.engine.DeleteNetwork(r.Context(), n); {
 		case err == nil:
 			report.Deleted = append(report.Deleted, view)
@@ -131,7 +132,7 @@ func (s *Server) connect(r *request) (_ any, err error) {
 	}
 	draft.Name = cmp.Or(draft.Name, sb.ContainerID)
 	draft.MyAliases = withHostname(&draft, sb.Hostname)
-	// A new sandbox is stored in the same commit as the join.
+	// A sandbox that is new is stored in the same transaction as the endpoint that joins it.
 	isNew := in.Sandbox != nil && s.engine.View().Sandbox(sb.ID) == nil
 	if s.Describe != nil {
 		if err := s.Describe(r.Context(), n, sb, isNew, &draft); err != nil {

@@ -98,8 +98,7 @@ func (s *schemas) operation(r route) map[string]any {
 	return out
 }
 
-// parameterSchema returns the schema of a query's parameter. A label may be given more
-// than once.
+// parameterSchema returns the JSON schema of a query parameter. The "label" parameter may be given more than once.
 func parameterSchema(name string) map[string]any {
 	switch name {
 	case "label":
@@ -193,7 +192,7 @@ func (s *schemas) fields(t reflect.Type, into map[string]any) (always []string) 
 	return always
 }
 
-// textType returns the type encoding.TextMarshaler.
+// textType returns the reflect.Type of encoding.TextMarshaler.
 func textType() reflect.Type { return reflect.TypeFor[encoding.TextMarshaler]() }
 
 func fieldsOf(t reflect.Type) func(func(reflect.StructField) bool) {

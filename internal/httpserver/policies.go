@@ -99,7 +99,7 @@ func (s *Server) getPolicy(r *request) (any, error) {
 // laggingTime is the timeout for reading other hosts' policy acknowledgements.
 const laggingTime = 2 * time.Second
 
-// lagging warns of the hosts that do not enforce a network's current policies yet.
+// lagging returns a warning for each host that does not enforce a network's current policies yet.
 func (s *Server) lagging(ctx context.Context, n *engine.Network) (warnings []string) {
 	if s.engine.Shared == nil || s.engine.Shared.Away() {
 		return nil
@@ -108,7 +108,7 @@ func (s *Server) lagging(ctx context.Context, n *engine.Network) (warnings []str
 	defer cancel()
 	nodes, err := s.engine.Shared.Acks.Lagging(ctx, n)
 	if err != nil {
-		return nil // doctor reports a store that does not answer
+		return nil // "dnet doctor" reports an unreachable store
 	}
 	for _, node := range nodes {
 		warnings = append(warnings, fmt.Sprintf("host %q does not enforce the current policies of network %q yet; it will when its daemon reaches the cluster store", s.hostName(node), n.Name))
@@ -225,7 +225,8 @@ func declaredPolicies(in map[string]httpapi.DeclaredPolicy) (out []engine.Policy
 	return out, nil
 }
 
-// declarationOfPolicies returns a network's policies that owner has declared, or all of them if owner is empty.
+// declarationOfPolicies returns the policies of a network that were applied under the declaration name owner, or all of
+// them if owner is empty.
 func declarationOfPolicies(n *engine.Network, owner string) map[string]httpapi.DeclaredPolicy {
 	out := make(map[string]httpapi.DeclaredPolicy)
 	for i := range n.Policies {

@@ -25,30 +25,30 @@ const maxBody = 1 << 20
 type deadlineWriter struct {
 	http.ResponseWriter
 	limit time.Duration
-	// ending is optional. Once it is done, writes get only closeTime.
+	// ending is an optional context. Once it is done, the timeout for each write drops to closeTime.
 	ending context.Context
 }
 
-// Unwrap is for http.ResponseController.
+// Unwrap returns the underlying writer, for http.ResponseController.
 func (p *deadlineWriter) Unwrap() http.ResponseWriter { return p.ResponseWriter }
 
 func (p *deadlineWriter) begin() {
 	control := http.NewResponseController(p.ResponseWriter)
 	_ = control.SetWriteDeadline(time.Now().Add(p.limit)) // some writers do not support deadlines
-	// Check after setting the deadline: the code that cancels ending sets one too, and the line above may have
-	// overwritten it.
+	// Check p.ending only after setting the deadline. The code that cancels it sets a shorter deadline, which the line
+	// above may have overwritten.
 	if p.ending != nil && p.ending.Err() != nil {
 		_ = control.SetWriteDeadline(time.Now().Add(closeTime))
 	}
 }
 
-// WriteHeader implements http.ResponseWriter.
+// WriteHeader renews the write deadline, and sends the header.
 func (p *deadlineWriter) WriteHeader(status int) {
 	p.begin()
 	p.ResponseWriter.WriteHeader(status)
 }
 
-// Write implements http.ResponseWriter.
+// Write renews the write deadline, and writes to the response.
 func (p *deadlineWriter) Write(text []byte) (int, error) {
 	p.begin()
 	return p.ResponseWriter.Write(text)
@@ -59,7 +59,7 @@ type request struct {
 	*http.Request
 	w     http.ResponseWriter
 	query url.Values
-	// body points to a value of the route's type, or is nil.
+	// body points to the decoded request body, or is nil if the route takes none.
 	body any
 }
 
@@ -93,7 +93,7 @@ func (s *Server) serve(w http.ResponseWriter, req *http.Request, r route) {
 	s.answer(w, r.status, out)
 }
 
-// answer writes a value as JSON; nil is an answer without a body.
+// answer writes out as a JSON response. If out is nil, the response has no body.
 func (s *Server) answer(w http.ResponseWriter, status int, out any) {
 	if health, ok := out.(httpapi.Health); ok && !health.Healthy {
 		status = http.StatusServiceUnavailable
@@ -151,7 +151,8 @@ func (s *Server) fail(w http.ResponseWriter, req *http.Request, err error) {
 
 func acceptsJSON(req *http.Request) bool { return accepts(req, "application/json") }
 
-// accepts reports whether the client names the type; */* is not enough.
+// accepts reports whether the request's Accept header lists the media type explicitly. A wildcard such as */* does not
+// count.
 func accepts(req *http.Request, wanted string) bool {
 	for _, line := range req.Header.Values("Accept") {
 		for part := range strings.SplitSeq(line, ",") {
@@ -163,8 +164,8 @@ func accepts(req *http.Request, wanted string) bool {
 	return false
 }
 
-// unversioned strips a version prefix such as /v1 from the request's path. Any first element counts as one if it starts
-// no route and the second does.
+// unversioned strips a version prefix such as /v1 from the request's path. The first path element counts as a version
+// if no route starts with it and some route starts with the second.
 func (s *Server) unversioned(req *http.Request) *http.Request {
 	first, rest, found := strings.Cut(strings.TrimPrefix(req.URL.Path, "/"), "/")
 	second, _, _ := strings.Cut(rest, "/")
@@ -184,7 +185,7 @@ func (s *Server) unversioned(req *http.Request) *http.Request {
 	return out
 }
 
-// flag reads a query parameter that is true or false; it is false if it is missing.
+// flag parses a boolean query parameter. A missing parameter is false.
 func (r *request) flag(name string) (bool, error) {
 	text := r.query.Get(name)
 	if text == "" {

@@ -21,15 +21,15 @@ type route struct {
 	query []string
 	// in returns a pointer to decode the request body into. It is nil if the route takes no body.
 	in func() any
-	// optional says that the body may be missing.
+	// optional is true if the request body may be empty.
 	optional bool
 	// out is a value of the response type, or nil if the response has no body.
 	out any
 	// status is the HTTP status on success.
 	status int
-	// handle returns the response, or stream writes it. If both are set, HTTP clients get stream and Inside uses
-	// handle.
+	// handle returns the value to send as the response.
 	handle func(*Server, *request) (any, error)
+	// stream writes the response itself. If both it and handle are set, HTTP clients get stream and Inside uses handle.
 	stream func(*Server, *request) error
 	// content is the media type that stream writes.
 	content string
@@ -42,7 +42,7 @@ type route struct {
 
 func body[T any]() any { return new(T) }
 
-// routes returns all routes, starting with those of the 2017 API.
+// routes returns all routes, starting with those of the legacy libnetwork API.
 func routes() []route {
 	var out []route
 	for _, group := range groups() {

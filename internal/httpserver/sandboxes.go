@@ -50,8 +50,9 @@ func (s *Server) createSandbox(r *request) (any, error) {
 	return sb.ID, nil
 }
 
-// makeSandbox creates a sandbox, and stores its owner process with it in case the daemon exits before responding. If
-// joins is true, the sandbox is only drafted, and is stored by the join.
+// makeSandbox creates a sandbox. If its lifetime is tied to a process, that process is stored in its labels, in case
+// the daemon exits before responding. If joins is true, the sandbox is only prepared, and is stored when an endpoint
+// joins it.
 func (s *Server) makeSandbox(ctx context.Context, in *httpapi.SandboxCreate, joins bool) (*engine.Sandbox, error) {
 	draft, err := sandboxDraft(in)
 	if err != nil {
@@ -96,7 +97,7 @@ func (s *Server) makeSandbox(ctx context.Context, in *httpapi.SandboxCreate, joi
 	return sb, nil
 }
 
-// deleteSandbox deletes a sandbox. One with a running container needs force.
+// deleteSandbox deletes a sandbox. If its container is running, the force parameter is required.
 func (s *Server) deleteSandbox(r *request) (any, error) {
 	force, err := r.flag("force")
 	if err != nil {

@@ -21,15 +21,18 @@ type Options struct {
 	Engine *engine.Engine
 	// Labels returns the daemon's labels, for GET /info.
 	Labels func() []string
-	// Version is the program's version, Kernel the running kernel's release, and Started the program's start time.
+	// Version is the program's version.
 	Version string
-	Kernel  string
+	// Kernel is the release of the running kernel.
+	Kernel string
+	// Started is when the program started.
 	Started time.Time
 	// DefaultNetwork is the network used when a request names none. It is never pruned.
 	DefaultNetwork string
-	// Lifetimes ties sandboxes to processes.
+	// Lifetimes deletes a sandbox when the process that it is tied to exits.
 	Lifetimes Lifetimes
-	// Describe adds what a container's runtime knows to the drafts of an endpoint and, if isNew, its sandbox. It may be nil.
+	// Describe adds information from the container's runtime to an endpoint that is about to be created and, if isNew
+	// is true, to its new sandbox. It may be nil.
 	Describe func(_ context.Context, _ *engine.Network, _ *engine.Sandbox, isNew bool, _ *engine.Endpoint) error
 	// Membership manages the host's cluster membership. It is nil if the program has no built-in etcd.
 	Membership            Membership
@@ -37,8 +40,9 @@ type Options struct {
 	Explain               func(ctx context.Context, from, to string, port int, protocol string) (httpapi.Explanation, error)
 	// Reach measures connectivity between the given hosts, and adds the results to their descriptions.
 	Reach func(context.Context, []httpapi.ReachHost) (httpapi.ClusterReach, error)
-	// Dump writes a support bundle. State returns the daemon's internal state, to be encoded as JSON.
-	Dump    func(context.Context, io.Writer) error
+	// Dump writes a support bundle.
+	Dump func(context.Context, io.Writer) error
+	// State returns the daemon's internal state, to be encoded as JSON.
 	State   func() any
 	Metrics http.Handler
 	Health  func(context.Context) httpapi.Health
@@ -46,25 +50,26 @@ type Options struct {
 	Log *slog.Logger
 }
 
-// Lifetimes deletes sandboxes whose owner, a process, has ended.
+// Lifetimes ties sandboxes to processes, and deletes a sandbox when its process exits.
 type Lifetimes interface {
 	// Owner returns the process with the given pid or, if pid is zero, the process that made the request in ctx. It
 	// returns NotFound if that process has exited, and Unsupported if the connection does not identify a local peer,
 	// since PIDs only make sense on this machine.
 	Owner(ctx context.Context, pid int) (Owner, error)
-	// Follow deletes the sandbox when the process has ended, however it ends. A process
-	// that has ended already is no error.
+	// Follow arranges for the sandbox to be deleted when the process exits, for whatever reason. It is not an error if
+	// the process has already exited.
 	Follow(sandboxID string, owner Owner) error
 }
 
-// Owner identifies a process. PID and Start together are unique until the machine reboots.
+// Owner identifies the process that a sandbox's lifetime is tied to. PID and Start together are unique until the
+// machine reboots.
 type Owner struct {
 	PID int
-	// Start is when it started, in clock ticks since boot.
+	// Start is the process's start time, in clock ticks since boot.
 	Start uint64
 }
 
-// Labels of a sandbox that depends on a process.
+// Labels that record the process to which a sandbox's lifetime is tied.
 const (
 	LabelLifetime   = "dnet.lifetime"
 	LabelOwnerPID   = "dnet.owner.pid"
@@ -78,11 +83,11 @@ type Server struct {
 	reach  reached
 	// connecting serializes connect requests for each container.
 	connecting keylock.Locks
-	// declaring serializes declarations for each owner. confirming, with a buffer of one, signals that a pending
-	// confirmation has changed.
-	declaring  keylock.Locks
+	// declaring serializes "dnet apply" requests that have the same owner name.
+	declaring keylock.Locks
+	// confirming wakes GoBack when a pending confirmation has changed. It has a buffer of one.
 	confirming chan struct{}
-	// repairs is the engine's Repair.
+	// repairs is the engine's Repair method, which makes the kernel match the records.
 	repairs func(context.Context, engine.RepairOptions) ([]engine.Difference, error)
 
 	mux    *http.ServeMux
@@ -97,7 +102,7 @@ type Server struct {
 	private bool
 }
 
-// New returns a handler of all routes.
+// New returns a Server that serves all routes of the API.
 func New(o Options) *Server {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
@@ -122,7 +127,8 @@ func (s *Server) Close() error {
 	return nil
 }
 
-// ServeHTTP implements http.Handler.
+// ServeHTTP implements http.Handler. It rejects cross-origin requests, strips any version prefix, and calls the route's
+// handler.
 func (s *Server) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	defer func() {
 		// Log panics here, since net/http's error log is at debug level to keep clients from flooding it.
@@ -143,7 +149,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	s.mux.ServeHTTP(w, s.unversioned(req))
 }
 
-// unknown answers for paths and methods that no route has.
+// unknown responds to a request that matches no route, with 404 for an unknown path or 405 for an unsupported method.
 func (s *Server) unknown(w http.ResponseWriter, req *http.Request) {
 	allowed := allowedMethods(req.URL.Path)
 	if len(allowed) == 0 {

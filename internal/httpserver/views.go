@@ -17,7 +17,8 @@ func (s *Server) summary(ep *engine.Endpoint) httpapi.EndpointSummary {
 	return httpapi.EndpointSummary{Name: ep.Name, ID: ep.ID, Network: s.networkName(ep.NetworkID)}
 }
 
-// networkView converts a network to its API form. If holders is true, it lists the holder of each address in use.
+// networkView converts a network to its API form. If holders is true, it also lists what each allocated address is used
+// by.
 func (s *Server) networkView(n *engine.Network, holders bool) httpapi.Network {
 	out := httpapi.Network{
 		Name: n.Name, ID: n.ID, Type: n.Driver, Endpoints: []httpapi.EndpointSummary{},
@@ -29,7 +30,7 @@ func (s *Server) networkView(n *engine.Network, holders bool) httpapi.Network {
 	for _, ep := range s.endpoints(n.ID) {
 		out.Endpoints = append(out.Endpoints, s.summary(ep))
 	}
-	// A network that has gone meanwhile has no addresses in use.
+	// Ignore the error: a network that was just deleted has no addresses in use.
 	used, _ := s.engine.AddressUse(n.ID)
 	for _, subnet := range used {
 		view := httpapi.Subnet{Pool: subnet.Pool, Range: subnet.Range, Gateway: subnet.Gateway, Used: len(subnet.Holders)}
@@ -73,7 +74,7 @@ func mtuInside(parts []netstate.Part) int {
 	return 0
 }
 
-// hostLinks returns the names of the parts' links in the host's namespace.
+// hostLinks returns the names of the links that a desired kernel state has in the host's namespace.
 func hostLinks(parts []netstate.Part) []string {
 	var out []string
 	for _, part := range parts {
@@ -150,7 +151,7 @@ func (s *Server) endpointView(e *engine.Endpoint) httpapi.Endpoint {
 }
 
 // runtimePorts returns the ports that Docker itself publishes for a container. They belong to no endpoint, so they are
-// shown on the container's first.
+// shown on the container's first endpoint.
 func runtimePorts(v *cnm.View, e *engine.Endpoint) []httpapi.PortMapping {
 	sb := v.Sandbox(e.SandboxID)
 	if sb == nil || len(sb.Runtime.Published) == 0 || slices.IndexFunc(v.Members(sb.ID), func(ep *engine.Endpoint) bool { return ep.ID == e.ID }) != 0 {
@@ -192,7 +193,8 @@ func (s *Server) sandboxView(sb *engine.Sandbox) httpapi.Sandbox {
 	return out
 }
 
-// OwnerOf reads the labels of a sandbox that depends on a process.
+// OwnerOf returns the process that a sandbox's lifetime is tied to, from the sandbox's labels, and reports whether
+// there is one.
 func OwnerOf(labels map[string]any) (Owner, bool) {
 	if labels[LabelLifetime] != httpapi.LifetimeProcess {
 		return Owner{}, false

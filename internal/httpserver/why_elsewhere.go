@@ -15,7 +15,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Only a sender's host has the routes and rules that decide about its packets, so that host is asked, through the cluster store.
+// This file forwards "dnet why" requests to other hosts, through the cluster store. Only the host that sends a packet
+// has the routes and firewall rules that apply to it.
 
 // whyTime is how long another host may take to explain a packet. It sends pings, and asks the receiver's host in turn.
 const whyTime = 2 * hostTime
@@ -38,7 +39,7 @@ type whyReply struct {
 	Explanation httpapi.Explanation `json:"explanation,omitzero"`
 }
 
-// explainOn has a host of the cluster explain a packet that it sends.
+// explainOn asks the cluster host named by key to trace a packet that is sent from there.
 func (s *Server) explainOn(ctx context.Context, key string, asked whyRequest) (out httpapi.Explanation, err error) {
 	hosts, _, err := s.readHosts(ctx, true)
 	if err != nil {
@@ -114,7 +115,8 @@ func notShared(name string) error {
 	return cnm.E("", cnm.Forbidden, fmt.Errorf("%q is not on a cluster network here; for anything else, run dnet why on that host", name))
 }
 
-// sharedSender returns the ID of the container on a cluster network that has a name or address, or "host" or "outside".
+// sharedSender resolves the source of another host's trace request. It returns the ID of the local container on a
+// cluster network that has key as its ID, name or address. It returns "host" and "outside" unchanged.
 func (s *Server) sharedSender(key string) (string, error) {
 	if key == whyHost || key == whyOutside {
 		return key, nil
@@ -145,7 +147,8 @@ func (s *Server) sharedSender(key string) (string, error) {
 	return "", invalid("container %q: is ambiguous; name one of %s", key, strings.Join(found, ", "))
 }
 
-// sharedTarget reports whether a destination is the host, a name on a cluster network, or an address outside this host's own networks.
+// sharedTarget reports whether another host may trace a packet to the given destination: "host", a name on a cluster
+// network, or an address outside this host's local networks.
 func (s *Server) sharedTarget(key string) bool {
 	v := s.engine.View()
 	address, err := netip.ParseAddr(strings.Trim(key, "[]"))
