@@ -9,7 +9,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// byHostAccess makes the host's access sandbox the sender, if the host sends to one of that sandbox's networks.
+// byHostAccess handles a packet from the host to a network with host access. Such packets pass through a dedicated
+// sandbox, which it makes the sender of the trace.
 func (w *walk) byHostAccess(to string) {
 	i := slices.IndexFunc(w.records.Sandboxes, func(sb *cnm.Sandbox) bool { return sb.Access.Kind == cnm.AccessHost })
 	if w.from != placeHost || to == placeHost || i < 0 {
@@ -31,7 +32,8 @@ func (w *walk) inNetworksOf(sb *cnm.Sandbox, address netip.Addr) bool {
 	return slices.ContainsFunc(w.members[sb.ID], func(ep *cnm.Endpoint) bool { return ep.IPv4.Contains(address) || ep.IPv6.Contains(address) })
 }
 
-// withinAccess reports whether the packet goes on. An access sandbox forwards only to its networks.
+// withinAccess reports whether the trace continues. A sandbox for host access or a WireGuard peer forwards only to its
+// own networks, and drops other packets.
 func (w *walk) withinAccess() bool {
 	if w.from != placeContainer || w.container.Access.Kind == "" {
 		return true

@@ -13,12 +13,12 @@ import (
 // otherLink is a placeholder link name that no firewall rule matches.
 const otherLink = "?"
 
-// foreignChains returns the chains at a hook for which doctor has advice.
+// foreignChains returns the firewall chains of other programs at a netfilter hook that can drop our traffic.
 func (s *scene) foreignChains(hook string) []survey.Chain {
 	return slices.DeleteFunc(slices.Clone(s.machine.Chains), func(c survey.Chain) bool { return c.Hook != hook || !s.advisable(c) })
 }
 
-// advisable reports whether a chain is an IP filter of another program that can overrule ours.
+// advisable reports whether a chain is another program's IP filter chain that can drop packets that our rules accept.
 func (s *scene) advisable(c survey.Chain) bool {
 	// With an iptables back end our rules come first in FORWARD.
 	shared := map[string]string{"iptables-nft": "filter", "iptables-legacy": "filter (legacy)"}[s.backend]
@@ -54,8 +54,8 @@ func (s *scene) firewallLinks(hook string) (out netstate.LinkPatterns) {
 	return out
 }
 
-// blockedLinks returns our links that a chain does not accept, and the index of the first rule that
-// drops one of them; -1 if only the policy does.
+// blockedLinks returns the patterns of our links whose traffic a chain does not accept. It also returns the index of
+// the first rule that drops such traffic, or -1 if only the chain's policy does.
 func (s *scene) blockedLinks(c survey.Chain) (links netstate.LinkPatterns, first int) {
 	first = -1
 	for _, pattern := range s.firewallLinks(c.Hook) {
@@ -84,7 +84,7 @@ func (s *scene) samples(c survey.Chain, pattern string) (out []survey.Packet) {
 			links = append(links, link)
 		}
 	}
-	if acceptedBesideDocker(c) { // future links get their accepts when they are created
+	if acceptedBesideDocker(c) { // accept rules are added when a link is created
 		links = slices.DeleteFunc(links, func(link string) bool {
 			_, filtered := s.of(netstate.Inbound, link, c.Family == "ip6")
 			return !filtered
@@ -103,8 +103,8 @@ func (s *scene) samples(c survey.Chain, pattern string) (out []survey.Packet) {
 	return out
 }
 
-// acceptCommand returns a shell command that makes a forward chain accept our links; empty if it does already.
-// The rules go as late in the chain as possible, so that the operator's narrower rules still apply.
+// acceptCommand returns a shell command that makes a forward chain accept traffic of our links, or "" if it already
+// does. The rules go as late in the chain as possible, so that the operator's narrower rules still apply.
 func (s *scene) acceptCommand(c survey.Chain) string {
 	links, first := s.blockedLinks(c)
 	if len(links) == 0 {
@@ -134,7 +134,8 @@ func (s *scene) iptablesOf(c survey.Chain) string {
 	return program
 }
 
-// enableForwarding returns the command that enables forwarding for containers only, unless the operator has taken charge of the sysctl.
+// enableForwarding returns the command to suggest for enabling IP forwarding. If the engine manages the sysctl, that is
+// a repair, which enables it for containers only. If the operator manages it, the command enables it for all links.
 func (s *scene) enableForwarding(key string) string {
 	if slices.ContainsFunc(hostSettings(s.records), func(setting netstate.Sysctl) bool { return setting.Key == key }) {
 		return "dnet repair"
@@ -142,7 +143,8 @@ func (s *scene) enableForwarding(key string) string {
 	return s.forwardCommand(key) + " # the host then routes between all links, unless your firewall prevents it"
 }
 
-// forwardCommand returns a shell command that enables forwarding for all links and keeps advertised routes.
+// forwardCommand returns a shell command that enables forwarding for all links without losing routes learned from IPv6
+// router advertisements.
 func (s *scene) forwardCommand(key string) string {
 	command := "sysctl -w "
 	if key == keyForward6 {

@@ -21,8 +21,8 @@ const (
 	probeTime = time.Second
 	// measuredFor is how long a measurement is cached.
 	measuredFor = time.Second
-	// heardFor is how long a host counts as heard after its last packet. It exceeds the 5 s at which WireGuard retries
-	// an unanswered handshake (REKEY_TIMEOUT).
+	// heardFor is how long after its last packet a host is still considered to be reaching this one. It exceeds the 5 s
+	// at which WireGuard retries an unanswered handshake (REKEY_TIMEOUT).
 	heardFor = 9 * time.Second
 )
 
@@ -30,7 +30,7 @@ const (
 // set, what happens to the packet there.
 type hostQuestion struct {
 	Packet *packet `json:"packet,omitempty"`
-	// Connect instead asks the host to open TCP connections to these ports of the requester.
+	// Connect, if set, asks the host to open TCP connections to these ports of the requester, instead of measuring.
 	Connect []uint16 `json:"connect,omitempty"`
 }
 
@@ -40,7 +40,7 @@ type measurement struct {
 	Pairs      []tried `json:"pairs"`
 	// Packet is set only if the request had a packet for a container on the answering host.
 	Packet *arrival `json:"packet,omitempty"`
-	// Connections answer hostQuestion.Connect.
+	// Connections are the results of the test connections requested by hostQuestion.Connect.
 	Connections []connections `json:"connections,omitempty"`
 }
 
@@ -54,22 +54,26 @@ type tried struct {
 // meter measures this host's connectivity to the others, on their request.
 type meter struct {
 	Options
-	// connecting has the ids of the hosts for which connectBack is running.
+	// connecting has the IDs of the hosts for which connectBack is running.
 	connecting sync.Map
 
 	mu sync.Mutex // held during a measurement; guards the fields below
-	// last is the cached measurement, taken at the time at. lastAll is true if all hosts measured together.
-	last    measurement
+	// last is the cached measurement.
+	last measurement
+	// lastAll is true if all hosts were measuring when last was taken.
 	lastAll bool
-	at      time.Time
-	// received has the bytes received from each WireGuard peer at the time listened.
+	// at is when last was taken.
+	at time.Time
+	// received has the number of bytes received from each WireGuard peer.
 	received map[cluster.PublicKey]int64
+	// listened is when received was read.
 	listened time.Time
 	// heard is when each peer last sent anything, and failing when it stopped answering pings.
 	heard, failing map[cluster.PublicKey]time.Time
 }
 
-// AnswerHosts registers the handlers for the fields of hostQuestion, which other hosts send.
+// AnswerHosts registers the handlers for diagnostic requests from other hosts: connectivity measurements, packet traces
+// and test connections.
 func AnswerHosts(o Options) {
 	shared := o.Engine.Inside().Shared
 	if shared == nil {
@@ -95,8 +99,8 @@ func AnswerHosts(o Options) {
 	})
 }
 
-// measure pings the other hosts, unless a recent result is cached. all means that every host is measuring now; measure
-// then also notes whether it hears the hosts with which it shares no network.
+// measure pings the other hosts, unless a recent result is cached. If all is true, every host is measuring now, and
+// measure also records whether packets arrive from the hosts with which it shares no network.
 func (m *meter) measure(ctx context.Context, all bool) measurement {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -137,8 +141,8 @@ func allOf(peers []cluster.Peer, is func(cluster.Peer) bool) bool {
 	return !slices.ContainsFunc(peers, func(p cluster.Peer) bool { return !is(p) })
 }
 
-// probe sends a datagram to each WireGuard peer that no crossing in ways covers, and returns those peers. They drop the
-// datagram, but their WireGuard link counts it.
+// probe sends a datagram to each WireGuard peer that none of the ping tests in ways covers, and returns those peers.
+// They drop the datagram, but their WireGuard link counts it.
 func (m *meter) probe(ctx context.Context, ways []pingTest) []cluster.Peer {
 	var others []cluster.Peer
 	var addresses []netip.Addr
@@ -183,8 +187,8 @@ func (m *meter) hears(c pingTest, start time.Time) bool {
 	return m.heard[c.key].After(m.failing[c.key]) && time.Since(m.heard[c.key]) < heardFor
 }
 
-// chosen reduces ways to one crossing per host and tunnel port, preferring the largest packet size. Above crossedAtMost
-// it takes a random sample.
+// chosen keeps one ping test per host and tunnel port, preferring the largest packet size. If more than crossedAtMost
+// remain, it takes a random sample.
 func chosen(ways []pingTest) []pingTest {
 	slices.SortStableFunc(ways, func(a, b pingTest) int {
 		return cmp.Or(cmp.Compare(a.node, b.node), cmp.Compare(a.port, b.port), cmp.Compare(b.size, a.size))
@@ -205,7 +209,7 @@ func microseconds(d time.Duration) int64 {
 	return max(d.Microseconds(), 1)
 }
 
-// inSandbox reports whether an endpoint has a namespace to send from.
+// inSandbox reports whether an endpoint has joined a sandbox with a network namespace, from which pings can be sent.
 func inSandbox(v *cnm.View, ep *cnm.Endpoint) bool {
 	sb := v.Sandbox(ep.SandboxID)
 	return sb != nil && sb.NamespacePath() != ""

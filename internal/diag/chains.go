@@ -20,7 +20,8 @@ const (
 	dnatPriority = -100
 )
 
-// packet describes the packet, as it is now, for other programs' chains. An empty link means the host itself.
+// packet returns the traced packet's current headers and links, for evaluating other programs' firewall chains. An
+// empty link name means the host itself.
 func (w *walk) packet(in, out string) survey.Packet {
 	if in == otherLink {
 		in = w.uplink()
@@ -82,14 +83,13 @@ func beforeDNAT(c survey.Chain) bool {
 type filter struct {
 	where  string
 	chains []survey.Chain
-	// container is the name of the namespace's container; empty for the host.
+	// container is the name of the container that has the namespace, or empty for the host.
 	container string
 }
 
 func (w *walk) hostFilter() filter { return filter{where: placeHost, chains: w.machine.Chains} }
 
-// enters runs the packet through the host's chains that come before DNAT, and reports whether it can be followed
-// further.
+// enters evaluates the host's firewall chains that come before DNAT, and reports whether the trace continues.
 func (w *walk) enters() bool {
 	w.firstOut = ""
 	if way, _ := w.machine.Host.Way(w.destination); !w.machine.Host.Local(w.destination) {
@@ -98,7 +98,8 @@ func (w *walk) enters() bool {
 	return w.passesEarly(w.hostFilter(), w.packet(w.in, w.firstOut))
 }
 
-// foreign reports whether the host's other chains let the packet, and its reply, pass between two links.
+// foreign reports whether other programs' firewall chains on the host let the packet and its reply pass between two
+// links.
 func (w *walk) foreign(in, out string) bool { return w.passesLate(w.hostFilter(), w.packet(in, out)) }
 
 func (w *walk) passesEarly(f filter, p survey.Packet) bool {
@@ -112,7 +113,8 @@ func (w *walk) passesLate(f filter, p survey.Packet) bool {
 	return w.passes(f, p, late) && w.passes(f, replyTo(p), late)
 }
 
-// passes takes the packet through the selected chains of other programs, and reports whether it can be followed further.
+// passes evaluates other programs' firewall chains for which selected returns true, and reports whether the trace
+// continues.
 func (w *walk) passes(f filter, p survey.Packet, selected func(survey.Chain) bool) bool {
 	for _, hook := range hooksOf(p) {
 		for _, c := range f.chains {
@@ -169,7 +171,8 @@ func (f filter) listCommand(c survey.Chain, chain string) string {
 	return shellcmd.Line("nft list chain", c.Family, c.Table, chain)
 }
 
-// opening returns advice that lets a dropped packet pass a chain of the host; empty if there is none.
+// opening returns advice on how to make a firewall chain on the host accept a packet that it drops, or "" if there is
+// none.
 func (w *walk) opening(f filter, c survey.Chain, by string, p survey.Packet) string {
 	switch {
 	case f.container != "":
@@ -190,7 +193,7 @@ func (w *walk) opening(f filter, c survey.Chain, by string, p survey.Packet) str
 	return ""
 }
 
-// uplink returns the link by which an unnamed outside client most likely arrives.
+// uplink returns the link on which a client from outside most likely arrives, when its address is unknown.
 func (w *walk) uplink() string {
 	ipv6 := w.destination.Is6()
 	return cmp.Or(w.defaultLink(ipv6), linkWith(w.machine.Host, w.hostAddress("", ipv6)), otherLink)
@@ -216,8 +219,8 @@ func linkWith(space survey.Space, address netip.Addr) string {
 	return ""
 }
 
-// bridged is like foreign, for a packet that stays on one bridge. The IP chains see such a packet only with
-// br_netfilter.
+// bridged reports whether other programs' firewall chains let a packet pass that stays on one bridge. The IP chains see
+// such a packet only with br_netfilter.
 func (w *walk) bridged(bridge string) bool {
 	if bridge == "" {
 		return true

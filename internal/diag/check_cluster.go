@@ -20,9 +20,9 @@ import (
 type clusterHealth struct {
 	member bool
 	outage *store.Outage
-	// live is true if the store has answered since the daemon started. trouble is the error that keeps this host's
-	// records from being published.
-	live    bool
+	// live is true if the store has answered since the daemon started.
+	live bool
+	// trouble is the error that prevents this host from writing its records to the cluster store, or nil.
 	trouble error
 	peers   []agent.Peer
 	legacy  []string

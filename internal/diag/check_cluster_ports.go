@@ -18,7 +18,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// underlay is how other hosts reach this one.
+// underlay has the address and ports at which other hosts and WireGuard peers reach this host.
 type underlay struct {
 	address netip.Addr
 	// clear is true if any overlay network is unencrypted.
@@ -37,7 +37,8 @@ func underlayOf(ctx context.Context, e *engine.Engine) underlay {
 	return out
 }
 
-// checkClusterPorts reports input chains that are certain to drop what other hosts send. Outside a cluster that is only a note.
+// checkClusterPorts reports firewall input chains that are certain to drop cluster traffic from other hosts. Outside a
+// cluster, the finding is only informational.
 func (x *examination) checkClusterPorts() (out []complaint) {
 	link := cmp.Or(linkWith(x.machine.Host, x.underlay.address), otherLink)
 	for _, c := range x.foreignChains("input") {
@@ -65,7 +66,7 @@ func (x *examination) checkClusterPorts() (out []complaint) {
 	return out
 }
 
-// closedToPeers reports the ports of WireGuard peers that a chain drops.
+// closedToPeers reports the UDP ports for WireGuard peers that a firewall chain blocks.
 func (x *examination) closedToPeers(c survey.Chain, uplink string) (out []complaint) {
 	for _, port := range x.underlay.peerPorts {
 		p := survey.Packet{In: uplink, IPv6: x.underlay.address.Is6(), Protocol: netstate.UDP, Port: port, Local: true}

@@ -26,7 +26,7 @@ type attempt struct {
 	connections
 	to      netip.Addr
 	service string
-	// client is the host that connected; nil for this one.
+	// client is the host that opened the connections, or nil if this host did.
 	client *agent.Peer
 }
 
@@ -71,7 +71,8 @@ func (x *examination) tryServices(ctx context.Context, e engine.Inside) {
 	}
 }
 
-// entrance returns an address of the family at which this host publishes a service, preferably the one that other hosts know.
+// entrance returns an address in the given IP family at which this host publishes a service. It prefers outside, the
+// address that other hosts know.
 func (x *examination) entrance(service engine.PublishedService, outside netip.Addr, ipv6 bool) netip.Addr {
 	if outside.IsValid() && outside.Is6() == ipv6 && service.Serves(outside, false) {
 		return outside
@@ -84,7 +85,8 @@ func (x *examination) entrance(service engine.PublishedService, outside netip.Ad
 	return netip.Addr{}
 }
 
-// askClients has other hosts connect to ports of this one. A host of an earlier release answers without connecting.
+// askClients asks other hosts to open test connections to the given ports of this host. A host of an earlier release
+// answers without connecting.
 func (x *examination) askClients(ctx context.Context, e engine.Inside, outside netip.Addr, ports []uint16) (out []attempt) {
 	// Skip relayed hosts: their path says nothing about a real client's.
 	clients := slices.DeleteFunc(slices.Clone(x.cluster.peers), func(p agent.Peer) bool {
@@ -102,7 +104,8 @@ func (x *examination) askClients(ctx context.Context, e engine.Inside, outside n
 	}
 	ctx, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
-	answers, _ := e.Shared.Requests.Ask(ctx, ids, hostQuestion{Connect: ports[:min(len(ports), mostConnections)]}, ids) // without answers this host connects itself
+	// Without answers, this host makes the connections itself.
+	answers, _ := e.Shared.Requests.Ask(ctx, ids, hostQuestion{Connect: ports[:min(len(ports), mostConnections)]}, ids)
 	slices.SortFunc(clients, func(a, b agent.Peer) int { return cmp.Compare(a.Name, b.Name) })
 	for _, p := range clients {
 		var m measurement
@@ -122,7 +125,8 @@ func (c connections) plausible() bool {
 	return min(c.Refused, c.Lost) >= 0 && max(c.Tried, c.Refused, c.Lost) <= mostPerPort && c.Refused+c.Lost <= c.Tried
 }
 
-// checkServiceConnections reports each published port at which connections failed, once, and says what was not tried from outside.
+// checkServiceConnections reports each published port at which test connections failed, and lists the ports that were
+// not tested from another host.
 func (x *examination) checkServiceConnections() (out []complaint) {
 	failed, tried, fromOutside := make(map[netip.AddrPort]bool), make(map[uint16]bool), make(map[uint16]bool)
 	for _, a := range x.attempts {

@@ -23,7 +23,8 @@ func (x *examination) checkDNSAddress(failure error) []complaint {
 	return nil
 }
 
-// checkDockerDNS reports input chains that keep Docker's containers from the daemon's DNS server on docker0.
+// checkDockerDNS reports firewall input chains that block queries from Docker's containers to the daemon's DNS server
+// on docker0.
 func (x *examination) checkDockerDNS() (out []complaint) {
 	address := x.dnsAddress
 	onDocker := func(l survey.Link) bool {
@@ -33,7 +34,8 @@ func (x *examination) checkDockerDNS() (out []complaint) {
 		return nil
 	}
 	for _, c := range x.foreignChains("input") {
-		if closed, first := closedToDockerDNS(c); len(closed) > 0 && coversFamily(c.Family, address) && !x.ofFirewalld(c) { // Docker has a zone that accepts
+		// With firewalld, Docker has a zone that accepts the queries.
+		if closed, first := closedToDockerDNS(c); len(closed) > 0 && coversFamily(c.Family, address) && !x.ofFirewalld(c) {
 			out = append(out, warn(x.openCommand(c, first, closed),
 				"chain %q of table \"%s %s\" drops the DNS queries of Docker's containers to %s", c.Name, c.Family, c.Table, address).runnable())
 		}

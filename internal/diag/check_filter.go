@@ -9,7 +9,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// optional reports whether a kernel ability is only informative, rather than required.
+// optional reports whether a kernel capability is only reported for information, rather than required.
 func optional(a survey.Ability) bool { return a.Module == "br_netfilter" || a.Name == "IPv6" }
 
 func (x *examination) checkKernel() []complaint {
@@ -121,7 +121,7 @@ func (x *examination) checkBridgeNetfilter() []complaint {
 	if x.machine.Sysctls[keyBridged4] != "1" && x.machine.Sysctls[keyBridged6] != "1" {
 		return nil
 	}
-	// There is no fix: Docker and Kubernetes isolate containers on one bridge by these sysctls.
+	// Suggest no fix: Docker and Kubernetes rely on these sysctls to isolate containers on one bridge.
 	return []complaint{inform("", "bridged traffic also traverses the IP firewall (br_netfilter), which is slower and lets other programs' rules drop it; "+
 		"Docker needs this to keep containers apart")}
 }

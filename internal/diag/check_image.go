@@ -8,7 +8,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// imageRights reports containers that gain rights from a policy through a label set by their image.
+// imageRights reports containers that a policy allows more traffic because of a label set by their image.
 func imageRights(v *cnm.View) (out []complaint) {
 	const fix = "select the container by a label that its image does not have"
 	for _, sb := range v.Sandboxes() {
@@ -41,7 +41,7 @@ func imageRights(v *cnm.View) (out []complaint) {
 	return out
 }
 
-// gainedBy returns the title and selector of a policy that grants a container more rights because of the labels in
+// gainedBy returns the title and selector of a policy that allows a container more traffic because of the labels in
 // keys. The title is empty if there is none.
 func gainedBy(v *cnm.View, sb *cnm.Sandbox, keys []string) (policy string, selector map[string]string) {
 	if len(keys) == 0 {

@@ -9,7 +9,7 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/survey"
 )
 
-// defaultNeighbors is the kernel's default of gc_thresh3.
+// defaultNeighbors is the kernel's default limit on neighbour table entries (gc_thresh3).
 const defaultNeighbors = 1024
 
 // remoteEndpoints counts the containers that other hosts have, by network ID.
@@ -25,7 +25,8 @@ func remoteEndpoints(e *engine.Engine) map[string]int {
 	return out
 }
 
-// neighborsNeeded returns the entries that this host needs if every container talks to all others of its networks, and to the host.
+// neighborsNeeded returns the number of neighbour table entries that this host needs if every container talks to all
+// others of its networks, and to the host.
 func (x *examination) neighborsNeeded(ipv6 bool) (needed int) {
 	local := make(map[string]int)
 	for _, ep := range x.records.Endpoints {

@@ -19,7 +19,7 @@ import (
 func (x *examination) checkRecords() []complaint {
 	var out []complaint
 	for _, d := range x.differences {
-		// The sysctls of networks have checks of their own.
+		// Skip the sysctls of networks, which checkSettings and checkForwarding report.
 		changes := slices.DeleteFunc(slices.Clone(d.Changes), func(line string) bool {
 			return strings.HasPrefix(d.Subject, "network ") && strings.Contains(line, ": "+string(netstate.Write)+" sysctl ")
 		})
@@ -138,7 +138,7 @@ func (x *examination) checkSubnets() []complaint {
 			for _, pool := range pools[n] {
 				if bridgeOf(x.records, n).Name != "" && pool.Overlaps(prefix) {
 					complain := wrong
-					if isRoute && prefix.Bits() < pool.Bits() { // the network works, and so does the rest of the route
+					if isRoute && prefix.Bits() < pool.Bits() { // the network still works, as does the rest of the route
 						complain = warn
 					}
 					out = append(out, complain(fmt.Sprintf("move %s to another subnet, or re-create network %q with another --subnet", what, n.Name),

@@ -24,10 +24,10 @@ func pathsOf(e engine.Inside) pathHealth {
 	return pathHealth{self: e.Self(), paths: site.Paths(), trouble: site.Trouble()}
 }
 
-// behindNAT reports whether this host is behind NAT, where it needs no open port.
+// behindNAT reports whether this host is behind NAT and accepts no inbound connections, so that it needs no open port.
 func (h pathHealth) behindNAT() bool { return h.self.Reach != nil && h.self.Reach.NAT }
 
-// mayRelay reports whether this host offers to relay, in a cluster that may need it.
+// mayRelay reports whether this host offers to relay traffic, and some host in the cluster needs NAT traversal.
 func (h pathHealth) mayRelay() bool { return len(h.paths) > 0 && h.self.Reach.Relay }
 
 func (h pathHealth) complaints(peers []agent.Peer) (out []complaint) {

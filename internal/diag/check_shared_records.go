@@ -12,10 +12,11 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// ignoredPerHost bounds the findings about one host, which can write any number of bad records.
+// ignoredPerHost limits the findings about ignored records for each host, since a host can write any number of bad
+// records.
 const ignoredPerHost = 5
 
-// checkSharedRecords reports the records of other hosts that this one ignores.
+// checkSharedRecords reports the records of other hosts that this host ignores because they are unreadable or invalid.
 func (x *examination) checkSharedRecords() (out []complaint) {
 	counts := make(map[string]int)
 	for _, r := range x.cluster.ignored {

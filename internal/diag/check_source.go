@@ -10,7 +10,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// droppedSources finds addresses on containers' interfaces that the source check does not allow.
+// droppedSources reports addresses on containers' interfaces whose packets are dropped by the anti-spoofing source
+// check.
 func (s *scene) droppedSources(ctx context.Context, e *engine.Engine) (out []complaint) {
 	allowed := make(map[string][]netip.Addr) // by the host's end of the veth pair
 	for _, intent := range s.intents {
@@ -19,7 +20,7 @@ func (s *scene) droppedSources(ctx context.Context, e *engine.Engine) (out []com
 		}
 	}
 	for _, sb := range s.records.Sandboxes {
-		checked := make(map[string][]netip.Addr) // by the container's end
+		checked := make(map[string][]netip.Addr) // by the container's end of the veth pair
 		for _, ep := range s.members[sb.ID] {
 			for _, part := range s.records.Parts(ep.Owner()) {
 				for _, link := range part.Links {

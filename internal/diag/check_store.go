@@ -24,7 +24,7 @@ const (
 	scrapeTime = 2 * time.Second
 	// renewalOverdue is the remaining lifetime of a certificate whose renewal has been failing for a month.
 	renewalOverdue = 90 * 24 * time.Hour
-	// earliestYear is before any release with clusters. A clock that shows an earlier one is wrong.
+	// earliestYear predates any release with clusters. A clock that shows an earlier year is wrong.
 	earliestYear = 2025
 	// fullPercent is the share of the etcd quota that counts as nearly full. It is not reached while compaction frees
 	// space.
@@ -38,12 +38,12 @@ func (o Options) etcd(ctx context.Context) *membership.Health {
 	return o.Cluster(ctx)
 }
 
-// raised reports whether any member has an alarm.
+// raised reports whether any etcd member has the given alarm.
 func raised(h *membership.Health, alarm string) bool {
 	return slices.ContainsFunc(h.Members, func(m membership.MemberHealth) bool { return slices.Contains(m.Alarms, alarm) })
 }
 
-// checkStore reports on the built-in etcd.
+// checkStore reports the availability, database size and alarms of the built-in etcd.
 func (x *examination) checkStore() (out []complaint) {
 	h := x.etcd
 	if h == nil || len(h.Members) == 0 {
@@ -112,7 +112,7 @@ func misdated(h *membership.Health, now time.Time) *complaint {
 // renewalPath is the advice for a certificate that has not been renewed.
 const renewalPath = "if it is right, the certificate renews itself once an etcd member of this release, with a right clock, is reachable at TCP port 2386"
 
-// checkIdentity reports a clone, a wrong clock, and when the host's certificate expires.
+// checkIdentity reports whether this host may be a clone or has a wrong clock, and when its certificate expires.
 func (x *examination) checkIdentity() (out []complaint) {
 	h := x.etcd
 	if h == nil {

@@ -43,14 +43,14 @@ type collector struct {
 	total *totals
 }
 
-// Describe implements prometheus.Collector.
+// Describe sends the descriptors of all metrics.
 func (c *collector) Describe(out chan<- *prometheus.Desc) {
 	for _, d := range c.descriptions {
 		out <- d
 	}
 }
 
-// Collect implements prometheus.Collector.
+// Collect reads the engine's current state, and sends the values of all metrics.
 func (c *collector) Collect(out chan<- prometheus.Metric) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -15,9 +15,10 @@ import (
 )
 
 const (
-	// connectTime allows for one lost SYN, and is shorter than answerTime.
+	// connectTime is the timeout for test connections. It allows for one lost SYN, and is shorter than answerTime.
 	connectTime = 2500 * time.Millisecond
-	// mostPerPort and mostConnections bound the connections of one check. Each port gets at least one.
+	// mostPerPort and mostConnections limit the test connections of one check, per port and in total. Each port gets at
+	// least one.
 	mostPerPort, mostConnections = 8, 512
 )
 
@@ -27,12 +28,12 @@ type connections struct {
 	Port    uint16 `json:"port"`
 	Tried   int    `json:"tried"`
 	Refused int    `json:"refused,omitempty"`
-	// Lost counts those that timed out or met an unreachable host.
+	// Lost counts the connections that timed out or found the host unreachable.
 	Lost int `json:"lost,omitempty"`
 }
 
-// connect opens test TCP connections to the address to, on each of the ports that a service with ready backends
-// publishes. It sends no data. source is the client address that policies see, or zero if unknown.
+// connect opens test TCP connections to an address, on each of the given ports at which a service with ready backends
+// is published. It sends no data. The source argument is the client address that policies see, or zero if unknown.
 func connect(ctx context.Context, e engine.Inside, source, to netip.Addr, ports []uint16) []connections {
 	ctx, cancel := context.WithTimeout(ctx, connectTime)
 	defer cancel()

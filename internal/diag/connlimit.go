@@ -42,7 +42,7 @@ func connectionUseOf(ctx context.Context, e engine.Inside) (u connectionUse) {
 	return u
 }
 
-// containerUse is the connectionUse of one container.
+// containerUse has one container's number of tracked connections, its limit, and the drops caused by that limit.
 type containerUse struct {
 	netstate.LimitDrops
 	open, limit int
@@ -71,7 +71,8 @@ func (s *scene) useOf(u connectionUse, sb *cnm.Sandbox) containerUse {
 	return out
 }
 
-// counted reports whether the limit counts a container's connections through a bridge, or through any if that is empty.
+// counted reports whether a container's connections through the given bridge count towards its connection limit. An
+// empty bridge name means any bridge.
 func (s *scene) counted(sb *cnm.Sandbox, bridge string) bool {
 	account, byUplink := netstate.AccountOf(sb.ID), bridge == cnm.GatewayNetwork && !sb.Runtime.Uplink.MAC.IsZero()
 	_, found := s.intent(func(i netstate.Intent) bool {
@@ -84,7 +85,8 @@ func (c containerUse) droppedWithin(period time.Duration) bool {
 	return c.Packets > 0 && c.Ago < period
 }
 
-// near reports whether the next connection may be dropped. The kernel counts in shards, and some fill before the others.
+// near reports whether the container is so close to its connection limit that the next connection may be dropped. The
+// kernel counts in shards, and some fill before the others.
 func (c containerUse) near() bool {
 	return c.limit > 0 && (c.open*4 >= c.limit*3 || c.open*2 >= c.limit && c.droppedWithin(dropsReported) || c.droppedWithin(dropsCurrent))
 }
@@ -141,7 +143,7 @@ func (s *sample) connectionLimit() {
 		return
 	}
 	s.put(metricConntrackLimit, float64(limit.Limit))
-	drops := make(map[string]uint64) // two sandboxes may have one name
+	drops := make(map[string]uint64) // two sandboxes may have the same name
 	for _, sb := range s.records.Sandboxes {
 		if d, met := limit.Drops[netstate.AccountOf(sb.ID)]; met {
 			drops[sb.Called()] += d.Packets

@@ -13,7 +13,8 @@ const (
 	fixKillSwitch = "start it with a name server that it can reach, such as its VPN's: dnet run --dns ADDRESS"
 )
 
-// mayAskUpstream reports whether any upstream server can be asked for the sender.
+// mayAskUpstream reports whether the host forwards the sending container's DNS queries upstream. It does not if the
+// container's own firewall or VPN would block them.
 func (w *walk) mayAskUpstream(name string) bool {
 	switch w.detention(w.container.ID) {
 	case resolver.Detained:

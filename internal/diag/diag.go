@@ -34,7 +34,8 @@ type Options struct {
 	// PerContainer exports traffic metrics for each container, not only each network. Prometheus then stores a series
 	// for every container that ever existed.
 	PerContainer bool
-	// Cluster returns the state of the built-in etcd, or nil outside a cluster that has one. It may be nil itself.
+	// Cluster returns the state of the built-in etcd, or nil if the host is not in a cluster that uses it. The field
+	// itself may be nil.
 	Cluster func(context.Context) *membership.Health
 }
 

@@ -11,10 +11,11 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// acceptMarkFix makes Docker's nftables back end accept published services.
+// acceptMarkFix is the command that makes Docker's nftables rules accept connections to published services.
 const acceptMarkFix = "dnet setup docker --restart # sets bridge-accept-fwmark to " + netstate.ServiceMarkText
 
-// dockerDropsServices returns the bridge that leads to an address, if Docker's nftables rules drop published services there.
+// dockerDropsServices returns the bridge through which an address is routed, and reports whether Docker's nftables
+// rules drop connections to published services on it.
 func (s *scene) dockerDropsServices(address netip.Addr) (bridge string, drops bool) {
 	way, _ := s.machine.Host.Way(address)
 	return way.Link, slices.Contains(s.machine.MarkRefused, survey.Bridge{Name: way.Link, IPv6: address.Is6()})
@@ -56,12 +57,14 @@ func (w *walk) needsHairpin(bridge string) bool {
 	return w.machine.Sysctls[key] != "1" || slices.Contains(w.container.Runtime.Uplink.Addresses(), w.destination)
 }
 
-// acceptedBesideDocker reports whether the daemon itself adds accepts for its links to a chain, because its policy is Docker's.
+// acceptedBesideDocker reports whether a chain is the FORWARD chain whose policy Docker has set. The daemon adds accept
+// rules for its own links to that chain.
 func acceptedBesideDocker(c survey.Chain) bool {
 	return c.Name == "FORWARD" && c.Beside("DOCKER-USER") && c.Beside("DOCKER") && !c.Beside("ufw-before-forward") && !c.Beside("ufw6-before-forward")
 }
 
-// behindUplink returns the container that has the packet's destination on a bridge of its runtime; nil if none has.
+// behindUplink returns the container that has the packet's destination address on a bridge created by its runtime, such
+// as docker0, or nil if there is none.
 func (w *walk) behindUplink() *cnm.Sandbox {
 	for _, sb := range w.records.Sandboxes {
 		if slices.Contains(sb.Runtime.Uplink.Addresses(), w.destination) && len(w.members[sb.ID]) > 0 {
@@ -71,8 +74,9 @@ func (w *walk) behindUplink() *cnm.Sandbox {
 	return nil
 }
 
-// permittedAtUplink is like permitted, for the container that behindUplink finds. On a gateway bridge, the policies of
-// all its networks apply. For a published service, the policies of the service's network apply on any bridge.
+// permittedAtUplink reports whether policies allow the packet to a container that is reached through a bridge of its
+// runtime. On a gateway bridge, the policies of all its networks apply. For a published service, the policies of the
+// service's network apply on any bridge.
 func (w *walk) permittedAtUplink(from sender) bool {
 	sb := w.behindUplink()
 	if sb == nil {
@@ -93,7 +97,7 @@ func (w *walk) permittedAtUplink(from sender) bool {
 	return w.allowedBy(atGateway, ep, from) && (slices.Equal(atGateway, ofService) || w.allowedBy(ofService, ep, from))
 }
 
-// publisher returns the end of a sentence that names the container for which its runtime publishes the host's port; empty
+// publisher returns a message suffix that names the container for which Docker publishes the packet's host port, or ""
 // if none is known.
 func (w *walk) publisher(f filter) string {
 	if f.container != "" || !w.machine.Host.Local(w.destination) {

@@ -34,14 +34,15 @@ type examination struct {
 	defaultNetwork string
 	features       []kernel.FeatureStatus
 	crossings      []pingTest
-	// ingress is the error from publishing service ports, if any. handsOver is true if some connections are forwarded
-	// to other hosts.
-	ingress   error
+	// ingress is the error from publishing service ports, if any.
+	ingress error
+	// handsOver is true if some connections to published services are forwarded to other hosts.
 	handsOver bool
 	floating  []engine.FloatingAddress
-	// attempts are the connections to published services.
+	// attempts are the results of test connections to published services.
 	attempts []attempt
-	// serviceRanges are the port ranges of services, which are not tried: few of their ports have a listener.
+	// serviceRanges are the port ranges that services publish. They get no test connections, since few of their ports
+	// have a listener.
 	serviceRanges []engine.ServiceRange
 	// unmatched describes the selectors of policies that match no container.
 	unmatched []cnm.Warning
@@ -61,10 +62,10 @@ type examination struct {
 	namespace string
 }
 
-// complaint is a finding without the name of its check.
+// complaint is a problem or note that a check reports. It becomes an httpapi.Finding when the check's name is added.
 type complaint struct {
 	level, message, fix string
-	// runs says that fix is a shell command that "doctor --fix" may run.
+	// runs is true if fix is a shell command that "doctor --fix" may run.
 	runs bool
 }
 
@@ -180,7 +181,8 @@ func Doctor(ctx context.Context, o Options) ([]httpapi.Finding, error) {
 	return append(out, x.all()...), nil
 }
 
-// CheckFirewall is Doctor for the host's firewall alone. It is quick, and sends no packet to containers.
+// CheckFirewall runs only the checks of [Doctor] that look for other programs' firewall rules that drop container or
+// cluster traffic. It is quick, and sends no packets to containers.
 func CheckFirewall(ctx context.Context, o Options) ([]httpapi.Finding, error) {
 	records := o.Engine.Inside().Records()
 	machine, err := survey.Take(ctx, survey.Options{HostNamespace: o.Engine.Inside().Config.HostNamespace, Bus: o.Bus, PathOnly: true, Firewalld: true})

@@ -187,7 +187,7 @@ func (b *bundle) machine(ctx context.Context) {
 	b.text("host/resolv.conf", string(resolvConf), err)
 }
 
-// program runs a program and adds its output.
+// program runs a command in a network namespace, and adds its output to the bundle.
 func (b *bundle) program(ctx context.Context, file, namespace, path string, arguments ...string) {
 	ctx, cancel := context.WithTimeout(ctx, programTime)
 	defer cancel()
@@ -269,7 +269,7 @@ func spaceText(s survey.Space) string {
 	return out.String()
 }
 
-// intentsText formats the firewall intents, one per line, sorted by owner.
+// intentsText formats the desired firewall rules, one per line, sorted by the network or endpoint that they belong to.
 func intentsText(records engine.Records) string {
 	var lines []string
 	var owners []string

@@ -34,7 +34,8 @@ func (w *walk) mayLeave() bool {
 	return true
 }
 
-// fromHostsFile takes the destination from the container's hosts file, if that has the name. Programs send no DNS query then.
+// fromHostsFile takes the destination from the container's hosts file, if that has the name. Programs then send no DNS
+// query.
 func (w *walk) fromHostsFile(name string) bool {
 	for _, entry := range w.container.ExtraHosts {
 		address, _ := netip.ParseAddr(entry.IP) // the zero Addr is skipped
@@ -50,7 +51,7 @@ func (w *walk) fromHostsFile(name string) bool {
 	return false
 }
 
-// mayResolve reports whether the sender's egress policies forward a name that no container has.
+// mayResolve reports whether the sender's egress policies allow a DNS query for an external name.
 func (w *walk) mayResolve(name string) bool {
 	resolves, v := w.egress.JudgeName(w.container.ID, name, uint8(w.protocol), w.port)
 	switch {
@@ -65,8 +66,8 @@ func (w *walk) mayResolve(name string) bool {
 	return true
 }
 
-// refuse records that no egress policy allows the packet, and reports whether it passes anyway, as in audit mode. Its
-// advice extends the first policy for which nameFor finds a good name for the destination.
+// refuse records that no egress policy allows the packet, and reports whether it passes anyway, as in audit mode. It
+// suggests a new policy modelled on the first one for which nameFor returns good, or else on the first policy.
 func (w *walk) refuse(v cnm.EgressVerdict, what string, nameFor func(cnm.EgressPolicy) (destination string, good bool)) bool {
 	if len(v.Policies) == 0 {
 		w.drop(w.place(), "it connects nowhere until its runtime reports its labels", "", "if this persists, find the cause: dnet doctor")
@@ -83,7 +84,7 @@ func (w *walk) refuse(v cnm.EgressVerdict, what string, nameFor func(cnm.EgressP
 	p := v.Policies[max(slices.IndexFunc(v.Policies, func(p cnm.EgressPolicy) bool { _, good := nameFor(p); return good }), 0)]
 	destination, _ := nameFor(p)
 	next := "to allow it: " + newPolicy(p.Network).Switch("--egress").Flag("--for", cnm.FormatSelector(p.To)).Flag("--allow", destination+":"+w.portText()).String()
-	if _, err := cnm.ParseDestination(destination + ":" + w.portText()); err != nil { // such as a single label
+	if _, err := cnm.ParseDestination(destination + ":" + w.portText()); err != nil { // such as a DNS name without a dot
 		next = whoHas
 	}
 	w.drop(w.place(), what, strings.Join(titles, ", "), next)

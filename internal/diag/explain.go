@@ -15,7 +15,7 @@ import (
 	"github.com/docker/libnetwork/internal/util/spelling"
 )
 
-// Verdicts of steps.
+// Verdicts that a step of a packet trace can have.
 const (
 	pass      = "pass"
 	translate = "translate"
@@ -28,10 +28,10 @@ const (
 	placeOutside = "outside"
 )
 
-// Explain traces a packet and reports whether it arrives, and why. from is a container (by ID, ID prefix or endpoint
-// name), "host", an address, or "outside": a machine that routes packets for containers to this host over a link that
-// no network trusts. to is "host", an address, or a name, resolved as the sender would. protocol is "tcp" (the
-// default), "udp", "sctp", or "icmp" for a ping, which has no port.
+// Explain traces a packet and reports whether it arrives, and why. The source, from, is a container (by ID, ID prefix
+// or endpoint name), "host", an address, or "outside": a machine that routes packets for containers to this host over a
+// link that no network trusts. The destination, to, is "host", an address, or a name, resolved as the sender would. The
+// protocol is "tcp" (the default), "udp", "sctp", or "icmp" for a ping, which has no port.
 //
 // If the destination is a container on another host, Explain pings it and asks that host's daemon. For an external
 // name, it tests the sender's own firewall with an empty datagram. It sends nothing else.
@@ -129,7 +129,7 @@ func checkQuestion(port int, protocol string) (name string, number netstate.Prot
 	return name, number, nil
 }
 
-// sender resolves from, and sets the packet's origin.
+// sender resolves the source given by the user, and sets the packet's origin.
 func (w *walk) sender(from string) error {
 	if from == placeHost || from == placeOutside {
 		w.from = from
@@ -178,8 +178,8 @@ func (w *walk) one(name string) (*cnm.Sandbox, error) {
 	return nil, cnm.E("", cnm.Invalid, fmt.Errorf("container %q: matches %s; use a longer ID prefix", name, strings.Join(ids, ", ")))
 }
 
-// target resolves to, and sets the packet's destination. If the name does not resolve, it adds a step that says so and
-// returns known = false.
+// target resolves the destination given by the user, and sets the packet's destination address. If the name does not
+// resolve, it adds a step that says so and returns false.
 func (w *walk) target(to string) (known bool, err error) {
 	if to == placeOutside || to == "" {
 		return false, cnm.E("", cnm.Invalid, errors.New(`destination: want a name, "host" or an address`))
@@ -214,7 +214,7 @@ func (w *walk) target(to string) (known bool, err error) {
 	return false, nil
 }
 
-// fits reports whether the sender can send to an address of that family.
+// fits reports whether an address is in the same IP family as the packet's source, or the source is not known yet.
 func (w *walk) fits(address netip.Addr) bool {
 	return !w.source.IsValid() || w.source.Is4() == address.Is4()
 }
@@ -282,7 +282,7 @@ func (w *walk) hostOf(sb *cnm.Sandbox) netip.Addr {
 	return netip.Addr{}
 }
 
-// ask resolves a name as the container does.
+// ask resolves a name as the sending container would, and sets the packet's destination address.
 func (w *walk) ask(name string) (known bool, err error) {
 	if w.fromHostsFile(name) {
 		return true, nil

@@ -11,7 +11,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// overBridge is a packet's way over a bridge, from a container to a neighbour or a tunnel.
+// overBridge describes a packet that crosses a bridge, from a container to another container or to a tunnel.
 type overBridge struct {
 	from                *cnm.Endpoint
 	source, destination netip.Addr
@@ -19,7 +19,7 @@ type overBridge struct {
 	step int
 }
 
-// whichPath adds a step that says whether the flow's later packets take the fast path on this host.
+// whichPath adds a step that says whether the flow's later packets take the eBPF fast path on this host.
 func (w *walk) whichPath(ctx context.Context, o Options) {
 	if w.overBridge == nil || !w.arrived || w.protocol != netstate.TCP && w.protocol != netstate.UDP {
 		return
@@ -39,7 +39,7 @@ func (w *walk) whichPath(ctx context.Context, o Options) {
 	w.steps = slices.Insert(w.steps, w.overBridge.step, httpapi.Step{Where: where, What: what})
 }
 
-// fullPath returns why a packet cannot take the fast path, or nil.
+// fullPath returns an error that says why a packet cannot take the eBPF fast path, or nil if it can.
 func (w *walk) fullPath(c overBridge, fast map[string]netstate.FastPath) error {
 	family := netip.IPv6Unspecified()
 	if c.destination.Is4() {
@@ -73,7 +73,8 @@ func (w *walk) endpointMember(who string, fast map[string]netstate.FastPath, ep 
 	return w.member(who, fast, w.portOf(ep).Name, address, ep.Owner())
 }
 
-// member returns why a link does not carry the packet by the fast path, or nil. A tunnel has no address.
+// member returns an error that says why a link does not carry the packet on the fast path, or nil if it does. For a
+// tunnel link, address is the zero Addr.
 func (w *walk) member(who string, fast map[string]netstate.FastPath, link string, address netip.Addr, owners ...string) error {
 	f, there := fast[link]
 	switch {

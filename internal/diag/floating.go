@@ -8,7 +8,7 @@ import (
 	"github.com/docker/libnetwork/engine"
 )
 
-// checkFloating names the holder of each floating address, or says why there is none.
+// checkFloating reports which host has each floating address, or why none has.
 func (x *examination) checkFloating() (out []complaint) {
 	for _, a := range x.floating {
 		if a.HostID == "" {
@@ -20,7 +20,7 @@ func (x *examination) checkFloating() (out []complaint) {
 	return out
 }
 
-// heldHere returns the floating addresses that this host has.
+// heldHere returns the floating addresses that are currently assigned to this host.
 func (x *examination) heldHere() (out []netip.Addr) {
 	for _, a := range x.floating {
 		if x.machine.Host.Local(a.Address) {
@@ -38,7 +38,8 @@ func (s *sample) floating() {
 	}
 }
 
-// toFloating reports whether the packet goes on, which may be for a floating address. It is followed only on the holder.
+// toFloating handles a packet addressed to a floating address, and reports whether the trace continues. It continues
+// only if this host has that address, and always for other destinations.
 func (w *walk) toFloating() bool {
 	i := slices.IndexFunc(w.floating, func(a engine.FloatingAddress) bool { return a.Address == w.destination })
 	if i < 0 {
@@ -51,7 +52,7 @@ func (w *walk) toFloating() bool {
 	}
 	holder := fmt.Sprintf("host %q holds it", plain(a.Host))
 	answer, published := w.service(w.protocol, w.port, w.destination)
-	answer.Closed = false // that is about this host
+	answer.Closed = false // Closed applies only to this host
 	switch {
 	case w.protocol != anyICMP && (!published || !answer.Serves(w.destination, false)):
 		w.drop(place, fmt.Sprintf("%s, and no service publishes port %d there", holder, w.port), "", "list the published ports: dnet service ls --balanced")

@@ -17,7 +17,8 @@ type meshPacket struct {
 	service engine.PublishedService
 }
 
-// followMesh checks the host firewalls and policies on the way to the backends of other hosts.
+// followMesh traces a packet for a published service to the backends on other hosts, and checks the firewalls and
+// policies on the way.
 func (w *walk) followMesh(ctx context.Context, o Options) {
 	m := w.mesh
 	m.Ingress = cnm.IngressTunnel{Encrypted: o.Engine.Plan(m.service.Network).Encrypted}.Link()
@@ -46,7 +47,7 @@ func (w *walk) followMesh(ctx context.Context, o Options) {
 	var answers map[string]measurement
 	hosts, err := o.hostsOf(ctx, ids...)
 	if err == nil {
-		_, answers, _ = o.gather(ctx, hostQuestion{Packet: &m.packet}, hosts, ids) // an error leaves all hosts silent
+		_, answers, _ = o.gather(ctx, hostQuestion{Packet: &m.packet}, hosts, ids) // on error, no host has an answer
 	}
 	for _, id := range ids {
 		if there := answers[id].Packet; there == nil {
@@ -61,7 +62,7 @@ func (w *walk) followMesh(ctx context.Context, o Options) {
 	}
 }
 
-// hostsOf returns the cluster's hosts that have one of the ids.
+// hostsOf returns the cluster's hosts with the given IDs.
 func (o Options) hostsOf(ctx context.Context, ids ...string) (hosts []httpapi.ReachHost, _ error) {
 	all, err := o.Engine.Cluster().Hosts(ctx)
 	for _, h := range all {

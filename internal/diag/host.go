@@ -16,8 +16,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// binding returns the port binding for the packet's host port and its endpoint, or nil if there is none. proxied
-// selects bindings served by the userland proxy, or else the others.
+// binding returns the port binding for the packet's host port and its endpoint, or nil if there is none. If proxied is
+// true, it searches only the bindings served by the userland proxy, and otherwise only the others.
 func (w *walk) binding(proxied bool) (*cnm.PortBinding, *cnm.Endpoint) {
 	for _, ep := range w.records.Endpoints {
 		for _, b := range ep.Published {
@@ -129,7 +129,8 @@ func (w *walk) route() {
 	}
 }
 
-// closedOverlay reports whether the destination is in an overlay network to which the link does not lead, and drops the packet if so.
+// closedOverlay reports whether the destination is in an overlay network that the given link does not connect to. If
+// so, it records the packet as dropped.
 func (w *walk) closedOverlay(link string) bool {
 	n, inside := w.inSubnet(w.destination)
 	if ep := w.holder(w.destination); !inside || n.TunnelID == 0 || ep != nil && w.bridge(ep) == link {
@@ -196,7 +197,8 @@ func (w *walk) forward(out string) bool {
 	return true
 }
 
-// transit reports whether the packet is dropped because the host forwards for containers only.
+// transit reports whether the host drops the packet because IP forwarding is enabled only for containers, and records
+// the drop.
 func (w *walk) transit(out string) bool {
 	key := map[bool]string{false: keyForward4, true: keyForward6}[w.destination.Is6()]
 	if w.machine.Sysctls[key] != netstate.ForwardingForContainers || w.translated || w.container != nil || w.bridges[w.in] != nil || w.bridges[out] != nil {
@@ -258,7 +260,7 @@ func (w *walk) accessAdvice(policy netstate.Policy) string {
 		shellcmd.New("dnet run").Flag("--publish", port), shellcmd.New("dnet network connect").Flag("--publish", port))
 }
 
-// listenerFlags returns the flags with which ss shows the programs that listen.
+// listenerFlags returns the ss(8) flags that list the listening sockets of the packet's protocol, with their processes.
 func (w *walk) listenerFlags() string {
 	if w.protocol == netstate.UDP {
 		return "-lnup"
@@ -266,7 +268,7 @@ func (w *walk) listenerFlags() string {
 	return "-lntp"
 }
 
-// opened returns the intent that opens the port of the container.
+// opened returns the firewall rule that opens the packet's destination port on the container, and whether there is one.
 func (w *walk) opened() (netstate.Intent, bool) {
 	return w.intent(func(i netstate.Intent) bool {
 		return i.Kind == netstate.Open && i.Protocol == w.protocol && i.Target == w.destination && i.Port <= w.port && w.port <= i.PortEnd
@@ -284,7 +286,7 @@ func (w *walk) refusal(policy netstate.Policy) string {
 	}
 }
 
-// leave handles a packet that leaves the host by the link out, applying any masquerading.
+// leave traces a packet that the host sends out of the given link, and applies any masquerading.
 func (w *walk) leave(out string) {
 	from := sender{address: w.source}
 	w.masquerade(out)
@@ -362,7 +364,7 @@ func (w *walk) inSubnet(address netip.Addr) (*cnm.Network, bool) {
 	return nil, false
 }
 
-// masquerade changes the source of a packet as postrouting does.
+// masquerade applies source NAT to the traced packet, as our postrouting rules would.
 func (w *walk) masquerade(out string) {
 	if !w.source.IsValid() {
 		return

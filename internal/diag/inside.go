@@ -13,7 +13,7 @@ import (
 )
 
 // containerFilter reads a container's links and firewall. It returns false for a namespace that only the daemon uses,
-// or that has gone.
+// or that no longer exists.
 func containerFilter(ctx context.Context, sb *cnm.Sandbox) (f filter, space survey.Space, ok bool) {
 	if sb.Access.Kind != "" || sb.NamespacePath() == "" {
 		return f, space, false
@@ -26,7 +26,8 @@ func containerFilter(ctx context.Context, sb *cnm.Sandbox) (f filter, space surv
 	return f, space, err == nil
 }
 
-// leavesSender reports whether the packet can be followed past the routes and rules that its container has set up itself.
+// leavesSender evaluates the routes and firewall rules that the sending container has set up itself, and reports
+// whether the trace continues.
 func (w *walk) leavesSender(ctx context.Context) bool {
 	if w.from != placeContainer {
 		return true
@@ -52,7 +53,8 @@ func (w *walk) leavesSender(ctx context.Context) bool {
 	return w.passesEarly(f, p) && w.passesLate(f, p)
 }
 
-// entersReceiver reports whether the packet can be followed past the rules of the container that it has reached.
+// entersReceiver evaluates the firewall rules inside the destination container, and reports whether the trace
+// continues.
 func (w *walk) entersReceiver(ctx context.Context) bool {
 	f, space, ok := containerFilter(ctx, w.reached)
 	if !ok {

@@ -10,7 +10,7 @@ type metric struct {
 	help   string
 }
 
-// histogramKind stands for distributions, which prometheus has no ValueType for.
+// histogramKind marks a metric as a histogram, for which package prometheus has no ValueType.
 const histogramKind prometheus.ValueType = 0
 
 const (

@@ -61,8 +61,8 @@ func addBackend(network, service string) string {
 // doctorThere is the advice for a fault on another host.
 const doctorThere = "run on that host, and apply the fix that it prints: dnet doctor"
 
-// relayedAdvice returns another host's advice if it is one of the dnet commands that hosts suggest, with every word quoted.
-// Anything else could be shell code of that host's choice.
+// relayedAdvice filters advice received from another host, which could otherwise inject shell code. It accepts only the
+// dnet commands that hosts suggest, with every word safely quoted, and replaces anything else with generic advice.
 func relayedAdvice(next string) string {
 	const word = `([\pL\pN_.,:/@+=-]|'[^'\\]*'|\\['\\])+`
 	harmless := regexp.MustCompile(`^([a-z ,]+: )?dnet (policy create|why|doctor|setup docker)( ` + word + `)*( # [\w /-]+)?$`)

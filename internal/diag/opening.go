@@ -20,7 +20,7 @@ type opening struct {
 	ports    netstate.PortRange
 }
 
-// portText joins the ends of a range with a separator.
+// portText formats the port, or the first and last port of a range joined by separator.
 func (o opening) portText(separator string) string {
 	text := strconv.Itoa(int(o.ports.First))
 	if o.ports.Last != o.ports.First {
@@ -73,8 +73,8 @@ func (o opening) nft() []string {
 	return netstate.LinkPatterns{o.link}.NFTRules("iifname")
 }
 
-// openCommand returns a shell command that adds accept rules to a chain before the rule at index first, or at the end if that is -1.
-// It goes through ufw if that owns the chain. It deletes and reloads nothing.
+// openCommand returns a shell command that adds accept rules to a chain before the rule whose index is given by first,
+// or at the end if first is -1. It goes through ufw if that owns the chain. It deletes and reloads nothing.
 func (s *scene) openCommand(c survey.Chain, first int, openings []opening) string {
 	var commands []string
 	switch program := s.iptablesOf(c); {
@@ -105,13 +105,14 @@ func (s *scene) openCommand(c survey.Chain, first int, openings []opening) strin
 	return strings.Join(commands, "; ")
 }
 
-// ofFirewalld reports whether a running firewalld owns the chain. It accepts the links in our zone, and would discard rules that
-// bypass it at a reload.
+// ofFirewalld reports whether a running firewalld manages the chain. firewalld already accepts the links in our zone,
+// and a reload would discard rules added behind its back.
 func (s *scene) ofFirewalld(c survey.Chain) bool {
 	return c.Table == "firewalld" && s.machine.Firewalld
 }
 
-// firewalldCommand opens ports in the zone of a link, now and permanently. It needs no reload, which would drop runtime rules.
+// firewalldCommand returns a shell command that opens ports in a link's firewalld zone, both now and permanently. It
+// needs no reload, which would drop runtime rules.
 func firewalldCommand(link string, openings []opening) string {
 	command := `firewall-cmd --zone="$zone"`
 	for _, o := range openings {

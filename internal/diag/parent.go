@@ -123,8 +123,8 @@ func (w *walk) toParent(ep *cnm.Endpoint, link netstate.Link) {
 	w.reach(ep, sender{address: w.source})
 }
 
-// blocked returns the reason why the host cannot reach a macvlan or ipvlan container through the link by, or "" if it
-// can.
+// blocked returns the reason why the host cannot reach a macvlan or ipvlan container through the given link, or "" if
+// it can.
 func (w *walk) blocked(ep *cnm.Endpoint, by string) string {
 	link := w.macvlanLink(ep)
 	if n := w.networks[ep.NetworkID]; link.Name == "" || n != nil && w.shimOf(n) == by {

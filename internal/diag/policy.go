@@ -46,14 +46,16 @@ func (w *walk) permitted(ep *cnm.Endpoint, from sender) bool {
 	return w.allowedBy(selecting, ep, from) && (slices.Equal(inherited, selecting) || w.allowedBy(inherited, ep, client))
 }
 
-// inherit records the other networks whose policies apply to the published port b. It does nothing if b is nil.
+// inherit records the container's other endpoints whose networks' policies also apply to the published port b. It does
+// nothing if b is nil.
 func (w *walk) inherit(b *cnm.PortBinding, entry *cnm.Endpoint) {
 	if b != nil && b.Sandbox {
 		w.inherited = cnm.InheritedFrom(w.members[entry.SandboxID], entry)
 	}
 }
 
-// pingable reports whether policies let an endpoint ping a container of another host. If not, silence says nothing about the tunnel.
+// pingable reports whether policies let an endpoint ping a container of another host. If not, a missing reply says
+// nothing about the tunnel.
 func pingable(e *engine.Engine, from *cnm.Endpoint, to *cluster.Place, at netip.Addr) bool {
 	v := e.View()
 	n, source := v.Network(from.NetworkID), from.IPv4.Addr()
@@ -67,7 +69,8 @@ func pingable(e *engine.Engine, from *cnm.Endpoint, to *cluster.Place, at netip.
 	return cnm.RulesFor(n, to.Labels).Verdict(v, cnm.Packet{Protocol: uint8(anyICMP), Source: source, Sender: sender}).Allowed()
 }
 
-// allowedBy is permitted for one list of policies, by their numbers.
+// allowedBy reports whether one of the policies with the given numbers allows the packet. If none does, it adds a step
+// that names them, and advice on how to allow it.
 func (w *walk) allowedBy(selecting []uint32, ep *cnm.Endpoint, from sender) bool {
 	if len(selecting) == 0 || !w.filtered {
 		return true
@@ -113,7 +116,7 @@ func (w *walk) permits(number uint32, fits func(netstate.Intent) bool) bool {
 	return is
 }
 
-// isFor reports whether a PermitPorts intent covers the packet's protocol and port.
+// isFor reports whether a firewall rule of kind PermitPorts covers the packet's protocol and port.
 func (w *walk) isFor(i netstate.Intent) bool {
 	return i.Protocol == 0 || i.Protocol == w.protocol && i.Port <= w.port && w.port <= i.PortEnd
 }
@@ -187,7 +190,7 @@ func (w *walk) labelsAt(n *cnm.Network, address netip.Addr) map[string]string {
 	// Drop labels with dotted keys, which container runtimes and tools set.
 	maps.DeleteFunc(out, func(key, value string) bool { return strings.Contains(key, ".") || strings.Contains(value, ",") })
 	if name, _, _ := strings.Cut(out[cnm.LabelName], "\n"); len(out) > 1 || name == "" {
-		delete(out, cnm.LabelName) // prefer the labels that describe its role
+		delete(out, cnm.LabelName) // prefer labels that describe the container's role
 	} else {
 		out[cnm.LabelName] = name
 	}

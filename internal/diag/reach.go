@@ -26,8 +26,9 @@ const (
 	fixNarrow = "raise the MTU between the hosts, or re-create the networks with a smaller com.docker.network.driver.mtu"
 )
 
-// Reach asks all hosts to test their connectivity to each other, and reports the problems found. A host that does not
-// answer is waited for once, for answerTime; the other hosts' results about it are still included.
+// Reach asks all hosts to test their connectivity to each other, and reports the problems found. It waits up to
+// answerTime for a host that does not answer, and not again until that host has answered; the other hosts' results
+// about it are still included.
 func Reach(ctx context.Context, o Options, hosts []httpapi.ReachHost) (httpapi.ClusterReach, error) {
 	out, _, err := o.gather(ctx, hostQuestion{}, hosts, nil)
 	return out, cnm.Wrap("query other hosts", err)
@@ -111,7 +112,7 @@ func problems(r httpapi.ClusterReach) []httpapi.ReachProblem {
 // faults collects the problems found in a reachability result.
 type faults struct {
 	hosts []string          // IDs, in the order in which problems are reported
-	names map[string]string // by id
+	names map[string]string // host names by ID
 	// pairs has the result for each sender and receiver, the worst one if there are several.
 	pairs map[[2]string]httpapi.ReachPair
 	found []httpapi.ReachProblem
@@ -134,8 +135,8 @@ func (f *faults) checkDaemon(h httpapi.ReachHost) {
 	}
 }
 
-// find calls host for each host that fails with all of its peers, if there are several, and pair for each other failing
-// pair.
+// find attributes failed tests, as selected by fails. It calls host for each host that fails with all of its peers, if
+// it has several. It calls pair for each remaining pair of hosts that fails.
 func (f *faults) find(fails func(httpapi.ReachPair) bool, host func(id string, example httpapi.ReachPair, others int), pair func(p, back httpapi.ReachPair)) {
 	failed := func(a, b string) (p httpapi.ReachPair, tried, bad bool) {
 		there, is := f.pairs[[2]string{a, b}]
@@ -175,7 +176,8 @@ func (f *faults) silentHost(id string, p httpapi.ReachPair, others int) {
 		"%s: no answer between it and all %d other hosts that were probed", f.names[id], others)
 }
 
-// silentPair reports two hosts whose pings fail, naming the direction of the loss if one hears the other.
+// silentPair reports two hosts whose pings fail, naming the direction of the loss if packets arrive in only one
+// direction.
 func (f *faults) silentPair(p, back httpapi.ReachPair) {
 	if p.Arrives && !back.Arrives && back.From != "" {
 		p, back = back, p

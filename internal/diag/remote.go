@@ -30,19 +30,21 @@ type packet struct {
 	Ingress string `json:"ingress,omitempty"`
 }
 
-// arrival is the destination host's account of what happens to a packet.
+// arrival is the destination host's report of what happens to a packet there.
 type arrival struct {
-	// Steps are the steps known for certain. Filters name the chains that may be to blame if the packet does not
-	// arrive.
-	Steps   []httpapi.Step `json:"steps"`
+	// Steps are the steps of the trace that are known for certain.
+	Steps []httpapi.Step `json:"steps"`
+	// Filters name the firewall chains that may be to blame if the packet does not arrive.
 	Filters []httpapi.Step `json:"filters"`
-	// Refused is true if a policy or the host's firewall drops the packet. Next is advice on how to allow it.
-	Refused bool   `json:"refused,omitempty"`
-	Next    string `json:"next,omitempty"`
+	// Refused is true if a policy or the host's firewall drops the packet.
+	Refused bool `json:"refused,omitempty"`
+	// Next is advice on how to allow the packet.
+	Next string `json:"next,omitempty"`
 	// Unsure is true if one of the steps may drop the packet.
 	Unsure bool `json:"unsure,omitempty"`
-	// Gone is true if the destination container no longer exists, and Unheard if no process in it listens on the port.
-	Gone    bool `json:"gone"`
+	// Gone is true if the destination container no longer exists.
+	Gone bool `json:"gone"`
+	// Unheard is true if no process in the container listens on the port.
 	Unheard bool `json:"unheard"`
 }
 
@@ -50,11 +52,11 @@ const (
 	// mostSteps and longestStep limit the number and length of the steps in another host's answer, which is shown to
 	// users here.
 	mostSteps, longestStep = 10, 500
-	// pingTime is enough for two rounds of pings.
+	// pingTime is the timeout for pinging a remote container, enough for two rounds of pings.
 	pingTime = 2*echo.Limit + 500*time.Millisecond
 )
 
-// receive traces a packet from another host on this one.
+// receive traces a packet that another host sends to this host, starting at its arrival here.
 func receive(ctx context.Context, o Options, p packet) arrival {
 	forwarded := receiveForwarded(ctx, o, p)
 	if forwarded.Refused || p.Ingress != "" {
@@ -103,7 +105,7 @@ func droppingChains(where string, chains []survey.Chain, address netip.Addr) (ou
 	return out
 }
 
-// called returns the name of a host, or the beginning of its id if it has none.
+// called returns the name of a host, or its short ID if it has no name.
 func called(hosts []httpapi.ReachHost, id string) string {
 	if i := slices.IndexFunc(hosts, func(h httpapi.ReachHost) bool { return h.ID == id && h.Name != "" }); i >= 0 {
 		return hosts[i].Name
@@ -116,7 +118,7 @@ func (w *walk) follow(ctx context.Context, o Options) {
 	p, network, size := *w.remote, fmt.Sprintf("network %q", w.networkName(w.remote.Network)), longest(o.Engine, w.by)
 	place := placeOf(o.Engine, p.Network, p.Address)
 	if place == nil {
-		return // it has just gone
+		return // the endpoint was just deleted
 	}
 	p.Host = place.Node
 	if !pingable(o.Engine, w.by, place, p.Address) {
@@ -154,12 +156,13 @@ func (w *walk) follow(ctx context.Context, o Options) {
 		w.step(network, "packets reach its host, but the container answers no pings", "", "")
 		w.tell(name, there.Filters, drop)
 		w.next = "allow the packet in the chains that drop it"
-		w.arrived = len(there.Filters) == 0 // it may refuse pings, and take the packet
+		w.arrived = len(there.Filters) == 0 // it may ignore pings and still accept the packet
 	}
 	w.conclude(name, there)
 }
 
-// followUnpinged is follow for a container whose policies drop pings. Pings between other containers stand in for them.
+// followUnpinged traces a packet to a container on another host whose policies drop pings. It tests the tunnel with
+// pings between other containers instead.
 func (w *walk) followUnpinged(ctx context.Context, o Options, p packet) {
 	w.step(fmt.Sprintf("network %q", w.networkName(p.Network)), "policies do not allow pings to the container, so none is sent", "", "")
 	switch r, there, err := o.askReceiver(ctx, p); {
@@ -221,7 +224,7 @@ func disconnected(r httpapi.ClusterReach) bool {
 }
 
 // askReceiver asks the destination host about a packet. It returns the connectivity between the two hosts, and that
-// host's account, which is nil if it did not answer.
+// host's report, which is nil if it did not answer.
 func (o Options) askReceiver(ctx context.Context, p packet) (httpapi.ClusterReach, *arrival, error) {
 	if o.Engine.Inside().Shared == nil { // swarm hosts cannot be queried
 		return httpapi.ClusterReach{}, nil, nil
@@ -252,7 +255,7 @@ func plain(text string) string {
 	return strings.ToValidUTF8(text, "")
 }
 
-// placeOf returns the endpoint that another host has at an address of a network; nil if there is none.
+// placeOf returns the record of another host's endpoint at an address in a network, or nil if there is none.
 func placeOf(e *engine.Engine, networkID string, address netip.Addr) *cluster.Place {
 	places := e.Inside().Elsewhere(networkID)
 	i := slices.IndexFunc(places, func(p *cluster.Place) bool { return slices.Contains(p.Addresses, address) })

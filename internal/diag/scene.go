@@ -16,12 +16,12 @@ import (
 type scene struct {
 	records engine.Records
 	machine *survey.Report
-	// filtered is true if a firewall backend enforces the intents.
+	// filtered is true if a firewall backend is in use, so that our rules are enforced.
 	filtered bool
 	backend  string
 
-	networks  map[string]*cnm.Network    // by id
-	sandboxes map[string]*cnm.Sandbox    // by id
+	networks  map[string]*cnm.Network    // by ID
+	sandboxes map[string]*cnm.Sandbox    // by ID
 	members   map[string][]*cnm.Endpoint // endpoints by sandbox ID
 	bridges   map[string]*cnm.Network    // by the bridge's name
 	intents   []netstate.Intent
@@ -104,7 +104,7 @@ func bridgeOf(records engine.Records, n *cnm.Network) netstate.Link {
 	return netstate.Link{}
 }
 
-// portOf returns the endpoint's end on the host, a port of its network's bridge.
+// portOf returns the host's end of an endpoint's veth pair, which is a port of the network's bridge.
 func (s *scene) portOf(ep *cnm.Endpoint) netstate.Link {
 	for _, p := range s.records.Parts(ep.Owner()) {
 		for _, l := range p.Links {
@@ -131,7 +131,7 @@ func hasAddress(ep *cnm.Endpoint, address netip.Addr) bool {
 	return slices.ContainsFunc(addressesOf(ep), func(p netip.Prefix) bool { return p.Addr() == address })
 }
 
-// holder returns the endpoint, in a sandbox, that has the address; nil if there is none.
+// holder returns the local endpoint that has the address and has joined a sandbox, or nil if there is none.
 func (s *scene) holder(address netip.Addr) *cnm.Endpoint {
 	for _, ep := range s.records.Endpoints {
 		// Link-local addresses repeat across networks, so they identify no endpoint.
@@ -169,7 +169,7 @@ func (s *scene) containers(name string) []*cnm.Sandbox {
 	return nil
 }
 
-// intent returns the first intent for which fits is true, and whether there is one.
+// intent returns the first of our firewall rules for which fits returns true, and whether there is one.
 func (s *scene) intent(fits func(netstate.Intent) bool) (netstate.Intent, bool) {
 	i := slices.IndexFunc(s.intents, fits)
 	if i < 0 {
@@ -178,7 +178,7 @@ func (s *scene) intent(fits func(netstate.Intent) bool) (netstate.Intent, bool) 
 	return s.intents[i], true
 }
 
-// of returns the intent of the given kind for a link, and whether there is one.
+// of returns our firewall rule of the given kind for a link, and whether there is one.
 func (s *scene) of(kind netstate.IntentKind, link string, ipv6 bool) (netstate.Intent, bool) {
 	return s.intent(func(i netstate.Intent) bool {
 		family := kind != netstate.Inbound && kind != netstate.Confine || i.IPv6 == ipv6

@@ -79,7 +79,8 @@ func (w *walk) toPublishedService(a engine.PublishedService) {
 	}
 }
 
-// toOwnBackend translates the packet to this host's first backend, and returns the endpoint that it enters by; nil if that has just gone.
+// toOwnBackend rewrites the packet's destination to the service's first backend on this host. It returns the endpoint
+// through which the packet enters that container, or nil if it was just deleted.
 func (w *walk) toOwnBackend(a engine.PublishedService) *cnm.Endpoint {
 	w.destination, w.port, w.translated = a.Own[0].Addr(), a.Own[0].Port(), true
 	entry := w.holder(w.destination)

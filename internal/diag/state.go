@@ -24,7 +24,7 @@ func concealSettings(settings any) (out any, err error) {
 	return concealAny("", out), err
 }
 
-// hidden replaces concealed values.
+// hidden is the text that replaces secret values.
 const hidden = "(hidden)"
 
 // secret reports whether an option's name suggests that its value is a secret.

@@ -11,9 +11,9 @@ import (
 // totals accumulates counters across containers, so that a network's counters do not decrease when a container is
 // deleted.
 type totals struct {
-	// last has each source's value at the previous scrape. sums has each series' total, keyed by metric name and
-	// labels.
+	// last has each source counter's value at the previous scrape.
 	last map[string]uint64
+	// sums has the total of each series, by metric name and labels.
 	sums map[string]uint64
 }
 
@@ -57,7 +57,7 @@ func (t *totals) drop(keep func(series []string) bool) {
 
 // sandboxes adds the metrics that are counted per sandbox: DNS queries and traffic.
 func (s *sample) sandboxes() {
-	networks := make(map[string]string) // by id
+	networks := make(map[string]string) // network names by ID
 	interfaces := make(map[[2]string]string)
 	containers, ids := make(map[string]bool), make(map[string]bool)
 	alive := make(map[string]bool)

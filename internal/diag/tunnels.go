@@ -28,28 +28,30 @@ const (
 // pingTest is a ping test from a local container to another host's containers in one network, and its result.
 type pingTest struct {
 	network *cnm.Network
-	// node is the other host's ID. host and port are the UDP destination of its tunnel packets.
+	// node is the other host's ID.
 	node string
+	// host and port are the UDP destination of the tunnel packets for that host.
 	host netip.Addr
 	port uint16
 	// key is the other host's WireGuard key, or zero if the network is not encrypted.
 	key cluster.PublicKey
-	// from is the namespace that sends the pings. otherwise is an optional second namespace, tried if the first gets no
-	// reply, in case the first is at fault. asked has the addresses of the remote containers.
+	// from is the network namespace that sends the pings. otherwise is an optional second namespace, which is tried if
+	// the first gets no reply, in case the first is at fault.
 	from, otherwise string
-	asked           []netip.Addr
+	// asked has the addresses of the remote containers to ping.
+	asked []netip.Addr
 	// size is the network's MTU in bytes, or zero if unknown.
 	size int
-	// trip is the round-trip time of a short ping, or zero if none was answered. whole is true if a ping of the full
-	// MTU was answered too.
-	trip  time.Duration
+	// trip is the round-trip time of a short ping, or zero if none was answered.
+	trip time.Duration
+	// whole is true if a ping of the full MTU was answered too.
 	whole bool
 	// err is set if no ping could be sent, which makes the test inconclusive.
 	err error
 }
 
-// pingTests returns a crossing for each overlay network with local containers and each other host with containers in
-// it.
+// pingTests returns one ping test for each overlay network with local containers and each other host that has
+// containers in it.
 func pingTests(e *engine.Engine) []pingTest {
 	v := e.View()
 	var peers map[netip.Addr]cluster.Peer
@@ -62,7 +64,7 @@ func pingTests(e *engine.Engine) []pingTest {
 		if n.TunnelID == 0 || len(members) == 0 || n.Ingress { // swarm tasks do not answer pings on the ingress network
 			continue
 		}
-		// Ping from a container with egress policies only if there is no other.
+		// Prefer to ping from a container without egress policies.
 		if free := slices.DeleteFunc(slices.Clone(members), func(ep *cnm.Endpoint) bool { return cnm.EgressOf(v, v.Sandbox(ep.SandboxID)).Selected() }); len(free) > 0 {
 			members = free
 		}
@@ -97,7 +99,7 @@ func pingTests(e *engine.Engine) []pingTest {
 	return out
 }
 
-// cross runs all crossings concurrently and stores their results. It takes at most three ping timeouts.
+// cross runs the ping tests concurrently, and stores the results in them. It takes at most three ping timeouts.
 func cross(ctx context.Context, ways []pingTest) {
 	var all, again []*pingTest
 	for i := range ways {

@@ -18,13 +18,14 @@ import (
 // placeContainer is the value of walk.from when the sender is walk.container.
 const placeContainer = "container"
 
-// walk traces the first packet of a connection, step by step. It evaluates the intents as the firewall backends do;
-// docs/guides/firewall.md describes the rules.
+// walk traces the first packet of a connection, step by step. It evaluates our firewall rules (netstate.Intent) as the
+// firewall backends do; docs/guides/firewall.md describes the rules.
 type walk struct {
 	*scene
 	resolve func(sandboxID, name string) (engine.Resolution, error)
 	egress  egressJudge
-	// detention says whether the host holds back a sandbox's DNS queries.
+	// detention reports whether the host refuses to forward a sandbox's DNS queries, because the sandbox's own firewall
+	// or VPN would block them.
 	detention func(sandboxID string) resolver.Detention
 
 	// service returns the service published at a host port, if there is one.
@@ -32,12 +33,12 @@ type walk struct {
 
 	floating []engine.FloatingAddress
 
-	// elsewhere returns the endpoints that other hosts have in a network; nil if they do not matter.
+	// elsewhere returns the endpoints that other hosts have in a network. It is nil if the trace does not need them.
 	elsewhere func(networkID string) []*cluster.Place
 
 	from      string       // placeHost, placeOutside or placeContainer
 	container *cnm.Sandbox // set if from is placeContainer
-	// senderSpace has the links of that container; none if they cannot be read.
+	// senderSpace has the links and routes of the sending container. It is empty if they cannot be read.
 	senderSpace   survey.Space
 	connectionUse connectionUse
 
@@ -47,29 +48,32 @@ type walk struct {
 	port                uint16
 	in                  string // the host link that it arrived on; empty if the host sent it
 	translated          bool
-	// firstOut is the link that the route to the original destination names; empty for an address of the host.
+	// firstOut is the output link of the route to the destination before DNAT. It is empty if that is an address of the
+	// host.
 	firstOut string
 	// inherited are the receiver's other endpoints whose policies apply to the published port.
 	inherited []*cnm.Endpoint
-	// proxied is the client of the userland proxy, which policies judge instead of the source.
+	// proxied is set if the userland proxy relays the connection. It is the original client, which policies check
+	// instead of the packet's source.
 	proxied *sender
 
 	steps   []httpapi.Step
 	arrived bool
-	// noListener is true if no process listens at the destination. unknown is true if the packet cannot be traced to its
-	// end.
+	// noListener is true if no process listens at the destination. unknown is true if the packet cannot be traced to
+	// its end.
 	noListener, unknown bool
-	// undecided says that a chain of another program may drop the packet.
+	// undecided is true if another program's firewall chain may drop the packet.
 	undecided bool
 	// mesh is set if the packet is for a published service.
 	mesh *meshPacket
 	// next is the advice shown to the user.
 	next string
-	// reached is the container that the packet arrives at; nil if it is none.
+	// reached is the container that the packet arrives at, or nil if it arrives at none.
 	reached *cnm.Sandbox
-	// remote is set if the packet goes to a container on another host. by is then the endpoint through which it leaves.
+	// remote is set if the packet goes to a container on another host.
 	remote *packet
-	by     *cnm.Endpoint
+	// by is the local endpoint through which such a packet leaves.
+	by *cnm.Endpoint
 	// overBridge is set if the packet goes from a container over its bridge, without NAT.
 	overBridge *overBridge
 }
@@ -108,8 +112,8 @@ func (w *walk) start() {
 	}
 }
 
-// wayOut returns the endpoint through which the sending container routes address, and the next hop, which is zero for
-// an on-link destination.
+// wayOut looks up an address in the sending container's routes. It returns the outgoing endpoint and the next hop,
+// which is zero for an on-link destination.
 func (w *walk) wayOut(address netip.Addr) (ep *cnm.Endpoint, hop netip.Addr, found bool) {
 	best := -1
 	try := func(by *cnm.Endpoint, to netip.Prefix, via netip.Addr) {
@@ -124,7 +128,7 @@ func (w *walk) wayOut(address netip.Addr) (ep *cnm.Endpoint, hop netip.Addr, fou
 		for _, r := range member.Routes {
 			try(member, r.Destination, r.NextHop)
 		}
-		// Members are sorted by priority, so the first with a gateway provides the default route.
+		// The endpoints are sorted by priority, so the first with a gateway provides the default route.
 		for _, gateway := range []netip.Addr{member.Gateway4, member.Gateway6} {
 			if gateway.IsValid() && gateway.Is4() == address.Is4() {
 				try(member, netip.PrefixFrom(gateway, 0).Masked(), gateway)
@@ -173,7 +177,8 @@ func (w *walk) fromContainer() {
 	w.atHost()
 }
 
-// byRuntimeBridge follows the default route that Docker gives a container on a bridge of its own, and reports whether there is one.
+// byRuntimeBridge traces the packet along the default route that Docker gives a container on one of Docker's own
+// bridges. It reports whether there is such a route.
 func (w *walk) byRuntimeBridge() bool {
 	for _, own := range w.container.Runtime.Uplink.Addresses() {
 		if way, found := w.machine.Host.Way(own); found && own.Is4() == w.destination.Is4() {
@@ -375,8 +380,8 @@ func (w *walk) atHost() {
 	w.deliver()
 }
 
-// published returns the DNAT intent that matches the packet. An intent for the exact host address takes precedence over
-// a wildcard.
+// published returns the DNAT rule that matches the packet. A rule for the exact host address takes precedence over a
+// wildcard.
 func (w *walk) published() (netstate.Intent, bool) {
 	if w.in != "" && w.source.IsValid() && w.source.IsLinkLocalUnicast() {
 		return netstate.Intent{}, false // not forwarded: left to the userland proxy
@@ -406,8 +411,8 @@ func (w *walk) published() (netstate.Intent, bool) {
 	return netstate.Intent{}, false
 }
 
-// reachedByLoopback reports whether the kernel may translate what is sent to the host's
-// IPv4 loopback to the address.
+// reachedByLoopback reports whether packets sent to the host's IPv4 loopback address can be DNATed to the given
+// container address.
 func (w *walk) reachedByLoopback(target netip.Addr) bool {
 	ep := w.holder(target)
 	if ep == nil {
