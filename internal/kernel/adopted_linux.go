@@ -14,12 +14,12 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// adoptedFrom separates the owner from the link's original name on the host, in the alias of an adopted link (one that
-// another program created). Neither contains spaces.
+// adoptedFrom separates the two fields in the alias of an adopted link (one that another program created): the ID of
+// the endpoint or other owner, and the link's original name on the host. Neither contains spaces.
 const adoptedFrom = " from "
 
-// adopt moves a host link into the target namespace and renames it. The link is marked before the move, so that it can
-// be found again if this process is killed in between.
+// adopt moves a host link into the target namespace and renames it. It sets our alias on the link before the move, so
+// that the link can be found again if this process is killed in between.
 func (a *applier) adopt(link netstate.Link, attributes rtnl.Attributes) error {
 	if err := a.lookUp([]string{link.Name}); err != nil {
 		return err
@@ -73,7 +73,7 @@ func (a *applier) checkAdoptable(host *openNamespace, source rtnl.Link, alias st
 	case source.Loop:
 		return refuse("is the loopback")
 	case source.Alias == alias:
-		return nil // marked before we were killed
+		return nil // we set the alias in an earlier run that was killed
 	case ours:
 		return refuse("belongs to another network or endpoint")
 	case source.Master != 0:

@@ -15,7 +15,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Announce implements Container.
+// Announce implements Container. It sends a gratuitous ARP or neighbour advertisement for each address, from the link's
+// MAC address.
 func (c container) Announce(ctx context.Context, namespace, link string, addresses []netip.Addr) error {
 	op := fmt.Sprintf("announce addresses of %q", link)
 	if err := ctx.Err(); err != nil {
@@ -45,7 +46,8 @@ func (c container) Announce(ctx context.Context, namespace, link string, address
 	return errno.Wrap(op, errors.Join(sendAnnouncements(fd, found.Index, macs), unix.Close(fd)))
 }
 
-// AnnounceOnBridge implements Container.
+// AnnounceOnBridge implements Container. It sends a gratuitous ARP or neighbour advertisement for each address on the
+// bridge, and deletes the host's learned neighbour entries for the addresses.
 func (c container) AnnounceOnBridge(ctx context.Context, bridge string, macs map[netip.Addr]netstate.MAC) error {
 	op := fmt.Sprintf("announce addresses on %q", bridge)
 	s, err := c.h.space("")
@@ -61,7 +63,8 @@ func (c container) AnnounceOnBridge(ctx context.Context, bridge string, macs map
 	if err != nil {
 		return errno.Wrap(op, err)
 	}
-	// Closing a packet socket waits for an RCU grace period, and the caller holds the network's lock.
+	// Close in the background: closing a packet socket waits for an RCU grace period, and the caller holds the
+	// network's lock.
 	defer c.closeLater(func() error { return unix.Close(fd) })
 	err = sendAnnouncements(fd, found.Index, macs)
 	for address := range macs { // a bridge does not receive its own frames
@@ -95,7 +98,7 @@ func (s *openNamespace) packetSocket() (fd int, err error) {
 	return fd, nil
 }
 
-// sendAnnouncements sends one frame for each address.
+// sendAnnouncements sends a gratuitous ARP (IPv4) or an unsolicited neighbour advertisement (IPv6) for each address.
 func sendAnnouncements(fd, link int, macs map[netip.Addr]netstate.MAC) error {
 	for address, mac := range macs {
 		frame := neighborAdvertisement

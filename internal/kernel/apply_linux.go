@@ -49,17 +49,19 @@ type applier struct {
 	ctx context.Context
 	// space is the namespace that the queued steps apply to. It is nil at first.
 	space *openNamespace
-	// steps are the netlink requests queued for the next datagram. marksOnly is set if they only mark newly created
-	// links, in which case sysctls may be written before they are sent.
-	steps     []step
+	// steps are the netlink requests queued for the next datagram.
+	steps []step
+	// marksOnly is set if the queued steps only set the alias and attributes of newly created links. Sysctls may then
+	// be written before the steps are sent.
 	marksOnly bool
 	// known caches links by namespace and name, as they will be once the queued steps have run.
 	known map[netstate.Peer]rtnl.Link
-	// all is the full list of changes. deleted (the host links that it deletes) and blocks (the tc blocks by link
-	// index) are filled in on first use.
-	all     netstate.Changes
+	// all is the full list of changes passed to Apply.
+	all netstate.Changes
+	// deleted holds the names of the host links that this Apply deletes. It is filled on first use.
 	deleted map[string]bool
-	blocks  map[int]rtnl.Blocks
+	// blocks holds each link's shared tc blocks, by link index. It is filled on first use.
+	blocks map[int]rtnl.Blocks
 }
 
 // step is a netlink request and the change that it implements.
@@ -241,8 +243,8 @@ func (a *applier) writeSysctls(run netstate.Changes) error {
 	return nil
 }
 
-// wasThere reports whether the named link exists without our mark, which means that its owner adopted it rather than
-// created it. It returns false for an empty name.
+// wasThere reports whether the named link exists but is not ours, which means that we are using another program's link
+// instead of creating one. It returns false for an empty name.
 func (a *applier) wasThere(s *openNamespace, name string) (bool, error) {
 	if name == "" {
 		return false, nil

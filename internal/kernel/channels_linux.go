@@ -23,8 +23,9 @@ import (
 // inFlightTime is an upper bound on the time between the kernel selecting an SA for a packet and encrypting the packet.
 const inFlightTime = 10 * time.Millisecond
 
-// ipsec returns the namespace's XFRM netlink socket, and opens it on first use. If asked is false and the kernel has no
-// XFRM socket of its own, it returns nil: no SAs can exist then, and opening one would load a module.
+// ipsec returns the namespace's XFRM netlink socket, and opens it on first use. The asked flag means that the caller is
+// about to add SAs. Without it, ipsec returns nil if the namespace has no XFRM socket at all: no SAs can exist then,
+// and opening a socket would load a kernel module.
 func (h *host) ipsec(s *openNamespace, asked bool) (conn *rtnl.Conn, err error) {
 	s.ipsecMu.Lock()
 	defer s.ipsecMu.Unlock()
@@ -100,8 +101,8 @@ func hasSocket(protocol int) bool {
 	return err != nil // if the list is unreadable, assume that there is one
 }
 
-// outboundReqID returns the reqid that marks our outbound SAs, which equals the group number of our links. Our inbound SAs
-// have the next number; see taking.
+// outboundReqID returns the reqid that identifies our outbound SAs. It equals the interface group number of our links.
+// Our inbound SAs use the next number.
 func (h *host) outboundReqID() uint32 { return h.group }
 func (h *host) inboundReqID() uint32  { return h.group + 1 }
 
@@ -131,7 +132,8 @@ func (h *host) readIPsec(ctx context.Context, conn *rtnl.Conn) (t ipsecTables, e
 	return t, err
 }
 
-// observeChannels returns the IPsec channels that exist in the kernel, including incomplete ones.
+// observeChannels reads our IPsec SAs and policies from the kernel, and returns them as one [netstate.Channel] per
+// remote host. Incomplete channels are included.
 func (h *host) observeChannels(ctx context.Context, s *openNamespace) ([]netstate.Part, error) {
 	var t ipsecTables
 	conn, err := h.ipsec(s, false)
@@ -241,10 +243,11 @@ func lacksESP(err error) error {
 type channelPlan struct {
 	there ipsecTables
 	host  *host
-	// comes holds the requests that run first, and goes the deletions that follow. replaces is set if goes deletes SAs
-	// that packets in flight may still use.
+	// comes holds the requests that run first, which install the new SAs and policies. goes holds the deletions that
+	// follow.
 	comes, goes []step
-	replaces    bool
+	// replaces is set if the deletions include SAs that packets in flight may still use.
+	replaces bool
 }
 
 func (p *channelPlan) add(change netstate.Change, c netstate.Channel) {
@@ -274,7 +277,8 @@ func (p *channelPlan) addStates(change netstate.Change, wanted, there []rtnl.Sta
 		}
 		for _, all := range [][]rtnl.State{p.there.sends, p.there.takes, p.there.others} {
 			if slices.ContainsFunc(all, func(o rtnl.State) bool { return sameState(o, s) }) {
-				// The SPI is derived from the key, so only an engine that this one succeeds can have created the SA.
+				// Replace the conflicting SA. The SPI is derived from the key, so the SA can only come from an earlier
+				// engine that this one has taken over from.
 				p.comes = append(p.comes, step{change: change, request: rtnl.RemoveState(s), tolerate: gone})
 			}
 		}
@@ -285,8 +289,8 @@ func (p *channelPlan) addStates(change netstate.Change, wanted, there []rtnl.Sta
 // sameState reports whether two SAs have the same destination and SPI, so that the kernel can hold only one of them.
 func sameState(a, b rtnl.State) bool { return a.To == b.To && a.SPI == b.SPI }
 
-// leave plans the deletion of all SAs and policies between the channel's two hosts, except the SAs in sends and takes
-// and the policy for port.
+// leave plans the deletion of the unwanted SAs and policies between the channel's two hosts. It keeps the outbound SAs
+// listed in sends, the inbound SAs listed in takes, and the policy for the given port.
 func (p *channelPlan) leave(change netstate.Change, c netstate.Channel, sends, takes []rtnl.State, port uint16) {
 	for _, policy := range p.there.policies {
 		if policy.From == c.Local && policy.To == c.Remote && policy.Port != port {

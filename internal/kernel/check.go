@@ -52,10 +52,11 @@ func checkTunnel(t netstate.Tunnel) error {
 	return nil
 }
 
-// Upper bounds on the burst of a bandwidth limit. mostBurst, in bytes, leaves the kernel room for the queue as well.
-// longestSeconds, the burst's duration, fits the kernel's counter of 2^32 ticks of 64 ns.
+// Upper bounds on the burst of a bandwidth limit.
 const (
-	mostBurst      = 1 << 30
+	// mostBurst is the largest burst in bytes. It leaves the kernel room for the queue as well.
+	mostBurst = 1 << 30
+	// longestSeconds is the longest duration of a burst. It fits the kernel's counter of 2^32 ticks of 64 ns.
 	longestSeconds = 270
 )
 

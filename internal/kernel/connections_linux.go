@@ -24,10 +24,10 @@ type connections struct {
 	removed, added []conntrack.Publication
 	released       []netip.Addr
 	changedPath    []fastpath.Entry
-	// leading holds the addresses that stale entries may still point to.
+	// leading is the set of container addresses that stale conntrack entries may still point to.
 	leading map[netip.Addr]bool
-	// backends are this host's TCP backends of published services, whose connections have a bit of serviceMask in their mark.
-	// The map is replaced, never changed.
+	// backends is the set of this host's TCP backends of published services. Connections to them have a bit of
+	// serviceMask set in their conntrack mark. The map is replaced, never modified.
 	backends    map[netip.Addr]bool
 	serviceMask uint32
 	// idle is closed when the worker exits. It is nil while no worker runs.
@@ -71,9 +71,10 @@ func (c *connections) follow(changes netstate.Changes) {
 	}, len(removed)+len(added))
 }
 
-// followIngress deletes the conntrack entries of UDP flows to a published service that do not lead to one of this host's backends,
-// when a port gets its first backend or loses one. A client that keeps sending would otherwise never be balanced again. This includes
-// flows that this host forwards to others, and flows that others forward to it.
+// followIngress queues the deletion of stale UDP conntrack entries when a published service port gets its first backend
+// or loses one. Otherwise a client that keeps sending would never be balanced again. An entry is stale unless it points
+// to one of this host's backends. That includes flows that this host forwards to other hosts, and flows that other
+// hosts forward to it.
 func (c *connections) followIngress(before, after *netstate.Ingress) {
 	if after == nil {
 		return
@@ -93,7 +94,8 @@ func (c *connections) followIngress(before, after *netstate.Ingress) {
 		if p.Protocol != netstate.UDP || !opens && !loses {
 			continue
 		}
-		// Flows to the userland proxy are valid too. Listing them also gives each address family a publication.
+		// Keep flows to the userland proxy on the loopback too. Listing both loopback addresses also ensures that both
+		// IP families are scanned.
 		targets := []netip.AddrPort{netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), p.Port), netip.AddrPortFrom(netip.IPv6Loopback(), p.Port)}
 		for _, b := range p.Backends {
 			if b.Target.IsValid() {
@@ -131,8 +133,8 @@ func (c *connections) release(addresses []netip.Addr) {
 	c.order(addresses, func() { c.released = append(c.released, addresses...) }, len(addresses))
 }
 
-// order calls add under the lock to queue count deletions, and starts the worker if needed. The addresses count as
-// targets of stale entries until the worker is done.
+// order queues count deletions by calling the function add with c.mu held, and starts the worker if needed. Until the
+// worker is done, the given addresses are recorded as targets of stale entries.
 func (c *connections) order(addresses []netip.Addr, add func(), count int) {
 	if count == 0 {
 		return
@@ -220,9 +222,9 @@ func (c *connections) local(ctx context.Context) (func(netip.Addr) bool, error) 
 	return func(a netip.Addr) bool { return a.IsLoopback() || own[a] }, err
 }
 
-// waitForForgetting waits for pending conntrack deletions if the changes assign an affected address, or publish a port
-// to one. Otherwise stale entries would send traffic to the address's new owner, and a late deletion would cut the
-// port's new connections.
+// waitForForgetting waits for pending conntrack deletions if the changes assign an address that those deletions
+// concern, or publish a port to such an address. Otherwise stale entries would send traffic to the container that gets
+// the address, and a late deletion would cut the port's new connections.
 func (c *connections) waitForForgetting(ctx context.Context, changes netstate.Changes) error {
 	c.mu.Lock()
 	idle := c.idle

@@ -16,7 +16,8 @@ func (f *firewall) limitsConnections() bool {
 	return f.options.ConnectionLimit >= 0 && f.options.Backend != NoFirewall
 }
 
-// connectionLimit returns the configured limit, or half of the conntrack table. That is zero for a table without a maximum.
+// connectionLimit returns the configured per-container connection limit or, by default, half of nf_conntrack_max. It
+// returns zero (no limit) if the conntrack table has no maximum.
 func (f *firewall) connectionLimit() int {
 	if f.options.ConnectionLimit > 0 {
 		return f.options.ConnectionLimit
@@ -34,7 +35,8 @@ func (f *firewall) connectionLimit() int {
 	return size / 2
 }
 
-// ConnectionLimit implements Firewall.
+// ConnectionLimit implements Firewall. It returns the per-container connection limit and its drop counters from
+// nftables.
 func (f *firewall) ConnectionLimit(ctx context.Context) (netstate.ConnectionLimit, error) {
 	if !f.limitsConnections() {
 		return netstate.ConnectionLimit{}, nil
@@ -49,7 +51,8 @@ func (f *firewall) ConnectionLimit(ctx context.Context) (netstate.ConnectionLimi
 	return tables.ConnectionLimit()
 }
 
-// Tracked implements Firewall.
+// Tracked implements Firewall. It counts conntrack entries by source address, unless the table is smaller than the
+// given minimum.
 func (f *firewall) Tracked(ctx context.Context, least int) (out map[netip.Addr]int, err error) {
 	err = f.inside(func() error {
 		tracker, err := conntrack.Dial()

@@ -33,7 +33,8 @@ func (c container) Statistics(ctx context.Context, namespace string, names []str
 	return out, nil
 }
 
-// Prefixes implements Container.
+// Prefixes implements Container. It returns the subnets of the namespace's addresses and the destinations of its
+// non-default routes.
 func (c container) Prefixes(ctx context.Context, namespace string) ([]netip.Prefix, error) {
 	s, err := c.h.space(namespace)
 	if err != nil {
@@ -51,7 +52,8 @@ func (c container) Prefixes(ctx context.Context, namespace string) ([]netip.Pref
 	return out, nil
 }
 
-// Subnets implements Container.
+// Subnets implements Container. It returns the prefixes that the namespace can route to, each with the name of its
+// link.
 func (c container) Subnets(ctx context.Context, namespace string) ([]netstate.Route, error) {
 	s, err := c.h.space(namespace)
 	if err != nil {

@@ -12,7 +12,8 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/sys"
 )
 
-// Detains implements Container.
+// Detains implements Container. It reports whether a route or the firewall in the namespace keeps UDP packets for the
+// destination from leaving through our links.
 func (c container) Detains(ctx context.Context, namespace string, to netip.AddrPort) (bool, error) {
 	s, err := c.h.space(namespace)
 	if err != nil {

@@ -42,14 +42,16 @@ type clientSocket struct {
 	mac     netstate.MAC
 	packets *os.File
 	// byHost is a raw IP socket, whose broadcasts also reach a DHCP server on this host. It is nil if the host runs
-	// none. served holds the indexes of the links that it sends on.
+	// none.
 	byHost *os.File
+	// served holds the indexes of the links that byHost sends on.
 	served []int
 	// onHost runs a function on a thread in the host's namespace.
 	onHost func(func() error) error
 }
 
-// DHCP implements Ports.
+// DHCP implements Ports. It opens a DHCP client socket on a host link, which receives only the replies with the given
+// transaction ID.
 func (p ports) DHCP(ctx context.Context, link string, transaction uint32) (cnm.ClientSocket, error) {
 	op := fmt.Sprintf("ask DHCP servers by link %q", link)
 	host, err := p.h.space("")
@@ -93,8 +95,8 @@ func (s *clientSocket) findServed(ctx context.Context, conn *rtnl.Conn, p ports)
 	return err
 }
 
-// listen returns a packet socket at the link. It takes all protocols: what a server on the host sends passes the link on its way out,
-// and is shown to such sockets only.
+// listen returns a packet socket on the link, with the given BPF filter. It binds to ETH_P_ALL, because replies from a
+// server on this host are outgoing frames on the link, and only such sockets see those.
 func (s *clientSocket) listen(program []bpf.Instruction) (*os.File, error) {
 	return listenPackets(s.link, unix.ETH_P_ALL, program)
 }
@@ -161,10 +163,10 @@ func dhcpAnswers(transaction uint32) []bpf.Instruction {
 	}
 }
 
-// MAC implements cnm.ClientSocket.
+// MAC returns the MAC address of the socket's link.
 func (s *clientSocket) MAC() netstate.MAC { return s.mac }
 
-// MTU implements cnm.ClientSocket.
+// MTU returns the MTU of the socket's link.
 func (s *clientSocket) MTU() int { return s.link.MTU }
 
 func (s *clientSocket) sendFrame(frame []byte) error {
@@ -173,7 +175,7 @@ func (s *clientSocket) sendFrame(frame []byte) error {
 	})
 }
 
-// Send implements cnm.ClientSocket.
+// Send sends a DHCP message on the link. A broadcast is also delivered to any DHCP server on this host.
 func (s *clientSocket) Send(m cnm.ClientMessage) error {
 	if m.MAC.IsZero() {
 		m.MAC = s.mac
@@ -233,7 +235,7 @@ func toServers(m cnm.ClientMessage) []byte {
 	return append(packet, m.Data...)
 }
 
-// Receive implements cnm.ClientSocket.
+// Receive returns the next DHCP reply, or cnm.Timeout once the deadline has passed.
 func (s *clientSocket) Receive(ctx context.Context, until time.Time) ([]byte, error) {
 	if err := s.packets.SetReadDeadline(until); err != nil {
 		return nil, err

@@ -10,7 +10,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// drift returns the names of the fixed attributes of one of our host links that were changed, separated by spaces.
+// drift reports how another program has modified one of our host links. It returns the space-separated names of the
+// attributes that should have a fixed value and no longer do.
 func (h *host) drift(link rtnl.Link) string {
 	names := strings.Fields(link.Drift + " " + link.PortDrift)
 	if h.leftGroup(link) {
@@ -19,8 +20,8 @@ func (h *host) drift(link rtnl.Link) string {
 	return strings.Join(names, " ")
 }
 
-// leftGroup reports whether a link was created in our group and is now in another one.
-// The second end of a veth pair and adopted links never were in it.
+// leftGroup reports whether a link was created in our interface group and is now in a different group. The peer end of
+// a veth pair and adopted links were never in our group.
 func (h *host) leftGroup(link rtnl.Link) bool {
 	_, ours := h.owner(link)
 	return ours && link.Group != h.group && h.adoptedName(link) == "" && (link.Kind != string(netstate.Veth) || link.Master != 0)
@@ -39,18 +40,19 @@ func (a *applier) undoDrift(c netstate.Change, existing rtnl.Link, want netstate
 	}
 }
 
-// linkTracker notices changes to our host links. We configure a link before we bring it up, so it is
-// tracked from then on, and attaching a container causes no repair.
+// linkTracker detects changes that other programs make to our host links. It tracks a link only once it is up. We
+// configure links before that, so attaching a container does not trigger a repair.
 type linkTracker struct {
 	h     *host
 	links map[int]rtnl.Link // by index
-	// lost collects the owners of changed links.
+	// lost collects the owners (networks and endpoints) whose links were changed or deleted, and so need a repair.
 	lost map[string]bool
 	// unhooked collects the links that may have lost the fast path's qdisc or programs, by index.
 	unhooked map[int]rtnl.Link
 }
 
-// scan reads all links: at the start, and after events were dropped.
+// scan reads all host links and compares them with the tracked ones. It runs at startup, and after netlink events were
+// dropped.
 func (t *linkTracker) scan(ctx context.Context) error {
 	s, err := t.h.space("")
 	if err != nil {
@@ -83,7 +85,8 @@ func (t *linkTracker) followHooks(e rtnl.LinkEvent) {
 	}
 }
 
-// yield takes the unhooked links off the fast path. If that fails, it requests a repair.
+// yield takes the links that have lost their tc qdisc or eBPF filter off the fast path. If that fails, it requests a
+// repair.
 func (t *linkTracker) yield(ctx context.Context) {
 	if len(t.unhooked) > 0 && t.h.fastPaths.yield(ctx, t.unhooked) != nil {
 		t.lost[""] = true
@@ -111,7 +114,7 @@ func (t *linkTracker) follow(e rtnl.LinkEvent) {
 		owner, _ := t.h.owner(was)
 		t.lost[owner] = true
 	}
-	// A link whose alias was changed keeps its entry, which names the owner.
+	// If another program overwrote the link's alias, keep the old entry, whose alias still names the link's owner.
 	if owner, _ := t.h.owner(is); e.Deleted || !is.Up {
 		delete(t.links, e.Index)
 	} else if owner != "" {

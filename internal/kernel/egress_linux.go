@@ -28,7 +28,7 @@ func (f *firewall) egressFilter(ctx context.Context) (*nft.Filter, error) {
 	return own, nil
 }
 
-// Grant implements Firewall.
+// Grant implements Firewall. It opens or closes, in nftables, the addresses that DNS answers have allowed.
 func (f *firewall) Grant(ctx context.Context, grants []netstate.Grant) error {
 	own, err := f.egressFilter(ctx)
 	if err != nil {
@@ -37,7 +37,7 @@ func (f *firewall) Grant(ctx context.Context, grants []netstate.Grant) error {
 	return own.Grant(grants)
 }
 
-// Granted implements Firewall.
+// Granted implements Firewall. It reads from nftables the addresses that DNS answers have allowed.
 func (f *firewall) Granted(ctx context.Context) ([]netstate.Grant, error) {
 	own, err := f.egressFilter(ctx)
 	if err != nil {
@@ -46,7 +46,7 @@ func (f *firewall) Granted(ctx context.Context) ([]netstate.Grant, error) {
 	return own.Granted()
 }
 
-// GrantsInUse implements Firewall.
+// GrantsInUse implements Firewall. It returns the DNS-allowed addresses that containers have recently sent packets to.
 func (f *firewall) GrantsInUse(ctx context.Context) ([]netstate.Grant, error) {
 	own, err := f.egressFilter(ctx)
 	if err != nil {
@@ -55,7 +55,7 @@ func (f *firewall) GrantsInUse(ctx context.Context) ([]netstate.Grant, error) {
 	return own.GrantsInUse()
 }
 
-// Hold implements Firewall.
+// Hold implements Firewall. It starts or stops dropping traffic from new ports of another program's bridge.
 func (f *firewall) Hold(ctx context.Context, want *netstate.Hold) error {
 	own, err := f.egressFilter(ctx)
 	if want == nil && errors.Is(err, cnm.Unsupported) {

@@ -13,9 +13,9 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// An election message is an ARP probe (RFC 5227 section 2.1.1) or a neighbour solicitation (RFC 4861 section 4.3) with a tag of six
-// bytes: electionMagic, the kind, flags and the term. The tag is in the probe's target MAC address or in a nonce option (RFC 3971
-// section 5.3.2), which other machines ignore.
+// An election message is an ARP probe (RFC 5227 section 2.1.1) or a neighbour solicitation (RFC 4861 section 4.3) with
+// a six-byte tag: electionMagic, the message kind, flags and the election term. The tag is in the probe's target MAC
+// address or in a nonce option (RFC 3971 section 5.3.2), which other machines ignore.
 const (
 	electionMagic           = "dn"
 	flagWatched, flagCutOff = 1, 2
@@ -32,12 +32,13 @@ const (
 	ndOptionUnit, ndOnLinkHopLimit    = 8, 255
 )
 
-// electionFrames encodes and decodes the frames about one address.
+// electionFrames encodes and decodes the ARP or NDP frames of the election for one floating address.
 type electionFrames struct {
 	address netip.Addr
-	// source and mac are the host's own addresses on the segment.
+	// source is the host's own IP address on the segment.
 	source netip.Addr
-	mac    netstate.MAC
+	// mac is the host's own MAC address on the segment.
+	mac netstate.MAC
 }
 
 func (f electionFrames) etherType() uint16 {
@@ -47,7 +48,8 @@ func (f electionFrames) etherType() uint16 {
 	return unix.ETH_P_IPV6
 }
 
-// filter passes the frames that may be about the address, but no ARP requests of clients.
+// filter returns a BPF program that passes frames that may concern the floating address. It drops clients' ordinary ARP
+// requests.
 func (f electionFrames) filter() []bpf.Instruction {
 	address := f.address.AsSlice()
 	last := binary.BigEndian.Uint32(address[len(address)-4:])
@@ -82,7 +84,8 @@ func (f electionFrames) encode(m netstate.ElectionMessage) [][]byte {
 	case !m.MAC.IsZero():
 		return [][]byte{f.solicitation(m.MAC, f.address.As16(), tag)}
 	}
-	// Standbys are not in the address's solicited-node group, and other machines need not answer outside it (RFC 4861 section 7.2.2).
+	// Send to both multicast groups: standby hosts have not joined the address's solicited-node group, and other
+	// machines need not answer solicitations sent elsewhere (RFC 4861 section 7.2.2).
 	a := f.address.As16()
 	return [][]byte{
 		f.solicitation(netstate.MAC{0x33, 0x33, 0, 0, 0, 1}, netip.IPv6LinkLocalAllNodes().As16(), tag),
@@ -90,7 +93,8 @@ func (f electionFrames) encode(m netstate.ElectionMessage) [][]byte {
 	}
 }
 
-// solicitation returns a neighbour solicitation for the address, with a tag unless that is nil.
+// solicitation returns a neighbour solicitation frame for the floating address. A non-nil tag is added as a nonce
+// option.
 func (f electionFrames) solicitation(to netstate.MAC, destination [16]byte, tag []byte) []byte {
 	icmp := slices.Concat([]byte{ndSolicitation, 7: 0}, f.address.AsSlice(), []byte{ndSourceMAC, 1}, f.mac[:])
 	if tag != nil {
@@ -102,8 +106,8 @@ func (f electionFrames) solicitation(to netstate.MAC, destination [16]byte, tag 
 	return slices.Concat(to[:], f.mac[:], header, source[:], destination[:], icmp)
 }
 
-// announcement returns a frame which says that mac has the address. Its Ethernet source is always this host, or switches would learn
-// the wrong port.
+// announcement returns a gratuitous ARP or neighbour advertisement that maps the floating address to mac. Its Ethernet
+// source is always this host, or switches would learn the wrong port.
 func (f electionFrames) announcement(mac netstate.MAC) []byte {
 	build := neighborAdvertisement
 	if f.address.Is4() {
@@ -114,7 +118,7 @@ func (f electionFrames) announcement(mac netstate.MAC) []byte {
 	return frame
 }
 
-// decode returns the message in a frame, if it has one.
+// decode parses a frame as an election message, and reports whether it is one.
 func (f electionFrames) decode(frame []byte) (m netstate.ElectionMessage, is bool) {
 	address := f.address.AsSlice()
 	if f.address.Is4() {

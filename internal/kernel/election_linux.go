@@ -20,7 +20,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// mostElectionFrames are read at once, so that a flood does not stop the reader's timers.
+// mostElectionFrames is the maximum number of frames read in one call, so that a flood cannot starve the reader's
+// timers.
 const mostElectionFrames = 256
 
 // electionSocket implements sys.ElectionSocket. As a packet socket, it is independent of the host's firewall.
@@ -31,7 +32,8 @@ type electionSocket struct {
 	packets *os.File
 }
 
-// Election implements Ports.
+// Election implements Ports. It opens a packet socket on the segment's link, for ARP or NDP frames about the floating
+// address.
 func (p ports) Election(ctx context.Context, on netstate.Segment, address netip.Addr) (sys.ElectionSocket, error) {
 	op := fmt.Sprintf("open a packet socket on link %q", on.Link)
 	host, err := p.h.space("")
@@ -63,13 +65,14 @@ func (s *electionSocket) send(frames ...[]byte) error {
 	}))
 }
 
-// Send implements sys.ElectionSocket.
+// Send encodes an election message as ARP or NDP frames and sends them.
 func (s *electionSocket) Send(m netstate.ElectionMessage) error { return s.send(s.encode(m)...) }
 
-// Announce implements sys.ElectionSocket.
+// Announce sends a gratuitous ARP or neighbour advertisement that maps the floating address to mac.
 func (s *electionSocket) Announce(mac netstate.MAC) error { return s.send(s.announcement(mac)) }
 
-// Receive implements sys.ElectionSocket.
+// Receive waits until an election message arrives, the deadline passes or ctx is done, and returns all messages
+// received.
 func (s *electionSocket) Receive(ctx context.Context, until time.Time) (out []netstate.ElectionMessage, err error) {
 	raw, err := s.packets.SyscallConn()
 	if err = errors.Join(err, s.packets.SetReadDeadline(cmp.Or(until, time.Now()))); err != nil {
@@ -81,7 +84,8 @@ func (s *electionSocket) Receive(ctx context.Context, until time.Time) (out []ne
 		out, readErr = s.drain(int(fd))
 		return len(out) > 0 || readErr != nil
 	}
-	// Read does not try once the deadline has passed. A process that was stalled must still see the answers that came in time.
+	// raw.Read does not call read once the deadline has passed, so call it directly. A process that was stalled must
+	// still see the replies that arrived in time.
 	if err = raw.Read(read); errors.Is(err, os.ErrDeadlineExceeded) {
 		err = raw.Control(func(fd uintptr) { read(fd) })
 	}
@@ -98,7 +102,7 @@ func (s *electionSocket) drain(fd int) (out []netstate.ElectionMessage, err erro
 		} else if err != nil {
 			return out, err
 		}
-		// The socket also gets the frames of VLANs on the link.
+		// Skip frames for VLANs on top of the link and for other hosts, which the socket also receives.
 		if from, is := from.(*unix.SockaddrLinklayer); !is || from.Ifindex != s.link || from.Pkttype == unix.PACKET_OTHERHOST {
 			continue
 		}
@@ -109,16 +113,16 @@ func (s *electionSocket) drain(fd int) (out []netstate.ElectionMessage, err erro
 	return out, nil
 }
 
-// IsOwn implements sys.ElectionSocket.
+// IsOwn reports whether the MAC address belongs to any link of this host.
 func (s *electionSocket) IsOwn(ctx context.Context, mac netstate.MAC) bool {
 	host, err := s.h.space("")
 	if err != nil {
 		return false
 	}
 	defer host.release()
-	links, _ := host.conn.Links(ctx) // the caller asks again with the next answer
+	links, _ := host.conn.Links(ctx) // on error, the caller checks again at the next reply
 	return slices.ContainsFunc(links, func(l rtnl.Link) bool { return bytes.Equal(l.MAC, mac[:]) })
 }
 
-// Close implements sys.ElectionSocket.
+// Close closes the packet socket.
 func (s *electionSocket) Close() error { return s.packets.Close() }

@@ -15,22 +15,24 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// fastPaths is the host's fast path. Ports have a clsact qdisc with two shared blocks, which hold the programs. Bridges have the
-// egress block only: it keeps the table alive while there is neither a port nor a daemon.
+// fastPaths manages the host's eBPF fast path, which forwards frames directly between bridge ports. Each port has a
+// clsact qdisc with two shared tc blocks, which hold the programs. A bridge has only the egress block, which keeps the
+// BPF map alive while there are no ports and no daemon is running.
 type fastPaths struct {
 	h *host
 
 	mu sync.Mutex // guards the fields below; held for a few system calls at most
-	// table is nil until one is found or created. looked is set once the kernel has been searched for an existing one.
-	table  *fastpath.Table
+	// table is the fast path's BPF map. It is nil until an existing one is found or a new one is created.
+	table *fastpath.Table
+	// looked is set once the kernel has been searched for an existing table.
 	looked bool
-	// unable is why this host has no fast path, once that is known.
+	// unable is the reason why this host cannot use the fast path, once that is known.
 	unable error
-	// countsDirect reports whether the kernel counts what bpf_redirect_peer delivers.
+	// countsDirect reports whether the kernel includes packets delivered by bpf_redirect_peer in the link's statistics.
 	countsDirect func() bool
 }
 
-// blocks returns the shared tc blocks that a link should have. Their indexes are derived from the instance.
+// blocks returns the shared tc blocks that a link should have. Their indexes are derived from the instance name.
 func (f *fastPaths) blocks(link rtnl.Link) rtnl.Blocks {
 	if link.Kind == string(netstate.Bridge) {
 		return rtnl.Blocks{Egress: f.h.group}
@@ -38,7 +40,7 @@ func (f *fastPaths) blocks(link rtnl.Link) rtnl.Blocks {
 	return rtnl.Blocks{Ingress: f.h.group + 1, Egress: f.h.group}
 }
 
-// find opens the table of an earlier process, if there is one. The caller holds mu.
+// find opens the fast path's BPF map if an earlier process left one in the kernel. The caller holds mu.
 func (f *fastPaths) find(ctx context.Context, conn *rtnl.Conn) error {
 	if f.looked {
 		return nil
@@ -55,7 +57,8 @@ func (f *fastPaths) find(ctx context.Context, conn *rtnl.Conn) error {
 	return nil
 }
 
-// prepare finds or creates the table, unless the host does not support the fast path. The caller holds mu.
+// prepare finds or creates the fast path's BPF map, unless the host does not support the fast path. The caller holds
+// mu.
 func (f *fastPaths) prepare(ctx context.Context, conn *rtnl.Conn) error {
 	if err := f.find(ctx, conn); err != nil || f.table != nil || f.unable != nil {
 		return err
@@ -77,7 +80,7 @@ func (f *fastPaths) giveUp(err error) {
 	f.h.log.Debug("all packets take the full path", "reason", f.unable)
 }
 
-// available implements Prober.FastPath.
+// available returns nil if the host supports the fast path, and otherwise an error that says why not.
 func (f *fastPaths) available() error {
 	s, err := f.h.space("")
 	if err != nil {
@@ -130,7 +133,7 @@ func (a *applier) applyFastPath(c netstate.Change, want netstate.FastPath) error
 	}
 	want.Direct = want.Direct && !hasQueue(link) && f.countsDirect()
 	entries := fastpath.Entries(want, link.Index, bridge.Index)
-	if !want.MAC.IsZero() { // see netstate.FastPath.Aging; if this fails, a repair tries again
+	if !want.MAC.IsZero() { // a static FDB entry (see netstate.FastPath.Aging); a repair retries on failure
 		a.add(step{change: c, request: rtnl.PinMAC(link.Index, want.MAC), tolerate: func(error) bool { return true }}, false)
 	}
 	if c.Verb == netstate.Update {
@@ -146,8 +149,8 @@ func (a *applier) applyFastPath(c netstate.Change, want netstate.FastPath) error
 	if !newPort {
 		return a.addToLink(requests, entries, link, bridge)
 	}
-	// These requests share the datagram that brings the port up. If they fail, the port uses the full path until a
-	// repair tries again.
+	// These requests are sent in the datagram that brings the port up. If they fail, the port's traffic goes through
+	// the bridge and firewall as usual until a repair tries again.
 	for _, r := range requests {
 		a.add(step{change: c, request: r, tolerate: func(error) bool { return true }}, false)
 	}
@@ -157,7 +160,8 @@ func (a *applier) applyFastPath(c netstate.Change, want netstate.FastPath) error
 // hasQueue reports whether a link has a root qdisc, which a veth lacks by default.
 func hasQueue(link rtnl.Link) bool { return link.Queue != "noqueue" && link.Queue != "noop" }
 
-// addToLink gives a fast path to a link that may have a qdisc, forwarding entries and open connections.
+// addToLink enables the fast path on an existing link, which may already have a qdisc, FDB entries and open
+// connections.
 func (a *applier) addToLink(requests []rtnl.Request, entries []fastpath.Entry, link, bridge rtnl.Link) error {
 	f := &a.h.fastPaths
 	if attached, err := f.attach(a.ctx, a.space.conn, link, requests); err != nil || !attached {
@@ -180,7 +184,7 @@ func (a *applier) addToLink(requests []rtnl.Request, entries []fastpath.Entry, l
 	return f.put(entries)
 }
 
-// put adds all entries or, if the table is full, none.
+// put adds the entries to the fast path table. If the table is full, it adds none of them.
 func (f *fastPaths) put(entries []fastpath.Entry) error {
 	if err := f.table.Put(entries...); !errors.Is(err, unix.E2BIG) {
 		return err
@@ -267,8 +271,8 @@ func (a *applier) deletes(name string) bool {
 	return a.deleted[name]
 }
 
-// remove deletes and returns a link's table entries. If the link's or bridge's index is unknown (zero), some entries
-// may be left for prune. The caller holds mu.
+// remove deletes a link's fast path table entries and returns them. If the link's or bridge's index is unknown (zero),
+// some entries may remain until [fastPaths.prune] deletes them. The caller holds mu.
 func (f *fastPaths) remove(ctx context.Context, conn *rtnl.Conn, have netstate.FastPath, link, bridge int) ([]fastpath.Entry, error) {
 	if err := f.find(ctx, conn); err != nil || f.table == nil {
 		return nil, err

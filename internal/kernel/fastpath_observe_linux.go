@@ -12,7 +12,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// observe adds the links' fast paths to p, which must already hold the FDB entries.
+// observe reads each link's fast path state from the kernel and adds it to p, which must already hold the FDB entries.
 func (f *fastPaths) observe(ctx context.Context, conn *rtnl.Conn, p *picture) error {
 	qdiscs, err := conn.Blocks(ctx)
 	if err != nil {
@@ -44,7 +44,8 @@ func (f *fastPaths) observe(ctx context.Context, conn *rtnl.Conn, p *picture) er
 	return nil
 }
 
-// agingPorts returns the members whose MAC address has no static FDB entry.
+// agingPorts reports, for each bridge port on the fast path, whether its container's MAC address lacks a static FDB
+// entry.
 func agingPorts(ctx context.Context, conn *rtnl.Conn, entries map[int][]fastpath.Entry) (map[int]bool, error) {
 	var ports []int
 	var requests []rtnl.Request
@@ -66,8 +67,8 @@ func agingPorts(ctx context.Context, conn *rtnl.Conn, entries map[int][]fastpath
 // programs records which of the fast path's eBPF programs are attached to their tc blocks.
 type programs struct{ learner, forwarder bool }
 
-// read returns the table's entries by link index, and which programs are attached. It prunes the entries of deleted
-// links, which no change could refer to any more.
+// read returns the fast path table's entries by link index, and which programs are attached. It also deletes the
+// entries of links that no longer exist, because nothing else would.
 func (f *fastPaths) read(ctx context.Context, conn *rtnl.Conn, known map[int]rtnl.Link) (map[int][]fastpath.Entry, programs, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -112,7 +113,7 @@ func (f *fastPaths) yield(ctx context.Context, links map[int]rtnl.Link) error {
 	}
 	entries, err := f.table.All()
 	if maps.DeleteFunc(entries, func(index int, _ []fastpath.Entry) bool { return links[index].Index == 0 }); err != nil || len(entries) == 0 {
-		return err // we delete a link's entries before its qdisc
+		return err // no entries: we removed the qdisc ourselves, after deleting them
 	}
 	qdiscs, err := s.conn.Blocks(ctx)
 	if err != nil {
@@ -182,15 +183,16 @@ func (c *connections) switched(entries []fastpath.Entry) {
 	c.order(nil, func() { c.changedPath = append(c.changedPath, entries...) }, len(entries))
 }
 
-// pendingSwitches returns the entries that switched has queued since the worker took its current batch.
+// pendingSwitches returns the entries of links that have entered or left the fast path since the worker took its
+// current batch.
 func (c *connections) pendingSwitches() []fastpath.Entry {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.Clone(c.changedPath)
 }
 
-// forgetNeighbours deletes the conntrack entries of connections between the members of each bridge that has a switched
-// entry.
+// forgetNeighbours deletes the conntrack entries of connections between containers on the same bridge. It does so for
+// each bridge on which a link has entered or left the fast path, as listed in switched.
 func (f *fastPaths) forgetNeighbours(ctx context.Context, tracker *conntrack.Conn, switched []fastpath.Entry) error {
 	s, err := f.h.space("")
 	if err != nil {
@@ -201,7 +203,8 @@ func (f *fastPaths) forgetNeighbours(ctx context.Context, tracker *conntrack.Con
 	if f.mu.Lock(); f.table != nil {
 		members, err = f.table.All()
 	}
-	// A link of the next batch counts as a member. By then, this batch's links are neither members nor switched.
+	// Include the links that are queued for the next batch. When that batch runs, this batch's links may be in neither
+	// the table nor the queue, and connections between the two would be missed.
 	pending := f.h.firewall.connections.pendingSwitches()
 	if f.mu.Unlock(); err != nil {
 		return err

@@ -65,7 +65,7 @@ func noFeature(feature Feature) error {
 	return fmt.Errorf("this kernel has no %s", feature)
 }
 
-// RequireOf implements Prober.Require for the given result of Prober.List.
+// RequireOf returns an Unsupported error for the first of the given features that list reports as absent, or nil.
 func RequireOf(list []FeatureStatus, features ...Feature) error {
 	for _, wanted := range features {
 		for _, f := range list {

@@ -154,7 +154,7 @@ type prober struct {
 	list []FeatureStatus
 }
 
-// List implements Prober.
+// List returns all known kernel features and whether each is present. The first successful call probes the kernel.
 func (p *prober) List() ([]FeatureStatus, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -168,7 +168,7 @@ func (p *prober) List() ([]FeatureStatus, error) {
 	return append([]FeatureStatus(nil), p.list...), nil
 }
 
-// Require implements Prober.
+// Require returns an Unsupported error that names the first of the features that the kernel lacks.
 func (p *prober) Require(features ...Feature) error {
 	list, err := p.List()
 	if err != nil {
@@ -179,5 +179,5 @@ func (p *prober) Require(features ...Feature) error {
 
 func (h *host) Features() Prober { return &h.prober }
 
-// FastPath implements Prober.
+// FastPath returns nil if the eBPF fast path can be used, and otherwise an error that says why not.
 func (p *prober) FastPath() error { return p.fastPaths.available() }

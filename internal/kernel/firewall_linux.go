@@ -187,8 +187,8 @@ func channeled(c netstate.Change) bool {
 }
 
 // zoneFor returns the firewalld zone to update for the changes. A short-lived process (options.Brief) opens the zone
-// and reads the rules only when a network is added or removed, because that affects the zone and may create or delete
-// our table.
+// and reads the rules only when a network is added or removed, because only that affects the zone and may create or
+// delete our table.
 func (f *firewall) zoneFor(ctx context.Context, filter filter, changes netstate.Changes) (*zone, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -206,7 +206,7 @@ func (f *firewall) zoneFor(ctx context.Context, filter filter, changes netstate.
 func (f *firewall) observe(ctx context.Context) ([]netstate.Part, error) {
 	filter, err := f.use(ctx)
 	if errors.Is(err, cnm.Unsupported) {
-		return nil, nil // a host without a firewall has no intents
+		return nil, nil // a host without a firewall has no rules to report
 	}
 	if err != nil {
 		return nil, err
@@ -214,7 +214,7 @@ func (f *firewall) observe(ctx context.Context) ([]netstate.Part, error) {
 	return f.wanted.observe(ctx, filter)
 }
 
-// Backend implements Firewall.
+// Backend implements Firewall. It returns the name of the firewall backend, which the first use chooses.
 func (f *firewall) Backend(ctx context.Context) (string, error) {
 	if _, err := f.use(ctx); err != nil {
 		return "", err
@@ -224,10 +224,11 @@ func (f *firewall) Backend(ctx context.Context) (string, error) {
 	return f.backend, nil
 }
 
-// Forget implements Host.
+// Forget implements Host. It queues the deletion of the addresses' conntrack entries.
 func (h *host) Forget(addresses ...netip.Addr) { h.firewall.connections.release(addresses) }
 
-// Clean implements Firewall.
+// Clean implements Firewall. It removes our rules from the backends that are not in use, and any leftover transit
+// table.
 func (f *firewall) Clean(ctx context.Context) error {
 	used, err := f.Backend(ctx)
 	if err != nil {
@@ -262,7 +263,8 @@ func (f *firewall) cleanIPTables(ctx context.Context, backend string) error {
 	return errors.Join(other.Delete(ctx), other.Close())
 }
 
-// cleanNFT deletes our nftables tables. It keeps the guard tables if the backend in use needs them too.
+// cleanNFT deletes our nftables tables. If an iptables backend is in use, it keeps the anti-spoofing and policy tables,
+// which that backend relies on.
 func (f *firewall) cleanNFT(ctx context.Context, used string) error {
 	tables := nft.FilterTable
 	if used == NoFirewall {
@@ -278,7 +280,7 @@ func (f *firewall) cleanNFT(ctx context.Context, used string) error {
 	return errors.Join(other.Delete(ctx), other.Close())
 }
 
-// Watch implements Firewall.
+// Watch implements Firewall. It watches our nftables and iptables rules, firewalld reloads and the forwarding sysctls.
 func (f *firewall) Watch(ctx context.Context, notify func()) error {
 	filter, err := f.use(ctx)
 	if err != nil {

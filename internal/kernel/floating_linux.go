@@ -15,19 +15,20 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// floating is the state of the table that guards the host's floating addresses.
+// floating holds the state of the nftables table that restricts traffic to the host's floating (failover) addresses.
 type floating struct {
-	mu      sync.Mutex // guards guarded, and is held while addresses change
+	mu      sync.Mutex // protects the field below; held while addresses change
 	guarded netstate.Floating
 }
 
 func (f *firewall) floatingTable() string { return f.table() + "-floating" }
 
-// isFloating reports whether an address is one of this instance's floating addresses. Their mark is the metric, which they do not need
-// for a route: kernels before 5.18 keep no protocol for addresses, and labels are for IPv4 only.
+// isFloating reports whether an address is one of this instance's floating addresses. We tag them by their metric,
+// which they do not need for routing. Other tags would not work: kernels before 5.18 store no protocol for addresses,
+// and labels are for IPv4 only.
 func (h *host) isFloating(a rtnl.Addr) bool { return a.Metric == h.group && a.Prefix.IsSingleIP() }
 
-// Segments implements Ports.
+// Segments implements Ports. It returns the host's global unicast addresses on Ethernet links that we did not create.
 func (p ports) Segments(ctx context.Context, containing netip.Addr) (out []netstate.Segment, err error) {
 	const op = "read the host's addresses"
 	host, err := p.h.space("")
@@ -83,7 +84,8 @@ func (h *host) floatingAddrs(ctx context.Context, conn *rtnl.Conn) (map[netstate
 	return out, nil
 }
 
-// setFloating makes the host hold these floating addresses and no others. No address is ever there without its guard.
+// setFloating adds and removes floating addresses so that the host has exactly those in want. An address is never
+// assigned without the firewall rules that restrict it.
 func (f *firewall) setFloating(ctx context.Context, want netstate.Floating) error {
 	if f.options.Backend == NoFirewall && len(want.Addresses) > 0 {
 		return cnm.E("", cnm.Unsupported, errors.New("the firewall is disabled; choose the backend nftables or iptables"))
@@ -126,7 +128,8 @@ func (f *firewall) setFloating(ctx context.Context, want netstate.Floating) erro
 	return nil
 }
 
-// guardFloating is called with the lock held.
+// guardFloating writes the nftables table that closes the floating addresses to all but published services. The caller
+// holds f.floating.mu.
 func (f *firewall) guardFloating(want netstate.Floating) error {
 	if f.options.Backend == NoFirewall {
 		return nil
@@ -149,14 +152,16 @@ func (f *firewall) guardsFloating(want netstate.Floating) (same bool, err error)
 	return same, err
 }
 
-// holdsFloating compares only the guard. A lost address is not drift: another host may have taken it since.
+// holdsFloating reports whether the firewall rules for the floating addresses are in place. It does not check the
+// addresses themselves: a missing one must not be restored, because another host may have taken it.
 func (f *firewall) holdsFloating(want netstate.Floating) (bool, error) {
 	f.floating.mu.Lock()
 	defer f.floating.mu.Unlock()
 	return f.guardsFloating(want)
 }
 
-// restoreFloating returns 1 if another program had removed rules of the guard.
+// restoreFloating rewrites the firewall rules for the floating addresses if another program removed any. It returns 1
+// if it rewrote them, and 0 otherwise.
 func (f *firewall) restoreFloating() (int, error) {
 	f.floating.mu.Lock()
 	defer f.floating.mu.Unlock()

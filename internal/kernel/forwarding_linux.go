@@ -38,7 +38,7 @@ func (h *host) keepAdvertisedRoutes(ctx context.Context, s *openNamespace) error
 	return err
 }
 
-// forwardedLinks returns the links that a host firewall must forward for.
+// forwardedLinks returns the name patterns of the links whose forwarded traffic the host's own firewall must accept.
 func forwardedLinks(parts []netstate.Part) netstate.LinkPatterns {
 	var bridges []string
 	for _, p := range parts {

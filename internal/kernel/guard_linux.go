@@ -13,15 +13,15 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// guarded is the iptables backend combined with nftables tables for source checks (guards) and policies. iptables
-// cannot do these: it sees no ARP, and sees bridged frames only with br_netfilter.
+// guarded is the iptables backend combined with nftables tables for anti-spoofing (the guard tables) and network
+// policies. iptables cannot implement these: it sees no ARP, and sees bridged frames only with br_netfilter.
 type guarded struct {
 	filter
-	// guard is nil on a kernel that has no nftables.
+	// guard manages the nftables tables. It is nil on a kernel without nftables.
 	guard *nft.Filter
 }
 
-// withGuard adds the nftables guard tables to a backend that has none.
+// withGuard combines an iptables backend with the nftables tables for anti-spoofing and network policies.
 func (f *firewall) withGuard(opened filter) (filter, error) {
 	guard, err := f.openNFT(nft.GuardTables)
 	if errors.Is(err, cnm.Unsupported) {
@@ -33,8 +33,8 @@ func (f *firewall) withGuard(opened filter) (filter, error) {
 	return guarded{opened, guard}, nil
 }
 
-// Apply changes the guard tables first, so that sources are checked before anything becomes reachable. It removes an
-// address's client filters last, once no DNAT rule points to the address.
+// Apply changes the nftables tables first, so that source addresses are checked before anything becomes reachable. It
+// removes the client allow lists of a container's published ports last, once no DNAT rule points to the container.
 func (g guarded) Apply(ctx context.Context, changes netstate.Changes) error {
 	sources, rest, last := splitGuarded(changes)
 	if len(sources) > 0 {
@@ -64,7 +64,8 @@ func (g guarded) keepLead(ctx context.Context) error {
 	return nil
 }
 
-// splitGuarded splits changes into three phases: sources go to nftables, then rest to iptables, then last to nftables.
+// splitGuarded splits firewall changes into three lists, which are applied in order: the first to nftables, the second
+// to iptables, and the third to nftables again.
 func splitGuarded(changes netstate.Changes) (sources, rest, last netstate.Changes) {
 	replaced := make(map[netip.Addr]bool) // the new ranges may overlap the old ones
 	for _, c := range changes {
@@ -85,8 +86,8 @@ func splitGuarded(changes netstate.Changes) (sources, rest, last netstate.Change
 	return sources, rest, last
 }
 
-// errNoGuard returns an Unsupported error if the changes add an intent, which needs the guard tables. Otherwise it
-// returns nil.
+// errNoGuard returns the Unsupported error for a kernel without nftables if the changes add a rule. It returns nil if
+// they only remove rules.
 func errNoGuard(changes netstate.Changes) error {
 	for _, c := range changes {
 		if i := c.Object.(netstate.Intent); c.Verb == netstate.Add && (i.Restricts() || i.IsEgress()) {

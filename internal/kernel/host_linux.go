@@ -29,13 +29,14 @@ type host struct {
 	prober       prober
 	sysctls      sysctl.Root
 	log          *slog.Logger
-	// wireGuard configures the host's WireGuard links, and openWireGuard those of any namespace. Both are nil in a
-	// binary built without encryption.
-	wireGuard     WireGuard
+	// wireGuard configures the host's WireGuard links. It is nil in a binary built without encryption.
+	wireGuard WireGuard
+	// openWireGuard does the same for any namespace, and is nil in the same case.
 	openWireGuard OpenWireGuard
-	// ctx is cancelled when the host is closed. watchers counts the goroutines that run until then.
-	ctx      context.Context
-	cancel   context.CancelFunc
+	// ctx is cancelled when the host is closed.
+	ctx    context.Context
+	cancel context.CancelFunc
+	// watchers counts the background goroutines, which Close waits for.
 	watchers sync.WaitGroup
 	removals removals
 	// precedence is held while routing rules are compared and changed.
@@ -44,9 +45,9 @@ type host struct {
 	mu     sync.Mutex // guards the fields below
 	open   map[string]*openNamespace
 	closed bool
-	// watching holds the callers of Watch.
+	// watching holds the subscriptions made with Watch.
 	watching []watching
-	spaces   sync.WaitGroup // counts the spaces that were added to open and are not closed yet
+	spaces   sync.WaitGroup // counts the namespaces that were added to open and are not closed yet
 }
 
 // longestInstance is the maximum length of an instance name, in bytes.
@@ -141,8 +142,8 @@ func (h *host) isOpen(path string) bool {
 	return err == nil && s != nil && s.identity == id
 }
 
-// keep adds s to the open namespaces and returns it acquired. If another goroutine opened the same namespace first,
-// keep closes s and returns that one.
+// keep adds s to the cache of open namespaces and returns it with a reference that the caller must release. If another
+// goroutine opened the same namespace first, keep closes s and returns the cached one.
 func (h *host) keep(s *openNamespace) (*openNamespace, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -190,8 +191,8 @@ func (h *host) Close() error {
 	for _, s := range open {
 		s.release()
 	}
-	// Every running operation holds its space, and so do background deletions. The firewall is closed after them; see
-	// freeTime.
+	// Wait for running operations and background deletions, each of which holds a reference to its namespace. The
+	// firewall is closed after them; see freeTime.
 	h.spaces.Wait()
 	h.sysctls.Close()
 	h.firewall.close()

@@ -41,8 +41,9 @@ func (a *applier) key(name string) netstate.Peer {
 	return netstate.Peer{Namespace: a.space.name, Name: name}
 }
 
-// unknown returns the names of the links to look up before a run: masters, links that may belong to another program,
-// and links that the run configures. Links that the run creates are cached when they are created.
+// unknown returns the names of the links that must be looked up before applying the changes in run: masters, links that
+// may belong to another program, and links to be configured. Links that the changes create are left out, because they
+// are cached on creation.
 func (a *applier) unknown(run netstate.Changes) []string {
 	var names []string
 	made := make(map[string]bool)
@@ -105,8 +106,8 @@ func neighborOn(link int, ip netip.Addr) onLink {
 // removed.
 type foreign struct{ addrs, neighbors map[onLink]bool }
 
-// foreign returns the other programs' objects that a run could affect: addresses on links that are not ours, and
-// neighbour entries that the run would remove.
+// foreign returns the other programs' objects that the changes in run could affect: addresses on links that are not
+// ours, and neighbour entries that would be removed.
 func (a *applier) foreign(run netstate.Changes) (out foreign, err error) {
 	var addrs bool
 	var neighbors []onLink

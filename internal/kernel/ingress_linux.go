@@ -14,7 +14,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// ingress holds this host's nftables table for service ports that are published on all hosts.
+// ingress holds this host's nftables table for service ports that are published on every host of the cluster.
 type ingress struct {
 	mu    sync.Mutex // guards the fields below
 	table nft.Ingress
@@ -24,8 +24,8 @@ type ingress struct {
 
 func (f *firewall) ingressTable() string { return f.table() + "-ingress" }
 
-// setIngress writes the ingress table, or deletes it if there are no ports. It uses nftables with every firewall
-// backend. If anew is set, it rewrites the table without relying on earlier writes.
+// setIngress writes the nftables table for published service ports, or deletes it if there are no ports. It uses
+// nftables with every firewall backend. If anew is true, it rewrites the whole table instead of only the differences.
 func (f *firewall) setIngress(table netstate.Ingress, anew bool) error {
 	var want *netstate.Ingress
 	if len(table.Ports) > 0 {
@@ -99,7 +99,8 @@ func (f *firewall) restoreIngress(context.Context) (int, error) {
 	return 1, nil
 }
 
-// watchIngress calls notify when rules of the table, or of the floating addresses, are deleted. That is done by this process, too, when it makes it anew.
+// watchIngress calls notify when rules are deleted from the table for published service ports or the table for floating
+// addresses. This process triggers it too, when it re-creates one of them.
 func (f *firewall) watchIngress(ctx context.Context, notify func()) error {
 	concerns := func(m nftevents.Message) bool {
 		return (m.Kind == unix.NFT_MSG_DELTABLE || m.Kind == unix.NFT_MSG_DELRULE) &&

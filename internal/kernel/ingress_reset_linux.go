@@ -11,8 +11,9 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// resetDeparted resets the TCP connections to published services whose backends the table no longer has. Before is nil if the earlier
-// table is not known. The caller holds the lock of the table: a later one may have backends that this one lacks.
+// resetDeparted resets TCP connections to published services whose backends are missing from the new table, after. The
+// old table, before, is nil if it is unknown. The caller holds f.ingress.mu, because a later table may have backends
+// that this one lacks.
 func (f *firewall) resetDeparted(before *netstate.Ingress, after netstate.Ingress) {
 	defer f.connections.noteBackends(after)
 	mask := cmp.Or(before, &after).Mask
@@ -24,7 +25,7 @@ func (f *firewall) resetDeparted(before *netstate.Ingress, after netstate.Ingres
 		if t.Mark&mask == 0 || host == 0 && !t.Backend.IsValid() || !departed(after, t.To, host, t.Backend) {
 			return false
 		}
-		if host != 0 { // other marks lead the RST back through the tunnel
+		if host != 0 { // only local backends keep the mark, which routes the RST back through a tunnel
 			t.Mark &^= mask
 		}
 		return true
@@ -34,7 +35,8 @@ func (f *firewall) resetDeparted(before *netstate.Ingress, after netstate.Ingres
 	}
 }
 
-// tcpPort returns the TCP port or range that has a port; nil if there is none. The address matters only if it is a floating one.
+// tcpPort returns the published TCP port or port range that contains at's port, or nil. An entry whose floating address
+// is at's address takes precedence over one without a floating address.
 func tcpPort(table netstate.Ingress, at netip.AddrPort) (out *netstate.IngressPort) {
 	for i := range table.Ports {
 		switch p := &table.Ports[i]; {
@@ -48,8 +50,9 @@ func tcpPort(table netstate.Ingress, at netip.AddrPort) (out *netstate.IngressPo
 	return out
 }
 
-// departed reports whether a table lacks a backend of a TCP port: another host by its number, or else an address on this host.
-// Connections to a port that is no longer published stay as long as their backend does.
+// departed reports whether table lacks a given backend of the published TCP port in the argument at. The backend is a
+// remote host, identified by its number, or a local address if that number is zero. If the port is no longer published,
+// its backend counts as missing only once it has disconnected.
 func departed(table netstate.Ingress, at netip.AddrPort, host int, backend netip.Addr) bool {
 	p := tcpPort(table, at)
 	if p == nil {
@@ -70,7 +73,7 @@ func losesTCPBackend(before, after netstate.Ingress) bool {
 	})
 }
 
-// noteBackends remembers the addresses to which a table leads TCP connections.
+// noteBackends records the addresses of the table's local TCP backends, for resetReleased.
 func (c *connections) noteBackends(table netstate.Ingress) {
 	backends := make(map[netip.Addr]bool)
 	for _, p := range table.Ports {
@@ -85,8 +88,8 @@ func (c *connections) noteBackends(table netstate.Ingress) {
 	c.backends, c.serviceMask = backends, table.Mask
 }
 
-// resetReleased resets the connections of published services to released addresses. Their entries may be deleted before the table
-// follows, and resetDeparted would not find them.
+// resetReleased resets connections to published services whose backend address has been released. Their conntrack
+// entries may be deleted before the service table is updated, and resetDeparted would then not find them.
 func (c *connections) resetReleased(ctx context.Context, released []netip.Addr) error {
 	c.mu.Lock()
 	backends, mask := c.backends, c.serviceMask

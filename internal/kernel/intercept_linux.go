@@ -16,7 +16,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// ListenAhead implements Container.
+// ListenAhead implements Container. It opens UDP and TCP sockets with IP_TRANSPARENT, to which tproxy rules can divert
+// DNS queries.
 func (c container) ListenAhead(ctx context.Context, namespace string, address netip.Addr) (packets net.PacketConn, streams net.Listener, err error) {
 	op := "listen on " + address.String()
 	s, err := c.h.space(namespace)
@@ -43,7 +44,7 @@ func setTransparent(socket syscall.Conn) error {
 	return errors.Join(controlErr, os.NewSyscallError("set IP_TRANSPARENT", err))
 }
 
-// DialBehind implements Container.
+// DialBehind implements Container. It dials with a socket priority that exempts the connection from our DNS redirect.
 func (c container) DialBehind(ctx context.Context, namespace, network, address string) (net.Conn, error) {
 	return c.dial(ctx, namespace, network, address, nft.CheckedPriority)
 }

@@ -23,26 +23,27 @@ type Host interface {
 	// documents, so the caller may apply the list again, or its reverse. When Apply returns, deleted links are no
 	// longer listed, though the kernel may still be freeing them.
 	Apply(context.Context, netstate.Changes) error
-	// Compare returns an Add for each netstate.Table of the parts that is missing from the kernel. If deep is set, it
-	// also returns one for each table whose entries differ.
+	// Compare checks each [netstate.Table] in the desired state against the kernel, and returns an Add change for each
+	// that is missing. If deep is set, it also returns one for each table whose entries differ.
 	Compare(ctx context.Context, wanted []netstate.Part, deep bool) (netstate.Changes, error)
-	// Steer calls decide for each peer of a WireGuard link on the host, and updates the peer as the result says.
+	// Steer calls decide with the session state of each peer of a WireGuard link on the host, and applies the returned
+	// update to that peer. NAT traversal uses it.
 	Steer(ctx context.Context, link string, decide func(netstate.PublicKey, netstate.Session) netstate.Course) error
-	// Watch calls notify, from one goroutine, whenever something of ours disappears from the host's namespace, until
-	// ctx is done. It returns once the watch is set up. A link that was deleted, or changed while up, is reported by
-	// its owner. A lost address or route is reported with an empty owner. Removals by Apply are reported too, and a
-	// burst may be reported once.
+	// Watch calls notify, from one goroutine, whenever one of our links, addresses or routes disappears from the host's
+	// namespace, until ctx is done. It returns once the watch is set up. For a link that was deleted, or changed while
+	// up, notify gets the link's [netstate.Part.Owner]. For a lost address or route it gets an empty string. Removals
+	// by Apply are reported too, and a burst may be reported once.
 	Watch(ctx context.Context, notify func(owners []string)) error
 	// Firewall returns the host's firewall.
 	Firewall() Firewall
-	// PacketLog returns what the firewall logs and counts.
+	// PacketLog returns a reader for the firewall's logged packets and counters.
 	PacketLog() sys.PacketLog
 	// Close waits for pending deletions and releases all descriptors. It leaves the network configuration in place.
 	Close() error
 }
 
-// Firewall manages our rules in the host's firewall. They implement the intents of the host's parts, which Host.Apply
-// changes and Host.Observe returns.
+// Firewall manages our rules in the host's firewall. The rules are described as [netstate.Intent] values, which
+// Host.Apply adds and removes and Host.Observe reads back.
 type Firewall interface {
 	// Backend returns the backend in use: [NFTables], [IPTablesNFT], [IPTablesLegacy], or [NoFirewall].
 	Backend(ctx context.Context) (string, error)
@@ -50,24 +51,28 @@ type Firewall interface {
 	// may be reported once.
 	Watch(ctx context.Context, notify func()) error
 	// Restore resets our rules to the state first observed plus all changes applied since, and returns the number of
-	// changes that this took. It also restores a netstate.Ingress. It waits only for other firewall operations, never
-	// for a slow Apply or Observe of a container's namespace.
+	// changes that this took. It also restores the table for published service ports. It waits only for other firewall
+	// operations, never for a slow Apply or Observe of a container's namespace.
 	Restore(ctx context.Context) (int, error)
-	// Grant adds, renews or revokes grants, in order. They are lost with the last intent of an egress policy, and Restore does
-	// not restore them. Granted returns those in force.
+	// Grant adds, renews or revokes grants, in order. A grant lets a container with an egress policy reach an address
+	// from a DNS answer. All grants are lost when the last egress policy is removed, and Restore does not restore them.
 	Grant(ctx context.Context, grants []netstate.Grant) error
+	// Granted returns the grants that are currently in the firewall.
 	Granted(ctx context.Context) ([]netstate.Grant, error)
-	// GrantsInUse returns the addresses that packets were sent to within netstate.GrantIdleTime. Each grant's Life is
-	// the remainder of that time.
+	// GrantsInUse returns the grants whose address was sent a packet within the last netstate.GrantIdleTime. Each
+	// grant's Life is the remainder of that time.
 	GrantsInUse(ctx context.Context) ([]netstate.Grant, error)
-	// Hold starts or extends the host's netstate.Hold, of which there is at most one. A nil want ends it.
+	// Hold drops traffic from new ports of another program's bridge until their containers are identified. The host has
+	// at most one such hold: a call starts or extends it, and a nil want ends it.
 	Hold(ctx context.Context, want *netstate.Hold) error
 	// Track creates the host's conntrack entries for a container that has left the fast path: one for each open TCP connection from
 	// one of its addresses to a neighbour. It does nothing without br_netfilter.
 	Track(ctx context.Context, namespace string, addresses []netip.Addr, isNeighbour func(netip.Addr) bool) error
-	// ConnectionLimit returns the limit on each netstate.Count, and its drops. It is Unsupported if the kernel cannot enforce it.
+	// ConnectionLimit returns the limit on each container's connections (see [netstate.Count]), and how many packets it
+	// has dropped. It returns Unsupported if the kernel cannot enforce the limit.
 	ConnectionLimit(ctx context.Context) (netstate.ConnectionLimit, error)
-	// Tracked counts the connections in the conntrack table by source address. It returns nil if the table has fewer than least.
+	// Tracked counts the connections in the conntrack table by source address. It returns nil if the table's size is
+	// below the minimum given in least.
 	Tracked(ctx context.Context, least int) (map[netip.Addr]int, error)
 	// Clean removes our rules from the backends that are not in use.
 	Clean(ctx context.Context) error
@@ -78,10 +83,11 @@ const (
 	NFTables = "nftables"
 	// IPTables selects IPTablesNFT or IPTablesLegacy, whichever the host's iptables-restore uses.
 	IPTables = "iptables"
-	// IPTablesNFT is iptables over nf_tables, and IPTablesLegacy over x_tables.
-	IPTablesNFT    = "iptables-nft"
+	// IPTablesNFT is iptables over nf_tables.
+	IPTablesNFT = "iptables-nft"
+	// IPTablesLegacy is iptables over x_tables.
 	IPTablesLegacy = "iptables-legacy"
-	// NoFirewall turns the firewall off. Adding an intent then fails with Unsupported.
+	// NoFirewall turns the firewall off. Adding a rule then fails with Unsupported.
 	NoFirewall = "none"
 )
 
@@ -95,7 +101,7 @@ type (
 	Namespaces = sys.Namespaces
 	// Container performs operations inside a container's namespace.
 	Container = sys.Container
-	// Departed has addresses whose connections are to end.
+	// Departed lists addresses that are gone or unreachable, so that connections to them should be ended.
 	Departed = sys.Departed
 	// Statistics are a link's counters.
 	Statistics = sys.Statistics
@@ -118,7 +124,7 @@ type WireGuard interface {
 	// Compare describes how a link's key, port, peers and their addresses differ from the given configuration. It
 	// returns "" if they match.
 	Compare(context.Context, netstate.Encryption) (string, error)
-	// Steer implements Host.Steer.
+	// Steer calls decide with the session state of each peer of the link, and applies the returned update to that peer.
 	Steer(ctx context.Context, link string, decide func(netstate.PublicKey, netstate.Session) netstate.Course) error
 }
 
@@ -126,8 +132,8 @@ type WireGuard interface {
 type Options struct {
 	// HostNamespace is the path of the network namespace to treat as the host. Empty means the process's own.
 	HostNamespace string
-	// Instance distinguishes several users of one host: 1 to 64 letters, digits, '-' or '_'. It is part of the
-	// ownership mark on links, so that an instance never mistakes another's links for its own.
+	// Instance distinguishes several users of this library on one host: 1 to 64 letters, digits, '-' or '_'. It is
+	// written into the alias of each link, so that an instance never mistakes another's links for its own.
 	Instance string
 	// Ready is the number of namespaces to create in advance for Namespaces.Create. Short-lived processes use zero.
 	Ready int
@@ -147,13 +153,13 @@ type FirewallOptions struct {
 	// AcceptMark and AcceptMask admit packets to all networks if their fwmark & AcceptMask equals AcceptMark. A zero
 	// mask admits none.
 	AcceptMark, AcceptMask uint32
-	// ConnectionLimit is how many connections the account of a netstate.Count may have. Zero means half of nf_conntrack_max, and a
-	// negative value means no limit.
+	// ConnectionLimit is how many connections each container may have open (see [netstate.Count]). Zero means half of
+	// nf_conntrack_max, and a negative value means no limit.
 	ConnectionLimit int
 	// Bus is the D-Bus address of the host's firewalld. Empty means the system bus if the host is the process's own
 	// namespace, and no bus otherwise.
 	Bus string
-	// LoopbackProxied leaves published ports on the host's loopback to a userland proxy.
+	// LoopbackProxied turns off DNAT for ports published on the host's loopback, because a userland proxy serves them.
 	LoopbackProxied bool
 	// Brief is set by a process that exits after one operation. It assumes that the rules of earlier processes are
 	// still in place, and does not warn about rules that drop our packets. If our tables are missing, Apply returns

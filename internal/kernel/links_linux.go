@@ -18,8 +18,8 @@ import (
 // markPrefix is the alias prefix that the links of all instances share.
 const markPrefix = "libnetwork "
 
-// owner reports whether a link is ours, and returns its owner. The owner is empty if the link's alias was never written
-// or was overwritten.
+// owner reports whether a link is ours, and returns the [netstate.Part.Owner] (such as "network/<id>") stored in its
+// alias. The owner is empty if the alias was never written or was overwritten.
 func (h *host) owner(link rtnl.Link) (owner string, ours bool) {
 	if owner, ok := strings.CutPrefix(link.Alias, h.mark); ok {
 		owner, _, _ = strings.Cut(owner, adoptedFrom)
@@ -28,7 +28,8 @@ func (h *host) owner(link rtnl.Link) (owner string, ours bool) {
 	return "", !strings.HasPrefix(link.Alias, markPrefix) && link.Group == h.group
 }
 
-// mayTake reports whether the owner may reuse or delete an existing link: the link is ours, and has that owner or none.
+// mayTake reports whether an existing link may be reused or deleted for the given network or endpoint: the link is
+// ours, and its alias names that owner or none.
 func (h *host) mayTake(link rtnl.Link, owner string) bool {
 	found, ours := h.owner(link)
 	return ours && (found == owner || found == "")
@@ -115,9 +116,9 @@ func (a *applier) setMaster(out *rtnl.Attributes, link netstate.Link) error {
 	return nil
 }
 
-// createLink creates a link and queues its ownership mark for the next datagram. In the same datagram, the mark would
-// land on another program's link if the name were taken. The master is looked up along with the creation, and set along
-// with the mark.
+// createLink creates a link, and queues the request that sets its alias (our ownership mark) for the next datagram. In
+// the same datagram, the alias would land on another program's link if the name were taken. The master is looked up
+// along with the creation, and set along with the alias.
 func (a *applier) createLink(c netstate.Change, link netstate.Link) error {
 	if !a.marksOnly {
 		if err := a.flush(); err != nil {
@@ -147,7 +148,7 @@ func (a *applier) createLink(c netstate.Change, link netstate.Link) error {
 		return errors.Join(err, a.unmake(link))
 	}
 	a.add(step{change: c, request: rtnl.SetLink(link.Name, attributes)}, true)
-	// A new port starts with all these flags off.
+	// A new bridge port starts with all port flags off, so set them only if one is wanted or the link already existed.
 	if portOf(link) != (rtnl.BridgePort{}) || taken && link.Master != "" {
 		a.add(step{change: c, request: rtnl.SetBridgePort(link.Name, portOf(link))}, true)
 	}
@@ -194,7 +195,7 @@ func (a *applier) makeLink(link netstate.Link, attributes rtnl.Attributes) error
 	case errs[0] != nil || errs[1] != nil:
 		return cmp.Or(errs[0], errs[1])
 	}
-	// Later changes must see both ends as ours, although the mark is not sent yet.
+	// Later changes must see both ends as ours, although the request that sets the alias is still queued.
 	made.Alias = attributes.Alias
 	a.known[a.key(link.Name)] = made
 	if link.Peer.Name != "" {

@@ -31,7 +31,8 @@ const (
 // nft_chain_filter.c take the same lock).
 const freeTime = 100 * time.Millisecond
 
-// Listen implements Container.
+// Listen implements Container. It opens UDP and TCP sockets in the namespace, and redirects the given loopback address
+// and port to them.
 func (c container) Listen(ctx context.Context, namespace string, address netip.AddrPort) (packets net.PacketConn, streams net.Listener, err error) {
 	op := "listen on " + address.String()
 	if !address.Addr().Is4() || !address.Addr().IsLoopback() {
@@ -89,7 +90,8 @@ func (c container) redirecting(ctx context.Context) (string, error) {
 	return backend, err
 }
 
-// Resume implements Container.
+// Resume implements Container. It checks that the sockets from an earlier Listen belong to the namespace, and
+// reinstalls the redirect to them.
 func (c container) Resume(ctx context.Context, namespace string, address netip.AddrPort, packets net.PacketConn, streams net.Listener) error {
 	op := "listen again on " + address.String()
 	backend, err := c.redirecting(ctx)
@@ -201,7 +203,7 @@ func (c container) closeLater(closeSocket func() error) {
 	})
 }
 
-// Dial implements Container.
+// Dial implements Container. It connects to an IP address and port from inside the namespace.
 func (c container) Dial(ctx context.Context, namespace, network, address string) (net.Conn, error) {
 	return c.dial(ctx, namespace, network, address, 0)
 }

@@ -39,7 +39,7 @@ func (n namespaces) Bind(ctx context.Context, path, source string) error {
 	if err := ctx.Err(); err != nil {
 		return cnm.E(op, cnm.Timeout, err)
 	}
-	// Otherwise the container's links and default route would be added to the host.
+	// Refuse the host's own namespace: the container's links and default route would be added to the host.
 	if there, err := os.Stat(source); err == nil {
 		if own, err := os.Stat(n.HostPath()); err == nil && os.SameFile(there, own) {
 			return cnm.E(op, cnm.Invalid, errors.New("it is the host's own namespace; the container needs one of its own"))

@@ -8,11 +8,11 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/sysctl"
 )
 
-// GrowNeighborTables raises the limits of the ARP and NDP tables that have the kernel's default, and returns the sysctls that it
-// changed. Any other limit is the administrator's, and stays.
+// GrowNeighborTables raises those size limits of the ARP and NDP tables that are still at the kernel's default, and
+// returns the sysctls that it changed. Limits that the administrator has set are left alone.
 //
-// Each table is shared by all network namespaces, and only the initial one has its sysctls (net/core/neighbour.c). For any
-// other hostNamespace nothing changes.
+// Each table is shared by all network namespaces, and only the initial namespace has its sysctls
+// (net/core/neighbour.c). If hostNamespace is a different namespace, nothing changes.
 func GrowNeighborTables(hostNamespace string) (changed []string, err error) {
 	host, err := netns.Open(hostNamespace)
 	if err != nil {
@@ -22,8 +22,8 @@ func GrowNeighborTables(hostNamespace string) (changed []string, err error) {
 	dir := sysctl.New(nil, host.Do)
 	defer dir.Close() //nolint:errcheck // it has only directories open
 	for _, table := range []string{"net/ipv4/neigh/default/", "net/ipv6/neigh/default/"} {
-		// The hard limit, and then the soft one, above which idle entries are removed after 5 s. 65,536 entries take
-		// about 32 MB, and suffice for 255 containers that all talk to each other.
+		// Raise the hard limit, and then the soft limit, above which idle entries are removed after 5 s. 65,536 entries
+		// take about 32 MB, and suffice for 255 containers that all talk to each other.
 		for _, limit := range []struct{ name, initial, raised string }{{"gc_thresh3", "1024", "65536"}, {"gc_thresh2", "512", "32768"}} {
 			value, err := dir.Read(table + limit.name)
 			if err != nil && !errors.Is(err, cnm.NotFound) {

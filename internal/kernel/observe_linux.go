@@ -130,7 +130,8 @@ func (p *peerFinder) of(link rtnl.Link) netstate.Peer {
 	return netstate.Peer{}
 }
 
-// picture collects the observed parts of one namespace.
+// picture collects the observed kernel state of one namespace, grouped by the network, endpoint or sandbox that owns
+// it.
 type picture struct {
 	namespace    string
 	addrProtocol bool              // the kernel stores IFA_PROTO
@@ -146,8 +147,8 @@ func (p *picture) part(owner string) *netstate.Part {
 	return p.parts[owner]
 }
 
-// partOf returns the part for an address, route or neighbour on a link: the link owner's part if the object has our
-// protocol number, and otherwise the part without an owner.
+// partOf returns the Part in which to record an address, route or neighbour on a link. An object with our protocol
+// number goes with the link's owner, and any other into the Part for other programs' objects.
 func (p *picture) partOf(link int, protocol uint8) *netstate.Part {
 	if protocol != rtnl.Protocol {
 		return p.part("")
@@ -155,8 +156,8 @@ func (p *picture) partOf(link int, protocol uint8) *netstate.Part {
 	return p.part(p.owners[link])
 }
 
-// acceptRedirects is the namespace-wide sysctl. Per-link sysctls need not be read, because the kernel reports them with
-// the link.
+// acceptRedirects is the namespace-wide sysctl for accepting ICMP redirects. Per-link sysctls need not be read, because
+// the kernel reports them with the link.
 const acceptRedirects = "net/ipv4/conf/all/accept_redirects"
 
 func (h *host) observeSpace(ctx context.Context, s *openNamespace, peers *peerFinder) ([]netstate.Part, error) {
@@ -314,8 +315,8 @@ func (p *picture) addForwards(ctx context.Context, conn *rtnl.Conn) error {
 	return nil
 }
 
-// routes returns the routes to observe. In a container, which may have any number of its own, these are only ours, plus
-// any default routes that may have replaced ours.
+// routes returns the routes that Observe reports. On the host, those are all routes. A container may have any number of
+// its own, so there they are only ours, plus any default routes that may have replaced ours.
 func (p *picture) routes(ctx context.Context, conn *rtnl.Conn) ([]rtnl.Route, error) {
 	if p.namespace == "" {
 		return conn.Routes(ctx)

@@ -13,7 +13,7 @@ import (
 
 type packetLog struct{ *firewall }
 
-// PacketLog implements Host.
+// PacketLog implements Host. It returns a reader for the firewall's logged packets and counters.
 func (h *host) PacketLog() sys.PacketLog { return packetLog{&h.firewall} }
 
 // tables returns the nftables filter that holds the policy rules.
@@ -31,7 +31,7 @@ func (l packetLog) tables(ctx context.Context) (*nft.Filter, error) {
 	return nil, cnm.E("", cnm.Unsupported, errors.New("flows need nftables (CONFIG_NF_TABLES), and a firewall backend other than none"))
 }
 
-// Read implements sys.PacketLog.
+// Read implements sys.PacketLog. It subscribes to our nflog group, and calls deliver from a new goroutine.
 func (l packetLog) Read(ctx context.Context, deliver func([]netstate.LoggedPacket, uint64), failed func(error)) (stop func(), err error) {
 	if _, err := l.tables(ctx); err != nil {
 		return nil, err
@@ -63,7 +63,7 @@ func (l packetLog) Read(ctx context.Context, deliver func([]netstate.LoggedPacke
 	return func() { cancel(); <-done }, nil
 }
 
-// Counters implements sys.PacketLog.
+// Counters implements sys.PacketLog. It reads the policies' packet counters from nftables.
 func (l packetLog) Counters(ctx context.Context) (netstate.VerdictCounters, error) {
 	tables, err := l.tables(ctx)
 	if err != nil {
@@ -72,7 +72,7 @@ func (l packetLog) Counters(ctx context.Context) (netstate.VerdictCounters, erro
 	return tables.Counters(l.ingressTable())
 }
 
-// CanTrace implements sys.PacketLog.
+// CanTrace implements sys.PacketLog. It returns an error if the kernel cannot log new connections.
 func (l packetLog) CanTrace(ctx context.Context) error {
 	tables, err := l.tables(ctx)
 	if err != nil {

@@ -24,7 +24,7 @@ func (a *applier) makeParented(link netstate.Link, attributes rtnl.Attributes) e
 		return err
 	}
 	defer host.release()
-	// An existing link is checked before the parent: an adopted one may have none.
+	// Check for an existing link before checking the parent: a link that another program created may have no parent.
 	if _, ok := a.known[a.key(link.Name)]; !ok {
 		if err := a.lookUp([]string{link.Name}); err != nil {
 			return err
@@ -86,8 +86,8 @@ func (a *applier) createOnParent(host *openNamespace, name string, attributes rt
 	return made, nil
 }
 
-// interimName returns a temporary link name. It depends only on the link's owner and final name, so that a retry finds
-// what a killed process left behind.
+// interimName returns a temporary link name. It depends only on the link's alias and final name, so that a retry finds
+// the link that a killed process left behind.
 func interimName(mark, name string) string {
 	sum := sha256.Sum256([]byte(mark + "\x00" + name))
 	return "lnw-" + hex.EncodeToString(sum[:5])
@@ -145,8 +145,8 @@ func explainParented(link netstate.Link, err error) error {
 	return errno.Wrap("", err)
 }
 
-// checkParent returns an error that explains why the parent cannot carry links such as load describes, or nil if it
-// can.
+// checkParent returns an error that explains why the parent cannot carry child links of the kind and MTU given in load,
+// or nil if it can.
 func (a *applier) checkParent(host *openNamespace, parent rtnl.Link, load netstate.Load) error {
 	refuse := func(kind cnm.Kind, format string, values ...any) error {
 		return aboutParent(kind, parent.Name, format, values...)

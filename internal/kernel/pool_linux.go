@@ -27,8 +27,9 @@ const (
 type pool struct {
 	h    *host
 	size int
-	// taken (capacity 1) wakes the goroutine that refills the pool, and start starts that goroutine.
+	// taken (capacity 1) wakes the goroutine that refills the pool.
 	taken chan struct{}
+	// start starts that goroutine on first use.
 	start sync.Once
 
 	mu    sync.Mutex // guards the fields below
@@ -149,7 +150,7 @@ func (s *openNamespace) takeServer(address netip.AddrPort) *server {
 
 func (s *server) close() {
 	if s != nil {
-		_ = errors.Join(s.packets.Close(), s.streams.Close()) // nothing was served
+		_ = errors.Join(s.packets.Close(), s.streams.Close()) // no query was served, so nothing is lost
 	}
 }
 

@@ -22,10 +22,10 @@ import (
 // ports implements Ports.
 type ports struct{ h *host }
 
-// Do implements Ports.
+// Do implements Ports. It runs fn on a thread in the host's namespace.
 func (p ports) Do(fn func() error) error { return p.h.resident.do(fn) }
 
-// Bind implements Ports.
+// Bind implements Ports. It reserves a host port by binding a socket that accepts no traffic yet.
 func (p ports) Bind(ctx context.Context, protocol netstate.Protocol, address netip.AddrPort, admit bool) (*os.File, error) {
 	op := fmt.Sprintf("bind %s port %s", protocol, address)
 	if err := ctx.Err(); err != nil {
@@ -97,7 +97,7 @@ func prepare(fd, family int, protocol netstate.Protocol, admit bool) error {
 	return nil
 }
 
-// Admit implements Ports.
+// Admit implements Ports. It makes a TCP socket listen, or removes the drop-all filter from a UDP socket.
 func (p ports) Admit(protocol netstate.Protocol, socket *os.File) error {
 	raw, err := socket.SyscallConn()
 	if err != nil {
@@ -110,7 +110,7 @@ func (p ports) Admit(protocol netstate.Protocol, socket *os.File) error {
 		case netstate.UDP:
 			err = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_DETACH_FILTER, 0)
 			if errors.Is(err, unix.ENOENT) {
-				err = nil // already admitted
+				err = nil // an earlier call removed the filter
 			}
 		default:
 			err = unix.EPROTONOSUPPORT
@@ -119,7 +119,7 @@ func (p ports) Admit(protocol netstate.Protocol, socket *os.File) error {
 	return errno.Wrap("admit "+socket.Name(), errors.Join(controlErr, err))
 }
 
-// InUse implements Ports.
+// InUse implements Ports. It lists the host's sockets that are bound to the ports, using sock_diag.
 func (p ports) InUse(ctx context.Context, protocol netstate.Protocol, ports netstate.PortRange) ([]netstate.PortUse, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, cnm.E("list ports in use", cnm.Timeout, err)
@@ -138,7 +138,7 @@ func (p ports) InUse(ctx context.Context, protocol netstate.Protocol, ports nets
 	return used, errno.Wrap("list ports in use", err)
 }
 
-// Ephemeral implements Ports.
+// Ephemeral implements Ports. It reads the sysctls ip_local_port_range and ip_local_reserved_ports.
 func (p ports) Ephemeral(context.Context) (first, last uint16, reserved []netstate.PortRange, err error) {
 	s, err := p.h.space("")
 	if err != nil {
@@ -173,7 +173,7 @@ func (p ports) Dial(ctx context.Context, network, address string) (net.Conn, err
 	return p.dial(ctx, network, address, 0)
 }
 
-// DialChecked implements Ports.
+// DialChecked implements Ports. It dials with a socket priority that exempts the connection from network policies.
 func (p ports) DialChecked(ctx context.Context, network, address string) (net.Conn, error) {
 	return p.dial(ctx, network, address, nft.CheckedPriority)
 }

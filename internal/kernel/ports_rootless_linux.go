@@ -17,7 +17,7 @@ import (
 // socketCall is a function like socket(2), which may create the socket in another namespace.
 type socketCall func(family, kind, protocol int) (int, error)
 
-// pastaRelease is how long pasta may keep a port after its listener has closed: it looks once a second.
+// pastaRelease is how long pasta may keep a port bound after its listener has closed. It checks only once a second.
 const pastaRelease = 3 * time.Second
 
 // bindRootless binds a published port of a rootless daemon. pasta forwards TCP listeners from all of the
@@ -56,7 +56,7 @@ func isMachineResolver(to netip.AddrPort) bool {
 	return to.Port() == 53 && to.Addr().IsLoopback() && rootless.Active()
 }
 
-// dialMachine connects from the machine's namespace.
+// dialMachine connects from the machine's real network namespace, outside the rootless daemon's own.
 func dialMachine(ctx context.Context, network string, to netip.AddrPort) (net.Conn, error) {
 	kind := unix.SOCK_DGRAM
 	if network == "tcp" {

@@ -15,7 +15,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// mostProbeFrames is the most frames that one Receive reads. probeRoom is the socket's receive buffer size in bytes.
+// mostProbeFrames is the maximum number of frames that one Receive reads, and probeRoom is the socket's receive buffer
+// size in bytes.
 const mostProbeFrames, probeRoom = 4096, 1 << 20
 
 // probeSocket implements ProbeSocket. It is bound to one tunnel, so ARP traffic of containers cannot fill it.
@@ -28,7 +29,7 @@ func arpProtocol() uint16 {
 	return binary.NativeEndian.Uint16(binary.BigEndian.AppendUint16(nil, unix.ETH_P_ARP))
 }
 
-// Probes implements Ports.
+// Probes implements Ports. It opens a packet socket on a tunnel link, for sending liveness probes (ARP) to other hosts.
 func (p ports) Probes(ctx context.Context, link string) (ProbeSocket, error) {
 	op := fmt.Sprintf("probe hosts by link %q", link)
 	host, err := p.h.space("")
@@ -79,7 +80,8 @@ func (s *probeSocket) Send(to netstate.MAC, synced bool) error {
 	return nil // other errors concern the path, and count as a lost probe
 }
 
-// Receive implements ProbeSocket.
+// Receive implements ProbeSocket. It reads the queued ARP frames, and returns the hosts that answered a probe and the
+// hosts that probed us with the synced flag set.
 func (s *probeSocket) Receive() (answered, synced []netstate.MAC) {
 	message, probe := make([]byte, arpLength), netstate.ProbeAddress().AsSlice()
 	for range mostProbeFrames {
@@ -99,5 +101,5 @@ func (s *probeSocket) Receive() (answered, synced []netstate.MAC) {
 	return answered, synced
 }
 
-// Close implements ProbeSocket.
+// Close closes the packet socket.
 func (s *probeSocket) Close() error { return unix.Close(s.fd) }

@@ -41,7 +41,8 @@ func newReaper() *reaper {
 	return r
 }
 
-// note adds host links to r.dying or removes them. It ignores links in other namespaces.
+// note records that the given host links are being deleted (if dying is true) or no longer are. It ignores links in
+// other namespaces.
 func (r *reaper) note(s *openNamespace, indexes []int, dying bool) {
 	if s.name != "" {
 		return

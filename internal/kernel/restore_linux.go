@@ -11,21 +11,22 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// wanted is the firewall's desired state: the intents first observed, plus every change since. It allows restoring the
-// firewall without the records, which running operations may be about to change.
+// wanted is the firewall's desired state: the rules first observed, plus every change since. It allows restoring the
+// firewall without reading the store's records, which running operations may be about to change.
 type wanted struct {
-	// mu is held while the firewall is changed, so that other goroutines never see it differ from intents. Its holder
-	// waits only for the kernel's firewall.
+	// mu is held while the firewall is changed, so that other goroutines never see the firewall differ from the intents
+	// field. The goroutine that holds mu waits only for the firewall backend.
 	mu sync.Mutex
 	// read is set once the firewall has been observed.
 	read bool
-	// intents maps each intent to its sequence number, and count is the last number used. Intents are restored in that
-	// order, which matters where rules are evaluated in sequence.
+	// intents maps each desired firewall rule to its sequence number. Rules are restored in that order, which matters
+	// where they are evaluated in sequence.
 	intents map[owned]int
-	count   int
+	// count is the last sequence number used.
+	count int
 }
 
-// owned is an intent with its owner.
+// owned is a firewall rule (an intent) and the network or endpoint that it belongs to.
 type owned struct {
 	owner  string
 	intent netstate.Intent
@@ -41,7 +42,7 @@ func (w *wanted) add(o owned) {
 	}
 }
 
-// parts returns the intents as one part per owner.
+// parts returns the desired firewall rules, grouped by the network or endpoint that they belong to.
 func (w *wanted) parts() []netstate.Part {
 	inOrder := slices.SortedFunc(maps.Keys(w.intents), func(a, b owned) int { return cmp.Compare(w.intents[a], w.intents[b]) })
 	var parts []netstate.Part
@@ -75,7 +76,8 @@ func (w *wanted) change(ctx context.Context, filter filter, changes netstate.Cha
 	return nil
 }
 
-// observe reads the backend's intents. Only the first call, which initialises the desired state, blocks changes.
+// observe reads the firewall rules from the backend. Only the first call, which initialises the desired state from
+// them, blocks concurrent changes.
 func (w *wanted) observe(ctx context.Context, filter filter) ([]netstate.Part, error) {
 	w.mu.Lock()
 	if w.read {
@@ -96,8 +98,8 @@ func (w *wanted) observe(ctx context.Context, filter filter) ([]netstate.Part, e
 	return parts, nil
 }
 
-// restore makes the backend match the desired state, and returns what it changed. Rules marked with an unknown owner
-// are left alone, since this host did not add them.
+// restore makes the backend match the desired state, and returns the changes that it applied. Rules of an unknown
+// network or endpoint are left alone, since this process did not add them.
 func (w *wanted) restore(ctx context.Context, filter filter) (netstate.Changes, error) {
 	// Check without the lock first. Usually nothing is missing, and concurrent changes should not wait for the check.
 	if observed, err := filter.Observe(ctx); err != nil {
@@ -118,7 +120,7 @@ func (w *wanted) restore(ctx context.Context, filter filter) (netstate.Changes, 
 	return changes, filter.Apply(ctx, changes)
 }
 
-// missing returns the changes that turn the observed parts into the desired state.
+// missing returns the changes that turn the observed firewall rules into the desired ones.
 func (w *wanted) missing(observed []netstate.Part) netstate.Changes {
 	all := w.parts()
 	owners := make(map[string]bool, len(all))
@@ -134,7 +136,8 @@ func (w *wanted) missing(observed []netstate.Part) netstate.Changes {
 	return netstate.Diff(held, all)
 }
 
-// Restore implements Firewall.
+// Restore implements Firewall. It puts back the rules that another program has removed or changed, in all of our tables
+// and in Docker's chains.
 func (f *firewall) Restore(ctx context.Context) (int, error) {
 	const op = "restore firewall"
 	filter, err := f.use(ctx)

@@ -30,8 +30,9 @@ func (c container) within(op, namespace string, do func() error) error {
 	return cnm.Wrap(op, s.namespace.Do(do))
 }
 
-// balance writes the VIP rules in the calling thread's namespace. It writes only the difference from before, unless the
-// namespace no longer matches that.
+// balance writes the load-balancing rules for service VIPs in the calling thread's namespace. It writes only the
+// differences from the previous table, before. If the kernel no longer matches that table, it reads the kernel's rules
+// and corrects them.
 func (c container) balance(ctx context.Context, want netstate.Balancers, before netstate.Table) error {
 	write := func(was, is map[netip.Addr][]netip.Addr) error {
 		fresh, closeSocket, err := nft.Balance{Table: balanceTable, Targets: is, Was: was}.Apply()
@@ -63,7 +64,8 @@ func (c container) acceptOutOfWindow(namespace string) {
 	}
 }
 
-// Forget implements Container.
+// Forget implements Container. It resets TCP connections to removed backends, and deletes the conntrack entries of
+// released and unreachable addresses.
 func (c container) Forget(ctx context.Context, namespace string, d Departed) error {
 	if d.IsZero() {
 		return nil
@@ -81,7 +83,8 @@ func (c container) Forget(ctx context.Context, namespace string, d Departed) err
 	}))
 }
 
-// resetConnections has a namespace reset the selected TCP connections at their next segment. It searches the families of some addresses.
+// resetConnections makes the namespace answer the next segment of each selected TCP connection with an RST. It searches
+// only the IP families of the addresses in families.
 func (h *host) resetConnections(ctx context.Context, namespace string, families []netip.Addr, selected conntrack.Selector) error {
 	s, err := h.space(namespace)
 	if err != nil {
@@ -109,8 +112,9 @@ func (h *host) resetConnections(ctx context.Context, namespace string, families 
 	return connections.Reset(ctx, own, selected)
 }
 
-// steadyAddresses returns the global addresses of a family. It leaves out those without a subnet if there are others, because such an
-// address may be a floating one, which moves away and is closed to all but published ports.
+// steadyAddresses returns the global unicast addresses of one IP family. It leaves out /32 and /128 addresses if there
+// are others, because such an address may be a floating one, which can move to another host and accepts only published
+// ports.
 func steadyAddresses(addrs []rtnl.Addr, ipv6 bool) []netip.Addr {
 	var inSubnet, single []netip.Addr
 	for _, a := range addrs {
@@ -155,7 +159,7 @@ func forgetFlows(ctx context.Context, gone []netip.Addr) error {
 	return errors.Join(err, connections.Close())
 }
 
-// Balanced implements Container.
+// Balanced implements Container. It reads from nftables the service VIPs that have exactly one backend.
 func (c container) Balanced(_ context.Context, namespace string) (out map[netip.Addr]netip.Addr, err error) {
 	err = c.within("read services", namespace, func() (err error) {
 		out, err = nft.Balance{Table: balanceTable}.Single()
@@ -164,7 +168,7 @@ func (c container) Balanced(_ context.Context, namespace string) (out map[netip.
 	return out, err
 }
 
-// Connections implements Container.
+// Connections implements Container. It counts the open inbound connections to the addresses, according to conntrack.
 func (c container) Connections(ctx context.Context, namespace string, addresses []netip.Addr) (count int, err error) {
 	err = c.within("count connections", namespace, func() error {
 		flows, err := openFlows(ctx, addresses)
@@ -174,7 +178,7 @@ func (c container) Connections(ctx context.Context, namespace string, addresses 
 	return count, err
 }
 
-// Reset implements Container.
+// Reset implements Container. It aborts the inbound TCP connections to the addresses by destroying their sockets.
 func (c container) Reset(ctx context.Context, namespace string, addresses []netip.Addr) error {
 	return c.within("end connections", namespace, func() error {
 		flows, err := openFlows(ctx, addresses)
@@ -197,7 +201,7 @@ func openFlows(ctx context.Context, addresses []netip.Addr) ([]conntrack.Connect
 	return flows, errors.Join(err, connections.Close())
 }
 
-// Run implements Container.
+// Run implements Container. It runs a host executable in the namespace, in its own process group and with a fixed PATH.
 func (c container) Run(ctx context.Context, namespace string, command []string) error {
 	output := new(firstLine)
 	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
@@ -229,7 +233,7 @@ type firstLine struct {
 // longestLine is how much of a command's output is kept, in bytes.
 const longestLine = 200
 
-// Write implements io.Writer.
+// Write appends p up to the end of the first line, and discards everything after it. It never fails.
 func (f *firstLine) Write(p []byte) (int, error) {
 	if !f.done {
 		line, _, ended := bytes.Cut(p, []byte("\n"))

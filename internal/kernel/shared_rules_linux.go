@@ -17,8 +17,9 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Shared rules are those outside this instance's own tables and chains: the transit tables, and the accepts in Docker's chains.
-// They follow from the intents in force and from what other programs have done, so no record describes them.
+// Shared rules are those outside this instance's own tables and chains: the transit tables, which limit forwarding to
+// container traffic, and our accept rules in Docker's chains. They are derived from our other rules and from what other
+// programs have done, so they are not stored anywhere.
 
 // dockerRules holds our accept rules in Docker's iptables chains.
 type dockerRules struct {
@@ -26,7 +27,8 @@ type dockerRules struct {
 	rules iptables.DockerRules
 }
 
-// inbound returns the Inbound intents in force: one for each family of each link that we forward for.
+// inbound returns the current netstate.Inbound rules. There is one for each IP family of each link that we forward
+// traffic to.
 func (f *firewall) inbound(ctx context.Context) (out []netstate.Intent, err error) {
 	f.wanted.mu.Lock()
 	known := f.wanted.read && !f.options.Brief
@@ -51,7 +53,7 @@ func changesInbound(c netstate.Change) bool {
 	return ok && i.Kind == netstate.Inbound
 }
 
-// followShared updates the transit tables and our accepts in Docker's chains after firewall changes.
+// followShared updates the transit tables and our accept rules in Docker's chains after firewall changes.
 func (f *firewall) followShared(ctx context.Context, changes netstate.Changes) error {
 	if slices.ContainsFunc(changes, changesInbound) {
 		f.syncDockerOrWarn(ctx)
@@ -63,7 +65,7 @@ func (f *firewall) followShared(ctx context.Context, changes netstate.Changes) e
 	return nil
 }
 
-// syncDocker updates the accepts in Docker's chains. On a host without these chains it starts no process.
+// syncDocker updates our accept rules in Docker's iptables chains. On a host without these chains it starts no process.
 func (f *firewall) syncDocker(ctx context.Context) error {
 	if f.options.Backend == NoFirewall {
 		return nil
@@ -72,7 +74,8 @@ func (f *firewall) syncDocker(ctx context.Context) error {
 	defer f.docker.mu.Unlock()
 	f.docker.rules.Options = f.iptables("")
 	return f.docker.rules.Sync(ctx, func() (want iptables.DockerAccepts, err error) {
-		// The kernel is asked, because a new process publishes nothing until it has heard from the other hosts.
+		// Ask the kernel whether services are published, because a new process does not know that until it has heard
+		// from the other hosts.
 		if err := f.inside(func() (err error) {
 			want.Services, err = nft.HasIngress(f.ingressTable())
 			return err
@@ -87,25 +90,27 @@ func (f *firewall) syncDocker(ctx context.Context) error {
 	})
 }
 
-// syncDockerOrWarn calls syncDocker and only logs a failure. Operations may succeed without the accepts, since Docker's
-// rules then drop more, never less.
+// syncDockerOrWarn calls syncDocker and only logs a failure. That is safe: without our accept rules, Docker's chains
+// drop more traffic, never less.
 func (f *firewall) syncDockerOrWarn(ctx context.Context) {
 	if err := f.syncDocker(ctx); err != nil {
 		f.h.log.Warn("cannot add accepts to Docker's firewall chains, which may drop container traffic", "error", err)
 	}
 }
 
-// Two changes send no event: IPv6 forwarding going from 2 to 1, and rules of iptables-legacy. They are looked for every pollShared while
-// they are to be expected, and for pollBurst after a new link or a change of forwarding, as when Docker starts. Otherwise it is enough to
-// notice the first table of iptables-legacy, every pollSharedIdle.
+// Polling intervals for two changes that send no event: the IPv6 forwarding sysctl going from 2 to 1, and changes to
+// iptables-legacy rules.
 const (
-	pollShared     = 500 * time.Millisecond
-	pollBurst      = 10 * time.Second
+	// pollShared is the interval while that sysctl is 2 or iptables-legacy is in use.
+	pollShared = 500 * time.Millisecond
+	// pollBurst is how long to poll at that interval after a new link or a forwarding change, as when Docker starts.
+	pollBurst = 10 * time.Second
+	// pollSharedIdle is the interval at other times, when only the first iptables-legacy table needs to be noticed.
 	pollSharedIdle = 20 * time.Second
 )
 
-// watchShared calls notify after any change that may require updating the transit tables or our accepts in Docker's
-// chains.
+// watchShared calls notify after any change that may require updating the transit tables or our accept rules in
+// Docker's chains.
 func (f *firewall) watchShared(ctx context.Context, notify func()) error {
 	concerns := func(m nftevents.Message) bool {
 		deletes := m.Kind == unix.NFT_MSG_DELTABLE || m.Kind == unix.NFT_MSG_DELRULE || m.Kind == unix.NFT_MSG_DELSETELEM
@@ -127,7 +132,7 @@ func (f *firewall) watchShared(ctx context.Context, notify func()) error {
 	}); err != nil {
 		return err
 	}
-	context.AfterFunc(ctx, func() { _ = netconf.Close() }) // which ends the read
+	context.AfterFunc(ctx, func() { _ = netconf.Close() }) // closing interrupts the blocked read
 	sizes := func() (out iptables.LegacySizes) {
 		if backend != IPTablesLegacy { // that backend polls the tables itself
 			_ = f.inside(func() error { out = iptables.ReadLegacySizes(); return nil }) // fails only when the host is closed

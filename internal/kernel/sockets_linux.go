@@ -111,7 +111,8 @@ func parseSocket(message []byte) []boundSocket {
 	return out
 }
 
-// socketEnd returns the address and port at these offsets of a whole message. An IPv4-mapped address is returned as IPv4.
+// socketEnd returns the address and port at the given offsets of a sock_diag reply, which must be complete. An
+// IPv4-mapped address is returned as IPv4.
 func socketEnd(message []byte, addressAt, portAt int) netip.AddrPort {
 	size := 4
 	if message[0] == unix.AF_INET6 {

@@ -15,8 +15,9 @@ func (h *host) followRules(ctx context.Context) {
 	}
 }
 
-// followSourceRouting tells the guard tables whether the host routes by source address. If that is unknown, it assumes so.
-// It does not open the firewall: the engine watches that first.
+// followSourceRouting tells the nftables filter whether the host has routing rules that select by source address. If
+// that cannot be read, it assumes so. It does nothing if the firewall is not open yet; the engine opens it first, by
+// watching it.
 func (h *host) followSourceRouting(ctx context.Context) error {
 	h.firewall.mu.Lock()
 	opened := h.firewall.filter

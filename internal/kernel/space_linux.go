@@ -29,11 +29,11 @@ type openNamespace struct {
 	server atomic.Pointer[server]
 
 	users  atomic.Int64
-	closed func() // called after the last release has closed the space
+	closed func() // called after the last release has closed the namespace
 }
 
-// identity identifies a namespace, whatever path it is pinned at. The kernel does not
-// reuse the number of one that is held open.
+// identity identifies a namespace, whatever path it is mounted at. The kernel does not reuse the inode number of a
+// namespace that is held open.
 type identity struct{ device, inode uint64 }
 
 func identify(path string) (identity, error) {
@@ -57,8 +57,8 @@ func (h *host) openSpace(name, path string) (*openNamespace, error) {
 	return s, nil
 }
 
-// openSockets opens the space's netlink socket and sysctl directory. It must run on a thread in the namespace. On success
-// the space owns namespace.
+// openSockets opens the netlink socket and sysctl directory of s. It must run on a thread in the namespace. On success,
+// s takes over closing the namespace argument.
 func (s *openNamespace) openSockets(namespace *netns.Namespace, sysctls *sysctl.Root) error {
 	var stat unix.Stat_t
 	if err := unix.Fstat(namespace.FD(), &stat); err != nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/resolved"
 )
 
-// SplitDNS implements Host.
+// SplitDNS implements Host. It tells systemd-resolved to send queries for the domains to a server on a host link.
 func (h *host) SplitDNS(ctx context.Context, link string, server netip.Addr, domains []string) error {
 	host, err := h.space("")
 	if err != nil {
@@ -27,7 +27,7 @@ func (h *host) SplitDNS(ctx context.Context, link string, server netip.Addr, dom
 	return resolved.Route(ctx, resolved.Link{Namespace: h.Namespaces().HostPath(), Index: found.Index, Server: server, Domains: domains})
 }
 
-// WatchSplitDNS implements Host.
+// WatchSplitDNS implements Host. It calls the callback lost when systemd-resolved needs the SplitDNS settings again.
 func (h *host) WatchSplitDNS(lost func()) (stop func(), err error) {
 	return resolved.Watch(h.ctx, lost)
 }

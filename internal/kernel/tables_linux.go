@@ -10,11 +10,12 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// The nftables tables in a container's namespace: one balances the VIPs that it connects to, the other serves its Swarm
-// services.
+// Names of the nftables tables in a container's namespace.
 const (
+	// balanceTable load-balances the container's connections to service VIPs.
 	balanceTable = "libnetwork-services"
-	meshTable    = "libnetwork-swarm"
+	// meshTable handles connections from Docker Swarm's load balancers.
+	meshTable = "libnetwork-swarm"
 )
 
 func validateTable(c netstate.Change, table netstate.Table) error {
@@ -87,7 +88,8 @@ func (h *host) writeTable(ctx context.Context, c netstate.Change) error {
 	return cnm.E("", cnm.Internal, errors.New("unknown table"))
 }
 
-// Compare implements Host.
+// Compare implements Host. It returns an Add change for each desired netstate.Table that is missing from the kernel or
+// differs there.
 func (h *host) Compare(ctx context.Context, wanted []netstate.Part, deep bool) (out netstate.Changes, err error) {
 	for _, p := range wanted {
 		for _, table := range p.Tables {
@@ -106,7 +108,8 @@ func (h *host) Compare(ctx context.Context, wanted []netstate.Part, deep bool) (
 	return out, nil
 }
 
-// holds reports whether the kernel already has the change's table. It may record the difference in c.Cause.
+// holds reports whether the kernel already has the netstate.Table that the change c would add. It may describe a
+// difference in c.Cause.
 func (h *host) holds(ctx context.Context, c *netstate.Change, deep bool) (same bool, err error) {
 	inside := container{h}
 	read := func(do func() (bool, error)) (same bool, err error) {

@@ -18,7 +18,8 @@ import (
 // CLOSE_WAIT, LAST_ACK and CLOSING (include/net/tcp_states.h).
 const openStates = 1<<1 | 1<<4 | 1<<5 | 1<<8 | 1<<9 | 1<<11
 
-// Track implements Firewall.
+// Track implements Firewall. It lists the container's open TCP connections to its neighbours, and creates conntrack
+// entries for them on the host.
 func (f *firewall) Track(ctx context.Context, namespace string, addresses []netip.Addr, isNeighbour func(netip.Addr) bool) error {
 	addresses, err := f.bridgeFiltered(addresses)
 	if err != nil || len(addresses) == 0 {
@@ -51,8 +52,8 @@ func (f *firewall) Track(ctx context.Context, namespace string, addresses []neti
 	})
 }
 
-// bridgeFiltered returns the addresses of the families whose bridged packets pass conntrack. An entry for another family would not see
-// its connection end.
+// bridgeFiltered returns those of the addresses whose IP family is passed to conntrack by br_netfilter. For another
+// family, conntrack would never see the connection end.
 func (f *firewall) bridgeFiltered(addresses []netip.Addr) ([]netip.Addr, error) {
 	s, err := f.h.space("")
 	if err != nil {
@@ -69,8 +70,9 @@ func (f *firewall) bridgeFiltered(addresses []netip.Addr) ([]netip.Addr, error) 
 	}), nil
 }
 
-// outgoingConnections returns the open TCP connections at some addresses of the calling thread's namespace, as their packets leave it:
-// From is the local end, and To is the backend of a VIP.
+// outgoingConnections returns the open TCP connections whose local address is one of addresses, in the calling thread's
+// namespace. It describes them as their packets leave the namespace: From is the local end, and To is the remote end
+// after any DNAT from a VIP.
 func outgoingConnections(ctx context.Context, addresses []netip.Addr) ([]conntrack.Connection, error) {
 	var open []conntrack.Connection
 	for _, family := range []uint8{unix.AF_INET, unix.AF_INET6} {

@@ -83,7 +83,8 @@ func (f *firewall) enableLimited(ctx context.Context, s *openNamespace, setting 
 	return warning, f.switchForwarding(ctx, s, setting.Key, netstate.ForwardingForContainers)
 }
 
-// applyTransit writes this instance's links into a family's table, and returns how many links all instances have.
+// applyTransit writes this instance's links into the transit table for one IP family. It returns the number of links
+// that all instances have there.
 func (f *firewall) applyTransit(ctx context.Context, s *openNamespace, key string) (total int, err error) {
 	inbound, err := f.inbound(ctx)
 	if err != nil {
@@ -144,14 +145,14 @@ func (f *firewall) switchForwarding(ctx context.Context, s *openNamespace, key, 
 	return errors.Join(errs...)
 }
 
-// syncTransit makes the tables match the sysctls and the networks. With release, it turns forwarding off again if no
-// instance has a network left and no other program has asked for it.
+// syncTransit updates the transit tables to match the forwarding sysctls and the networks. If release is true, it also
+// turns forwarding off again once no instance has a network left and no other program has enabled it.
 func (f *firewall) syncTransit(ctx context.Context, release bool) error {
 	return f.eachForwarding(func(s *openNamespace, key string) error { return f.syncTransitFamily(ctx, s, key, release) })
 }
 
-// cleanTransit finishes the work of a process that was killed while it deleted the last network. Without a table nothing is
-// known of other instances' networks, so forwarding then stays on.
+// cleanTransit finishes the work of a process that was killed while it deleted the last network. If there is no transit
+// table, other instances' networks are unknown, so forwarding stays on.
 func (f *firewall) cleanTransit(ctx context.Context) error {
 	return f.eachForwarding(func(s *openNamespace, key string) error {
 		var present bool

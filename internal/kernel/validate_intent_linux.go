@@ -8,7 +8,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// validateIntent returns an error for an intent that is ambiguous, or that no backend can render.
+// validateIntent returns an error for a firewall rule that is ambiguous, or that no backend can implement.
 func validateIntent(verb netstate.Verb, i netstate.Intent) error {
 	if verb != netstate.Add && verb != netstate.Remove {
 		return fmt.Errorf("there is no verb %q for an intent", verb)

@@ -126,7 +126,8 @@ func validateIndexed(verb netstate.Verb, link string) error {
 func (h *host) validateLink(c netstate.Change, link netstate.Link) error {
 	switch c.Verb {
 	case netstate.Create, netstate.Update, netstate.Delete:
-		// Without an owner, our links could not be told apart.
+		// The owner is stored in the link's alias. Without it, we could not tell which network or endpoint a link
+		// belongs to.
 		if link.Kind != netstate.Existing && (c.Owner == "" || len(h.mark)+len(c.Owner) > maxAlias) {
 			return fmt.Errorf("owner %q: want 1 to %d bytes", c.Owner, maxAlias-len(h.mark))
 		}

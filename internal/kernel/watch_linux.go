@@ -84,8 +84,8 @@ func watchSocket(protocol int, groups uint32) (*os.File, error) {
 	return socket.File(), nil
 }
 
-// watch reads netlink events until the socket is closed. After a loss it collects events for watchPause, and then calls
-// notify once.
+// watch reads netlink events until the socket is closed. When one of our objects is deleted or changed, it collects
+// further events for watchPause, and then calls notify once.
 func (h *host) watch(ctx context.Context, socket *os.File, links *linkTracker, notify func([]string)) {
 	buffer := make([]byte, nlsocket.DatagramSize)
 	lost, overrun, rules := links.lost, false, false

@@ -126,10 +126,10 @@ func (h *host) wireGuardOf(namespace string) (WireGuard, error) {
 	return h.openWireGuard(func(do func() error) error { return container{h}.within("", namespace, do) }), nil
 }
 
-// WireGuard implements Host.
+// WireGuard implements Host. It returns a reader for the WireGuard links of a namespace.
 func (h *host) WireGuard(namespace string) (sys.WireGuard, error) { return h.wireGuardOf(namespace) }
 
-// Steer implements Host.
+// Steer implements Host. It updates each peer of a host WireGuard link with the result of decide.
 func (h *host) Steer(ctx context.Context, link string, decide func(netstate.PublicKey, netstate.Session) netstate.Course) error {
 	links, err := h.wireGuardOf("")
 	if err != nil {

@@ -16,7 +16,7 @@ type zone struct {
 	log    *slog.Logger
 
 	mu sync.Mutex
-	// links holds, for each link, the intents that need it in the zone.
+	// links maps each link's name to the firewall rules that require the link to be in the zone.
 	links map[string]map[netstate.Intent]bool
 }
 
