@@ -10,8 +10,9 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Between deletes the entries of TCP connections without NAT whose two ends are in the same non-zero group. The kernel
-// tracks such a connection again from its next segment, as a new one unless [Conn.Establish] is called first.
+// Between deletes the conntrack entries of TCP connections without NAT whose two addresses map to the same non-zero
+// value in groups. The kernel tracks such a connection again from its next segment, as a new one unless
+// [Conn.Establish] is called first.
 func (c *Conn) Between(ctx context.Context, groups map[netip.Addr]int) (deleted int, err error) {
 	match := func(e *entry) bool {
 		from, to := e.original.source, e.original.destination

@@ -15,7 +15,7 @@ const (
 	// batchSize is the maximum number of requests in one datagram. Their error replies, each charged up to 1.3 KiB,
 	// must fit into the socket's receive buffer.
 	batchSize = 128
-	// attempts is how often an exchange is tried.
+	// attempts is the maximum number of tries for one netlink exchange.
 	attempts = 20
 )
 
@@ -49,7 +49,8 @@ func retry(ctx context.Context, exchange func() error) error {
 	return cnm.E("", cnm.Conflict, fmt.Errorf("%d attempts: %w", attempts, err))
 }
 
-// execute sends up to batchSize requests in one datagram. It calls refused with each error, and answered with all other replies.
+// execute sends up to batchSize requests in one datagram. It passes each error to the callback refused, and every other
+// reply to the callback answered.
 func (c *Conn) execute(requests [][]byte, answered func(body []byte), refused func(error)) error {
 	return c.conn.Exchange(requests, func(i int, m nlsocket.Message) {
 		if m.Type != unix.NLMSG_ERROR {

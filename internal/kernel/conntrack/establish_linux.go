@@ -49,12 +49,13 @@ func (c *Conn) Establish(ctx context.Context, connections []Connection) error {
 	return cnm.Wrap(op, explain(refused))
 }
 
-// creation returns the request for an established entry.
+// creation returns the request that creates a conntrack entry for an established TCP connection.
 func creation(c Connection) []byte {
 	return creationOf(c, tuple{c.From, c.To, c.Protocol}.encode(), establishedSeconds)
 }
 
-// creationOf takes the encoded original tuple, which may have a zone. The entry is liberal, like one that the kernel picks up in
+// creationOf returns the request that creates an established TCP entry with the given timeout and encoded original
+// tuple, which may have a zone. The entry skips window checks (it is "liberal"), like one that the kernel picks up in
 // mid-stream: without the handshake it cannot know the window scale.
 func creationOf(c Connection, original []byte, seconds uint32) []byte {
 	m := newMessage(messageNew, c.From.Addr().Is6())

@@ -26,8 +26,8 @@ const (
 	flagDestinationPort = 1 << 5
 )
 
-// translation returns a filter for connections that were DNATed to the publication. For a port range, the filter omits
-// the ports.
+// translation returns a filter for connections that were DNATed from p's host port to its container. For a port range,
+// the filter omits the ports.
 func translation(p Publication) filter {
 	f := filter{ipv6: p.Target.Is6(), translated: true}
 	f.original.protocol, f.reply.protocol = p.Protocol, p.Protocol
@@ -48,7 +48,8 @@ func arrival(p Publication) filter {
 	return filter{ipv6: f.ipv6, original: f.original}
 }
 
-// common returns the narrowest filter that covers like(p) for all the publications, which must be of one family.
+// common returns the narrowest filter that covers the filters that the function like returns for each published port.
+// All ports must be of one IP family.
 func common(publications []Publication, like func(Publication) filter) filter {
 	out := like(publications[0])
 	for _, p := range publications[1:] {
@@ -79,9 +80,9 @@ func commonEnd(a, b netip.AddrPort) netip.AddrPort {
 	return netip.AddrPortFrom(address, port)
 }
 
-// exact returns one filter per port that together match exactly the connections DNATed to the publications. It returns
-// nil if that takes more than limit filters, and for IPv6 and SCTP: the kernel cannot filter by IPv6 address, and
-// compares only TCP and UDP ports.
+// exact returns one filter per port that together match exactly the DNATed connections of the published ports. It
+// returns nil if that takes more than limit filters, and for IPv6 and SCTP: the kernel cannot filter by IPv6 address,
+// and compares only TCP and UDP ports.
 func exact(publications []Publication, limit int) []filter {
 	var out []filter
 	for _, p := range publications {

@@ -73,7 +73,7 @@ func (c *Conn) Released(ctx context.Context, addresses []netip.Addr) (deleted in
 	return deleted, cnm.Wrap("conntrack: forget connections of released addresses", err)
 }
 
-// Stranded deletes the UDP flows that were translated to one of the addresses.
+// Stranded deletes the conntrack entries of UDP flows that were DNATed to one of the addresses.
 func (c *Conn) Stranded(ctx context.Context, addresses []netip.Addr) (deleted int, err error) {
 	const udp = 17 // IANA protocol number
 	all, err := byFamily(addresses, normalAddress)

@@ -20,13 +20,14 @@ type entry struct {
 	original, reply tuple
 	// translated is set if the connection was DNATed.
 	translated bool
-	// lasting is set if the entry is ASSURED, that is, more than one request and reply. state is the TCP or SCTP state.
+	// lasting is set if the entry is ASSURED, that is, it has seen more than one request and reply.
 	lasting bool
-	state   uint8
+	// state is conntrack's TCP or SCTP state.
+	state uint8
 	// replied says that a packet was seen in the reply direction.
 	replied bool
 	mark    uint32
-	// timeout is the time that it has left, in seconds.
+	// timeout is the time until the entry expires, in seconds.
 	timeout uint32
 	name    name
 }
@@ -42,24 +43,24 @@ func (e *entry) fromOtherHost(markMask uint32, isLocal func(netip.Addr) bool) bo
 // zone is nil if the entry is in zone 0, or if its tuples carry the zone.
 type name struct{ original, zone, id []byte }
 
-// key is the index key of a publication: its protocol and one of its addresses.
+// key is the lookup key of a published port in an index: its protocol, and its host or container address.
 type key struct {
 	protocol uint8
 	address  netip.Addr
 }
 
-// index looks up publications by key and host port. Lookups slow down only with the number of publications that share
-// both.
+// index looks up published ports by protocol, address and host port. Lookups slow down only with the number of
+// publications that share all three.
 type index map[key][]span
 
-// span is a publication in a list that is sorted by HostPort.
+// span is a published port range in a list that is sorted by HostPort.
 type span struct {
 	Publication
 	// reach is the highest host port of this span and all earlier ones.
 	reach uint16
 }
 
-// newIndex indexes the publications by protocol and by the address that by returns.
+// newIndex indexes the published ports by protocol and by the address that the function by selects.
 func newIndex(publications []Publication, by func(Publication) netip.Addr) index {
 	x := make(index)
 	for _, p := range publications {
@@ -75,7 +76,8 @@ func newIndex(publications []Publication, by func(Publication) netip.Addr) index
 	return x
 }
 
-// visit calls each for the publications that have the key and cover the host port, until it returns false.
+// visit calls the function each for every publication that has the key k and includes the host port. It stops when the
+// function returns false.
 func (x index) visit(k key, port uint16, each func(*Publication) bool) {
 	spans := x[k]
 	behind := sort.Search(len(spans), func(i int) bool { return spans[i].HostPort > port })
@@ -86,8 +88,7 @@ func (x index) visit(k key, port uint16, each func(*Publication) bool) {
 	}
 }
 
-// removedMatcher returns a function that reports whether a connection was translated to
-// one of the publications.
+// removedMatcher returns a function that reports whether a connection was DNATed through one of the published ports.
 func removedMatcher(publications []Publication) func(*entry) bool {
 	x := newIndex(publications, func(p Publication) netip.Addr { return p.Target })
 	return func(e *entry) (found bool) {
@@ -137,11 +138,11 @@ func releasedMatcher(addresses []netip.Addr) func(*entry) bool {
 	}
 }
 
-// families has a list for IPv4 and one for IPv6.
+// families holds one list for IPv4 and one for IPv6, in that order.
 type families[T any] [2][]T
 
-// byFamily validates items and groups them by address family. normal returns an item's canonical form, and an address
-// that gives its family.
+// byFamily validates items and groups them by address family. The function normal returns an item's canonical form, and
+// an address that gives its family.
 func byFamily[T any](things []T, normal func(T) (T, netip.Addr, error)) (out families[T], err error) {
 	for _, thing := range things {
 		thing, address, err := normal(thing)

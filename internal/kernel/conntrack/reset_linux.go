@@ -21,7 +21,7 @@ const (
 	natFirstPort     = 1
 )
 
-// Tracked is a TCP connection as Reset offers it.
+// Tracked describes a TCP connection that [Conn.Reset] passes to a [Selector].
 type Tracked struct {
 	// To is the destination that the client asked for.
 	To netip.AddrPort
@@ -30,15 +30,16 @@ type Tracked struct {
 	Mark    uint32
 }
 
-// Selector reports whether a connection is to be reset. It may change the Mark that the connection has until then.
+// Selector reports whether a connection should be reset. It may modify Mark, which sets the conntrack mark that the
+// connection has until the reset.
 type Selector func(*Tracked) bool
 
-// Reset makes the namespace answer the next segment of the selected TCP connections with RST, however late that comes. Each entry is
-// replaced by one with DNAT to port 0 of one of the namespace's own addresses, where no socket can listen. The entry is established,
-// so stateful firewalls pass the segment and the RST. Entries of unfinished handshakes are deleted, so that the next SYN is
-// translated anew.
+// Reset makes the namespace answer the next segment of the selected TCP connections with RST, however late that segment
+// comes. Each entry is replaced by one with DNAT to port 0 of one of the namespace's own addresses, where no socket can
+// listen. The entry is established, so stateful firewalls pass the segment and the RST. Entries of unfinished
+// handshakes are deleted, so that the next SYN is translated anew.
 //
-// Only the families of own are searched.
+// The own argument lists the namespace's addresses. Only their IP families are searched.
 func (c *Conn) Reset(ctx context.Context, own []netip.Addr, selected Selector) error {
 	const op = "conntrack: reset connections"
 	all, err := byFamily(own, normalAddress)
@@ -49,7 +50,8 @@ func (c *Conn) Reset(ctx context.Context, own []netip.Addr, selected Selector) e
 		if len(addresses) == 0 {
 			continue
 		}
-		// A segment between a deletion and a creation gets an entry of its own, which may be selected again.
+		// Retry on EEXIST: a segment that arrives between a deletion and a creation gets a new entry, which may have to
+		// be reset too.
 		for range attempts {
 			if err = c.resetFamily(ctx, addresses, selected); !errors.Is(err, unix.EEXIST) {
 				break
@@ -82,7 +84,7 @@ func (c *Conn) resetFamily(ctx context.Context, own []netip.Addr, selected Selec
 		return err
 	}
 	var refused error
-	for batch := range slices.Chunk(append(replacements, deletions...), batchSize) { // whose size is even, and splits no pair
+	for batch := range slices.Chunk(append(replacements, deletions...), batchSize) { // batchSize is even, so no pair is split
 		err := retry(ctx, func() error {
 			return c.execute(batch, func([]byte) {}, func(err error) {
 				if !errors.Is(err, unix.ENOENT) {
@@ -97,8 +99,8 @@ func (c *Conn) resetFamily(ctx context.Context, own []netip.Addr, selected Selec
 	return refused
 }
 
-// resetting returns the request for the entry that takes the place of e. It prefers an address of the connection, because another one
-// may leave the namespace sooner.
+// resetting returns the request that creates the replacement for e, with DNAT to port 0 of an address in own. It
+// prefers one of the connection's two addresses, because any other may be removed from the namespace sooner.
 func resetting(e *entry, own []netip.Addr, mark uint32) []byte {
 	from, to := e.original.source, e.original.destination
 	m := creationOf(Connection{e.original.protocol, from, to}, e.name.original, max(e.timeout, 1))

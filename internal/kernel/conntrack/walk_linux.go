@@ -16,8 +16,9 @@ type job struct {
 	// exact holds filters that together match exactly those entries. It is nil if filters cannot express that, or too
 	// many would be needed.
 	exact []filter
-	// rough is a dump filter for a superset of the entries, and match selects the ones to delete.
+	// rough is a dump filter that matches a superset of the entries to delete.
 	rough filter
+	// match selects the entries to delete from that dump.
 	match func(*entry) bool
 }
 
@@ -91,8 +92,9 @@ func (c *Conn) deleteFiltered(ctx context.Context, filters []filter) (deleted in
 	return max(before-after, 0), err
 }
 
-// read dumps the entries that match the filter and calls each for them. It calls restart whenever the dump starts over.
-// The entry is valid only during the call. Kernels before 5.8, and those that refuse the filter, send the whole family.
+// read dumps the entries that match the filter, and passes every one to the callback each. It calls restart whenever
+// the dump starts over. An entry is valid only during the callback. Kernels before 5.8, and those that refuse the
+// filter, send all entries of the IP family.
 func (c *Conn) read(ctx context.Context, f filter, restart func(), each func(*entry)) error {
 	var e entry // reused, to avoid an allocation per entry
 	dump := func(f filter) error {
