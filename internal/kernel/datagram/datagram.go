@@ -16,9 +16,9 @@ const (
 
 // Conn is the UDP socket of a request-response server.
 type Conn interface {
-	// Exchange waits for datagrams, calls answer for each, and sends the replies. answer appends its reply to out; an
-	// empty reply is not sent. Datagrams longer than Largest are truncated. After Close, Exchange returns
-	// net.ErrClosed.
+	// Exchange waits for datagrams, calls the function answer for each, and sends the replies. The function appends its
+	// reply to out; an empty reply is not sent. Datagrams longer than Largest are truncated. After Close, Exchange
+	// returns net.ErrClosed.
 	Exchange(answer func(out, msg []byte, from netip.AddrPort) []byte) error
 	// WriteToUDPAddrPort sends a delayed reply. It may be called from any goroutine.
 	WriteToUDPAddrPort(msg []byte, to netip.AddrPort) (int, error)
@@ -42,7 +42,7 @@ type single struct {
 	out []byte
 }
 
-// Exchange implements Conn.
+// Exchange implements Conn. It reads one datagram and sends its reply, if there is one.
 func (s *single) Exchange(answer func(out, msg []byte, from netip.AddrPort) []byte) error {
 	n, from, err := s.ReadFrom(s.in[:])
 	if err != nil {
@@ -59,7 +59,7 @@ func (s *single) Exchange(answer func(out, msg []byte, from netip.AddrPort) []by
 	return nil
 }
 
-// WriteToUDPAddrPort implements Conn.
+// WriteToUDPAddrPort sends one datagram to the given address.
 func (s *single) WriteToUDPAddrPort(msg []byte, to netip.AddrPort) (int, error) {
 	return s.WriteTo(msg, net.UDPAddrFromAddrPort(to))
 }
