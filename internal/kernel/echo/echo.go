@@ -23,8 +23,8 @@ const (
 	Limit = 500 * time.Millisecond
 	// tries is how many times a request is sent, so that one lost packet does not count as a failure.
 	tries = 2
-	// steps divide the wait after each try. A stall of this process then uses up one step, not the whole
-	// limit, and answers that arrived meanwhile are still read.
+	// steps is the number of intervals into which the wait after each try is divided. A stall of this process then uses
+	// up one interval, not the whole limit, and replies that arrived meanwhile are still read.
 	steps = 5
 	// The combined size of the IP and ICMP headers in bytes, for IPv4 and IPv6.
 	headers4, headers6 = 28, 48
@@ -47,7 +47,7 @@ func Ask(ctx context.Context, namespace string, requests []Request) ([]time.Dura
 	return ask(ctx, namespace, requests, false)
 }
 
-// AskWhole is like Ask, but forbids fragmentation and ignores the kernel's cached path MTU.
+// AskWhole pings as [Ask] does, but forbids fragmentation and ignores the kernel's cached path MTU.
 func AskWhole(ctx context.Context, namespace string, requests []Request) ([]time.Duration, error) {
 	return ask(ctx, namespace, requests, true)
 }
