@@ -23,7 +23,7 @@ func Run(c Command) (code int, err error) {
 		Path: c.Path, Args: c.Args, Env: c.Env, Dir: c.Dir,
 		SysProcAttr: &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL},
 	}
-	// A nil *os.File is not a nil io.Reader.
+	// Assign only non-nil files: a nil *os.File in an interface would not be a nil io.Reader or io.Writer.
 	if c.Stdin != nil {
 		command.Stdin = c.Stdin
 	}
@@ -71,7 +71,8 @@ func Start(at Place, command *exec.Cmd) error {
 		pid, bound := command.Process.Pid, command.SysProcAttr != nil && command.SysProcAttr.Pdeathsig != 0
 		started <- nil
 		if bound {
-			// The kernel sends the signal when the parent thread ends, not the process: prctl(2).
+			// Keep this thread alive: the kernel sends Pdeathsig when the parent thread exits, not the process
+			// (prctl(2)).
 			awaitEnd(pid)
 		}
 	}()
