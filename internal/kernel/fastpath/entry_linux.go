@@ -7,7 +7,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Layout of the table of members, in bytes. Both keys and values begin with the index of a link.
+// Byte offsets and sizes of the keys and values in the member table, and the values of their fields. Both keys and
+// values begin with the index of a link.
 const (
 	keyMAC     = 4
 	keyFamily  = 10
@@ -24,12 +25,14 @@ const (
 	flagDirect   = 4
 )
 
-// Entry is a row of the table of members. A container's address has two: one by its port, for what it sends, and one by the bridge,
-// for what it receives.
+// Entry is a row of the member table, the BPF map of links and addresses that may use the fast path. A container's
+// address has two rows: one keyed by its port, for frames that it sends, and one keyed by the bridge, for frames that
+// it receives.
 type Entry struct {
-	// Link is the member's interface index, and Bridge its bridge's. Bridge is zero in the entry of a bridge itself.
+	// Link is the interface index of the port or bridge, and Bridge is the index of the bridge that it belongs to.
+	// Bridge is zero in the entry of a bridge itself.
 	Link, Bridge int
-	// MAC and Address are zero to match any.
+	// MAC and Address identify the container. A zero value matches any address.
 	MAC      netstate.MAC
 	Address  netip.Addr
 	Receiver bool

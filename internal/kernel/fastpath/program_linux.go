@@ -50,7 +50,7 @@ const (
 	flowSize   = 2*keySize + 4
 )
 
-// Registers that calls preserve.
+// Registers that keep their values across helper calls.
 const (
 	skb       = asm.R6
 	protocol  = asm.R7
@@ -95,7 +95,7 @@ func zero(offset, length int16) code {
 	return c
 }
 
-// unlessHas jumps if the frame, whose length is in R3, is shorter than length.
+// unlessHas emits a jump to target if the frame, whose length is in R3, is shorter than length.
 func unlessHas(length int32, target string) code { return code{asm.JLT.Imm(asm.R3, length, target)} }
 
 // copyHeaders copies the start of the frame, and leaves the copy's address in R2 and its length in R3. Reading the
@@ -119,8 +119,9 @@ func copyHeaders() code {
 	}, stackAddress(asm.R2, atHeaders))
 }
 
-// parse fills in both keys except their link indexes, the ports, and the protocol register. UDP, and TCP without SYN,
-// continue at the label parsed. IPv4 options, fragments, IPv6 extension headers and VLAN tags take the full path.
+// parse emits the code that reads the frame's headers. It fills in the sender's and receiver's keys (except their link
+// indexes), the L4 ports, and the protocol register. UDP, and TCP without SYN, continue at the label parsed. IPv4
+// options, fragments, IPv6 extension headers and VLAN tags take the full path.
 func parse() code {
 	const versionAndLength, moreFragmentsAndOffset = 0x45, 0x3fff
 	return slices.Concat(
@@ -168,8 +169,8 @@ func lookUp(table int, key int32) code {
 	return slices.Concat(code{asm.LoadMapPtr(asm.R1, table)}, stackAddress(asm.R2, key), code{asm.FnMapLookupElem.Call()})
 }
 
-// lookUpPart emits a member lookup with a partial key: the link index, plus length bytes at offset. If there is no such
-// member, it jumps to the full path.
+// lookUpPart emits a lookup in the member table with a partial key: the link index, plus length bytes at offset. If
+// there is no such entry, the code jumps to the end, which leaves the frame to the bridge.
 func lookUpPart(members int, key, offset, length int16) code {
 	return slices.Concat(zero(atScratch, keySize), move(asm.RFP, atScratch, asm.RFP, key, 4, asm.Word),
 		move(asm.RFP, atScratch+offset, asm.RFP, key+offset, length, asm.Half),
@@ -183,12 +184,12 @@ func fullPath() code { return code{asm.Mov.Imm(asm.R0, -1).WithSymbol(toBridge),
 func forwarder(members, flows int) code {
 	return slices.Concat(
 		code{asm.Mov.Reg(skb, asm.R1)}, parse(),
-		// The sender is a container with its own addresses, or a tunnel.
+		// Look up the sender: a container with its own addresses, or else a tunnel.
 		label(parsed, move(asm.RFP, atSender, skb, skbLink, 4, asm.Word)),
 		lookUp(members, atSender), code{asm.JNE.Imm(asm.R0, 0, "sender")}, lookUpPart(members, atSender, 0, 0),
 		code{asm.LoadMem(flags, asm.R0, valueFlags, asm.Word).WithSymbol("sender"), asm.And.Imm(flags, flagTCPOnly)},
 		move(asm.RFP, atReceiver, asm.R0, valueLink, 4, asm.Word),
-		// The receiver is a container on the same bridge, or a MAC address behind its tunnel.
+		// Look up the receiver: a container on the same bridge, or else a MAC address behind the bridge's tunnel.
 		lookUp(members, atReceiver), code{asm.JNE.Imm(asm.R0, 0, "receiver")}, lookUpPart(members, atReceiver, keyMAC, 6),
 		code{
 			asm.LoadMem(otherLink, asm.R0, valueLink, asm.Word).WithSymbol("receiver"),
@@ -198,7 +199,7 @@ func forwarder(members, flows int) code {
 			asm.LoadMem(asm.R1, skb, skbLink, asm.Word),
 			asm.JEq.Reg(otherLink, asm.R1, toBridge),
 		},
-		// The bridge itself must be a member for this address family.
+		// The bridge itself must have an entry for this address family.
 		lookUpPart(members, atReceiver, keyFamily, 2),
 		code{
 			asm.JEq.Imm(protocol, unix.IPPROTO_TCP, "redirect"),
@@ -236,7 +237,7 @@ func forwarder(members, flows int) code {
 }
 
 // learner returns the program for the tc egress of ports, which records UDP flows. It refers to the member table only
-// so that another process can find that map.
+// so that a later daemon can find that map through the program.
 func learner(members, flows int) code {
 	return slices.Concat(
 		code{

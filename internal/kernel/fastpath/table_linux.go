@@ -8,11 +8,11 @@ import (
 )
 
 const (
-	// mostEntries is the capacity of the member table, whose buckets take 1 MiB. A member that does not fit takes the
-	// full path.
+	// mostEntries is the capacity of the member table, whose buckets take 1 MiB. A link that does not fit does not use
+	// the fast path.
 	mostEntries = 1 << 16
-	// mostFlows is the capacity of the flow map, about 1 MiB. When it is full the least recently used flow is evicted,
-	// and its next datagram takes the full path.
+	// mostFlows is the capacity of the UDP flow map, about 1 MiB. When it is full the least recently used flow is
+	// evicted, and its next datagram goes through the bridge and firewall.
 	mostFlows = 1 << 13
 )
 
@@ -22,7 +22,7 @@ type Program struct {
 	ID uint32
 }
 
-// Table is the maps and programs of one host. It is not safe for concurrent use.
+// Table holds the fast path's eBPF maps and programs for one host. It is not safe for concurrent use.
 type Table struct {
 	members, flows     int
 	learner, forwarder Program // the forwarder's ID is zero until it is needed
@@ -78,11 +78,11 @@ func identify(fd int, err error) (Program, error) {
 	return Program{fd, id}, err
 }
 
-// Learner returns the program for the egress of ports.
+// Learner returns the program that records UDP flows, for the tc egress of bridge ports.
 func (t *Table) Learner() Program { return t.learner }
 
-// Forwarder returns the program for the ingress of ports: the attached one if it uses this table, or else a newly
-// loaded one.
+// Forwarder returns the program that redirects frames, for the tc ingress of bridge ports. It reuses the program whose
+// ID the callback attached returns, if that program uses this table, and otherwise loads a new one.
 func (t *Table) Forwarder(attached func() (id uint32, err error)) (Program, error) {
 	if t.forwarder.ID != 0 {
 		return t.forwarder, nil
@@ -99,7 +99,7 @@ func (t *Table) loadForwarder() (err error) {
 	return err
 }
 
-// Uses reports whether a forwarder works with this table.
+// Uses reports whether the forwarder program with the given ID uses this table's maps.
 func (t *Table) Uses(forwarderID uint32) bool {
 	if t.forwarder.ID != 0 || forwarderID == 0 {
 		return forwarderID != 0 && forwarderID == t.forwarder.ID
@@ -135,7 +135,7 @@ func (t *Table) Find(e Entry) (Entry, bool) {
 	return decode(key, value), err == nil
 }
 
-// Delete removes entries, except where another link has taken the key.
+// Delete removes the entries from the member table. It skips an entry whose key now belongs to a different link.
 func (t *Table) Delete(entries ...Entry) error {
 	for _, e := range entries {
 		if found, there := t.Find(e); !there || found.Link != e.Link {
@@ -149,7 +149,7 @@ func (t *Table) Delete(entries ...Entry) error {
 	return nil
 }
 
-// All returns the entries by the index of their link.
+// All returns all entries of the member table, grouped by link index.
 func (t *Table) All() (map[int][]Entry, error) {
 	out := make(map[int][]Entry)
 	var previous []byte
