@@ -45,8 +45,8 @@ type Client struct {
 
 	reloaded chan struct{}
 	running  atomic.Bool
-	// echo is set if the next Reloaded signal comes from our own reload. Only Open uses it, and after that only the
-	// follow goroutine.
+	// echo is set if the next Reloaded signal will be caused by our own reload. Only Open uses it, and after that only
+	// the goroutine that runs [Client.follow].
 	echo bool
 
 	// turn is a lock that can be awaited with a context. It is held during calls about links, and guards the fields
@@ -125,7 +125,7 @@ func (c *Client) Close() error {
 	return nil
 }
 
-// take acquires c.turn. It fails if ctx is done or the client is closed.
+// take locks c.turn. It fails if ctx is done or the client is closed first.
 func (c *Client) take(ctx context.Context) error {
 	if c.closing.Err() != nil {
 		return errClosed()

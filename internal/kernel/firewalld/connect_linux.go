@@ -51,7 +51,7 @@ func checkConnect(address string, err error) error {
 	}
 }
 
-// listen subscribes to the D-Bus signals that follow handles.
+// listen subscribes to the D-Bus signals for firewalld starting, stopping and reloading.
 func (c *Client) listen(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()

@@ -48,7 +48,8 @@ func (c *Client) Remove(ctx context.Context, links ...string) error {
 	return c.whileRunning(ctx, "remove from firewalld", c.takeOut, links)
 }
 
-// whileRunning calls do with the links if firewalld is running. It ignores the error if firewalld stops meanwhile.
+// whileRunning calls the function do with the links if firewalld is running. It ignores the error if firewalld stops
+// meanwhile.
 func (c *Client) whileRunning(ctx context.Context, op string, do func(context.Context, ...string) error, links []string) error {
 	if !c.running.Load() {
 		return nil
@@ -68,7 +69,7 @@ func (c *Client) whileRunning(ctx context.Context, op string, do func(context.Co
 // putIn adds links to the zone. It continues after a link that firewalld refuses, and stops if firewalld does not
 // answer.
 func (c *Client) putIn(ctx context.Context, links ...string) error {
-	// This method also adds links that are in no zone, and accepts those already in ours.
+	// changeZoneOfInterface also adds links that are in no zone. A link that is already in our zone is not an error.
 	return c.each(ctx, "changeZoneOfInterface", "add", []string{codeZoneAlreadySet, codeAlreadyEnabled}, links)
 }
 
@@ -77,7 +78,7 @@ func (c *Client) takeOut(ctx context.Context, links ...string) error {
 	return c.each(ctx, "removeInterface", "remove", fine, links)
 }
 
-// each calls a zone method for each link. It ignores errors whose code is in fine.
+// each calls a firewalld zone method for each link. It ignores errors whose code is in the list fine.
 func (c *Client) each(ctx context.Context, method, verb string, fine, links []string) error {
 	var refusals []error
 	for _, link := range links {

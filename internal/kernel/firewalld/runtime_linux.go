@@ -62,7 +62,7 @@ func (c *Client) readRuntime(ctx context.Context) (r runtime, err error) {
 		optional(c.call(ctx, c.timeout, objectPath, directInterface+".getAllPassthroughs", &r.passthroughs)))
 }
 
-// readEach calls get for each name that list returns.
+// readEach calls the D-Bus method named by list to get names, and then the method named by get for each name.
 func readEach[T settings | []string](ctx context.Context, c *Client, list, get string) (map[string]T, error) {
 	var all []string
 	if err := c.call(ctx, c.timeout, objectPath, list, &all); err != nil {
@@ -133,13 +133,15 @@ func lost[T any](before, after []T) []T {
 	})
 }
 
-// names returns a setting that is a list of strings. firewalld leaves an empty one out.
+// names returns the value of a setting that is a list of strings. It returns nil for a missing setting, because
+// firewalld omits empty lists.
 func names(setting dbus.Variant) []string {
 	out, _ := setting.Value().([]string)
 	return out
 }
 
-// differing returns the lists and flags of was that differ in is. Other settings, such as the target, cannot change at run time.
+// differing returns the list and boolean settings that differ between the old settings (was) and the current ones (is),
+// with their old values. Other settings, such as the target, cannot change at run time.
 func differing(was, is settings) (settings, error) {
 	out, all := make(settings), make(settings)
 	maps.Copy(all, is)
@@ -167,7 +169,8 @@ func differing(was, is settings) (settings, error) {
 	return out, err
 }
 
-// structures gives a list of structures its type back. The library decodes them into slices, which it would encode as arrays.
+// structures converts a setting that is a list of D-Bus structs back to []T. The D-Bus library decodes structs into
+// slices, which it would encode as arrays.
 func structures[T portSetting | forwardSetting](setting dbus.Variant) (_ dbus.Variant, err error) {
 	var out []T
 	if setting.Value() != nil {

@@ -15,7 +15,8 @@ import (
 // configObject describes a firewalld zone or policy, and the D-Bus methods that list and create it.
 type configObject struct {
 	kind, name string
-	// permanent and current are the methods that list the names in the permanent and in the runtime configuration.
+	// permanent and current are the D-Bus methods that list the object names in the permanent and in the runtime
+	// configuration.
 	permanent, current string
 	create             string
 	settings           map[string]dbus.Variant
@@ -119,8 +120,8 @@ func (c *Client) reload(ctx context.Context) error {
 	return c.explain("reload", err)
 }
 
-// restore puts zone, policy and links into force after firewalld started or reloaded.
-// It is no error if firewalld ends meanwhile; Running is false then.
+// restore sets up our zone and policy, and adds our links, after firewalld has started or reloaded. It is not an error
+// if firewalld stops meanwhile; Running then returns false.
 func (c *Client) restore(ctx context.Context) error {
 	if err := c.take(ctx); err != nil {
 		return err
