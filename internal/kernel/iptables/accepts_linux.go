@@ -22,7 +22,8 @@ import (
 type DockerAccepts struct {
 	// Services means that the host publishes services. Their packets carry netstate.ServiceMark.
 	Services bool
-	// Inbound names the links that are filtered outside iptables, so that Docker's DROP policy would block them.
+	// Inbound lists the links whose traffic we filter in nftables. They need accept rules, or Docker's DROP policy
+	// would block them.
 	Inbound []netstate.Intent
 }
 
@@ -30,11 +31,12 @@ type DockerAccepts struct {
 // Docker's chains. It is not safe for concurrent use.
 type DockerRules struct {
 	Options Options
-	// clean has the variants that are known to hold none of these rules.
+	// clean records the iptables variants (nft, legacy) that are known to hold none of these rules.
 	clean map[string]bool
 }
 
-// Sync adds and removes rules. It calls want only if Docker's chains exist.
+// Sync updates our rules in Docker's chains to accept the traffic that the callback want returns. It calls want only if
+// Docker's chains exist.
 func (d *DockerRules) Sync(ctx context.Context, want func() (DockerAccepts, error)) error {
 	const op = "iptables: pass Docker's rules"
 	var variants []string
@@ -110,7 +112,7 @@ func (o Options) accepts(f family, saved string, want DockerAccepts) string {
 	in := func(chain string) []line {
 		return slices.DeleteFunc(slices.Clone(lines), func(l line) bool { return l.table != tableFilter || l.chain != chain })
 	}
-	// Our own chain, where it exists, must judge the packet before it is accepted.
+	// If our own forward chain exists, jump to it instead of accepting, so that it can still drop the packet.
 	target := ""
 	if want.Services && chains[chainID{tableFilter, chainUser}] {
 		if target = o.prefix() + chainForward; !chains[chainID{tableFilter, target}] {
@@ -139,8 +141,9 @@ func dropsForDocker(saved string, forward []line) bool {
 		!slices.ContainsFunc(forward, func(l line) bool { return strings.HasPrefix(l.target, "ufw") })
 }
 
-// acceptServices keeps one rule with the target in DOCKER-USER, or none if the target is empty. The rule follows all of the
-// operator's, so that these still apply, and precedes the RETURN with which Docker before 28.2 ends the chain.
+// acceptServices keeps exactly one rule for published services in DOCKER-USER, which jumps to target, or none if target
+// is empty. The rule follows all of the operator's rules, so that these still apply, and precedes the RETURN with which
+// Docker before 28.2 ends the chain.
 func (s *script) acceptServices(user []line, target string) {
 	comment := commentPrefix + s.options.Instance + " published services"
 	var old []line
@@ -167,7 +170,8 @@ func (s *script) acceptServices(user []line, target string) {
 	}
 }
 
-// acceptLinks keeps accepts for the links at the end of FORWARD, where they override the policy and no rule.
+// acceptLinks keeps ACCEPT rules for the links at the end of FORWARD, where they override only the chain's policy and
+// not any other rule.
 func (s *script) acceptLinks(forward []line, links []string) {
 	comment := commentPrefix + s.options.Instance + " network"
 	var missing []string
@@ -189,7 +193,8 @@ func (s *script) acceptLinks(forward []line, links []string) {
 	}
 }
 
-// ConcernsDocker reports whether an event of nf_tables may outdate DockerRules. Our own changes match too, and cause one more Sync.
+// ConcernsDocker reports whether an nf_tables event may require another [DockerRules.Sync]. Our own changes match too,
+// and cause one extra Sync.
 func ConcernsDocker(m nftevents.Message) bool {
 	if m.Family != unix.NFPROTO_IPV4 && m.Family != unix.NFPROTO_IPV6 || table(m) != tableFilter {
 		return false
@@ -205,10 +210,12 @@ func ConcernsDocker(m nftevents.Message) bool {
 	return false
 }
 
-// LegacySizes changes when rules are added to or removed from the filter tables of iptables-legacy, which sends no events.
+// LegacySizes holds the sizes of the IPv4 and IPv6 filter tables of iptables-legacy. That variant sends no events, so
+// comparing sizes is how added or removed rules are noticed.
 type LegacySizes [2]tableInfo
 
-// ReadLegacySizes reads the tables of the calling thread's namespace. One that is not in use, or cannot be read, counts as empty.
+// ReadLegacySizes reads the sizes of the iptables-legacy filter tables in the calling thread's namespace. A table that
+// is not in use, or cannot be read, counts as empty.
 func ReadLegacySizes() (out LegacySizes) {
 	for i, list := range []string{"ip_tables_names", "ip6_tables_names"} {
 		names, _ := os.ReadFile("/proc/thread-self/net/" + list)

@@ -19,7 +19,7 @@ type Options struct {
 	Variant string
 	// AcceptMark and AcceptMask admit packets whose fwmark & AcceptMask equals AcceptMark. A zero mask admits none.
 	AcceptMark, AcceptMask uint32
-	// LoopbackProxied leaves traffic to the host's loopback addresses to a userland proxy.
+	// LoopbackProxied turns off DNAT for the host's loopback addresses, because a userland proxy serves them.
 	LoopbackProxied bool
 	// Run runs fn on a thread in the host's network namespace, which the processes that fn starts inherit, and returns
 	// fn's error. If Run is nil, fn is called directly.

@@ -32,7 +32,7 @@ func SucceedDocker(ctx context.Context, ipv6 bool) error {
 // dockerTable holds what a Docker Engine may have left in one iptables table.
 type dockerTable struct {
 	chains []string
-	// rules are the rules of the chains that are not Docker's, which are kept.
+	// rules holds the rules in chains that are not Docker's own, such as the built-in chains. Those chains are kept.
 	rules []string
 }
 

@@ -18,7 +18,7 @@ import (
 // Filter manages our iptables chains. It is safe for concurrent use.
 type Filter struct {
 	options Options
-	// variant is the iptables variant in use.
+	// variant is VariantNFT or VariantLegacy.
 	variant string
 	// families holds the commands of each usable address family.
 	families []programs
@@ -32,14 +32,15 @@ type Filter struct {
 	// states caches each family's rules, in the order of families. An element is nil if they are unknown or there are
 	// none.
 	states []*state
-	// wanted holds each family's desired intents, as applied or observed so far.
+	// wanted holds each IP family's desired rules, as applied or observed so far.
 	wanted []map[entry]bool
-	// seal detects changes by other programs, and is nil until needed. seen is its count when states was last valid.
+	// seal detects changes by other programs. It is nil until needed.
 	seal changeDetector
+	// seen is the detector's change count at the time when states was last valid.
 	seen int
-	// own counts the changes made by us.
+	// own counts the changes that this Filter has made to the tables.
 	own int
-	// leadDue is set when the jumps that precede Docker's rules need an update; see KeepLead.
+	// leadDue is set when our jumps ahead of Docker's rules in FORWARD need an update; see KeepLead.
 	leadDue bool
 }
 
@@ -87,7 +88,7 @@ func (o Options) check() error {
 	return fmt.Errorf("variant %q: want %q, %q or none", o.Variant, VariantNFT, VariantLegacy)
 }
 
-// Variant returns which iptables is in use.
+// Variant returns the iptables variant in use: [VariantNFT] or [VariantLegacy].
 func (f *Filter) Variant() string { return f.variant }
 
 // forget discards the cached kernel state and the desired state.
@@ -112,10 +113,10 @@ func (f *Filter) Close() error {
 	return errno.Wrap("close iptables", err)
 }
 
-// Apply adds and removes intents. A change that has no effect is not an error. The changes to one table are atomic. A
-// family's chains are created with its first intent and deleted with its last. Rules that another program has deleted
-// from an affected family since they were added or last observed are restored too. Publishing a port twice returns
-// Exists, and an intent for a family without iptables commands returns Unsupported.
+// Apply adds and removes firewall rules ([netstate.Intent]). A change that has no effect is not an error. The changes
+// to one table are atomic. An IP family's chains are created with its first rule and deleted with its last. Apply also
+// restores rules that another program has deleted from an affected family since they were added or last observed.
+// Publishing a port twice returns Exists, and a rule for a family without iptables commands returns Unsupported.
 func (f *Filter) Apply(ctx context.Context, changes netstate.Changes) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -156,7 +157,8 @@ func (f *Filter) persist(ctx context.Context, try func(context.Context) error) e
 	}
 }
 
-// wants returns the wanted state of each intent that the changes name.
+// wants validates the changes, and returns one addition or removal for each entry that they name. The last change of an
+// entry wins.
 func (f *Filter) wants(changes netstate.Changes) ([]want, error) {
 	var out []want
 	index := make(map[entry]int)
@@ -167,7 +169,7 @@ func (f *Filter) wants(changes netstate.Changes) ([]want, error) {
 		}
 		w := want{entry{c.Owner, intent}, c.Verb}
 		if err := w.check(); err != nil && c.Verb == netstate.Remove {
-			continue // an invalid intent cannot exist
+			continue // an invalid rule cannot have been installed
 		} else if err != nil {
 			return nil, cnm.E(c.String(), cnm.Invalid, err)
 		}
@@ -187,12 +189,12 @@ func (f *Filter) wants(changes netstate.Changes) ([]want, error) {
 	return out, nil
 }
 
-// closes reports whether the intent only blocks traffic.
+// closes reports whether the firewall rule only blocks traffic.
 func closes(i netstate.Intent) bool {
 	return i.Kind == netstate.Confine || i.Kind == netstate.Inbound && i.Policy == netstate.Nothing
 }
 
-// serves reports whether the intent has rules in any usable family.
+// serves reports whether i applies to any IP family that has working iptables commands.
 func (f *Filter) serves(i netstate.Intent) bool {
 	return slices.ContainsFunc(f.families, func(p programs) bool { return p.concerns(i) })
 }
@@ -232,8 +234,8 @@ func (f *Filter) attempt(ctx context.Context, wants []want) error {
 	return nil
 }
 
-// prepare reads the state of a family, and returns the intents to change in it, with those
-// that were lost and must be restored. It refuses conflicting intents.
+// prepare returns the additions and removals that apply to the IP family with index i. If the family's state is not
+// cached, it reads the kernel's rules and also re-adds the missing ones. It returns an error for conflicting rules.
 func (f *Filter) prepare(ctx context.Context, i int, wants []want) ([]want, error) {
 	p := f.families[i]
 	here := slices.DeleteFunc(slices.Clone(wants), func(w want) bool { return !p.concerns(w.intent) })
@@ -259,7 +261,8 @@ func (f *Filter) prepare(ctx context.Context, i int, wants []want) ([]want, erro
 	return here, f.states[i].conflict(here)
 }
 
-// conflict returns an error if a new intent conflicts with an existing one that stays, or with another new one.
+// conflict returns an error if a rule being added needs the same exclusive resource, such as a host port, as a rule
+// that stays or another new one.
 func (s *state) conflict(wants []want) error {
 	going := make(map[entry]bool)
 	leaving := make(map[netstate.Intent]int)
@@ -292,7 +295,7 @@ func (s *state) conflict(wants []want) error {
 	return nil
 }
 
-// overlapping returns a port range that overlaps i, among the intents that stay or are being added.
+// overlapping returns a published port range that overlaps i, among the ranges that stay or are being added.
 func (s *state) overlapping(i netstate.Intent, going map[entry]bool, added map[netstate.Intent]netstate.Intent) (netstate.Intent, bool) {
 	for e := range s.present {
 		if !going[e] && ranges(e.intent) && overlap(e.intent, i) {
@@ -312,7 +315,7 @@ func (f *Filter) restore(ctx context.Context, p programs, text string) error {
 	if text == "" {
 		return nil
 	}
-	f.seal.broken() // count changes by others up to now, so that they are not taken for ours
+	f.seal.broken() // count other programs' changes now, so that they are not mistaken for ours
 	_, err := f.run(ctx, text, p.restore, "--noflush", "--wait="+lockSeconds)
 	f.seal.use(p.family)
 	f.seal.ours()
@@ -349,8 +352,8 @@ func (f *Filter) loadAll(ctx context.Context) ([]*state, error) {
 	return states, err
 }
 
-// Observe returns the intents in effect, as one part per owner. It returns none for a family whose chains or static
-// rules are damaged or from another version, so that they are re-created.
+// Observe returns the installed firewall rules, grouped by the network or endpoint that they belong to. It returns none
+// for an IP family whose chains or static rules are damaged or from another version, so that they are re-created.
 func (f *Filter) Observe(ctx context.Context) ([]netstate.Part, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -370,7 +373,7 @@ func (f *Filter) Observe(ctx context.Context) ([]netstate.Part, error) {
 	return netstate.IntentParts(maps.Keys(inForce), entry.split), nil
 }
 
-// inForce returns the intents that are present in every family that they concern.
+// inForce returns the entries whose iptables rules are present in every IP family that they apply to.
 func (f *Filter) inForce(states []*state) map[entry]bool {
 	all := make(map[entry]bool)
 	for _, s := range states {

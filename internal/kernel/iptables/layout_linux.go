@@ -69,9 +69,10 @@ type rule struct {
 	match string
 	// jump is -j, or -g (goto), which returns to this chain's caller.
 	jump string
-	// target and arguments are the rule's action. If own is set, target is one of our chains, without the prefix.
+	// target and arguments are the rule's action, such as "DNAT" and its options.
 	target, arguments string
-	own               bool
+	// own is set if target is one of our chains, named without the instance's prefix.
+	own bool
 }
 
 // to returns a rule that jumps to one of our chains.
@@ -174,8 +175,7 @@ func (f family) chains(table string) []string {
 	}
 }
 
-// jumps returns our rules in a table's built-in chains, in order. If operators is set, they include the jump to
-// DOCKER-USER.
+// jumps returns our rules in a table's built-in chains, in order. The operators flag adds the jump to DOCKER-USER.
 func (f family) jumps(table string, operators bool) []rule {
 	switch table {
 	case tableRaw:
@@ -233,7 +233,8 @@ func (o Options) layout(f family) string {
 		_, _ = fmt.Fprintln(hash, f.chains(table), f.jumps(table, true))
 	}
 	_, _ = fmt.Fprintln(hash, o.static(f))
-	// Include how intents are rendered, since a rule is deleted by its exact text.
+	// Hash sample rules too: a rule is deleted by its exact text, so a change in how rules are written must change the
+	// hash.
 	for _, i := range []netstate.Intent{
 		{Kind: netstate.Inbound}, {Kind: netstate.Inbound, Policy: netstate.Nothing}, {Kind: netstate.Confine}, {Kind: netstate.Allow}, {Kind: netstate.Separate},
 		{Kind: netstate.Loopback}, {Kind: netstate.Hairpin}, {Kind: netstate.Masquerade},

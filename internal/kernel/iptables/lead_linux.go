@@ -16,11 +16,11 @@ import (
 // Docker's chains. Since version 28, DOCKER-BRIDGE holds the jumps to DOCKER.
 const chainDocker, chainDockerBridge = "DOCKER", "DOCKER-BRIDGE"
 
-// leadComment returns the comment of the leading jumps. It starts with staticMark, so that they are deleted with our
-// other jumps.
+// leadComment returns the comment of our jumps ahead of Docker's rules in FORWARD. It starts with staticMark, so that
+// they are deleted with our other jumps.
 func (o Options) leadComment() string { return o.staticMark() + "lead" }
 
-// linkAfter returns the argument of an option such as -o; empty if the rule lacks or negates it.
+// linkAfter returns the link name that follows an option such as -o, or "" if the rule lacks or negates that option.
 func (l line) linkAfter(option string) string {
 	all := words(l.spec)
 	if i := slices.Index(all, option); i > 0 && i+1 < len(all) && all[i-1] != "!" {
@@ -41,7 +41,8 @@ func dockerBridges(lines []line) (out []string) {
 	return out
 }
 
-// lead returns the script that adds the leading jumps for each of Docker's bridges, or "" if they are up to date.
+// lead returns the iptables-restore script that inserts our jumps ahead of Docker's rules in FORWARD, for each of
+// Docker's bridges. It returns "" if they are up to date.
 func (o Options) lead(f family, saved string) string {
 	chains, lines := parseSave(saved)
 	var led []string

@@ -15,9 +15,9 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/process"
 )
 
-// Present reports whether there are chains of the instance, of the variant if the options
-// name one, and of any otherwise. It starts no process and changes nothing. It must be
-// called on a thread in the host's namespace.
+// Present reports whether the kernel has any of this instance's chains. It checks the variant in options or, if that is
+// empty, both variants. It starts no process and changes nothing. It must be called on a thread in the host's
+// namespace.
 func Present(options Options) (bool, error) {
 	const op = "look for chains of iptables"
 	if err := options.check(); err != nil {
@@ -66,7 +66,7 @@ func presentLegacy(prefix string) (bool, error) {
 		// Read only the tables in use, since querying another would create it.
 		names, err := os.ReadFile(list)
 		if errors.Is(err, os.ErrNotExist) || errors.Is(err, os.ErrPermission) && process.InUserNamespace() {
-			continue // a kernel that hides the list there has no tables there, unless the user creates some
+			continue // a user namespace may hide the list; it has no tables unless the user creates some
 		}
 		if err != nil {
 			return false, err
@@ -107,7 +107,7 @@ func inTable(six bool, table, prefix string) (bool, error) {
 		*(*uint32)(unsafe.Pointer(&entries[entriesSizeAt])) = info.Size
 		err = getOption(fd, six, getEntries, unsafe.Pointer(&entries[0]), uintptr(len(entries)))
 		if errors.Is(err, unix.EAGAIN) {
-			continue // another process changed it meanwhile
+			continue // the table changed size since readInfo
 		}
 		return err == nil && bytes.Contains(entries, []byte(prefix)), err
 	}

@@ -135,7 +135,7 @@ func (f *Filter) run(ctx context.Context, input, program string, arguments ...st
 	}, program, arguments...)
 }
 
-// execute runs a command through run, with input on its stdin, and returns its output.
+// execute builds a command with input on its stdin, runs it by calling the function run, and returns its output.
 func execute(ctx context.Context, input string, run func(*exec.Cmd) error, program string, arguments ...string) (string, error) {
 	var out, complaint bytes.Buffer
 	command := exec.CommandContext(ctx, program, arguments...)
@@ -152,7 +152,7 @@ func execute(ctx context.Context, input string, run func(*exec.Cmd) error, progr
 	return out.String(), nil
 }
 
-// errBusy marks a failure caused by another program changing the tables at the same time.
+// errBusy wraps a failure caused by another program changing the tables at the same time.
 var errBusy = errors.New("the tables were changed concurrently")
 
 // explain builds an error from a command's stderr, and quotes the input line that it refers to.

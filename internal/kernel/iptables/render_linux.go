@@ -11,7 +11,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// entry is an intent with its owner.
+// entry is a firewall rule (an intent) and the network or endpoint that it belongs to.
 type entry struct {
 	owner  string
 	intent netstate.Intent
@@ -19,7 +19,7 @@ type entry struct {
 
 func (e entry) split() (owner string, intent netstate.Intent) { return e.owner, e.intent }
 
-// concerns reports whether the intent has rules of the family.
+// concerns reports whether i needs any iptables rules in this IP family.
 func (f family) concerns(i netstate.Intent) bool {
 	switch i.Kind {
 	case netstate.Allow, netstate.Separate:
@@ -28,7 +28,7 @@ func (f family) concerns(i netstate.Intent) bool {
 	return i.Is6() == f.six
 }
 
-// rules returns the family's rules for an intent, or nil for an unknown kind.
+// rules returns the iptables rules that implement i in this IP family, or nil if i's kind is unknown.
 func (f family) rules(i netstate.Intent) []rule {
 	switch i.Kind {
 	case netstate.Inbound:
@@ -55,7 +55,8 @@ func (f family) rules(i netstate.Intent) []rule {
 	case netstate.Hairpin:
 		return []rule{
 			to(tableNAT, chainPost, fmt.Sprintf("-s %s -o %s", i.Prefix, i.Link), chainHome).asGoto().first(),
-			// For example, a late RST would leave with the container's own address.
+			// The next two rules drop invalid packets that leave the bridge. A late RST, for example, would keep the
+			// container's own address.
 			does(tableFilter, chainUnknown, fmt.Sprintf("-s %s -o %s", i.Prefix, i.Link), "RETURN").first(),
 			does(tableFilter, chainUnknown, fmt.Sprintf("-s %s -i %s", i.Prefix, i.Link), "DROP"),
 		}
@@ -98,8 +99,8 @@ func service(i netstate.Intent) string {
 	return text
 }
 
-// claim reduces an intent to the resource that it claims exclusively, such as a host port. ok is false if it claims
-// none.
+// claim returns a key for the resource that i needs exclusively, such as a host port: i with its other fields cleared.
+// ok is false if i needs no such resource.
 func claim(i netstate.Intent) (key netstate.Intent, ok bool) {
 	switch {
 	case i.Kind == netstate.Inbound:
@@ -126,20 +127,19 @@ func overlap(a, b netstate.Intent) bool {
 // (include/uapi/linux/netfilter/nf_tables.h) minus the header and the NUL.
 const maxComment = 253
 
-// comment is the text in the rules' comments that identifies the intent.
+// comment returns the iptables comment that identifies the entry's rules: its owner and intent, separated by a space.
 func (e entry) comment() string { return e.owner + " " + e.intent.String() }
 
 func (e entry) compare(other entry) int { return strings.Compare(e.comment(), other.comment()) }
 
-// parseComment is the inverse of comment.
+// parseComment recovers an entry from its iptables comment, and reports whether the text was such a comment.
 func parseComment(text string) (entry, bool) {
 	owner, text, _ := strings.Cut(text, " ")
 	intent, err := netstate.ParseIntent(text)
 	return entry{owner, intent}, err == nil
 }
 
-// check returns an error for an intent that cannot be written as a rule, or would have
-// another meaning there.
+// check returns an error if the entry cannot be written as an iptables rule, or if iptables would misinterpret it.
 func (e entry) check() error {
 	if e.owner == "" || !plain(e.owner) {
 		return fmt.Errorf("owner %q: want characters that need no quotes", e.owner)

@@ -17,10 +17,10 @@ const rewriteFrom = 32
 type script struct {
 	options Options
 	family  family
-	// prefix is our chain name prefix, and static the comment of our static rules.
+	// prefix is the prefix of our chain names, and static is the comment on our static rules.
 	prefix, static string
 	tables         map[string]*strings.Builder
-	// opens is set if the script adds intents. The tables that drop packets are then written first, and otherwise last.
+	// opens is set if the script adds entries. The tables that drop packets are then written first, and otherwise last.
 	opens bool
 }
 
@@ -62,14 +62,14 @@ func (s *script) put(r rule, comment string) {
 // empty creates a chain, or flushes it if it exists.
 func (s *script) empty(p chainID) { s.add(p.table, ":"+p.chain, "- [0:0]") }
 
-// want is the wanted state of an intent.
+// want is a request to add or remove one entry.
 type want struct {
 	entry
 	verb netstate.Verb
 }
 
-// plan writes the commands that turn the state st into the wanted one, and updates st. Incomplete intents are deleted,
-// and re-created if they are wanted.
+// plan writes the commands that apply the additions and removals in wants, and updates the cached state st. Entries
+// that lack some of their rules are deleted, and re-created if they are being added.
 func (s *script) plan(st *state, wants []want) {
 	gone, come := slices.SortedFunc(maps.Keys(st.broken), entry.compare), []entry(nil)
 	for _, w := range wants {
@@ -97,7 +97,8 @@ func (s *script) plan(st *state, wants []want) {
 	}
 }
 
-// clear removes all our rules and chains. The chains in keep are flushed or created instead.
+// clear writes the commands that remove all our rules and chains. Chains listed in keep are flushed or created instead
+// of deleted.
 func (s *script) clear(st *state, keep map[chainID]bool) {
 	var all []chainID
 	for p := range st.chains {
@@ -149,8 +150,8 @@ func (s *script) build(st *state) {
 	}
 }
 
-// remove deletes the rules of intents. A complete intent's rules are rendered again for that, and an incomplete one's
-// are deleted as they were found.
+// remove writes the commands that delete the entries' rules. For a complete entry it generates the rules' text again,
+// and for an incomplete one it uses the text that iptables-save printed.
 func (s *script) remove(st *state, gone []entry) {
 	var order []chainID
 	specs := make(map[chainID][]string)
@@ -181,7 +182,7 @@ func (s *script) remove(st *state, gone []entry) {
 	}
 }
 
-// rewrite flushes a chain, and adds back its static rules and those of the present intents.
+// rewrite flushes a chain, and adds back its static rules and the rules of the entries that remain.
 func (s *script) rewrite(p chainID, st *state) {
 	s.empty(p)
 	put := func(r rule, comment string) {

@@ -14,9 +14,9 @@ import (
 type changeDetector interface {
 	// broken returns the number of changes by other programs seen so far.
 	broken() int
-	// use tells the seal that we have chains in a family.
+	// use tells the detector that we have chains in an IP family, so that it should watch that family's tables.
 	use(family)
-	// ours is called when one of our processes has changed something.
+	// ours must be called after one of our subprocesses has changed the tables, so that the change is not counted.
 	ours()
 	close() error
 }
@@ -39,7 +39,8 @@ func (f *Filter) inspect() error {
 	return nil
 }
 
-// newSeal returns the seal for the iptables variant in use. It must be called on a thread in the host's namespace.
+// newSeal returns the changeDetector for the iptables variant in use. It must be called on a thread in the host's
+// namespace.
 func (f *Filter) newSeal() (changeDetector, error) {
 	if f.variant == VariantLegacy {
 		return newSizeSeal()
@@ -55,7 +56,8 @@ func (f *Filter) newSeal() (changeDetector, error) {
 // are read again.
 const sealBuffer = 1 << 20
 
-// eventSeal is the seal for iptables-nft, based on nf_tables events. A process's events are queued before it exits.
+// eventSeal is the changeDetector for iptables-nft, based on nf_tables events. A process's events are queued before it
+// exits.
 type eventSeal struct {
 	socket  *nlsocket.Socket
 	buffer  []byte
@@ -83,7 +85,7 @@ func (s *eventSeal) broken() int {
 
 func (s *eventSeal) use(family) {}
 
-// ours reads the events while the process is still known as ours.
+// ours drains the queued events now, while the subprocess that caused them is still remembered as ours.
 func (s *eventSeal) ours() { s.broken() }
 
 func (s *eventSeal) close() error { return s.socket.Close() }

@@ -71,8 +71,8 @@ func (f *Filter) verify(ctx context.Context) bool {
 	return true
 }
 
-// sizeSeal is the seal for iptables-legacy, based on the tables' sizes. It misses a change that keeps all sizes, such
-// as a replaced rule.
+// sizeSeal is the changeDetector for iptables-legacy, based on the tables' sizes. It misses a change that keeps all
+// sizes, such as a replaced rule.
 type sizeSeal struct {
 	sockets map[bool]int // the key is true for IPv6
 	// used holds the families known to have our chains. The others are not queried, because querying a table creates

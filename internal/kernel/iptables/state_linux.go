@@ -10,18 +10,18 @@ import (
 
 // state describes our chains and rules of one family in the kernel.
 type state struct {
-	// whole is set if all static rules exist. Without them no intent is in effect.
+	// whole is set if all our chains and static rules exist. Without them, none of our other rules has any effect.
 	whole bool
-	// present holds the intents whose rules in this family all exist.
+	// present holds the entries whose iptables rules in this IP family all exist.
 	present map[entry]bool
-	// claims has the exclusive claims of the present intents, and how many owners have
-	// each.
+	// claims maps each exclusive resource in use, such as a host port, to the intent that uses it and the number of
+	// entries that share that intent.
 	claims map[netstate.Intent]claimed
-	// broken has the rules of incomplete intents, which are to be deleted.
+	// broken holds the remaining rules of incomplete entries, which are to be deleted.
 	broken map[entry][]line
 	// jumps are the rules in other chains that jump to ours.
 	jumps []line
-	// chains holds our chains.
+	// chains is the set of our chains that exist in the kernel.
 	chains map[chainID]bool
 	// operators is set if the DOCKER-USER chain exists.
 	operators bool
@@ -39,7 +39,7 @@ func newState() *state {
 	}
 }
 
-// put records that an intent is in effect.
+// put records that an entry's rules are installed.
 func (s *state) put(e entry) {
 	if s.present[e] {
 		return
@@ -50,7 +50,7 @@ func (s *state) put(e entry) {
 	}
 }
 
-// drop records that an intent's rules were deleted.
+// drop records that an entry's rules were deleted.
 func (s *state) drop(e entry) {
 	delete(s.broken, e)
 	if !s.present[e] {
@@ -68,8 +68,8 @@ func (s *state) drop(e entry) {
 	}
 }
 
-// confirm marks intents as broken that are present here and missing in the other
-// family.
+// confirm marks entries as broken if they are present in this IP family but missing from the other, that is, not in
+// inForce.
 func (s *state) confirm(inForce map[entry]bool, f family, prefix string) {
 	for _, e := range slices.Collect(maps.Keys(s.present)) {
 		if !inForce[e] {
@@ -79,7 +79,7 @@ func (s *state) confirm(inForce map[entry]bool, f family, prefix string) {
 	}
 }
 
-// lines returns an intent's rules in the form needed to delete them.
+// lines returns an entry's iptables rules in the form needed to delete them.
 func (f family) lines(e entry, prefix string) []line {
 	var out []line
 	for _, r := range f.rules(e.intent) {
@@ -156,7 +156,7 @@ func (o Options) whole(f family, s *state, fixed map[chainID][]string) bool {
 	return true
 }
 
-// complete reports whether lines are exactly the intent's rules, compared by table, chain and target.
+// complete reports whether the given lines are exactly the entry's rules, compared by table, chain and target.
 func (f family) complete(e entry, lines []line, prefix string) bool {
 	if !f.concerns(e.intent) {
 		return false

@@ -26,8 +26,8 @@ const (
 	attributeChainName = 3 // NFTA_CHAIN_NAME
 )
 
-// foreign reports whether an event may affect our rules and was not caused by one of our subprocesses. These have one
-// netlink socket each, whose port ID is their PID.
+// foreign reports whether an event may affect our rules and was not caused by one of our subprocesses. Each subprocess
+// has one netlink socket, whose port ID is its PID.
 func (f *Filter) foreign(m nftevents.Message) bool {
 	return f.options.concerned(m) && !f.children.has(m.Sender)
 }
