@@ -10,8 +10,8 @@ import (
 	"github.com/google/nftables"
 )
 
-// BaseChains returns "family table chain" for each base chain of our nftables tables in a namespace, sorted. A table goes by
-// the last word of its name, such as "guard", and the one without such a suffix is "main".
+// BaseChains returns "family table chain" for each base chain of our nftables tables in a namespace, sorted. A table is
+// named by its suffix, such as "guard", or "main" if it has none.
 func BaseChains(t testing.TB, namespace string) (out []string) {
 	t.Helper()
 	var chains []*nftables.Chain

@@ -17,7 +17,8 @@ func Conda(t testing.TB, name string) string {
 	return folder
 }
 
-// CondaDir is Conda outside a test. It returns an error if the program is not installed.
+// CondaDir returns the directory of a program that scripts/install-conda installs, or an error if it is not installed.
+// It is for use outside tests.
 func CondaDir(name string) (string, error) {
 	cache, err := os.UserCacheDir()
 	if err != nil {

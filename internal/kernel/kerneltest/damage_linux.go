@@ -11,8 +11,7 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/rtnl"
 )
 
-// DeleteLink deletes a link as another program would, without the knowledge of its
-// owner.
+// DeleteLink deletes a link as another program would, bypassing the kernel.Host that created it.
 func DeleteLink(namespace, name string) error {
 	return Do(namespace, func() error {
 		conn, err := rtnl.Dial()

@@ -24,8 +24,7 @@ type FailingHost struct {
 // Failing wraps a host in a FailingHost.
 func Failing(host kernel.Host) *FailingHost { return &FailingHost{Host: host} }
 
-// FailAt makes the n-th step from now fail before it does anything, once. Zero makes
-// none fail.
+// FailAt arms one failure: the n-th step from now fails before it does anything. If n is zero, no step fails.
 func (f *FailingHost) FailAt(n int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -61,7 +60,7 @@ func (f *FailingHost) Apply(ctx context.Context, changes netstate.Changes) error
 	return nil
 }
 
-// Namespaces implements kernel.Host.
+// Namespaces implements kernel.Host. Each Create, Bind and Delete of the result counts as a step that can fail.
 func (f *FailingHost) Namespaces() kernel.Namespaces {
 	return failingNamespaces{f.Host.Namespaces(), f}
 }

@@ -26,10 +26,11 @@ type Fake struct {
 	pinned map[string]bool
 	next   byte // last byte of the latest generated MAC address
 	notify map[int]func([]string)
-	// Announced counts the addresses that were announced.
+	// announced counts the addresses that were announced.
 	announced int
 	closed    bool
-	// intents holds the firewall's current intents by owner, and wanted the ones that Restore restores.
+	// intents holds the firewall's current rules, and wanted the rules that Restore puts back. Both are keyed by
+	// netstate.Part.Owner.
 	intents, wanted map[string][]netstate.Intent
 	// disturbed holds the callbacks to run when another program changes the firewall.
 	disturbed []func()
@@ -103,7 +104,7 @@ func (f *Fake) Announced() int {
 	return f.announced
 }
 
-// Apply implements kernel.Host.
+// Apply implements kernel.Host. It applies the changes to the in-memory state, and notifies watchers of removals.
 func (f *Fake) Apply(ctx context.Context, changes netstate.Changes) error {
 	if err := ctx.Err(); err != nil {
 		return cnm.E("apply", cnm.Timeout, err)
@@ -393,7 +394,7 @@ func notFound(format string, args ...any) error {
 	return cnm.E("", cnm.NotFound, fmt.Errorf(format, args...))
 }
 
-// Observe implements kernel.Host.
+// Observe implements kernel.Host. It returns the in-memory state of the namespaces.
 func (f *Fake) Observe(_ context.Context, namespaces ...string) ([]netstate.Part, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -460,7 +461,7 @@ func (s *fakeSpace) parts(namespace string) []netstate.Part {
 	return out
 }
 
-// Watch implements kernel.Host.
+// Watch implements kernel.Host. It calls notify after each Apply that removes something, until ctx is done.
 func (f *Fake) Watch(ctx context.Context, notify func([]string)) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -477,7 +478,7 @@ func (f *Fake) Watch(ctx context.Context, notify func([]string)) error {
 	return nil
 }
 
-// Close implements kernel.Host.
+// Close implements kernel.Host. It ends all watches.
 func (f *Fake) Close() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()

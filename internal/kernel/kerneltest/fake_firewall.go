@@ -47,7 +47,7 @@ func (f *Fake) filtered() []netstate.Part {
 	return out
 }
 
-// FlushFirewall drops all intents, as another program would.
+// FlushFirewall deletes all firewall rules, as another program would, and notifies the firewall's watchers.
 func (f *Fake) FlushFirewall() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -57,7 +57,7 @@ func (f *Fake) FlushFirewall() {
 	}
 }
 
-// Firewall implements kernel.Host.
+// Firewall returns a fake firewall, which stores rules in memory and filters nothing.
 func (f *Fake) Firewall() kernel.Firewall { return fakeFirewall{f} }
 
 type fakeFirewall struct{ f *Fake }
@@ -88,7 +88,7 @@ func (w fakeFirewall) Watch(ctx context.Context, notify func()) error {
 	return nil
 }
 
-// Ports implements kernel.Host.
+// Ports returns a fake implementation, which binds no real ports and cannot dial.
 func (f *Fake) Ports() kernel.Ports { return fakePorts{f} }
 
 type fakePorts struct{ f *Fake }
@@ -122,7 +122,7 @@ func (fakePorts) DHCP(context.Context, string, uint32) (cnm.ClientSocket, error)
 	return nil, cnm.E("ask DHCP servers", cnm.Unsupported, fmt.Errorf("a fake host has no traffic"))
 }
 
-// Grant, Granted, Hold and Track keep nothing: a fake host has no traffic.
+// Grant does nothing, and neither do Granted, Hold and Track: a fake host has no traffic.
 func (fakeFirewall) Grant(context.Context, []netstate.Grant) error         { return nil }
 func (fakeFirewall) GrantsInUse(context.Context) ([]netstate.Grant, error) { return nil, nil }
 func (fakeFirewall) Granted(context.Context) ([]netstate.Grant, error)     { return nil, nil }
@@ -150,5 +150,5 @@ func (fakeFirewall) ConnectionLimit(context.Context) (netstate.ConnectionLimit, 
 	return netstate.ConnectionLimit{}, nil
 }
 
-// Tracked implements kernel.Firewall.
+// Tracked returns nil, because a fake host has no connections.
 func (fakeFirewall) Tracked(context.Context, int) (map[netip.Addr]int, error) { return nil, nil }

@@ -16,10 +16,10 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Namespaces implements kernel.Host.
+// Namespaces returns the operations on the fake's in-memory namespaces.
 func (f *Fake) Namespaces() kernel.Namespaces { return fakeNamespaces{f} }
 
-// Container implements kernel.Host.
+// Container returns the operations inside the fake's namespaces, which carry no traffic.
 func (f *Fake) Container() kernel.Container { return fakeContainer{f} }
 
 type fakeNamespaces struct{ f *Fake }

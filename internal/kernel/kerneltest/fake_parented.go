@@ -18,7 +18,7 @@ func (f *Fake) Lack(features ...kernel.Feature) {
 	}
 }
 
-// Features implements kernel.Host.
+// Features returns a Prober that reports every known feature as present, except those passed to Lack.
 func (f *Fake) Features() kernel.Prober { return fakeProber{f} }
 
 type fakeProber struct{ f *Fake }

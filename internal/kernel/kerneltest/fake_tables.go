@@ -17,21 +17,21 @@ func (s *fakeSpace) applyTable(table netstate.Table) {
 	s.tables = append(s.tables, table)
 }
 
-// Tables returns the netstate tables of a namespace.
+// Tables returns the [netstate.Table] values that have been applied to a namespace.
 func (f *Fake) Tables(namespace string) []netstate.Table {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return slices.Clone(f.spaces[namespace].tables)
 }
 
-// FlushTables deletes the netstate tables of a namespace, as a container might.
+// FlushTables deletes all [netstate.Table] values of a namespace, as a container that flushes its firewall would.
 func (f *Fake) FlushTables(namespace string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.spaces[namespace].tables = nil
 }
 
-// Compare implements kernel.Host.
+// Compare implements kernel.Host. It returns an Add change for each desired netstate.Table that its namespace lacks.
 func (f *Fake) Compare(_ context.Context, wanted []netstate.Part, _ bool) (out netstate.Changes, _ error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -49,19 +49,19 @@ func errNoWireGuard() error {
 	return cnm.E("", cnm.Unsupported, errors.New("a fake host has no WireGuard"))
 }
 
-// WireGuard implements kernel.Host.
+// WireGuard returns Unsupported, because a fake host has no WireGuard.
 func (*Fake) WireGuard(string) (sys.WireGuard, error) { return nil, errNoWireGuard() }
 
-// Steer implements kernel.Host.
+// Steer returns Unsupported, because a fake host has no WireGuard.
 func (*Fake) Steer(context.Context, string, func(netstate.PublicKey, netstate.Session) netstate.Course) error {
 	return errNoWireGuard()
 }
 
-// Forget implements kernel.Host: a fake host has no connections.
+// Forget does nothing, because a fake host has no connections.
 func (*Fake) Forget(...netip.Addr) {}
 
-// SplitDNS implements kernel.Host: a fake host has no systemd-resolved.
+// SplitDNS does nothing, because a fake host has no systemd-resolved.
 func (*Fake) SplitDNS(context.Context, string, netip.Addr, []string) error { return nil }
 
-// WatchSplitDNS implements kernel.Host.
+// WatchSplitDNS does nothing, because a fake host has no systemd-resolved.
 func (*Fake) WatchSplitDNS(func()) (stop func(), err error) { return func() {}, nil }

@@ -63,7 +63,7 @@ func (f Feature) String() string {
 	return fmt.Sprintf("%q (%s, module %s)", string(f), s.symbol, s.module)
 }
 
-// needs is the prefix of NeedFeature's skip message, and betweenThem separates the features in it.
+// Pieces of NeedFeature's skip message: its prefix, and the separator between features.
 const (
 	needs       = "needs kernel feature "
 	betweenThem = ", and "

@@ -161,7 +161,7 @@ func probeESP(h *netlink.Handle, _ netlink.LinkAttrs) error {
 	return h.XfrmStateAdd(&netlink.XfrmState{
 		Src: net.IPv4(192, 0, 2, 1), Dst: net.IPv4(192, 0, 2, 2),
 		Proto: netlink.XFRM_PROTO_ESP, Mode: netlink.XFRM_MODE_TRANSPORT, Spi: 1,
-		// A key of 128 bits and a salt of 32 (RFC 4106); check values of 64 bits.
+		// A 128-bit key followed by a 32-bit salt (RFC 4106), and a 64-bit ICV.
 		Aead: &netlink.XfrmStateAlgo{Name: "rfc4106(gcm(aes))", Key: bytes.Repeat([]byte{1}, 20), ICVLen: 64},
 	})
 }

@@ -46,15 +46,15 @@ func ethernet(to, from netstate.MAC, kind uint16, payload []byte) []byte {
 	return append(binary.BigEndian.AppendUint16(out, kind), payload...)
 }
 
-// ARPReply returns an ARP reply frame that maps the IPv4 address to the MAC address where.
+// ARPReply returns an ARP reply frame which says that an IPv4 address is at the MAC address given in where.
 func ARPReply(to, from, where netstate.MAC, address, asked netip.Addr) []byte {
-	// Ethernet, IPv4, 6 and 4 bytes long, an answer (RFC 826).
+	// Hardware type Ethernet, protocol IPv4, address lengths 6 and 4, operation reply (RFC 826).
 	body := append([]byte{0, 1, 8, 0, 6, 4, 0, 2}, where[:]...)
 	body = append(append(body, address.AsSlice()...), to[:]...)
 	return ethernet(to, from, typeARP, append(body, asked.AsSlice()...))
 }
 
-// NeighbourReply returns an IPv6 neighbour advertisement that maps address to the MAC address where.
+// NeighbourReply returns an IPv6 neighbour advertisement which says that address is at the MAC address given in where.
 func NeighbourReply(from, to, address netip.Addr, where netstate.MAC) []byte {
 	body := append([]byte{solicitedOverride, 0, 0, 0}, address.AsSlice()...)
 	return ICMP(from, to, NeighbourAdvertisement, 0, append(append(body, optionTargetLinkAddress, 1), where[:]...))
@@ -128,7 +128,7 @@ func Next(frame []byte) (from, to netip.AddrPort, sequence, acknowledge uint32) 
 }
 
 // ip prepends an IPv4 (RFC 791) or IPv6 (RFC 8200) header to a message, and writes the message's checksum at offset. If
-// addresses is set, the checksum includes the pseudo-header.
+// the last argument is true, the checksum includes the pseudo-header.
 func ip(from, to netip.Addr, protocol byte, message []byte, offset int, addresses bool) []byte {
 	var pseudo []byte
 	if addresses {

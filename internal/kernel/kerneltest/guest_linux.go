@@ -26,7 +26,8 @@ func NeedGuest(t testing.TB) {
 	}
 }
 
-// NeedEveryKernel is NeedGuest for a test that must also pass on Linux 5.10.
+// NeedEveryKernel skips a test outside a virtual machine of test/guest, which then runs it on Linux 5.10 as well as on
+// the kernels of [NeedGuest].
 func NeedEveryKernel(t testing.TB) {
 	t.Helper()
 	RequireRoot(t)

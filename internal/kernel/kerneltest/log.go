@@ -18,8 +18,8 @@ type Log struct {
 	file *os.File
 }
 
-// File returns a file for a process to write to, whose contents appear in the log immediately. With the Log itself as
-// the process's output, a goroutine copies them a little later.
+// File returns a file for a subprocess to write to, whose contents appear in the log immediately. If the Log itself is
+// used as the output instead, a goroutine copies the text a little later.
 func (l *Log) File(t testing.TB) *os.File {
 	t.Helper()
 	l.mu.Lock()
@@ -39,7 +39,7 @@ func (l *Log) File(t testing.TB) *os.File {
 	return file
 }
 
-// Write implements io.Writer.
+// Write appends text to the log.
 func (l *Log) Write(text []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

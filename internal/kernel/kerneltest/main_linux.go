@@ -36,8 +36,8 @@ func Main(m *testing.M) {
 	os.Exit(status)
 }
 
-// Enter is like Main, for programs that are not tests. It returns only in the re-executed process, which has its own
-// namespaces.
+// Enter re-executes a program that is not a test in new network and mount namespaces, as [Main] does for tests. It
+// returns only in the re-executed process.
 func Enter() error {
 	if os.Geteuid() != 0 {
 		return errors.New("this needs root, to make network namespaces")
@@ -56,7 +56,7 @@ func again() int {
 	command.Env = append(os.Environ(), inside+"=1")
 	command.SysProcAttr = &syscall.SysProcAttr{
 		Cloneflags: unix.CLONE_NEWNET | unix.CLONE_NEWNS,
-		// Mounts in there must not outlive this process.
+		// Kill the child if this process dies, so that its mounts do not outlive the run.
 		Pdeathsig: syscall.SIGKILL,
 	}
 	if err := errors.Join(adoptOrphans(), command.Start()); err != nil {

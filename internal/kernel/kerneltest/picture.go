@@ -7,7 +7,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Picture renders parts as text, one object per line.
+// Picture renders kernel state as text, one link, address, route or other object per line.
 func Picture(parts []netstate.Part) string {
 	var b strings.Builder
 	for _, p := range parts {

@@ -15,11 +15,11 @@ func watchRaces(out io.Writer, run func() int) (int, error) {
 		return 1, err
 	}
 	defer os.RemoveAll(dir) //nolint:errcheck // a temporary directory
-	// Rootless daemons run as another user.
+	// Make the directory world-writable, because rootless daemons run as another user.
 	if err := os.Chmod(dir, 0o777|os.ModeSticky); err != nil {
 		return 1, err
 	}
-	// By default each process sleeps for a second when it exits.
+	// Without atexit_sleep_ms=0, the race detector makes each process sleep for a second when it exits.
 	if err := os.Setenv("GORACE", os.Getenv("GORACE")+" atexit_sleep_ms=0 log_path="+filepath.Join(dir, "pid")); err != nil {
 		return 1, err
 	}

@@ -85,7 +85,7 @@ var Limit = func() time.Duration {
 	return 30 * time.Second
 }()
 
-// Ping is PingWithin for a target that must answer.
+// Ping pings the target from the namespace until it answers. It returns an error if there is no reply within [Limit].
 func Ping(namespace string, target netip.Addr) error { return PingWithin(namespace, target, Limit) }
 
 // PingWithin sends echo requests from the namespace until one is answered, or until

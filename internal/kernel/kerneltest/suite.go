@@ -102,7 +102,7 @@ func (w *world) observe(namespaces ...string) []netstate.Part {
 	return parts
 }
 
-// wantParts fails the test unless the observed state matches the wanted parts. It ignores sysctls, which cannot be
+// wantParts fails the test unless the observed kernel state matches wanted. It ignores sysctls, which cannot be
 // observed.
 func (w *world) wantParts(wanted []netstate.Part, namespaces ...string) {
 	w.Helper()
@@ -186,7 +186,7 @@ func testTwice(_ *testing.T, w *world) {
 func testForeign(_ *testing.T, w *world) {
 	mine := []netstate.Part{bridgePart("br1", "192.0.2.1/24")}
 	w.lead(nil, mine)
-	// Another owner's link is not deleted, and its name not taken.
+	// Another network can neither delete this link nor take its name.
 	other := mine[0]
 	other.Owner = "network/other"
 	w.apply(netstate.Diff([]netstate.Part{other}, nil))
@@ -333,7 +333,7 @@ func testSecondary(_ *testing.T, w *world) {
 
 func testAdopt(_ *testing.T, w *world) {
 	theirs := []netstate.Part{bridgePart("br1", "192.0.2.1/24")}
-	w.lead(nil, theirs) // created by this instance, but for another owner
+	w.lead(nil, theirs) // created by this instance, but for another network
 	mine := []netstate.Part{bridgePart("br1", "192.0.2.1/24")}
 	mine[0].Owner, mine[0].Links[0].Adopt = "network/mine", true
 	w.wantKind(netstate.Diff(nil, mine), cnm.Exists)

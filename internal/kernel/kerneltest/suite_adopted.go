@@ -21,7 +21,7 @@ func (w *world) foreignLinks(names ...string) {
 	foreignPairs(w.T, w.host, names...)
 }
 
-// adopting returns an endpoint's part that adopts a link created by another program.
+// adopting returns the desired state of an endpoint that adopts a link created by another program.
 func adopting(id, namespace, name, source string, addresses ...string) netstate.Part {
 	p := netstate.Part{
 		Owner: "endpoint/" + id, Namespace: namespace,
@@ -33,7 +33,7 @@ func adopting(id, namespace, name, source string, addresses ...string) netstate.
 	return p
 }
 
-// linkOwners returns the owner of each link in a namespace.
+// linkOwners maps the name of each link in a namespace to its netstate.Part.Owner.
 func (w *world) linkOwners(namespace string) map[string]string {
 	owners := make(map[string]string)
 	for _, p := range w.observe(namespace) {

@@ -29,7 +29,7 @@ func segment() netstate.Part {
 	}}
 }
 
-// hanging returns an endpoint's part with a macvlan or ipvlan link.
+// hanging returns the desired state of an endpoint with a macvlan or ipvlan link.
 func hanging(id, namespace string, link netstate.Link, addresses ...string) netstate.Part {
 	link.Name = "eth0"
 	if link.Kind == netstate.Macvlan && link.Mode != netstate.ModePassthru {
@@ -53,8 +53,8 @@ func ipvlanOn(parent string, mode, flag netstate.Mode) netstate.Link {
 	return netstate.Link{Kind: netstate.IPvlan, Parent: parent, Mode: mode, Flag: flag}
 }
 
-// attached applies and removes the wanted parts change by change, each twice. It then applies them at once, checks the
-// result and removes them.
+// attached adds and removes the wanted state one change at a time, applying each change twice. It then adds the state
+// in one Apply, checks the result and removes it.
 func (w *world) attached(base, wanted []netstate.Part, namespaces ...string) {
 	w.Helper()
 	w.lead(nil, base)
@@ -193,7 +193,8 @@ func testVLAN(_ *testing.T, w *world) {
 	w.wantKind(netstate.Diff(nil, []netstate.Part{vlanPart("phys0.10", 10)}), cnm.NotFound)
 }
 
-// testAdoptVLAN checks that a VLAN cannot adopt another owner's link, but can adopt an unmarked one.
+// testAdoptVLAN checks that a VLAN cannot adopt a link of another network, but can adopt one that another program
+// created.
 func testAdoptVLAN(_ *testing.T, w *world) {
 	w.need(FeatureVLAN)
 	base := []netstate.Part{segment()}

@@ -145,7 +145,7 @@ func StartPings(t testing.TB, namespace string, to netip.Addr, text string) *Pin
 		t.Fatal(err)
 	}
 	pause := pingEach
-	if inGuest() { // or the pings take its whole CPU
+	if inGuest() { // at the full rate, the pings would use all of the virtual machine's CPU
 		pause *= 10
 	}
 	p, done := &Pings{t: t}, make(chan struct{})

@@ -23,7 +23,7 @@ func NeedWireGuard(t *testing.T) {
 	}
 	folder := t.TempDir()
 	program := filepath.Join(folder, "dnet-wireguard")
-	// A copy, so that the path tells this test's processes from those of other tests.
+	// Use a copy, so that its path distinguishes this test's processes from those of other tests.
 	if out, err := exec.Command("cp", binaries.Path(t, "dnet-wireguard"), program).CombinedOutput(); err != nil {
 		t.Fatalf("copy dnet-wireguard: %v: %s", err, out)
 	}
