@@ -110,8 +110,8 @@ func (n *Namespace) enter() (moved bool, err error) {
 	return moved, errors.Join(err, enterErr)
 }
 
-// home is the namespace of all this process's threads, except those temporarily in another; the runtime discards a
-// thread that cannot return. It is opened only once, because opening takes longer than entering.
+// home is the network namespace of all this process's threads, except those temporarily in another; the runtime
+// discards a thread that cannot return. It is opened only once, because opening takes longer than entering.
 var home struct {
 	once          sync.Once
 	fd            int
@@ -163,7 +163,8 @@ func visit(enter func() (moved bool, err error), fn func() error) (back bool, er
 	return !moved || unix.Setns(home.fd, unix.CLONE_NEWNET) == nil, err
 }
 
-// Create creates a namespace, runs inside in it, and pins it at path. It returns Exists if the path is taken.
+// Create creates a namespace, calls the function inside on a thread in it, and bind-mounts it at path. It returns
+// Exists if the path is taken.
 func Create(path string, inside func() error) error {
 	namespace, err := Make(func(*Namespace) error { return inside() })
 	if err != nil {
@@ -172,8 +173,8 @@ func Create(path string, inside func() error) error {
 	return errors.Join(namespace.Pin(path), namespace.Close())
 }
 
-// Make creates a namespace without pinning it, and calls inside on a thread in it. If inside fails, the namespace is
-// discarded.
+// Make creates a namespace without bind-mounting it, and calls the function inside on a thread in it. If that function
+// fails, the namespace is discarded.
 func Make(inside func(*Namespace) error) (namespace *Namespace, err error) {
 	err = onThread(unshare, func() error {
 		if namespace, err = Open(threadNamespace); err != nil {
@@ -195,8 +196,8 @@ func unshare() (moved bool, err error) {
 	return err == nil, err
 }
 
-// Bind pins the namespace at source at another path. It returns Exists if the path is taken, and Invalid if source is
-// not a network namespace.
+// Bind bind-mounts the network namespace at source onto path. It returns Exists if path is taken, and Invalid if source
+// is not a network namespace.
 func Bind(path, source string) error {
 	namespace, err := Open(source)
 	if err != nil {
@@ -271,8 +272,8 @@ func Alive(path string) (bool, error) {
 	}
 }
 
-// AliveIn is like Alive, but resolves path and its symbolic links inside root, such as /proc/PID/root. It returns
-// Unsupported on kernels before 5.6, which lack openat2(2).
+// AliveIn reports whether path is a network namespace, resolving path and its symbolic links inside root, such as
+// /proc/PID/root. It returns Unsupported on kernels before 5.6, which lack openat2(2).
 func AliveIn(root, path string) (bool, error) {
 	const op = "look for namespace"
 	folder, err := unix.Open(root, unix.O_PATH|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
