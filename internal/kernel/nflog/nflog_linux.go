@@ -36,7 +36,7 @@ const (
 	mostNames = 1 << 13
 )
 
-// Reader reads the packets of an nflog group. A group can have only one.
+// Reader reads the packets of an nflog group. A group can have only one reader.
 type Reader struct {
 	conn *netlink.Conn
 	// names caches the names of bridge ports by index. The kernel does not reuse an index.
@@ -59,7 +59,8 @@ func Open(group uint16) (*Reader, error) {
 	config.Uint32(configTimeout, batchTime)
 	config.Uint16(configFlags, flagSequence)
 	attributes, err := config.Encode()
-	// Losses show in the sequence numbers. With ENOBUFS the kernel would discard everything until the buffer is empty.
+	// Turn ENOBUFS off: gaps in the sequence numbers reveal losses, and with it the kernel would discard everything
+	// until the buffer is empty.
 	if err = errors.Join(err, conn.SetReadBuffer(socketBuffer), conn.SetOption(netlink.NoENOBUFS, true)); err == nil {
 		_, err = conn.Execute(netlink.Message{
 			Header: netlink.Header{Type: messageConfig, Flags: netlink.Request | netlink.Acknowledge},
