@@ -28,13 +28,14 @@ type Balance struct {
 	Was map[netip.Addr][]netip.Addr
 }
 
-// chainBalance is the output chain. A table without it, such as one from an earlier version, is recreated.
+// chainBalance is the name of the chain at the output hook. A table without it, such as one from an earlier version, is
+// recreated.
 const chainBalance = "services"
 
 // chainBalanceForwarded is the chain for forwarded packets. Tables of earlier versions lack it, or its first rule.
 const chainBalanceForwarded = "forwarded"
 
-// slotted is the map for the services of one IP family that have a given number of slots.
+// slotted is the nftables map for the services of one IP family that have a given number of load-balancing slots.
 type slotted struct {
 	family
 	slots int
@@ -96,7 +97,7 @@ func (b Balance) replace(conn *nftables.Conn) (fresh []netip.Addr, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if there && !forwards { // the maps stay, so open connections do too
+	if there && !forwards { // keep the maps, so that open connections survive
 		addBalanceChain(conn, table, all, chainBalanceForwarded)
 	}
 	if !there {
@@ -119,8 +120,8 @@ func (b Balance) replace(conn *nftables.Conn) (fresh []netip.Addr, err error) {
 	return slices.Collect(maps.Keys(unknown)), errno.Wrap("nftables: services", conn.Flush())
 }
 
-// Single returns the VIPs in the calling thread's namespace that have a single backend, each with that backend's
-// address.
+// Single returns the VIPs in the calling thread's namespace that have exactly one backend, each mapped to that
+// backend's address.
 func (b Balance) Single() (map[netip.Addr]netip.Addr, error) {
 	there, err := hasChain(unix.NFPROTO_INET, b.Table, chainBalance)
 	if err != nil || !there {
@@ -186,7 +187,8 @@ func (b Balance) make(conn *nftables.Conn, table *nftables.Table, maps []slotted
 func addBalanceChain(conn *nftables.Conn, table *nftables.Table, maps []slotted, name string) {
 	hook, rules := nftables.ChainHookOutput, []rule(nil)
 	if name == chainBalanceForwarded {
-		// A neighbour's policies were checked against the VIP, so it must not reach a backend through this namespace.
+		// A container on the VIP's network must not reach a backend through this namespace: its policies were checked
+		// only against the VIP, not the backend.
 		hook, rules = nftables.ChainHookPrerouting, []rule{static("neighbours on the VIP's network do their own balancing", routedBack(), accept())}
 	}
 	for _, m := range maps {
@@ -251,8 +253,8 @@ func (m slotted) elements(targets map[netip.Addr][]netip.Addr) elements {
 	return out
 }
 
-// fill updates one map to match Targets. fresh means that the map is new and so empty. Services that the map already
-// had are deleted from unknown.
+// fill updates one map to match b.Targets. If fresh is true, the map is new and is not read. VIPs that were already in
+// the map are deleted from the set unknown.
 func (b Balance) fill(conn *nftables.Conn, m slotted, fresh bool, unknown map[netip.Addr]bool) error {
 	there := make(elements)
 	if !fresh {

@@ -19,16 +19,18 @@ type chain struct {
 	rules    []rule
 }
 
-// rule is one whose expressions never change. The nft program shows the comment, which says what the
-// rule is for in 128 bytes at most (NFTNL_UDATA_COMMENT_MAXLEN).
+// rule is an nftables rule whose expressions never change. Its comment, which the nft program shows, says what the rule
+// is for in at most 128 bytes (NFTNL_UDATA_COMMENT_MAXLEN).
 type rule struct {
 	comment     string
 	expressions match
-	// when and unless make a rule of a Filter's base chain conditional; see onlyFor and exceptFor. Its comment must be unique in the chain.
+	// when and unless, if set, make the rule conditional; see [rule.onlyFor] and [rule.exceptFor]. Only rules in a
+	// Filter's base chains can be conditional, and their comments must be unique in the chain.
 	when, unless needs
 }
 
-// userData encodes the rule's comment in the nft program's format, followed by our seal: see sealType.
+// userData encodes the rule's comment in the nft program's format, followed by an attribute that shows that we wrote
+// the rule ourselves; see sealType.
 func (r rule) userData() []byte {
 	return userdata.Append(userdata.AppendString(nil, userdata.TypeComment, r.comment), sealType, []byte{1})
 }
@@ -69,15 +71,16 @@ func publishing() chain {
 // transport loads the transport protocol into the first register.
 func transport() match { return meta(expr.MetaKeyL4PROTO, register1) }
 
-// service loads protocol, address and destination port.
+// service loads a set key of the transport protocol, the destination address and the destination port.
 func (f family) service() match { return f.serviceBy(transport()) }
 
-// trackedProtocol loads the connection's protocol from conntrack. Interval set keys use it, or the IP header's field,
-// instead of transport. For transport, nft 1.0.6 compiles a byte swap that newer kernels refuse, so a saved ruleset
-// would not load.
+// trackedProtocol loads the connection's protocol from conntrack. Keys of interval sets use it, or the IP header's
+// protocol field, instead of meta l4proto. For that, nft 1.0.6 compiles a byte swap that newer kernels refuse, so a
+// saved ruleset would not load.
 func trackedProtocol() match { return match{&expr.Ct{Key: expr.CtKeyPROTOCOL, Register: register1}} }
 
-// serviceBy loads the protocol in the given way, the destination address and the destination port.
+// serviceBy loads a set key of the protocol, the destination address and the destination port. The protocol argument is
+// the expression that loads the first field.
 func (f family) serviceBy(protocol match) match {
 	return all(protocol, f.address(f.destination, behindOne), destinationPort(f.afterProtocolAddress))
 }
@@ -149,8 +152,8 @@ func (o Options) policies() []chain {
 	}
 }
 
-// antispoof keeps containers from the host's loopback, which route_localnet would let them reach. The guard table does that for
-// its own bridges.
+// antispoof returns the chain that keeps containers from reaching the host's loopback addresses, which route_localnet
+// would allow. Bridges with source checks get the same rule from the guard table.
 func antispoof() chain {
 	v4 := families()[0]
 	return base("raw", nftables.ChainHookPrerouting, nftables.ChainPriorityRaw, nftables.ChainTypeFilter,

@@ -11,13 +11,16 @@ import (
 // table cannot do that, because only conntrack knows the host port that the client connected to. The policy table has a
 // client filter, and so does each ingress table.
 const (
-	setFiltered  = "limited" // protocol, container address and host ports; not the earlier "filtered", as with setIsolate
-	setClients   = "clients" // the same, plus the allowed source addresses
+	// setFiltered holds the protocol, container address and host ports that are filtered. Earlier releases name it
+	// "filtered"; the name differs for the reason given at setIsolate.
+	setFiltered  = "limited"
+	setClients   = "clients" // like setFiltered, plus the allowed source addresses
 	chainClients = "clients"
 )
 
-// addClientFilter adds the sets and chains. They run after SNAT, so they see the source address that the container would. The
-// base chain depends on the need when, unless that is zero.
+// addClientFilter adds the sets and chains that limit who may connect to a published port. They run after SNAT, so they
+// see the same source address as the container. If the when argument is not zero, the base chain is installed only
+// under that condition.
 func (l *layout) addClientFilter(o Options, when needs, of ...family) {
 	drops := o.verdictLog(netstate.LogClientDrop, expr.MetaKeyOIFNAME)
 	l.chains = append([]chain{{name: chainDenied, rules: []rule{static("log the drop", drops.log()), static("drop: no policy allows this client", drop())}}}, l.chains...)
@@ -37,7 +40,7 @@ func (l *layout) addClientFilter(o Options, when needs, of ...family) {
 		}
 		published := all(trackedProtocol(), f.address(f.destination, behindOne),
 			match{&expr.Ct{Key: expr.CtKeyPROTODST, Direction: original, Register: f.afterProtocolAddress}})
-		// The nft program needs the protocol to know the type of the port.
+		// Use one rule per protocol: the nft program needs the protocol to know the type of the port.
 		for _, protocol := range []netstate.Protocol{netstate.TCP, netstate.UDP, netstate.SCTP} {
 			check.rules = append(check.rules, static("deny clients that are not on the port's allow list", inFamily, transport(), equals(byte(protocol)),
 				published, inSet(setFiltered+f.suffix),
@@ -49,7 +52,7 @@ func (l *layout) addClientFilter(o Options, when needs, of ...family) {
 			static("check the clients of new connections to published ports", bits(expr.CtKeySTATE, stateNew), translated(), goTo(chainClients)).onlyFor(when)))
 }
 
-// clientElement returns the set element for a FilterClients or AllowClients intent.
+// clientElement returns the set element for a netstate.FilterClients or netstate.AllowClients rule.
 func clientElement(i netstate.Intent) element {
 	suffix := ipv4
 	if i.Is6() {

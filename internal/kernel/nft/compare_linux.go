@@ -60,7 +60,7 @@ func (b Balance) Present() (bool, error) {
 	return own && forwarded, err
 }
 
-// Holds reports whether the table contains exactly Targets.
+// Holds reports whether the kernel's table contains exactly the VIPs and backends in b.Targets.
 func (b Balance) Holds() (same bool, err error) {
 	if own, forwarded, err := b.chains(); !own || !forwarded {
 		return !own && len(b.Targets) == 0, err
@@ -78,7 +78,8 @@ func (b Balance) Holds() (same bool, err error) {
 	return true, nil
 }
 
-// Holds reports whether the ingress tables exist. With deep, it also checks all their rules and elements.
+// Holds reports whether the kernel has the ingress tables. If deep is true, it also checks all their rules and
+// elements.
 func (i *Ingress) Holds(want *netstate.Ingress, deep bool) (same bool, err error) {
 	for _, f := range families() {
 		if same, err = hasRules(f.protocol, i.Table, chainBack); same && deep {

@@ -23,10 +23,10 @@ import (
 
 // Sets and chains of the connection limit.
 const (
-	setAccounts   = "accounts"    // bridge and MAC address, to the account
-	setLimitDrops = "limit-drops" // account, with the packets that were dropped
-	setTracked    = "tracked-"    // account and shard, with its connections
-	setFull       = "full-"       // account, for fullTime after a drop
+	setAccounts   = "accounts"    // maps bridge and MAC address to the container's account number
+	setLimitDrops = "limit-drops" // counts dropped packets per account
+	setTracked    = "tracked-"    // tracks connections per account and shard
+	setFull       = "full-"       // accounts that had a drop within the last fullTime
 
 	chainLimit     = "budgets"
 	chainLimitDrop = "limit-drop"
@@ -43,8 +43,9 @@ const (
 )
 
 const (
-	// fullTime is how long an account's packets are dropped without being counted. The kernel adds even a dropped connection to
-	// its list, and frees only a few in each tick, so a flood would otherwise grow the list without bound.
+	// fullTime is how long, after a container hits its limit, its new connections are dropped without being counted.
+	// The kernel adds even a dropped connection to its list, and frees only a few in each tick, so a flood would
+	// otherwise grow the list without bound.
 	fullTime = 100 * time.Millisecond
 	// maxShards is the maximum size of each set. A shard exists only while it has connections.
 	maxShards = 1 << 22
@@ -70,8 +71,8 @@ func limitShapes() []setShape {
 	return out
 }
 
-// shards splits a limit into count shards of each connections, rounding down. count is prime, because all accounts
-// share one round-robin counter.
+// shards splits a connection limit into equal shards, rounding down. It returns the number of shards and the size of
+// each. The number is prime, because all containers share one round-robin counter.
 func shards(limit int) (count, each int) {
 	count = max(int(math.Sqrt(float64(limit))), limit/shardSize, 1)
 	for count > 1 && !big.NewInt(int64(count)).ProbablyPrime(0) {
@@ -80,7 +81,7 @@ func shards(limit int) (count, each int) {
 	return count, max(limit/count, 1)
 }
 
-// limitChains returns the chains that enforce a limit; none for zero.
+// limitChains returns the chains that enforce a per-container connection limit, or nil if limit is zero.
 func limitChains(limit int) []chain {
 	if limit == 0 {
 		return nil

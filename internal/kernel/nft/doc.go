@@ -1,18 +1,17 @@
-// Package nft carries out the intents of package netstate with nftables, over netlink
-// and without a process.
+// Package nft implements the firewall rules that package netstate describes ([netstate.Intent]) with nftables. It uses
+// netlink directly and starts no process.
 //
-// What is filtered and translated is in one table of family inet that only this package
-// touches. Two more, the guard tables, see to it that containers send from their own
-// addresses; they are there whatever filters the rest. So are those for users' policies,
-// as long as there are any. A few rules, and the base chains that have no others,
-// are installed only while the host needs them. No rule changes with what is published. What comes and goes are
-// elements of named maps and sets, so that a port, or a range of ten thousand ports
-// mapped one to one, is one element, and its cost does not grow with what is there
-// already. Each element has a comment with its owner and intent.
+// Filtering and NAT are in one table of family inet, which only this package touches. Two more tables, the guard
+// tables, ensure that containers send only from their own addresses; they are used with the iptables backend too. So
+// are the tables for users' network policies, which exist only while there are policies. A few rules, and base chains
+// that have no other rules, are installed only while the host needs them.
 //
-// Operators put their own rules into a table of their own, with a chain of a priority
-// before ours: a verdict drop there is final, and an accept there does not open what is
-// closed here. docs/guides/firewall.md shows it.
+// Publishing a port changes no rule. It adds an element to a named map or set, so that a port, or a range of ten
+// thousand ports mapped one to one, is one element, and its cost does not grow with the size of the ruleset. Each
+// element's comment names its intent, and the network or endpoint that it belongs to.
+//
+// Operators put their own rules into a separate table, in a chain whose priority comes before ours. A drop there is
+// final, and an accept there does not override our drops. See docs/guides/firewall.md.
 package nft
 
 // Tables selects which tables a Filter manages.
@@ -42,11 +41,11 @@ type Options struct {
 	// KeepPackets omits the rules that write directly into packets, as opposed to using NAT. Newer kernels refuse such
 	// rules in an unprivileged user namespace.
 	KeepPackets bool
-	// IPsec means that the kernel supports IPsec and that nftables can match on it. Without it, no intent may be
-	// Channeled.
+	// IPsec means that the kernel supports IPsec and that nftables can match on it. Without it, no rule may set
+	// netstate.Intent.Channeled.
 	IPsec bool
-	// ConnectionLimit returns how many connections each account of a netstate.Count may have. Nil or zero means no limit. It is
-	// called at most once, after the kernel has loaded conntrack.
+	// ConnectionLimit returns how many connections each container may have open (see [netstate.Count]). A nil function
+	// or a result of zero means no limit. It is called at most once, after the kernel has loaded conntrack.
 	ConnectionLimit func() int
 	// Brief suits a process that exits after one operation: the tables are read only if the kernel rejects a change.
 	// Until Observe has been called, adding to a missing table returns NotFound.

@@ -11,10 +11,11 @@ import (
 // are narrow, so that this traffic can carry little other data.
 
 const (
-	// reportPriority marks multicast reports and router solicitations, which are for the bridge, the host and uplinks.
+	// reportPriority is the packet priority that tags multicast listener reports and router solicitations. They may
+	// reach the bridge, the host and uplinks, but no other container.
 	reportPriority = 0xfffa << 16
-	// longestARP is the payload size of a frame padded to 64 bytes. longestDiscovery is the size of an IPv6 header and
-	// a neighbour solicitation or advertisement with one option (RFC 4861 section 4.3).
+	// longestARP is the payload size of a frame padded to 64 bytes, and longestDiscovery is the size of an IPv6 header
+	// plus a neighbour solicitation or advertisement with one option (RFC 4861 section 4.3).
 	longestARP, longestDiscovery = 50, 72
 	// Message types of RFC 2236, RFC 2710, RFC 4861 and RFC 3810.
 	igmpQuery                                     = 0x11
@@ -41,8 +42,8 @@ func (f family) destinationStart(bytes uint32) match {
 	return match{&expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: f.destination, Len: bytes, DestRegister: register1}}
 }
 
-// linkRules returns the rules for tagged frames that no policy allows. They deny VLAN tags, and pass neighbour
-// discovery and multicast reports.
+// linkRules returns the link-layer rules for frames that no egress policy has allowed. They deny frames with a VLAN
+// tag, and pass neighbour discovery and multicast reports.
 func linkRules() (out []rule) {
 	for _, kind := range []uint16{unix.ETH_P_8021Q, unix.ETH_P_8021AD} {
 		out = append(out, static("a VLAN tag would bypass br_netfilter",

@@ -21,25 +21,26 @@ import (
 // egressSuffix ends the names of the two egress tables, of families bridge and inet.
 const egressSuffix = "-egress"
 
-// Sets of the egress tables. Each comment describes the set's elements.
+// Sets and maps of the egress tables. Each comment describes the elements. A port is a bridge port unless stated
+// otherwise, and a grant is an address that a DNS answer has allowed.
 const (
-	setConfined  = "confined"     // port, to its tag
-	setPlaced    = "placed"       // a policy's index and its port; Linux 6.1 cannot test a map for a key
-	setPlaces    = "places"       // the same, to the number of the policy
+	setConfined  = "confined"     // maps a port to the number of its first policy
+	setPlaced    = "placed"       // index of a policy, and its port; Linux 6.1 cannot test a map for a key
+	setPlaces    = "places"       // maps the keys of setPlaced to policy numbers
 	setTags      = "tags"         // policy numbers
 	setRetired   = "retired"      // policies that were removed recently
 	setAudited   = "audited"      // audit-only policies
-	setResolvers = "resolvers"    // port, its address, and a DNS server
+	setResolvers = "resolvers"    // port, its container's address, and a DNS server that it may query
 	setSubnets   = "subnets"      // policy, addresses and ports; one set for each of reachProtocols
-	setPeers     = "peers"        // the same for single containers
-	setGranted   = "granted"      // port, address, protocol and destination port
-	setPinged    = "granted-icmp" // port, address and protocol
-	setOpened    = "granted-all"  // port and address
+	setPeers     = "peers"        // like setSubnets, for single containers
+	setGranted   = "granted"      // grants: port, address, protocol and destination port
+	setPinged    = "granted-icmp" // ICMP grants: port, address and protocol
+	setOpened    = "granted-all"  // grants for all protocols: port and address
 	setAnswered  = "answered"     // port and address, until the grant's lifetime ends
-	setUsed      = "used"         // the same, for a while after each packet
-	setHeard     = "heard"        // port, and a sender to it: address, protocol, remote and local port
-	setHeardBare = "heardbare"    // the same, for protocols without ports
-	setHearing   = "hearing"      // port, with its rate of new flows to confined ports
+	setUsed      = "used"         // port and granted address, for a while after each packet
+	setHeard     = "heard"        // inbound flows: port, remote address, protocol, remote and local L4 port
+	setHeardBare = "heardbare"    // like setHeard, for protocols without L4 ports
+	setHearing   = "hearing"      // per port, the rate of new flows to ports with egress policies
 	// routedSuffix distinguishes a set in the inet table from the bridge table's set of the same name.
 	routedSuffix = "-routed"
 )
@@ -60,20 +61,21 @@ const (
 )
 
 const (
-	// maxGrants is the maximum size of a grant set, for all containers together. The caller limits each container's
-	// share.
+	// maxGrants is the maximum size of each set of DNS-allowed addresses, for all containers together. The caller
+	// limits each container's share.
 	maxGrants = 1 << 22
 	// retireTime is how long a removed policy stays in setRetired: longer than any packet takes from its bridge port to
 	// the last hook.
 	retireTime = time.Minute
-	// namePriority marks a packet that only a grant allows. The inet table drops it if it is for the host.
+	// namePriority is the packet priority that tags a packet allowed only by a DNS answer. The inet table drops such a
+	// packet if it is addressed to the host.
 	namePriority = 0xfffb << 16
 	// icmp6LastError is the highest ICMPv6 error type (RFC 4443 section 2.1).
 	icmp6LastError, icmp6EchoReply = 127, 129
 )
 
-// reachProtocols returns the protocols that each have their own destination sets: see destinations for why. Zero means
-// any protocol.
+// reachProtocols returns the protocols that each have their own sets of allowed destinations; the comment on
+// [destinations] says why. Zero means any protocol.
 func reachProtocols() []netstate.Protocol {
 	return []netstate.Protocol{0, netstate.TCP, netstate.UDP, netstate.SCTP, netstate.ICMP}
 }
@@ -174,7 +176,7 @@ func (o Options) egressPackets() layout {
 }
 
 // addDenied adds the chains that count, log and drop denied packets, or pass them under an audit-only policy. Packets
-// that match quiet are neither counted nor logged.
+// that match the expression quiet are neither counted nor logged.
 func (o Options) addDenied(l *layout, suffix string, quiet match) {
 	policy := types(nftables.TypeClassID)
 	l.shapes = append(l.shapes, setShape{name: setTags + suffix, key: policy}, setShape{name: setAudited + suffix, key: policy},
@@ -197,7 +199,8 @@ func (o Options) addDenied(l *layout, suffix string, quiet match) {
 	audits.addTo(l)
 }
 
-// tag matches frames from ports with egress policies, and sets their priority to the port's tag.
+// tag matches frames from bridge ports with egress policies, and sets their priority to the number of the port's first
+// policy.
 func tag() match {
 	return all(meta(expr.MetaKeyIIFNAME, register1), inMap(setConfined), storePriority())
 }
@@ -206,7 +209,7 @@ func storePriority() match {
 	return match{&expr.Meta{Key: expr.MetaKeyPRIORITY, SourceRegister: true, Register: register1}}
 }
 
-// pass clears the tag and accepts the packet.
+// pass resets the packet's priority, which these tables use as a tag, and accepts the packet.
 func pass() match { return all(setPriority(0), accept()) }
 
 func differs(value ...byte) match {
@@ -237,13 +240,13 @@ func isAudited(suffix string) match {
 	return all(meta(expr.MetaKeyPRIORITY, register1), inSet(setAudited+suffix))
 }
 
-// isTag matches packets whose priority is a policy's tag.
+// isTag matches packets whose priority is the number of an egress policy.
 func isTag(suffix string) match {
 	return all(meta(expr.MetaKeyPRIORITY, register1), inSet(setTags+suffix))
 }
 
-// tagged returns the chain for packets with a nonzero priority. more holds the rules that only one of the two tables
-// has.
+// tagged returns the chain that handles packets with a nonzero priority. The variadic argument adds the rules that
+// differ between the bridge table and the inet table.
 func tagged(suffix string, more ...rule) chain {
 	return chain{name: chainTagged, rules: slices.Concat([]rule{
 		static("the tag of a policy", isTag(suffix), goTo(chainReplies)),
@@ -252,8 +255,8 @@ func tagged(suffix string, more ...rule) chain {
 	}, more, []rule{static("an allowed name", priorityIs(namePriority), pass())})}
 }
 
-// sends returns the chain that clears the tag of allowed frames. That includes mid-stream TCP, so that an allowed
-// connection does not depend on its conntrack entry.
+// sends returns the chain that checks frames from containers with egress policies, and clears the priority tag of
+// allowed ones. That includes mid-stream TCP, so that an allowed connection does not depend on its conntrack entry.
 func sends() chain {
 	return chain{name: chainSends, rules: slices.Concat([]rule{
 		static("who has this address?", etherType(unix.ETH_P_ARP), atMost(longestARP), pass()),
@@ -264,8 +267,8 @@ func sends() chain {
 	})}
 }
 
-// allowed returns the chain that passes frames allowed by a grant or by one of the port's policies. Other frames return
-// to the calling chain with their priority overwritten.
+// allowed returns the chain that passes frames allowed by a DNS answer or by one of the bridge port's policies. Other
+// frames return to the calling chain with their priority overwritten.
 func allowed() chain {
 	c, link := chain{name: chainAllowed}, meta(expr.MetaKeyIIFNAME, register1)
 	for _, f := range families() {
@@ -283,8 +286,8 @@ func allowed() chain {
 	return c
 }
 
-// granted returns the chain that checks whether the grant for a frame's destination is still live. If it has expired,
-// the frame returns to the calling chain.
+// granted returns the chain that checks whether a destination that a DNS answer allowed is still valid. If it has
+// expired, the frame returns to the calling chain.
 func granted() chain {
 	c := chain{name: chainGranted}
 	for _, f := range families() {
@@ -295,13 +298,14 @@ func granted() chain {
 	return c
 }
 
-// grantAddress matches the family, and loads a key of setAnswered and setUsed.
+// grantAddress matches the IP family, and loads the input port and destination address as a key for setAnswered and
+// setUsed.
 func (f family) grantAddress() match {
 	return all(etherType(f.etherType()), meta(expr.MetaKeyIIFNAME, register1), f.address(f.destination, behindName))
 }
 
-// byName returns the chain that accepts frames with a live grant. It marks new connections with namePriority, because
-// the address may since have become the host's, which only the inet table can tell.
+// byName returns the chain that accepts frames to an address that a DNS answer has allowed. It tags new connections
+// with namePriority, because the address may since have become the host's, which only the inet table can tell.
 func byName() chain {
 	c := chain{name: chainByName}
 	for _, f := range families() {
@@ -383,8 +387,8 @@ func replies() chain {
 	return c
 }
 
-// hears returns the chain that records who has sent to a port with egress policies, so that it may reply. It skips
-// traffic whose replies the replies chain passes anyway.
+// hears returns the chain that records flows to containers with egress policies, so that those containers may reply. It
+// skips traffic whose replies are passed without any record.
 func hears() chain {
 	c := chain{name: chainHears}
 	for _, protocol := range []byte{unix.IPPROTO_TCP, unix.IPPROTO_ICMP, unix.IPPROTO_ICMPV6} {
@@ -405,8 +409,9 @@ func hearsPorts() chain {
 	})}
 }
 
-// retire queues the numbers of removed enforcing policies for setRetired. A transaction is atomic for each lookup, but not for a
-// packet: one that was tagged before it can be judged after it, and would pass if its tag were unknown by then.
+// retire queues the addition of removed, enforced policies to setRetired. A transaction is atomic for each lookup, but
+// not for a packet. A packet tagged with a policy's number before the transaction can be checked after it, and would
+// pass if that number were unknown by then.
 func (f *Filter) retire(gone []entry) (err error) {
 	var numbers []nftables.SetElement
 	for _, e := range gone {
@@ -420,7 +425,7 @@ func (f *Filter) retire(gone []entry) (err error) {
 	return err
 }
 
-// egressElements returns the set elements for an egress intent.
+// egressElements returns the set elements that implement one rule of an egress policy.
 func egressElements(i netstate.Intent) (out []element) {
 	number, suffix := native(i.PolicyNumber), ipv4
 	if i.Is6() {

@@ -11,7 +11,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// element is a set element that implements an intent, or part of one.
+// element is an nftables set element, with the name of its set. One or more of them implement a [netstate.Intent].
 type element struct {
 	set  string
 	item nftables.SetElement
@@ -23,7 +23,7 @@ type element struct {
 // policyChain returns the name of the chain that applies an inbound policy to packets for a bridge.
 func policyChain(policy netstate.Policy) string { return "inbound-" + string(policy) }
 
-// elementsOf returns the set elements that implement an intent, which must have been validated.
+// elementsOf returns the set elements that implement a firewall rule, which must have been validated.
 func elementsOf(i netstate.Intent) ([]element, error) {
 	if i.Restricts() {
 		return restriction(i), nil

@@ -18,8 +18,8 @@ const elementsPerChunk = 500
 // few megabytes.
 const batchElements = 32 * elementsPerChunk
 
-// replace queues the changes that turn a set's elements from before into after, flushing after every batchElements. The
-// caller must flush the rest, so that small changes to several sets are atomic.
+// replace queues the changes that turn a set's old elements (before) into its new ones (after), and flushes after every
+// batchElements changes. The caller must do the final flush, so that small changes to several sets are atomic.
 func replace(conn *nftables.Conn, set *nftables.Set, before, after elements) error {
 	same := func(a, b nftables.SetElement) bool {
 		return slices.Equal(a.Val, b.Val) && (a.VerdictData == b.VerdictData || a.VerdictData != nil && b.VerdictData != nil && *a.VerdictData == *b.VerdictData)

@@ -33,27 +33,29 @@ type Filter struct {
 	socket
 
 	upgraded  sync.Once
-	observing sync.Mutex // held while the tables are read without mu
+	observing sync.Mutex // held while the tables are read without holding mu
 	mu        sync.Mutex // guards what follows; held while a batch is in flight
-	// present caches the intents that are in the tables, with their owners. It is nil until the tables have been read.
+	// present caches the firewall rules that are in the kernel's tables. It is nil until the tables have been read.
 	present map[entry]bool
-	// filled counts the intents in each optional table. remnant means that an optional table with a count of zero may
-	// still exist, left by another version.
-	filled  map[*nftables.Table]int
+	// filled counts the entries in each optional table (one that exists only while it has entries).
+	filled map[*nftables.Table]int
+	// remnant is set if an optional table with a count of zero may still exist, left by another version.
 	remnant bool
-	// broken has the names of the tables that the next batch must create, as the main one after a change of the back end.
+	// broken holds the names of the tables that are missing or damaged, which the next batch must create. An example is
+	// the main table after a switch of firewall backend.
 	broken map[string]bool
-	// changed, if not nil, records the intents that are added or removed during observeUnlocked.
+	// changed, if not nil, records the entries that are added or removed while observeUnlocked reads the tables.
 	changed map[entry]bool
 	traces  traces
 	hooks   hooks
 	routing routing
-	// limit is the connection limit in the layouts. limitErr is set if the kernel cannot enforce one.
-	limit    int
+	// limit is the per-container connection limit that the rules enforce.
+	limit int
+	// limitErr is set if the kernel cannot enforce a connection limit.
 	limitErr error
 }
 
-// entry is an intent with its owner.
+// entry is a firewall rule (an intent) and the network or endpoint that it belongs to.
 type entry struct {
 	owner  string
 	intent netstate.Intent
@@ -82,10 +84,10 @@ func Open(options Options) (*Filter, error) {
 		err = cnm.E("open nftables", cnm.Unsupported, fmt.Errorf("this kernel has no nftables of family inet (CONFIG_NF_TABLES_INET, module nf_tables): %w", err))
 		return nil, errors.Join(err, f.conn.CloseLasting())
 	}
-	if !options.Brief { // a brief process probes only if it reads the tables, which is rare
+	if !options.Brief { // a short-lived process probes only if it reads the tables, which is rare
 		f.settleLimit(limitChains)
 	} else {
-		f.routing = routingBySource // nobody would notice a later routing rule
+		f.routing = routingBySource // assume so: no daemon would notice a routing rule added later
 	}
 	return f, nil
 }
@@ -93,8 +95,8 @@ func Open(options Options) (*Filter, error) {
 // Close closes the socket; the tables stay.
 func (f *Filter) Close() error { return f.conn.CloseLasting() }
 
-// Apply adds and removes intents atomically. The tables are created with the first intent and deleted with the last.
-// Only changes that exceed the socket's buffer take several transactions; see [Filter.commitInSteps].
+// Apply adds and removes firewall rules atomically. The tables are created with the first rule and deleted with the
+// last. Only changes that exceed the socket's buffer take several transactions; see [Filter.commitInSteps].
 func (f *Filter) Apply(ctx context.Context, changes netstate.Changes) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -113,7 +115,7 @@ func (f *Filter) apply(ctx context.Context, changes netstate.Changes) error {
 		adds := slices.ContainsFunc(changes, func(c netstate.Change) bool { return c.Verb == netstate.Add })
 		switch {
 		case adds && errors.Is(err, unix.ENOENT):
-			// Do not create the table here: it would hold only these changes, and lack all earlier intents.
+			// Do not create the table here: it would hold only these changes, and lack all earlier rules.
 			return cnm.E("nftables", cnm.NotFound, fmt.Errorf("table %q: is not as it was made; repair it", f.options.Table))
 		case err == nil || !retryable(err) && !errors.Is(err, unix.EMSGSIZE):
 			return errno.Wrap("nftables", err)
@@ -235,7 +237,8 @@ func (l layout) count(entries []entry) (count int) {
 	return count
 }
 
-// send makes one batch, after which the host has the needs n.
+// send builds and sends one batch that removes the entries in gone, adds those in come, and installs the conditional
+// rules that n calls for. If empty is true, no entry remains and the tables are deleted.
 func (f *Filter) send(empty bool, gone, come []entry, n needs) error {
 	left := f.filledAfter(gone, come)
 	for _, l := range f.layouts {

@@ -38,13 +38,14 @@ func GuardFloating(table string, want netstate.Floating) (closeSocket func() err
 		opened.conn.DelTable(l.table)
 	}
 	if err := opened.conn.Flush(); err != nil {
-		_ = opened.conn.CloseLasting() // the error that matters is the other one
+		_ = opened.conn.CloseLasting() // report the earlier error instead
 		return nil, errno.Wrap("nftables: floating addresses", err)
 	}
 	return opened.conn.CloseLasting, nil
 }
 
-// GuardsFloating reports whether the table of GuardFloating is there with all its rules, if it needs one.
+// GuardsFloating reports whether the table that [GuardFloating] writes exists with all its rules. It returns true if
+// want has no addresses.
 func GuardsFloating(table string, want netstate.Floating) (bool, error) {
 	if len(want.Addresses) == 0 {
 		return true, nil
@@ -57,7 +58,9 @@ func GuardsFloating(table string, want netstate.Floating) (bool, error) {
 	return found == rules, errno.Wrap("nftables: read the rules for floating addresses", ignoreAbsent(err))
 }
 
-// floatingLayout relies on the ingress table, which has translated or handed over the connections to published services, and marked them.
+// floatingLayout returns the table that closes floating addresses to all but published services. It relies on the
+// ingress table, which has already marked connections to those services, and DNATed them or forwarded them to another
+// host.
 func floatingLayout(table string, want netstate.Floating) layout {
 	input := base(chainFloatingInput, nftables.ChainHookInput, nftables.ChainPriorityFilter, nftables.ChainTypeFilter)
 	translations := chain{name: chainFloatingNAT}

@@ -18,14 +18,16 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// A grant consists of one permanent element per port, and an expiring element for the address in setAnswered or
-// setUsed. A packet must match both. Packets refresh only setUsed, so one that races with a revocation cannot bring the
-// grant back.
+// A grant (an address that a DNS answer has allowed) consists of one permanent element per destination port, and an
+// expiring element for the address in setAnswered or setUsed. A packet must match both. Packets refresh only setUsed,
+// so one that races with a revocation cannot bring the grant back.
 
-// portsPerBatch limits the size of a batch of grants, and so how long it blocks other changes.
+// portsPerBatch limits the number of DNS-allowed ports written in one batch, and so how long the batch blocks other
+// changes.
 const portsPerBatch = 1024
 
-// Grant adds, renews or revokes grants. It uses the filter's own socket, so Watch does not report these changes.
+// Grant adds, renews or revokes grants: addresses that DNS answers allow containers to reach. It uses the filter's own
+// socket, so Watch does not report these changes.
 func (f *Filter) Grant(grants []netstate.Grant) error { return inBatches(grants, f.grant) }
 
 // inBatches calls send with about portsPerBatch ports at a time. It does not split a grant.
@@ -104,7 +106,7 @@ func (f *Filter) sendGrants(grants []netstate.Grant) error {
 	return errors.Join(err, f.conn.Flush())
 }
 
-// namesComment returns the names that fit into a comment, separated by spaces.
+// namesComment returns as many of the DNS names as fit into an element's comment, separated by spaces.
 func namesComment(names []string) (comment string) {
 	for _, name := range names {
 		if longer := strings.TrimPrefix(comment+" "+name, " "); loadable(longer) {
@@ -114,7 +116,8 @@ func namesComment(names []string) (comment string) {
 	return comment
 }
 
-// grantKey returns the set and key of a granted port. address is the encoded link and address.
+// grantKey returns the set name and element key for one DNS-allowed destination port. The address argument is the
+// encoded link name and IP address.
 func (f family) grantKey(address []byte, p netstate.GrantPort) (set string, key []byte) {
 	switch p.Protocol {
 	case 0:
@@ -125,17 +128,17 @@ func (f family) grantKey(address []byte, p netstate.GrantPort) (set string, key 
 	return setGranted + f.suffix, join(address, number(p.Protocol), port(p.Port))
 }
 
-// Granted returns all grants with their remaining lifetimes. A grant that has expired but has not been revoked has a
-// lifetime of zero.
+// Granted returns all addresses that DNS answers have allowed, with their remaining lifetimes. One that has expired but
+// has not been revoked has a lifetime of zero.
 func (f *Filter) Granted() ([]netstate.Grant, error) {
 	return f.readOnNewSocket(setGranted, setPinged, setOpened, setAnswered, setUsed)
 }
 
-// GrantsInUse returns the granted addresses that packets were sent to within the last netstate.GrantIdleTime. Each
+// GrantsInUse returns the DNS-allowed addresses that packets were sent to within the last netstate.GrantIdleTime. Each
 // one's Life is the remainder of that time.
 func (f *Filter) GrantsInUse() ([]netstate.Grant, error) { return f.readOnNewSocket(setUsed) }
 
-// readOnNewSocket reads grants over a separate socket, so that it does not block changes.
+// readOnNewSocket reads the sets of DNS-allowed addresses over a separate socket, so that it does not block changes.
 func (f *Filter) readOnNewSocket(sets ...string) (out []netstate.Grant, err error) {
 	reader, err := dial(f.options)
 	if err != nil {
@@ -145,8 +148,8 @@ func (f *Filter) readOnNewSocket(sets ...string) (out []netstate.Grant, err erro
 	return f.readGrants(reader, sets...)
 }
 
-// readGrants merges the elements of sets by link and address. It also reads the layout of release 52b1347, which has a timeout on each
-// port and lacks the other sets.
+// readGrants reads the named sets, and merges their elements into one netstate.Grant per link and address. It also
+// reads the layout of release 52b1347, which has a timeout on each port and lacks the other sets.
 func (f *Filter) readGrants(reader socket, sets ...string) (out []netstate.Grant, _ error) {
 	table := f.sets[setConfined].Table
 	if there, err := reader.hasTable(table); !there {
@@ -197,7 +200,8 @@ func mergeElement(g *netstate.Grant, set string, e nftables.SetElement, rest []b
 	}
 }
 
-// keepingGrants calls rebuild, which replaces the tables, and then restores their grants. The caller holds mu.
+// keepingGrants calls rebuild, which replaces the tables, and then restores the addresses that DNS answers had allowed.
+// The caller holds mu.
 func (f *Filter) keepingGrants(rebuild func() error) error {
 	if f.sets[setConfined] == nil {
 		return rebuild()

@@ -11,17 +11,18 @@ import (
 // Sets of the guard tables.
 const (
 	setGuard      = "guard"      // bridges with containers
-	setLinks      = "links"      // our links, to the verdict for packets arriving on them
+	setLinks      = "links"      // maps our links to the verdict for packets arriving on them
 	setBound      = "bound"      // bridge ports restricted to their own addresses
 	setSender     = "sender"     // allowed combinations of port, MAC address and IP address
-	setTarget     = "target6"    // the same for IPv6, typed as ndTarget loads it
-	setTunnelIn   = "tunnelin"   // UDP port and VNI of a tunnel, to the chain for its incoming frames
-	setTunnelOut  = "tunnelout"  // the same for outgoing frames
+	setTarget     = "target6"    // like setSender for IPv6, with the key type that ndTarget loads
+	setTunnelIn   = "tunnelin"   // maps a tunnel's UDP port and VNI to the chain for its incoming frames
+	setTunnelOut  = "tunnelout"  // like setTunnelIn, for outgoing frames
 	setAdmit      = "admit"      // a host allowed to send through a tunnel, and the VNI
-	setEncrypting = "encrypting" // links that encrypt
+	setEncrypting = "encrypting" // WireGuard links
 	setRelay      = "relay"      // ports that may get their own frames back, as input and output link
-	// setIsolate has the ports of bridges that reach each other only by the host. Earlier releases call it "isolate": after a
-	// rollback, their daemonless programs must not fill a set whose rule may be missing.
+	// setIsolate holds the bridge ports that may reach each other only through the host. Earlier releases name it
+	// "isolate". The name differs so that, after a rollback, their daemonless programs cannot fill a set whose rule may
+	// be missing.
 	setIsolate = "isolated"
 )
 
@@ -130,8 +131,8 @@ func (o Options) senders() layout {
 	return l
 }
 
-// isolated drops frames between isolated ports. A bridge forwards a frame that was sent to its own MAC address only when
-// br_netfilter has applied DNAT, and the IP forward chain then judges it.
+// isolated returns the rule that drops frames between isolated ports. It exempts frames sent to the bridge's own MAC
+// address: a bridge forwards those only when br_netfilter has applied DNAT, and the IP forward chain then filters them.
 func isolated() rule {
 	return static("drop frames between isolated ports, except hairpin NAT",
 		meta(expr.MetaKeyIIFNAME, register1), inSet(setIsolate), meta(expr.MetaKeyOIFNAME, register1), inSet(setIsolate),
@@ -224,7 +225,7 @@ var (
 	arpEther    = expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: 8, Len: 6, DestRegister: afterName}
 )
 
-// sender loads the port, a MAC address and an IP address.
+// sender loads a set key of the input port's name, a MAC address and an IP address.
 func sender(ether expr.Payload, address match) match {
 	return all(meta(expr.MetaKeyIIFNAME, register1), match{&ether}, address)
 }

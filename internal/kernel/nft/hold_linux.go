@@ -13,14 +13,15 @@ import (
 
 const (
 	holdSuffix = "-hold"
-	setKnown   = "known" // ports that are not held
-	// knownPriority marks frames from known ports until they reach the inet table.
+	setKnown   = "known" // bridge ports whose traffic is let through
+	// knownPriority is the packet priority that tags frames from identified bridge ports until they reach the inet
+	// table.
 	knownPriority = 0xfffc << 16
 )
 
-// holding returns the two tables of a hold. Not every kernel can match a port's bridge, so the bridge table marks
-// frames from known ports, and the inet table drops the others. Their chains run between the chains of the two egress
-// tables.
+// holding returns the two tables that drop traffic from a bridge's unidentified ports. Not every kernel can match a
+// port's bridge, so the bridge table tags frames from known ports, and the inet table drops the others. Their chains
+// run between the chains of the two egress tables.
 func (o Options) holding(bridge string) (frames, packets layout) {
 	priority := func(value uint32) match { return all(meta(expr.MetaKeyPRIORITY, register1), equals(native(value)...)) }
 	frames = layout{
@@ -39,7 +40,7 @@ func (o Options) holding(bridge string) (frames, packets layout) {
 }
 
 // Hold starts or updates a hold, which drops traffic from a bridge's unknown ports. A nil want ends it. When the hold
-// starts, ports is called to list the bridge's existing ports, which count as known.
+// starts, the callback ports lists the bridge's existing ports, which count as known.
 func (f *Filter) Hold(want *netstate.Hold, ports func() ([]string, error)) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -13,7 +13,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// This file keeps a Filter's conditional chains in step with its needs.
+// This file adds and removes a Filter's conditional chains, whose rules are installed only while the host needs them.
 
 // chainID identifies a chain of a Filter.
 type chainID struct {
@@ -21,15 +21,16 @@ type chainID struct {
 	name  string
 }
 
-// hooks is the state of the conditional chains.
+// hooks is the state of the conditional chains, whose rules are installed only while the host needs them.
 type hooks struct {
-	// causes are the entries in force that affectsNeeds reports.
+	// causes holds the installed entries that determine which conditional rules are needed; see affectsNeeds.
 	causes map[entry]bool
-	// installed has the kernel's rules. It says nothing about tables that are missing or broken.
+	// installed records which rules of each conditional chain are in the kernel. It is meaningless for tables that are
+	// missing or damaged.
 	installed map[chainID]selection
 }
 
-// conditional yields the conditional chains of a table.
+// conditional iterates over the table's chains that have conditional rules.
 func (l layout) conditional(yield func(chainID, chain) bool) {
 	for _, c := range l.chains {
 		if c.conditions() != 0 && !yield(chainID{l.table, c.name}, c) {
@@ -38,7 +39,8 @@ func (l layout) conditional(yield func(chainID, chain) bool) {
 	}
 }
 
-// recognize returns which of the chain's rules the kernel has, by their comments. It fails if it has others, or another order.
+// recognize returns which of the chain's rules are among those found in the kernel, matching them by comment. It
+// reports false if the kernel has other rules, or has them in a different order.
 func (c chain) recognize(found []nftrules.Rule) (s selection, ok bool) {
 	for i, r := range c.rules {
 		if len(found) > 0 && bytes.Equal(found[0].UserData, r.userData()) {
@@ -48,7 +50,8 @@ func (c chain) recognize(found []nftrules.Rule) (s selection, ok bool) {
 	return s, len(found) == 0
 }
 
-// reselect queues the change of a conditional chain from one selection to another.
+// reselect queues the commands that change which of a conditional chain's rules are installed. It deletes the chain if
+// none remain.
 func (c chain) reselect(conn *nftables.Conn, table *nftables.Table, from, to selection) {
 	switch {
 	case from == to:
@@ -65,7 +68,8 @@ func (c chain) reselect(conn *nftables.Conn, table *nftables.Table, from, to sel
 	}
 }
 
-// causesAfter returns the causes after a change. It does not modify them.
+// causesAfter returns what h.causes will be once the entries in gone are removed and those in come are added. It does
+// not modify h.causes.
 func (h hooks) causesAfter(gone, come []entry) map[entry]bool {
 	if !slices.ContainsFunc(gone, affectsNeeds) && !slices.ContainsFunc(come, affectsNeeds) {
 		return h.causes
@@ -83,7 +87,7 @@ func (h hooks) causesAfter(gone, come []entry) map[entry]bool {
 	return out
 }
 
-// needsWith returns the host's needs if these causes are in force.
+// needsWith returns the conditions for optional rules that hold, given these entries and the host's routing.
 func (f *Filter) needsWith(causes map[entry]bool) needs {
 	if f.routing == routingPlain {
 		return needsOf(maps.Keys(causes))
@@ -91,7 +95,7 @@ func (f *Filter) needsWith(causes map[entry]bool) needs {
 	return needsOf(maps.Keys(causes)) | needReplyRouting
 }
 
-// selections returns the rules of all conditional chains for these needs.
+// selections returns, for each conditional chain, the rules to install under the conditions n.
 func (f *Filter) selections(n needs) map[chainID]selection {
 	out := make(map[chainID]selection)
 	for _, l := range f.layouts {
@@ -102,8 +106,9 @@ func (f *Filter) selections(n needs) map[chainID]selection {
 	return out
 }
 
-// widenUnseen queues the rules that a change needs, without knowing which intents are in force. So it removes no guard; the next
-// change after a read does. It returns ENOENT, and queues nothing, if a chain is damaged or of another version.
+// widenUnseen queues the conditional rules that a change requires, when the tables' contents have not been read. It
+// therefore removes no protective rule; the next change after a read does that. It returns ENOENT, and queues nothing,
+// if a chain is damaged or was written by another version.
 func (f *Filter) widenUnseen(gone, come []entry) error {
 	n := needsOf(slices.Values(come))
 	if slices.ContainsFunc(gone, func(e entry) bool { return e.intent.Kind == netstate.Guard }) {
@@ -132,7 +137,7 @@ func (f *Filter) widenUnseen(gone, come []entry) error {
 	return nil
 }
 
-// routing is what a Filter knows of the host's routes.
+// routing records whether the host routes by source address, as far as the Filter knows.
 type routing int
 
 const (
@@ -141,8 +146,9 @@ const (
 	routingBySource
 )
 
-// SetSourceRouting says whether a routing rule or a route of the host selects by source address. Replies of published ports are
-// rewritten before the routing decision only if one does. Until the first call, new tables assume so and existing ones stay as they are.
+// SetSourceRouting tells the Filter whether any routing rule or route of the host selects by source address. Only then
+// are replies from published ports rewritten before the routing decision. Until the first call, new tables assume
+// source routing, and existing tables stay as they are.
 func (f *Filter) SetSourceRouting(bySource bool) (err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -160,7 +166,8 @@ func (f *Filter) SetSourceRouting(bySource bool) (err error) {
 	return errno.Wrap("nftables: route replies", f.routeReplies())
 }
 
-// routeReplies adds or deletes the chain for needReplyRouting, if its table is whole.
+// routeReplies adds or deletes the chain that rewrites replies for source routing (needReplyRouting). It skips a
+// damaged table.
 func (f *Filter) routeReplies() error {
 	for _, l := range f.layouts {
 		for id, c := range l.conditional {
@@ -168,7 +175,7 @@ func (f *Filter) routeReplies() error {
 				continue
 			}
 			if f.routing == routingUnknown && f.hooks.installed[id] == 0 {
-				f.routing = routingPlain // as the last process found
+				f.routing = routingPlain // the previous process found no source routing
 			}
 			want := c.selectFor(f.needsWith(nil))
 			c.reselect(f.conn, l.table, f.hooks.installed[id], want)

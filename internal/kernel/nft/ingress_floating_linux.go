@@ -11,17 +11,19 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// A port at a floating address may lead to another service than the same port at other addresses. Its address and ports map to a
-// tag, as a range does, and its slots are in the maps of ranges.
+// A port at a floating address may belong to a different service than the same port at other addresses. As for a
+// published range, its address and ports map to a tag, and its load-balancing slots are stored under that tag in the
+// maps for ranges.
 const (
 	setFloating        = "floating"        // ports at floating addresses
-	setFloatingTags    = "floatingtags"    // the same, to their tags
-	setFloatingShifted = "floatingshifted" // tag and port to the backends' port, if that differs
+	setFloatingTags    = "floatingtags"    // maps those ports to their tags
+	setFloatingShifted = "floatingshifted" // maps tag and port to the backends' port, if that differs
 
 	chainFloatingTake = "take-floating"
 	chainFloatingBack = "back-floating"
 
-	// floatingPriority is the upper half of the tags. No qdisc has a class of that number.
+	// floatingPriority is the upper 16 bits of these tags, which are stored in the packet priority. No qdisc has a
+	// class of that number.
 	floatingPriority = 0xfff8 << 16
 )
 
@@ -53,11 +55,11 @@ func (l *ingressLayout) addFloating() {
 		static("another host takes it", l.rangeSlot(), verdictMap(setRangeFront)),
 		static("this host takes it", l.mark.set(hereUnits), goTo(chainFloatingBack)),
 	}}
-	// A chain must exist before the rules that lead to it.
+	// Insert the new chains early: a chain must exist before the rules that jump to it.
 	l.chains = slices.Insert(l.chains, slices.IndexFunc(l.chains, func(c chain) bool { return c.name == chainBack }), l.floatingBack(), take)
 }
 
-// floatingBack translates a tagged connection to a backend on this host.
+// floatingBack returns the chain that DNATs a connection for a floating address to a backend on this host.
 func (l ingressLayout) floatingBack() chain {
 	to := func(port uint32) match {
 		return match{&expr.NAT{Type: expr.NATTypeDestNAT, Family: uint32(l.protocol), RegAddrMin: register1, RegProtoMin: port}}
@@ -65,7 +67,7 @@ func (l ingressLayout) floatingBack() chain {
 	shifted := all(meta(expr.MetaKeyPRIORITY, register2), destinationPort(behindOneAnd16),
 		match{&expr.Lookup{SourceRegister: register2, SetName: setFloatingShifted, DestRegister: register2, IsDestRegSet: true}})
 	out := chain{name: chainFloatingBack}
-	// The nft program needs the protocol to translate a port.
+	// Use one rule per protocol: the nft program cannot load a port translation without a protocol match.
 	for _, protocol := range []netstate.Protocol{netstate.TCP, netstate.UDP, netstate.SCTP} {
 		out.rules = append(out.rules, static("to another port of a backend", transport(), equals(byte(protocol)), l.rangeSlot(), inMap(setShiftedBack), shifted, to(register2)))
 	}
@@ -73,8 +75,8 @@ func (l ingressLayout) floatingBack() chain {
 	return out
 }
 
-// addFloatingPort adds the elements of a port or range at a floating address. Its tag is a hash, so that it stays while other ports come
-// and go. Tags has those that are taken.
+// addFloatingPort adds the set elements for a port or range published at a floating address. Its tag is a hash, so that
+// it stays the same while other ports come and go. The tags argument holds the hashes already in use.
 func (l ingressLayout) addFloatingPort(sets map[string]elements, p netstate.IngressPort, slots []netstate.IngressSlot, tags map[uint16]bool) {
 	if p.Floating.Is6() != (l.suffix == ipv6) {
 		return

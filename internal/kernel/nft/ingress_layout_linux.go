@@ -90,7 +90,8 @@ func (l ingressLayout) came() chain {
 	)}
 }
 
-// sparingTooBig leaves the source of a router's Packet Too Big message alone. It could not be restored, and the ICMPv6 checksum covers it.
+// sparingTooBig returns a rule that keeps the source address of a router's ICMPv6 Packet Too Big message from being
+// rewritten. That address could not be restored, and the ICMPv6 checksum covers it.
 func (l ingressLayout) sparingTooBig() []rule {
 	if l.suffix != ipv6 {
 		return nil
@@ -98,18 +99,19 @@ func (l ingressLayout) sparingTooBig() []rule {
 	return []rule{static("Packet Too Big keeps its source", icmp6(icmp6TooBig), bits(expr.CtKeySTATE, stateRelated), isOriginal(), leave())}
 }
 
-// back returns the chain that applies DNAT to the local backend that owns the connection's slot.
+// back returns the chain that applies DNAT to the local backend in the connection's load-balancing slot.
 func (l ingressLayout) back() chain {
 	return chain{name: chainBack, rules: append([]rule{static("DNAT to the local backend of the client's slot", l.slot(), inMap(setBack), match{
 		&expr.NAT{Type: expr.NATTypeDestNAT, Family: uint32(l.protocol), RegAddrMin: register1, RegProtoMin: l.afterAddress},
 	})}, l.rangeBack()...)}
 }
 
-// returningZone is the conntrack zone of this host's own connections when another host hands them back. The number is arbitrary.
+// returningZone is the conntrack zone for this host's own connections that another host forwards back to it. The number
+// is arbitrary.
 const returningZone = 0x6c6e
 
-// returning returns the chain that tracks this host's own connections in returningZone when another host hands them
-// back. Conntrack would otherwise match them to the outgoing connection, and apply no DNAT.
+// returning returns the chain that tracks this host's own connections in a separate conntrack zone when another host
+// forwards them back. Conntrack would otherwise match them to the outgoing connection, and apply no DNAT.
 func (l ingressLayout) returning() chain {
 	rules := []rule{
 		static("skip packets that come from no tunnel", l.notOver(expr.MetaKeyIIFNAME), accept()),
@@ -118,7 +120,8 @@ func (l ingressLayout) returning() chain {
 		static("the same for ranges", l.nextHeader(), destinationPort(behindOne), inSet(setRanges), isLocal(&expr.Fib{FlagSADDR: true}), setOriginalZone(returningZone)),
 	}
 	if l.suffix == ipv6 {
-		// The client is the destination of the quoted packet, but fib only looks at the outer header. The quoted source restores that.
+		// The client is the destination of the packet quoted in the ICMPv6 error, but fib looks only at the outer
+		// header. So copy it there for the lookup, and then restore the outer destination from the quoted source.
 		quoted := func(offset uint32) match {
 			const icmpHeader = 8
 			return match{&expr.Payload{Base: expr.PayloadBaseTransportHeader, Offset: icmpHeader + offset, Len: l.bytes, DestRegister: register1}}
@@ -165,11 +168,12 @@ func (l ingressLayout) deciding() []chain {
 	}
 }
 
-// routing gives packets the addresses by which they are routed. Other traffic of the host has no mark, and enters none of the regular chains.
+// routing returns the chains that give packets the temporary addresses by which they are routed to other hosts. The
+// host's other traffic has no connection mark, and enters none of the regular (non-base) chains.
 func (l ingressLayout) routing() []chain {
 	const in, out = "marked-in", "marked-out"
 	to := static("route to the host that the connection mark names",
-		// The nft program loads a mask in a statement only on the first field.
+		// The mark comes first, because the nft program accepts a mask only on the first field of a key in a statement.
 		match{&expr.Ct{Key: expr.CtKeyMARK, Register: register1}, and(register1, l.mark.mask), &expr.Ct{Key: expr.CtKeyDIRECTION, Register: behindOne}},
 		inMap(setTo), l.writeAddress(l.destination), accept())
 	return []chain{
@@ -185,7 +189,8 @@ func (l ingressLayout) routing() []chain {
 	}
 }
 
-// marked matches connections to published services. It is the cheapest test that tells them from other traffic, also untracked.
+// marked matches connections to published services, by their conntrack mark. It is the cheapest test that tells them
+// from other traffic, including untracked packets.
 func (l ingressLayout) marked() match { return bits(expr.CtKeyMARK, l.mark.mask) }
 
 // restoring returns the base chains that restore packets' real addresses after routing.
@@ -238,13 +243,14 @@ func (f family) writeAddress(offset uint32) match {
 	return match{write}
 }
 
-// over matches packets that enter or leave through the ingress tunnels, and notOver all others.
+// over matches packets whose input or output link, as selected by link, is an ingress tunnel. notOver matches all
+// others.
 func (l ingressLayout) over(link expr.MetaKey) match { return l.compareLink(link, expr.CmpOpEq) }
 
 func (l ingressLayout) notOver(link expr.MetaKey) match { return l.compareLink(link, expr.CmpOpNeq) }
 
-// compareLink compares a link's name with the tunnels' names. One name is a prefix of the other, which avoids a set
-// lookup that all of the host's traffic would pay for.
+// compareLink compares a link's name with the names of the ingress tunnels. One tunnel's name is a prefix of the
+// other's, so one comparison suffices. That avoids a set lookup that all of the host's traffic would pay for.
 func (l ingressLayout) compareLink(link expr.MetaKey, op expr.CmpOp) match {
 	name := []byte(netstate.IngressLink)
 	if len(l.links) == 1 {
@@ -260,7 +266,8 @@ const slotSeed = 1
 // slot loads the protocol, the destination port, and a slot number hashed from the source address and port.
 func (l ingressLayout) slot() match { return l.slotBy(destinationPort(behindOne)) }
 
-// slotBy is slot with another second field.
+// slotBy loads a map key of the protocol, the field that second loads, and a slot number hashed from the source address
+// and port.
 func (l ingressLayout) slotBy(second match) match {
 	const chooser = unix.NFT_REG32_08 // past the registers of the map's key
 	sourcePort := &expr.Payload{Base: expr.PayloadBaseTransportHeader, Offset: offsetSourcePort, Len: 2, DestRegister: chooser + l.bytes/4}
@@ -302,7 +309,7 @@ func (m markFields) is(value, mask uint32) match {
 	return append(match{&expr.Ct{Key: expr.CtKeyMARK, Register: register1}, and(register1, mask)}, equals(native(value)...)...)
 }
 
-// set writes units into our bits of the connection's mark, and keeps the other bits.
+// set writes a value into our bits of the connection's mark, and keeps the other bits. See markFields for the values.
 func (m markFields) set(units uint32) match {
 	return match{
 		&expr.Ct{Key: expr.CtKeyMARK, Register: register1},

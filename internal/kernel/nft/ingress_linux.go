@@ -19,7 +19,7 @@ import (
 type Ingress struct {
 	// Table is the table's name, in families ip and ip6.
 	Table string
-	// Filter is the Options.Table of the Filter whose nflog group receives the drops.
+	// Filter is the name (Options.Table) of the [Filter] whose nflog group logs the packets that these tables drop.
 	Filter string
 	// made caches the tables that this process has written, by IP family.
 	made [2]madeIngress
@@ -27,7 +27,7 @@ type Ingress struct {
 	noZones bool
 }
 
-// madeIngress records a table's layout mark, and its elements by set name.
+// madeIngress records what was written to one table: its layout hash (see [layout.mark]), and its elements by set name.
 type madeIngress struct {
 	mark     string
 	elements map[string]elements
@@ -35,19 +35,19 @@ type madeIngress struct {
 
 // Sets and maps of an ingress table.
 const (
-	setFrom      = "from"      // a host's MAC address, to the chain that marks connections from it
-	setFromAs    = "fromas"    // a host's MAC address, to its packets' temporary source
-	setTo        = "to"        // connection mark and direction, to the temporary destination
+	setFrom      = "from"      // maps a host's MAC address to the chain that marks connections from it
+	setFromAs    = "fromas"    // maps a host's MAC address to its packets' temporary source address
+	setTo        = "to"        // maps connection mark and direction to the temporary destination
 	setServices  = "services"  // ports published on all addresses
 	setAddresses = "addresses" // ports published on one address, with that address
 	setHostOnly  = "hostonly"  // ports published on the loopback
-	setPorts     = "ports"     // all of these, and ports that only other hosts publish
-	setFront     = "front"     // port and slot, to the chain that marks the target host
-	setBack      = "back"      // port and slot, to the local backend
+	setPorts     = "ports"     // all published ports, including those that only other hosts publish
+	setFront     = "front"     // maps port and slot to the chain that marks the target host
+	setBack      = "back"      // maps port and slot to the local backend
 )
 
-// Apply updates the tables in the calling thread's namespace, or removes them if want is nil. With check, it also looks
-// for rules that other programs have removed. made reports whether a table was recreated.
+// Apply updates the tables in the calling thread's namespace, or removes them if want is nil. If check is true, it also
+// looks for rules that other programs have removed. The result made reports whether a table was recreated.
 //
 // closeSocket may take 10 ms, so callers run it in the background. It is nil if there is an error.
 func (i *Ingress) Apply(want *netstate.Ingress, check bool) (made bool, closeSocket func() error, err error) {
@@ -80,7 +80,8 @@ func (i *Ingress) layout(f family, want *netstate.Ingress) ingressLayout {
 		l.addFloating()
 	}
 	if want.IPv4Only && f.suffix == ipv6 {
-		// One chain stays, to drop new connections from a tunnel whose IPv6 somebody enables. It sees first packets only.
+		// Keep one base chain, to drop new connections from a tunnel on which somebody enables IPv6. It sees only first
+		// packets.
 		l.chains = slices.DeleteFunc(l.chains, func(c chain) bool { return c.hook != nil && c.name != chainDecideIn })
 	}
 	if slices.ContainsFunc(want.Filters, func(filter netstate.Intent) bool { return filter.Is6() == (f.suffix == ipv6) }) {
@@ -158,7 +159,8 @@ func toUnits(host int) uint32   { return 2*uint32(host) + 1 }
 
 func (m markFields) value(units uint32) uint32 { return units << mathbits.TrailingZeros32(m.mask) }
 
-// HandedTo returns the number of the host that a connection with this mark is handed to; zero if there is none.
+// HandedTo returns the number of the host that a connection with this conntrack mark is forwarded to, or zero if it is
+// not forwarded.
 func HandedTo(mark, mask uint32) int {
 	if units := mark & mask >> mathbits.TrailingZeros32(mask); units%2 == 1 {
 		return int(units / 2)

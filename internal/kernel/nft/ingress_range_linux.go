@@ -9,20 +9,21 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// A published range is one interval, which maps to a tag. The slots are in hash maps by that tag, so a change of backends
-// rewrites no interval. The nft program cannot show a lookup by the result of another, so the tag passes through the priority of
-// the connection's first packet.
+// A published port range is one interval element, which maps to a numeric tag. Its load-balancing slots are in hash
+// maps keyed by that tag, so a change of backends rewrites no interval. The nft program cannot list a lookup that uses
+// the result of another, so the tag is passed in the priority field of the connection's first packet.
 const (
 	setRanges         = "ranges"         // all ranges, also those that only other hosts publish
-	setRangeTags      = "rangetags"      // the same, to their tags
+	setRangeTags      = "rangetags"      // maps those ranges to their tags
 	setRangeAddresses = "rangeaddresses" // ranges that this host publishes, with their addresses
 	setRangeHostOnly  = "rangehostonly"  // ranges published on the loopback
-	setRangeFront     = "rangefront"     // tag and slot to the chain that notes the backend's host
-	setRangeBack      = "rangeback"      // tag and slot to the address of a backend on this host
-	setShiftedBack    = "shiftedback"    // the same for ranges that have other ports at the backends
-	setShiftedPorts   = "shiftedports"   // each port of those to the backends' port, because nftables cannot add an offset
+	setRangeFront     = "rangefront"     // maps tag and slot to the chain that marks the backend's host
+	setRangeBack      = "rangeback"      // maps tag and slot to the address of a backend on this host
+	setShiftedBack    = "shiftedback"    // like setRangeBack, for ranges whose backends use other ports
+	setShiftedPorts   = "shiftedports"   // maps each port of those ranges to the backends' port; nftables cannot add
 
-	// rangePriority plus a range's first port is its tag. No qdisc has a class of that number.
+	// rangePriority is added to a range's first port to form its tag, which is stored in the packet priority. No qdisc
+	// has a class of that number.
 	rangePriority = 0xfff9 << 16
 )
 
@@ -48,10 +49,10 @@ func tagRange() match {
 	return all(trackedPort(), inMap(setRangeTags), match{&expr.Meta{Key: expr.MetaKeyPRIORITY, SourceRegister: true, Register: register1}})
 }
 
-// rangeSlot loads the protocol, the tag and the slot.
+// rangeSlot loads a map key of the protocol, the range's tag (from the packet priority) and the load-balancing slot.
 func (l ingressLayout) rangeSlot() match { return l.slotBy(meta(expr.MetaKeyPRIORITY, behindOne)) }
 
-// rangeBack returns the rules that translate a connection to a range.
+// rangeBack returns the rules that DNAT a connection for a published port range to a backend on this host.
 func (l ingressLayout) rangeBack() []rule {
 	backend := func(set string) match { return all(tagRange(), l.rangeSlot(), inMap(set)) }
 	shifted := match{&expr.Lookup{SourceRegister: register2, SetName: setShiftedPorts, DestRegister: register2, IsDestRegSet: true}}
@@ -59,7 +60,7 @@ func (l ingressLayout) rangeBack() []rule {
 		return match{&expr.NAT{Type: expr.NATTypeDestNAT, Family: uint32(l.protocol), RegAddrMin: register1, RegProtoMin: port}}
 	}
 	var out []rule
-	// The nft program needs the protocol to translate a port.
+	// Use one rule per protocol: the nft program cannot load a port translation without a protocol match.
 	for _, protocol := range []netstate.Protocol{netstate.TCP, netstate.UDP, netstate.SCTP} {
 		out = append(out, static("a range with other ports at its backends", transport(), equals(byte(protocol)),
 			backend(setShiftedBack), meta(expr.MetaKeyL4PROTO, register2), destinationPort(behindOneAnd16), shifted, to(register2)))
@@ -67,7 +68,7 @@ func (l ingressLayout) rangeBack() []rule {
 	return append(out, static("a range that keeps its ports", backend(setRangeBack), to(0)))
 }
 
-// addRange adds the elements of a range.
+// addRange adds the set elements for a published port range.
 func (l ingressLayout) addRange(sets map[string]elements, p netstate.IngressPort, slots []netstate.IngressSlot) {
 	protocol, tag := number(p.Protocol), native(rangePriority|uint32(p.Port))
 	first, end := join(protocol, port(p.Port)), join(protocol, port(p.PortEnd))
@@ -82,7 +83,8 @@ func (l ingressLayout) addRange(sets map[string]elements, p netstate.IngressPort
 	}
 }
 
-// addTaggedSlots adds the slots of a tag, and returns the offset of the backends' ports from the published ones.
+// addTaggedSlots adds the map elements for the load-balancing slots of the port range with the given tag. It returns
+// the offset of the backends' ports from the published ones.
 func addTaggedSlots(sets map[string]elements, p netstate.IngressPort, tag []byte, slots []netstate.IngressSlot) (shift uint16) {
 	protocol := number(p.Protocol)
 	for number, slot := range slots {
@@ -101,7 +103,7 @@ func addTaggedSlots(sets map[string]elements, p netstate.IngressPort, tag []byte
 	return shift
 }
 
-// openRange adds the elements that make a range take new connections.
+// openRange adds the set elements that make a published port range accept new connections.
 func (l ingressLayout) openRange(sets map[string]elements, p netstate.IngressPort) {
 	protocol := number(p.Protocol)
 	at := func(first, end netip.Addr) {

@@ -11,7 +11,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Intercept is a Redirect in a namespace where a container engine's DNS server has the same address, by a DNAT rule of its own.
+// Intercept is a Redirect for a namespace in which a container engine's DNS server already serves the same address,
+// through its own DNAT rule.
 type Intercept struct {
 	Redirect
 	Mode netstate.RedirectMode
@@ -75,7 +76,7 @@ func (i Intercept) replies() []rule {
 		match{&expr.Notrack{}, immediate(port(i.Port)), writePort(offsetSourcePort, offsetChecksumUDP)})}
 }
 
-// guard returns the rules that make the engine's DNS server unreachable. They have no exemption, because with
+// guard returns the rules that make the container engine's DNS server unreachable. They exempt no packet, because with
 // CAP_NET_RAW a container can forge any address, mark or priority.
 func (i Intercept) guard() []rule {
 	v4 := families()[0]

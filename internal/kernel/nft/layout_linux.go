@@ -19,7 +19,7 @@ import (
 // guardSuffix ends the names of the guard tables.
 const guardSuffix = "-guard"
 
-// markPrefix starts the name of the chain that identifies a layout.
+// markPrefix starts the name of the empty chain that identifies a table's layout; a hash of the layout follows.
 const markPrefix = "layout-"
 
 // layout is the static part of a table: its sets, and chains with their rules.
@@ -27,10 +27,10 @@ type layout struct {
 	table  *nftables.Table
 	shapes []setShape
 	chains []chain
-	// only, if set, makes the table optional: it exists only while some intent satisfies only. Tables of the same name
-	// must use the same function.
+	// only, if set, makes the table optional: it exists only while this function returns true for some installed rule.
+	// Tables of the same name must use the same function.
 	only func(netstate.Intent) bool
-	// marked, if it is set, returns the result of mark, which takes milliseconds to compute.
+	// marked, if set, returns the cached result of [layout.mark], which takes milliseconds to compute.
 	marked func() string
 }
 
@@ -49,7 +49,8 @@ func (o Options) layouts() []layout {
 	return out
 }
 
-// withCachedMark returns a layout that computes its mark once. Its chains must not change afterwards.
+// withCachedMark returns a copy of the layout that computes its hash ([layout.mark]) only once. Its chains must not
+// change afterwards.
 func (l layout) withCachedMark() layout {
 	l.marked = nil
 	cached := l
@@ -57,8 +58,8 @@ func (l layout) withCachedMark() layout {
 	return cached
 }
 
-// mark returns the name of an empty chain that holds a hash of the layout. A table created by another version or with
-// other options lacks that chain, and is recreated.
+// mark returns the name of an empty chain that identifies the layout: the name contains a hash of it. A table created
+// by another version or with other options lacks that chain, and is recreated.
 func (l layout) mark() string {
 	if l.marked != nil {
 		return l.marked()
@@ -100,7 +101,8 @@ func describe(to io.Writer, e expr.Any) {
 // outdated or incomplete.
 func (l layout) make(conn *nftables.Conn, sets map[string]*nftables.Set) { l.makeFor(conn, sets, 0) }
 
-// makeFor is make, with the conditional rules for these needs.
+// makeFor queues the creation of the table, replacing any existing one. It includes the conditional rules that n calls
+// for.
 func (l layout) makeFor(conn *nftables.Conn, sets map[string]*nftables.Set, n needs) {
 	conn.AddTable(l.table)
 	conn.DelTable(l.table)
@@ -138,7 +140,8 @@ func (l layout) whole(conn *nftables.Conn, socket *netlink.Conn) (bool, error) {
 	return l.inspect(conn, socket, make(map[chainID]selection))
 }
 
-// inspect is whole, and notes which rules the conditional chains have.
+// inspect reports whether the table exists with all its required chains and rules. It records in installed which rules
+// each conditional chain has.
 func (l layout) inspect(conn *nftables.Conn, socket *netlink.Conn, installed map[chainID]selection) (bool, error) {
 	tables, err := conn.ListTablesOfFamily(l.table.Family)
 	if err != nil {

@@ -6,27 +6,29 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Every base chain costs each packet at its hook, whatever its rules are. So some rules are conditional: they are installed only
-// while the host needs them, and a base chain without rules is not installed at all.
+// Every base chain adds a cost to each packet at its hook, whatever its rules are. So some rules are conditional: they
+// are installed only while the host needs them, and a base chain without rules is not installed at all.
 //
-// A packet can see one nftables generation at one hook and the next generation at a later hook. A rule may therefore depend on a
-// need only if it matches nothing without that need's set elements, and it changes in the same batch as they do. A packet that
-// misses the rule then gets the verdict that it would get from an empty set.
+// A packet can see one nftables generation at one hook and the next generation at a later hook. A rule may therefore be
+// conditional only if it matches nothing without the set elements that require it, and it changes in the same batch as
+// they do. A packet that misses the rule then gets the verdict that it would get from an empty set.
 
-// needs is a set of reasons for conditional rules.
+// needs is a bit set of conditions on the host, each of which requires some optional rules to be installed.
 type needs uint8
 
 const (
-	// needLoopback is a bridge with route_localnet that the guard table does not protect.
+	// needLoopback is set if a bridge has route_localnet on, and the guard table does not protect it.
 	needLoopback needs = 1 << iota
 	needTunnels
 	needIsolation
 	needRelay
 	needClientFilter
-	// needStrict4 and needStrict6 are bridges for which the forward chain drops even established connections.
+	// needStrict4 and needStrict6 are set if, for some bridge, the forward chain drops even established connections of
+	// that IP family.
 	needStrict4
 	needStrict6
-	// needReplyRouting is routing by source address. It follows from no intent, and its rules drop nothing.
+	// needReplyRouting is set if the host routes by source address. It depends on no netstate.Intent, and its rules
+	// drop nothing.
 	needReplyRouting
 )
 
@@ -38,7 +40,7 @@ func strict(ipv6 bool) needs {
 	return needStrict4
 }
 
-// needOf returns the needs of one intent, regardless of others.
+// needOf returns the conditions that one firewall rule sets, without regard to other rules.
 func needOf(i netstate.Intent) needs {
 	switch i.Kind {
 	case netstate.Loopback:
@@ -63,10 +65,10 @@ func needOf(i netstate.Intent) needs {
 	return 0
 }
 
-// affectsNeeds reports whether needsOf looks at an entry.
+// affectsNeeds reports whether an entry can influence which conditional rules are installed.
 func affectsNeeds(e entry) bool { return needOf(e.intent) != 0 || e.intent.Kind == netstate.Guard }
 
-// needsOf returns the needs of the entries together.
+// needsOf returns the conditions that the entries set when taken together.
 func needsOf(entries iter.Seq[entry]) (out needs) {
 	var loopbacks []string
 	guarded := make(map[string]bool)
@@ -88,14 +90,14 @@ func needsOf(entries iter.Seq[entry]) (out needs) {
 	return out
 }
 
-// onlyFor returns the rule, installed only while the host has one of these needs.
+// onlyFor returns a copy of the rule that is installed only while one of the conditions in n holds.
 func (r rule) onlyFor(n needs) rule {
 	r.when = n
 	return r
 }
 
-// exceptFor returns the rule, installed only while the host has none of these needs. It must be a shortcut: the chain must reach
-// the same verdict without it.
+// exceptFor returns a copy of the rule that is installed only while none of the conditions in n holds. The rule must be
+// only an optimisation: the chain must reach the same verdict without it.
 func (r rule) exceptFor(n needs) rule {
 	r.unless = n
 	return r
@@ -104,7 +106,7 @@ func (r rule) exceptFor(n needs) rule {
 // selection has a bit for each installed rule of a conditional chain, by its index. Zero means that the chain does not exist.
 type selection uint64
 
-// conditions returns the needs that the chain's rules depend on. The chain is conditional if there are any.
+// conditions returns all conditions that the chain's rules depend on. The chain is conditional if there are any.
 func (c chain) conditions() (out needs) {
 	for _, r := range c.rules {
 		out |= r.when | r.unless
@@ -112,10 +114,10 @@ func (c chain) conditions() (out needs) {
 	return out
 }
 
-// wanted reports whether a host with these needs has the rule.
+// wanted reports whether the rule should be installed under the conditions n.
 func (r rule) wanted(n needs) bool { return (r.when == 0 || r.when&n != 0) && r.unless&n == 0 }
 
-// selectFor returns the rules that a host with these needs has.
+// selectFor returns which of the chain's rules should be installed under the conditions n.
 func (c chain) selectFor(n needs) (out selection) {
 	for i, r := range c.rules {
 		if r.wanted(n) {
@@ -125,7 +127,8 @@ func (c chain) selectFor(n needs) (out selection) {
 	return out
 }
 
-// widen returns the closest selection that is safe for these needs. It keeps rules that may serve other needs.
+// widen returns the selection of rules closest to s that is safe under the conditions n. It adds the rules that n
+// requires and removes those that n forbids, but keeps rules that other conditions may require.
 func (c chain) widen(s selection, n needs) selection {
 	for i, r := range c.rules {
 		switch {

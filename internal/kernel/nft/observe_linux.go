@@ -13,8 +13,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Observe returns the intents that are in force, one part for each owner. If a table lacks
-// chains or rules, its intents are left out, so that it is re-created. The other tables stay in force.
+// Observe returns the installed firewall rules, grouped by the network or endpoint that they belong to. If a table
+// lacks chains or rules, its contents are left out, so that it is re-created. The other tables stay in force.
 func (f *Filter) Observe(ctx context.Context) ([]netstate.Part, error) {
 	if parts, ok := f.observeUnlocked(); ok {
 		return parts, nil
@@ -102,13 +102,14 @@ func (f *Filter) load() error {
 // contents is the result of reading the kernel's tables.
 type contents struct {
 	present map[entry]bool
-	// broken has the names of tables that are missing or lack some of their static part. Tables of one name share their intents.
+	// broken holds the names of tables that are missing or lack some chain or rule. Tables of different families with
+	// the same name count as one, because an entry can have elements in both.
 	broken map[string]bool
-	// installed has the rules of the conditional chains.
+	// installed records which rules of each conditional chain are in the kernel.
 	installed map[chainID]selection
 }
 
-// differs reports whether a conditional chain of a whole table has other rules than these.
+// differs reports whether any conditional chain of an intact table has different rules than the argument lists.
 func (c contents) differs(installed map[chainID]selection) bool {
 	for id, s := range c.installed {
 		if !c.broken[id.table.Name] && installed[id] != s {
@@ -154,8 +155,8 @@ func (f *Filter) read(s socket, into contents) error {
 		return err
 	}
 	for e, n := range found {
-		// An intent with missing elements counts as absent, so that it is added again. Re-adding its other elements is
-		// harmless.
+		// An entry that lacks some of its set elements counts as absent, so that it is added again. Re-adding its other
+		// elements is harmless.
 		if elements, err := elementsOf(e.intent); err == nil && n == len(elements) {
 			present[e] = true
 		}
@@ -163,10 +164,11 @@ func (f *Filter) read(s socket, into contents) error {
 	return nil
 }
 
-// breakUnsafe marks the tables as broken whose conditional chains are not safe for these needs, and reports whether it found one.
+// breakUnsafe marks a table as broken if its conditional chains are not safe under the conditions n. It reports whether
+// it marked any.
 func (f *Filter) breakUnsafe(there contents, n needs) (found bool) {
 	if there.broken[f.options.Table+guardSuffix] {
-		n &^= needLoopback // which bridges it protected is unknown
+		n &^= needLoopback // it is unknown which bridges the guard table protected
 	}
 	for _, l := range f.layouts {
 		for id, c := range l.conditional {
@@ -178,7 +180,7 @@ func (f *Filter) breakUnsafe(there contents, n needs) (found bool) {
 	return found
 }
 
-// countAll returns how many elements each intent has in the tables that are not broken.
+// countAll returns how many set elements each entry has in the tables that are not broken.
 func (f *Filter) countAll(s socket, broken map[string]bool) (map[entry]int, error) {
 	found := make(map[entry]int)
 	for _, set := range f.sets {
@@ -192,7 +194,7 @@ func (f *Filter) countAll(s socket, broken map[string]bool) (map[entry]int, erro
 	return found, nil
 }
 
-// count adds to found the number of elements that each intent has in a set.
+// count reads a set, and increments found for the entry that each element's comment names.
 func (s socket) count(set *nftables.Set, found map[entry]int) error {
 	elements, err := s.conn.GetSetElements(set)
 	for _, e := range elements {

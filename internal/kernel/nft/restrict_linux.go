@@ -13,17 +13,17 @@ import (
 // policySuffix ends the names of the tables for users' inbound policies.
 const policySuffix = "-policy"
 
-// Sets of the inbound policy table. Each comment describes the set's elements.
+// Sets and maps of the inbound policy table. Each comment describes the elements.
 const (
 	setRestricted  = "restricted" // a policy's index, and its bridge port
-	setPolicies    = "policies"   // the same, to the number of the policy
+	setPolicies    = "policies"   // maps the keys of setRestricted to policy numbers
 	setNeighbour   = "neighbour"  // policy, and a permitted sender on the same bridge
 	setPermitted   = "permitted"  // policy, and permitted source addresses anywhere
 	setDestination = "allowports" // policy and TCP ports; see destinations for other protocols
 	setAllowICMP   = "allowicmp"  // policies that permit ICMP
 	setAllowAll    = "allowall"   // policies that permit every protocol
-	setAsked       = "asked"      // bridge port, and a destination it sent to: address, protocol, remote and local port
-	setAskedBare   = "askedbare"  // the same, for protocols without ports
+	setAsked       = "asked"      // outbound flows: bridge port, remote address, protocol, remote and local port
+	setAskedBare   = "askedbare"  // like setAsked, for protocols without ports
 	setAsking      = "asking"     // bridge port, with its rate of new flows
 )
 
@@ -115,8 +115,9 @@ func (o Options) restrictions() layout {
 	return l
 }
 
-// answerPriority marks replies from published ports between the IP hook, where conntrack identifies them, and the
-// bridge. Its low bits are the same as in ordinary packets, and no qdisc has a class with that number.
+// answerPriority is the packet priority that tags replies from published ports between the IP hook, where conntrack
+// identifies them, and the bridge. Its low bits are the same as in ordinary packets, and no qdisc has a class with that
+// number.
 const answerPriority = 0xfffe << 16
 
 // CheckedPriority is the socket priority (SO_PRIORITY) that exempts a connection of the host from policies. Setting it takes
@@ -141,26 +142,26 @@ func setPriority(value uint32) match {
 	return match{&expr.Immediate{Register: register1, Data: native(value)}, &expr.Meta{Key: expr.MetaKeyPRIORITY, SourceRegister: true, Register: register1}}
 }
 
-// policyAt loads a key of a policy's index, place, and a link's name. The nft program cannot load a constant into a
-// key, so the packet's mark is loaded and overwritten with the index in the register. In a statement, that is valid
-// only as the first field.
+// policyAt loads a set key of two fields: the index of a policy (the place argument) and a link's name. The nft program
+// cannot load a constant into a key, so the packet's mark is loaded and then overwritten with the index in the
+// register. In a statement, that is valid only as the first field.
 func policyAt(link expr.MetaKey, place int) match {
 	return all(meta(expr.MetaKeyMARK, register1), match{
 		&expr.Bitwise{SourceRegister: register1, DestRegister: register1, Len: 4, Mask: native(0), Xor: native(uint32(place))},
 	}, meta(link, behindOne))
 }
 
-// choose returns a rule that selects the port's policy at index place for byPolicy. It stores the policy's number in
-// the packet's priority, because the nft program cannot list a rule that uses a map's result in another lookup. That is
-// safe because no qdisc has seen the packet yet.
+// choose returns a rule that selects the bridge port's policy with the given index, for the rules of byPolicy. It
+// stores the policy's number in the packet's priority, because the nft program cannot list a rule that uses a map's
+// result in another lookup. That is safe because no qdisc has seen the packet yet.
 func choose(place int) rule {
 	return static("select the port's next policy", policyAt(expr.MetaKeyOIFNAME, place), inMap(setPolicies), match{
 		&expr.Meta{Key: expr.MetaKeyPRIORITY, SourceRegister: true, Register: register1},
 	})
 }
 
-// byPolicy returns a rule that accepts a packet if the chosen policy permits its source address, according to set, and
-// its port.
+// byPolicy returns a rule that accepts a packet if the selected policy permits both its source address, which is looked
+// up in the named set, and its destination port.
 func (f family) byPolicy(comment, set string) rule {
 	return static(comment, etherType(f.etherType()),
 		meta(expr.MetaKeyPRIORITY, register1), f.address(f.source, behindOne), inSet(set+f.suffix), jump(chainPorts))
@@ -220,8 +221,8 @@ func isMulticast() match {
 	return out
 }
 
-// judge returns a chain that tries each of the port's policies with the source addresses in set. If none accepts the
-// packet, the verdict is otherwise.
+// judge returns a chain that tries each of the bridge port's policies, looking up the source address in the named set.
+// If no policy accepts the packet, the chain ends with the verdict passed as otherwise.
 func judge(name, set string, otherwise match) chain {
 	c := chain{name: name}
 	for place := range netstate.MostPolicies {
@@ -295,13 +296,14 @@ func asksPorts() chain {
 	})}
 }
 
-// remember returns rules that refresh a known flow in the set asked, or add a new one. New flows are rate-limited per
-// port, so that one container cannot fill the set.
+// remember returns rules that refresh a known flow in the named set, or add a new flow to it. New flows are
+// rate-limited per bridge port, so that one container cannot fill the set.
 func remember(asked string, load func(family) match) []rule {
 	return rememberBy(setAsking, asked, load)
 }
 
-// rememberBy is like remember, but keeps the rate limits in the set named rates.
+// rememberBy returns rules that refresh a known flow in the set named by asked, or add a new flow to it. The set named
+// by rates holds each bridge port's rate limit for new flows.
 func rememberBy(rates, asked string, load func(family) match) []rule {
 	update := func(set string, expressions ...expr.Any) match { return updateSet(set, answerTime, expressions...) }
 	var known, fresh []rule
@@ -343,7 +345,7 @@ func anyOf(mask ...byte) match {
 	}
 }
 
-// restriction returns the set elements for an inbound policy intent.
+// restriction returns the set elements that implement one rule of an inbound policy.
 func restriction(i netstate.Intent) []element {
 	number := native(i.PolicyNumber)
 	suffix := ipv4

@@ -18,7 +18,8 @@ import (
 // tables from reloaded copies, which are out of date and need not compile to the same rules.
 const sealType userdata.Type = 0xd0
 
-// reloaded reports whether the kernel's table was loaded from a listing, or created by a version without seals.
+// reloaded reports whether the kernel's table was loaded from a saved ruleset, or created by an older version. In both
+// cases its rules lack the sealType attribute.
 func (l layout) reloaded(socket *netlink.Conn) (bool, error) {
 	rules, err := nftrules.List(socket, byte(l.table.Family), l.table.Name, l.chains[0].name)
 	return slices.ContainsFunc(rules, func(r nftrules.Rule) bool { return userdata.Get(r.UserData, sealType) == nil }), err
@@ -32,12 +33,14 @@ const (
 	shortened = "~"
 )
 
-// loadable reports whether the nft program loads a comment that it has listed. It has no escape for a double quote.
+// loadable reports whether the nft program can load a ruleset that contains this comment. The comment must be short
+// enough, and have no double quote, which nft cannot escape.
 func loadable(comment string) bool {
 	return len(comment) <= loadableComment && !strings.Contains(comment, `"`)
 }
 
-// comment returns the comment stored with the entry's elements: its owner and intent.
+// comment returns the comment stored with the entry's set elements, in the form "owner: intent", from which
+// parseComment recovers the entry.
 func (e entry) comment() string {
 	text := ": " + e.intent.String()
 	if len(e.owner)+len(text) <= loadableComment {

@@ -7,18 +7,18 @@ import (
 
 // Names of the filter table's sets and maps, without the IP family suffix.
 const (
-	setPort        = "port"       // host address and port to container
-	setAnyPort     = "anyport"    // port on any host address, to container
-	setRange       = "range"      // the same for ports mapped one to one
-	setOpen        = "open"       // container address and port
-	setOpenRange   = "openrange"  // the same for ranges
-	setInbound     = "inbound"    // bridge to the chain of its policy
+	setPort        = "port"       // maps host address and port to container address and port
+	setAnyPort     = "anyport"    // like setPort, for ports on all host addresses
+	setRange       = "range"      // like setPort, for port ranges mapped one to one
+	setOpen        = "open"       // container addresses and ports that accept inbound traffic
+	setOpenRange   = "openrange"  // like setOpen, for port ranges
+	setInbound     = "inbound"    // maps a bridge to the chain of its inbound policy
 	setConfine     = "confine"    // bridges from which nothing is forwarded
-	setPairs       = "pairs"      // pairs of links, to the verdict for packets between them
+	setPairs       = "pairs"      // maps a pair of links to the verdict for packets between them
 	setLoopback    = "loopback"   // bridges that the host reaches from loopback addresses
 	setHairpin     = "hairpin"    // subnets with their bridges
 	setMasquerade  = "masquerade" // subnets that are masqueraded
-	setSource      = "source"     // subnet, to its SNAT address
+	setSource      = "source"     // maps a subnet to its SNAT address
 	ipv4, ipv6     = "4", "6"     // suffixes of the sets that are specific to a family
 	interfaceBytes = 16           // size of a link name (IFNAMSIZ)
 )

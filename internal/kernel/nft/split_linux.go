@@ -9,8 +9,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// onlyAllows reports whether an intent can only let more packets through. These are also the kinds that come in thousands.
-// A kind that is not listed stays in the atomic step of commitInSteps.
+// onlyAllows reports whether an entry can only let more packets through, never fewer. These are also the kinds that
+// come in thousands. Any other kind is applied in the atomic step of commitInSteps.
 func onlyAllows(e entry) bool {
 	switch e.intent.Kind {
 	case netstate.Reach, netstate.Permit, netstate.PermitPorts, netstate.AllowClients, netstate.Sender, netstate.Admit, netstate.Publish, netstate.Open:
@@ -20,8 +20,8 @@ func onlyAllows(e entry) bool {
 }
 
 // commitInSteps applies changes that exceed one datagram, which net.core.wmem_max limits in a user namespace. It first
-// removes the old allow intents, then changes everything else in one transaction, and then adds the new allow intents.
-// So no packet passes that both the old and the new state would drop. To keep allowed traffic flowing, a policy that is
+// removes the old allow rules, then changes everything else in one transaction, and then adds the new allow rules. So
+// no packet passes that both the old and the new state would drop. To keep allowed traffic flowing, a policy that is
 // not yet in force is filled first, and one that is being removed is emptied last.
 //
 // After an error, some steps may have been applied. Applying the reverse changes undoes them.

@@ -119,8 +119,8 @@ func firstPackets(v verdictLog, flow func(family) match) []chain {
 	}}}
 }
 
-// trace applies the Trace intents among changes in one batch. The table is created with the first and deleted with the
-// last.
+// trace applies the netstate.Trace changes, which turn connection logging on or off for bridge ports, in one batch. The
+// trace table is created with the first traced port and deleted with the last.
 func (f *Filter) trace(changes netstate.Changes) error {
 	next := f.traces
 	next.present = make(map[entry]bool)
@@ -175,7 +175,8 @@ func (t traces) elements() map[string]elements {
 	return out
 }
 
-// CanTrace returns Unsupported if the kernel cannot tie a table to a process.
+// CanTrace returns Unsupported if the kernel cannot create a bridge table that is owned by a process, which connection
+// logging needs.
 func (f *Filter) CanTrace() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -67,7 +67,8 @@ func (t Transit) Present() (bool, error) {
 }
 
 // Apply sets this instance's links in the table, and returns the total number of links of all instances. If there are
-// any, it creates a missing or damaged table, and calls routed for the links whose incoming packets are all forwarded.
+// any, it re-creates a missing or damaged table. It then calls the function routed to get the links whose incoming
+// packets may all be forwarded.
 func (t Transit) Apply(links []string, routed func() ([]string, error)) (total int, err error) {
 	const op = "nftables: limit forwarding to containers"
 	opened, err := dial(Options{})

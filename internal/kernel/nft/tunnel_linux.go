@@ -31,7 +31,8 @@ func tunnelShapes() []setShape {
 	}
 }
 
-// tunnelElements returns the map elements for a Tunneled intent.
+// tunnelElements returns the map elements that send one network's VXLAN packets (netstate.Tunneled) to the chains that
+// check them.
 func tunnelElements(i netstate.Intent) []element {
 	key, protection := join(port(i.Port), tunnelID(i.TunnelID)), byNothing
 	if i.Channeled {

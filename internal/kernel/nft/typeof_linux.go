@@ -50,8 +50,8 @@ func (s setShape) typeof() []byte {
 	return out
 }
 
-// example encodes an expression of a type, or a concatenation for several. A type that is missing here is a defect, which
-// TestSavedRulesetLoads finds.
+// example encodes a sample expression of the given type, or a concatenation if there are several types, for a "typeof"
+// declaration. A type that this function does not handle is a bug, which TestSavedRulesetLoads finds.
 func example(of ...nftables.SetDatatype) []byte {
 	var kind uint32
 	var attributes []uint32

@@ -8,8 +8,9 @@ import (
 	"github.com/google/nftables"
 )
 
-// upgrade rebuilds tables that another version, other options or a saved ruleset created. It carries their intents over in the same batch:
-// a repair adds them owner by owner, and containers would be unfiltered until it reached them.
+// upgrade rebuilds tables that were created by another version, with other options, or from a saved ruleset. It carries
+// their entries over in the same batch. A repair would add them one network or endpoint at a time, and leave containers
+// unfiltered meanwhile.
 func (f *Filter) upgrade() error {
 	tables, outdated, err := f.existing()
 	if err != nil || !outdated {

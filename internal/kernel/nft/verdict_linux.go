@@ -21,9 +21,9 @@ import (
 // Prefixes of the chain and sets that a verdictLog adds to a table. Its reason is appended.
 const (
 	chainLog    = "log-"
-	setCounted  = "counted-"  // policy, with the packets that it decided
-	setRate     = "rate-"     // link, with the rate of its log
-	setUnlogged = "unlogged-" // protocol, with the packets that exceeded that rate
+	setCounted  = "counted-"  // counts packets per policy
+	setRate     = "rate-"     // limits the log rate per link
+	setUnlogged = "unlogged-" // counts, per protocol, the packets that exceeded that rate
 )
 
 const (
@@ -63,7 +63,8 @@ func (o Options) verdictLog(reason netstate.LogReason, link expr.MetaKey) verdic
 	return verdictLog{reason: reason, link: link, group: o.LogGroup(), rate: verdictLogRate}
 }
 
-// addTo adds the sets and the chain that count and log need. The chain comes first, so that all others can jump to it.
+// addTo adds to l the sets and the chain that [verdictLog.count] and [verdictLog.log] use. The chain comes first, so
+// that all others can jump to it.
 func (v verdictLog) addTo(l *layout) {
 	name := string(v.reason) + v.suffix
 	l.shapes = append(l.shapes,
@@ -81,8 +82,8 @@ func (v verdictLog) addTo(l *layout) {
 	}}}, l.chains...)
 }
 
-// count counts the packet for the policy whose number is its priority: see choose. A full set ends the rule, so the verdict needs a
-// rule of its own.
+// count counts the packet for the policy whose number is stored in the packet's priority (see choose). If the set is
+// full, the rest of the rule is skipped, so the verdict must be in a separate rule.
 func (v verdictLog) count() match {
 	return all(meta(expr.MetaKeyPRIORITY, register1), updateSet(setCounted+string(v.reason)+v.suffix, counterLife, &expr.Counter{}))
 }

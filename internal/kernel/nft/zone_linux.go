@@ -10,11 +10,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// zoneStandIn is a placeholder for the conntrack zone key, for which the library sends no direction. It does send one
-// for this key, which no valid rule can write.
+// zoneStandIn is a placeholder for the conntrack zone key, for which the nftables library sends no direction attribute.
+// It does send one for this key, which no valid rule can write, so rewriteZone can safely replace it.
 const zoneStandIn = expr.CtKeyPROTOSRC
 
-// setOriginalZone is "ct original zone set": the connection's replies stay in the default zone.
+// setOriginalZone returns the expressions for "ct original zone set". The connection's replies stay in the default
+// zone.
 func setOriginalZone(zone uint16) match {
 	return match{
 		immediate(binary.NativeEndian.AppendUint16(nil, zone)),
