@@ -19,10 +19,10 @@ const (
 	watchBuffer = 16 << 20
 )
 
-// Watch calls notify, from one goroutine, after an event for which concerns returns true, or after events were lost. A
-// burst is reported once. Changes made by the socket with the port ID own are ignored; zero ignores none. When ctx is
-// done, Watch stops and calls done. If it returns an error, done is not called. It must be called on a thread in the
-// namespace.
+// Watch calls notify, from one goroutine, after an event for which the function concerns returns true, or after events
+// were lost. A burst is reported once. The own argument is the port ID of a socket whose changes are ignored, or zero.
+// When ctx is done, Watch stops and calls done. If it returns an error, done is not called. It must be called on a
+// thread in the namespace.
 func Watch(ctx context.Context, own uint32, concerns func(Message) bool, notify, done func()) error {
 	subscribed, err := Subscribe(watchBuffer, own)
 	if err != nil {
@@ -40,8 +40,8 @@ func Watch(ctx context.Context, own uint32, concerns func(Message) bool, notify,
 	return nil
 }
 
-// Subscribe opens a socket for the nf_tables events of the calling thread's namespace, with a buffer of that many
-// bytes. It omits events caused by the socket with the port ID own; zero omits none.
+// Subscribe opens a socket for the nf_tables events of the calling thread's namespace, with a receive buffer of the
+// given size in bytes. The own argument is the port ID of a socket whose changes are left out, or zero.
 func Subscribe(buffer int, own uint32) (*nlsocket.Socket, error) {
 	socket, err := nlsocket.Subscribe(nlsocket.Subscription{Protocol: unix.NETLINK_NETFILTER, Groups: 1 << (unix.NFNLGRP_NFTABLES - 1), Buffer: buffer, Ignore: own})
 	return socket, cnm.Wrap("nf_tables events", err)
@@ -102,9 +102,9 @@ const AttributeTable = 1
 // (include/uapi/linux/netfilter/nfnetlink.h).
 const genericSize = 4
 
-// Any reports whether one of the messages in a datagram satisfies the function.
+// Any reports whether the predicate returns true for any nf_tables message in a datagram.
 func Any(data []byte, is func(Message) bool) (found bool) {
-	_ = nlsocket.EachMessage(data, func(m nlsocket.Message) { // a malformed message satisfies nothing
+	_ = nlsocket.EachMessage(data, func(m nlsocket.Message) { // a malformed message does not match
 		found = found || len(m.Body) >= genericSize && is(Message{Kind: m.Type & 0xff, Sender: m.Sender, Family: m.Body[0], attributes: m.Body[genericSize:]})
 	})
 	return found
