@@ -77,7 +77,7 @@ func List(socket *netlink.Conn, family byte, table, chain string) ([]Rule, error
 	return rules, nil
 }
 
-// each calls a function for each attribute.
+// each calls do with the type and value of every netlink attribute in data.
 func each(data []byte, do func(kind uint16, data []byte) error) error {
 	attributes, err := netlink.UnmarshalAttributes(data)
 	if err != nil {
