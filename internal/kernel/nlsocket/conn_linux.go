@@ -56,7 +56,7 @@ func Dial(protocol int) (*Conn, error) {
 	return &Conn{transport: socket}, nil
 }
 
-// Wrap replaces the transport of a Conn that is not in use yet.
+// Wrap replaces the Conn's transport with the result of calling wrap on it. The Conn must not be in use yet.
 func (c *Conn) Wrap(wrap func(Transport) Transport) { c.transport = wrap(c.transport) }
 
 // Close waits for the current exchange and closes the socket. Further calls do nothing.
@@ -71,9 +71,10 @@ func (c *Conn) Close() error {
 	return transport.Close()
 }
 
-// Exchange sends one or more encoded requests in one datagram, and calls each with every reply and the index of its
-// request. An NLMSG_ERROR reply is an error, or the acknowledgement of the last request. The kernel continues after an
-// error. All replies must fit into the receive buffer, by default 208 KiB. A message is valid only during the call.
+// Exchange sends one or more encoded requests in one datagram, and passes every reply, with the index of its request,
+// to the callback each. An NLMSG_ERROR reply is an error, or the acknowledgement of the last request. The kernel
+// continues after an error. All replies must fit into the receive buffer, by default 208 KiB. A message is valid only
+// during the callback.
 func (c *Conn) Exchange(requests [][]byte, each func(index int, reply Message)) error {
 	return c.locked(func(buffer []byte) error {
 		first, last := c.sequence+1, len(requests)-1
@@ -97,7 +98,8 @@ func (c *Conn) Exchange(requests [][]byte, each func(index int, reply Message)) 
 	})
 }
 
-// Dump requests a table, and calls each with the body of every entry until it returns an error. A body is valid only during the call.
+// Dump requests a table, and passes the body of every entry to the callback each, until the callback returns an error.
+// A body is valid only during the callback.
 func (c *Conn) Dump(request []byte, each func(body []byte) error) error {
 	return c.locked(func(buffer []byte) error {
 		c.sequence++
@@ -130,7 +132,8 @@ func (c *Conn) Dump(request []byte, each func(body []byte) error) error {
 	})
 }
 
-// locked runs an exchange. If that fails it discards the queued replies, because the kernel starts no dump before the last is read.
+// locked runs an exchange with c.mu held. If the exchange fails, it discards the queued replies, because the kernel
+// starts no new dump until the previous one has been read.
 func (c *Conn) locked(exchange func(buffer []byte) error) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -155,7 +158,7 @@ func (c *Conn) send(datagram []byte) error {
 	}
 }
 
-// receive reads one datagram and calls each with its messages.
+// receive reads one datagram and passes every message in it to the callback each.
 func (c *Conn) receive(buffer []byte, each func(Message)) error {
 	for {
 		n, err := c.transport.Receive(buffer)

@@ -24,7 +24,8 @@ type Message struct {
 // Align rounds a length up to the alignment of messages and attributes.
 func Align(n int) int { return (n + unix.NLMSG_ALIGNTO - 1) &^ (unix.NLMSG_ALIGNTO - 1) }
 
-// EachMessage calls each with the messages of a datagram, up to the first malformed one. The last needs no padding.
+// EachMessage passes every message of a datagram to the callback, up to the first malformed one. The last message needs
+// no padding.
 func EachMessage(datagram []byte, each func(Message)) error {
 	for len(datagram) >= unix.SizeofNlMsghdr {
 		size := binary.NativeEndian.Uint32(datagram)
@@ -44,8 +45,8 @@ func EachMessage(datagram []byte, each func(Message)) error {
 // ErrTruncated is returned for an attribute that is longer than its message.
 var ErrTruncated = errors.New("netlink attributes: cut off")
 
-// EachAttribute calls each with the type, without flags, and the value of each attribute, until it returns an error. The last
-// attribute needs no padding.
+// EachAttribute passes the type (without flags) and the value of every attribute to the callback, until the callback
+// returns an error. The last attribute needs no padding.
 func EachAttribute(data []byte, each func(kind uint16, value []byte) error) error {
 	for len(data) >= unix.SizeofNlAttr {
 		size := int(binary.NativeEndian.Uint16(data))
@@ -72,7 +73,7 @@ func Text(attributes []byte, kind uint16) (text string) {
 	return text
 }
 
-// Seal completes the header of an encoded request, and adds flags to it.
+// Seal fills in the length and sequence number of an encoded request, and adds NLM_F_REQUEST and the given flags.
 func Seal(request []byte, sequence uint32, flags uint16) {
 	binary.NativeEndian.PutUint32(request, uint32(len(request)))
 	binary.NativeEndian.PutUint16(request[offsetFlags:], binary.NativeEndian.Uint16(request[offsetFlags:])|unix.NLM_F_REQUEST|flags)

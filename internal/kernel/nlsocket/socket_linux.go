@@ -31,9 +31,10 @@ func open(protocol int, setup func(fd int) error) (*Socket, error) {
 
 // Subscription selects the notifications that a socket receives.
 type Subscription struct {
-	// Protocol is NETLINK_ROUTE or another, and Groups a bit mask of its multicast groups.
+	// Protocol is the netlink protocol, such as NETLINK_ROUTE.
 	Protocol int
-	Groups   uint32
+	// Groups is a bit mask of the protocol's multicast groups.
+	Groups uint32
 	// Buffer is the size of the receive buffer, in bytes. After an overrun, one read fails with ENOBUFS.
 	Buffer int
 	// Ignore is the port ID of a socket whose changes are not reported; zero for none.
@@ -66,18 +67,18 @@ func ignoreSender(fd int, portID uint32) error {
 	return unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &unix.SockFprog{Len: uint16(len(program)), Filter: &program[0]})
 }
 
-// Send implements Transport.
+// Send sends one datagram to the kernel.
 func (s *Socket) Send(datagram []byte) error {
 	return unix.Sendto(s.fd, datagram, 0, &unix.SockaddrNetlink{Family: unix.AF_NETLINK})
 }
 
-// Receive implements Transport.
+// Receive reads one datagram without blocking. It returns the datagram's full length, even if the buffer is shorter.
 func (s *Socket) Receive(buffer []byte) (int, error) {
 	n, _, err := unix.Recvfrom(s.fd, buffer, unix.MSG_TRUNC)
 	return n, err
 }
 
-// Close implements Transport.
+// Close closes the socket.
 func (s *Socket) Close() error { return unix.Close(s.fd) }
 
 // File turns the socket into a file whose Read waits for a datagram, and ends at a deadline or on Close. The Socket must not be
