@@ -15,10 +15,11 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Host implements kernel.Host.
+// Host is a kernel.Host without namespaces, links or a firewall.
 type Host struct{}
 
-// Selected reports whether an engine runs on a Host, given the host that a test injects, or nil.
+// Selected reports whether an engine will use this package's Host. The argument is the host that a test injects, or nil
+// for the system's default.
 func Selected(injected kernel.Host) bool {
 	_, is := injected.(Host)
 	return is || injected == nil && runtime.GOOS != "linux"
@@ -29,7 +30,7 @@ func Unsupported(subject string) error {
 	return cnm.E(subject, cnm.Unsupported, errors.New("supported only on Linux"))
 }
 
-// Apply implements kernel.Host.
+// Apply accepts removals, which have nothing to do, and returns Unsupported for any other change.
 func (Host) Apply(_ context.Context, changes netstate.Changes) error {
 	for _, c := range changes {
 		if c.Verb != netstate.Delete && c.Verb != netstate.Remove && !emptyTable(c.Object) {
@@ -39,7 +40,7 @@ func (Host) Apply(_ context.Context, changes netstate.Changes) error {
 	return nil
 }
 
-// Compare implements kernel.Host: every table is missing, unless it is empty.
+// Compare reports every non-empty netstate.Table in the desired state as missing.
 func (Host) Compare(_ context.Context, wanted []netstate.Part, _ bool) (missing netstate.Changes, _ error) {
 	for _, p := range wanted {
 		for _, table := range p.Tables {
@@ -57,50 +58,50 @@ func emptyTable(object netstate.Object) bool {
 	return is && reflect.ValueOf(object).IsZero()
 }
 
-// Observe implements kernel.Host.
+// Observe returns nothing, because this host has no kernel state.
 func (Host) Observe(context.Context, ...string) ([]netstate.Part, error) { return nil, nil }
 
 // Watch implements kernel.Host. It never calls notify.
 func (Host) Watch(context.Context, func([]string)) error { return nil }
 
-// Steer implements kernel.Host.
+// Steer returns Unsupported, because there is no WireGuard.
 func (Host) Steer(context.Context, string, func(netstate.PublicKey, netstate.Session) netstate.Course) error {
 	return Unsupported("WireGuard")
 }
 
-// WireGuard implements kernel.Host.
+// WireGuard returns Unsupported.
 func (Host) WireGuard(string) (sys.WireGuard, error) { return nil, Unsupported("WireGuard") }
 
-// Forget implements kernel.Host: there are no conntrack entries.
+// Forget does nothing, because there are no conntrack entries.
 func (Host) Forget(...netip.Addr) {}
 
-// SplitDNS implements kernel.Host.
+// SplitDNS returns Unsupported.
 func (Host) SplitDNS(context.Context, string, netip.Addr, []string) error {
 	return Unsupported("split DNS")
 }
 
-// WatchSplitDNS implements kernel.Host, like a Linux host without a system bus.
+// WatchSplitDNS does nothing, as on a Linux host without a system bus.
 func (Host) WatchSplitDNS(func()) (stop func(), err error) { return func() {}, nil }
 
-// Namespaces implements kernel.Host.
+// Namespaces returns an implementation that has no namespaces and cannot create any.
 func (Host) Namespaces() sys.Namespaces { return namespaces{} }
 
-// Container implements kernel.Host.
+// Container returns an implementation that can only list the host's subnets. Its other methods return Unsupported.
 func (Host) Container() sys.Container { return container{} }
 
-// Ports implements kernel.Host.
+// Ports returns an implementation that can dial from the host, but cannot bind ports.
 func (Host) Ports() sys.Ports { return ports{} }
 
-// Features implements kernel.Host.
+// Features returns a Prober that reports every kernel feature as Unsupported.
 func (Host) Features() sys.Prober { return prober{} }
 
-// Firewall implements kernel.Host.
+// Firewall returns a firewall that has no rules and cannot add any.
 func (Host) Firewall() kernel.Firewall { return firewall{} }
 
-// PacketLog implements kernel.Host.
+// PacketLog returns an implementation whose methods all return Unsupported.
 func (Host) PacketLog() sys.PacketLog { return packetLog{} }
 
-// Close implements kernel.Host.
+// Close does nothing.
 func (Host) Close() error { return nil }
 
 type prober struct{}
