@@ -85,8 +85,8 @@ func reopen(fd int, path string, flag int) (*os.File, error) {
 	return file, nil
 }
 
-// OpenFolder opens the directory at an absolute path that contains no symbolic link. If missing is set, it creates
-// missing directories.
+// OpenFolder opens the directory at an absolute path that contains no symbolic link. If the second argument is true, it
+// creates missing directories.
 func OpenFolder(path string, missing bool) (Folder, error) {
 	if fd, err := openStraight(path); err == nil {
 		return Folder{fd}, nil
@@ -127,8 +127,8 @@ func Straight(path string) bool {
 	return err == nil || errors.Is(err, unix.ENOENT)
 }
 
-// enter opens a subdirectory without following a symbolic link. If missing is set, it creates the subdirectory if
-// needed.
+// enter opens a subdirectory without following a symbolic link. If the last argument is true, it creates the
+// subdirectory if needed.
 func enter(folder int, name string, missing bool) (int, error) {
 	const flags = unix.O_PATH | unix.O_NOFOLLOW | unix.O_CLOEXEC
 	fd, err := unix.Openat(folder, name, flags, 0)

@@ -44,7 +44,7 @@ func (f Folder) Create(name string) (*os.File, error) {
 	return f.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, newFileMode)
 }
 
-// OpenFolder opens the directory at an absolute path. If missing is set, it creates missing directories.
+// OpenFolder opens the directory at an absolute path. If the second argument is true, it creates missing directories.
 func OpenFolder(path string, missing bool) (Folder, error) {
 	if missing {
 		if err := os.MkdirAll(path, folderMode); err != nil {
