@@ -43,7 +43,7 @@ func lockHolder(locks string, major, minor uint32, inode uint64) int {
 	file := fmt.Sprintf("%02x:%02x:%d", major, minor, inode)
 	for line := range strings.Lines(locks) {
 		fields := strings.Fields(line)
-		// A lock that waits has "->" as its second field.
+		// Skip processes that are waiting for a lock, whose lines have "->" as the second field.
 		if len(fields) < 6 || fields[1] == "->" || fields[5] != file {
 			continue
 		}

@@ -90,7 +90,7 @@ func peer(socket int) (pid, fd int, err error) {
 }
 
 // hold returns a Process that owns the pidfd. It checks that the process is still alive after reading its start time,
-// so that the time cannot belong to another one.
+// so that the time cannot belong to a later process with the same PID.
 func hold(pid, fd int) (*Process, error) {
 	unix.CloseOnExec(fd)
 	// A non-blocking descriptor goes through the runtime's poller, so Wait does not occupy a thread.
@@ -111,7 +111,7 @@ func hold(pid, fd int) (*Process, error) {
 	return p, nil
 }
 
-// gone returns the error for a process that has ended.
+// gone wraps an error from looking up a process. It returns NotFound if the error means that the process has exited.
 func gone(pid int, err error) error {
 	if errors.Is(err, unix.ESRCH) || errors.Is(err, os.ErrNotExist) || errors.Is(err, unix.EINVAL) {
 		return cnm.E("find process", cnm.NotFound, fmt.Errorf("process %d: has exited, or is not visible from here", pid))

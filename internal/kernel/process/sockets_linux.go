@@ -60,7 +60,7 @@ func boundSocket(fd int) (out Socket, is bool) {
 		out.Address = netip.AddrPortFrom(netip.AddrFrom16(local.Addr).Unmap(), uint16(local.Port))
 	}
 	protocol, err := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_PROTOCOL)
-	if out.Protocol = netstate.Protocol(protocol); protocol == unix.IPPROTO_MPTCP { // Go's listeners; it shares the ports of TCP
+	if out.Protocol = netstate.Protocol(protocol); protocol == unix.IPPROTO_MPTCP { // Go listens with MPTCP, which shares TCP's ports
 		out.Protocol = netstate.TCP
 	}
 	_, unconnected := unix.Getpeername(fd)
