@@ -14,7 +14,7 @@ type Datagram struct {
 
 // Filter selects datagrams.
 type Filter struct {
-	// First and Last are the range of local ports.
+	// First and Last are the inclusive range of local ports to receive on.
 	First, Last uint16
 	// Magic is the first four bytes of the payload, in network order.
 	Magic uint32
