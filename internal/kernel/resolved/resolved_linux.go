@@ -59,8 +59,8 @@ func connect(ctx context.Context) (*dbus.Conn, error) {
 	return conn, err
 }
 
-// Watch calls lost each time systemd-resolved starts, and once if the bus goes away, until stop is called or ctx is done.
-// Without a bus it watches nothing. stop waits for a call of lost, and is never nil.
+// Watch calls the callback lost each time systemd-resolved starts, and once if the bus goes away, until stop is called
+// or ctx is done. Without a bus it watches nothing. The stop function waits for a running callback, and is never nil.
 func Watch(ctx context.Context, lost func()) (stop func(), _ error) {
 	const bus = "org.freedesktop.DBus"
 	ctx, cancel := context.WithCancel(ctx)
@@ -111,7 +111,7 @@ func route(ctx context.Context, conn *dbus.Conn, link Link) error {
 		domains[i] = domain{name, true}
 	}
 	resolver, index := conn.Object(service, object), int32(link.Index)
-	// The server comes last, so that it is never asked for other names.
+	// Set the domains before the server, so that the server is never asked for other names.
 	if err := resolver.CallWithContext(ctx, manager+"SetLinkDefaultRoute", 0, index, false).Err; err != nil {
 		return err
 	}
