@@ -18,8 +18,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// roleVariable is the environment variable that makes this executable run as a helper. The keeper creates the
-// namespaces and waits until they are unused. The holder runs inside them to keep them alive.
+// roleVariable is the environment variable that makes this executable run as one of two helper processes. The keeper
+// creates the namespaces and waits until they are unused. The holder sleeps inside them to keep them alive.
 const (
 	roleVariable = "DNET_ROOTLESS"
 	keeper       = "keeper"
@@ -27,15 +27,16 @@ const (
 )
 
 const (
-	// report is the descriptor on which the keeper writes its startup error. On success it is closed without output.
+	// report is the file descriptor on which the keeper process writes its startup error. On success it is closed
+	// without output.
 	report = 3 // the first of exec.Cmd.ExtraFiles
 	// connectTime is how long pasta may take to set up the network.
 	connectTime = 10 * time.Second
-	// lookEach is how often the keeper checks whether any process still runs in the namespaces.
+	// lookEach is how often the keeper process checks whether any process still runs in the namespaces.
 	lookEach = 5 * time.Second
 )
 
-// runRole runs this process as the keeper or the holder. It returns only on failure.
+// runRole runs this process as the helper that role names; see roleVariable. It returns only on failure.
 func runRole(role string) error {
 	if err := os.Unsetenv(roleVariable); err != nil {
 		return err
@@ -53,8 +54,8 @@ func runRole(role string) error {
 	return nil
 }
 
-// start launches the keeper in the background, waits for it to create the namespaces, and returns the PID of a process
-// in them.
+// start launches the keeper, a background process that creates the user's namespaces. It waits for them, and returns
+// the PID of a process in them.
 func start(folder string) (pid int, err error) {
 	if err := os.MkdirAll(folder, 0o700); err != nil {
 		return 0, err
@@ -153,7 +154,8 @@ func writeAt(file *os.File, text string) error {
 	return err
 }
 
-// startHolder starts the holder in new user, network and mount namespaces, in which this user is root.
+// startHolder starts the process that keeps the namespaces alive. It runs in new user, network and mount namespaces, in
+// which this user is root.
 func startHolder() (*exec.Cmd, error) {
 	self, err := os.Executable()
 	if err != nil {
@@ -189,8 +191,9 @@ func hold() error {
 // connect starts pasta for the network namespace of a process, and waits until the namespace has a route. ended is
 // closed when pasta exits.
 func connect(pid int) (command *exec.Cmd, ended chan struct{}, err error) {
-	// By default pasta exposes the machine's loopback, at the gateway's address and by forwarding its ports.
-	// The daemon relays published UDP ports itself: older versions of pasta look for them only once.
+	// By default pasta exposes the machine's loopback, at the gateway's address and by forwarding its ports; these
+	// options turn that off. The daemon relays published UDP ports itself, because older versions of pasta look for
+	// them only once.
 	command = exec.Command("pasta", "--config-net", "--foreground", "--quiet", "--no-map-gw", "--tcp-ns", loopbackForwarding(), "--udp-ns", "none",
 		"--tcp-ports", "auto", "--udp-ports", "none", strconv.Itoa(pid))
 	ended = make(chan struct{})
@@ -214,9 +217,10 @@ func connect(pid int) (command *exec.Cmd, ended chan struct{}, err error) {
 	return nil, nil, fmt.Errorf("pasta has not connected the namespaces within %s", connectTime)
 }
 
-// loopbackForwarding returns the value of --tcp-ns. Old versions of pasta, such as Debian 12's, find no new
-// listeners in either direction unless it is "auto". They listen on the namespace's loopback then, which
-// only containers on the host network reach. They may report no version, so an option identifies new ones.
+// loopbackForwarding returns the value for pasta's --tcp-ns option. Old versions of pasta, such as Debian 12's, find no
+// new listeners in either direction unless it is "auto". With that value they listen on the namespace's loopback, which
+// only containers on the host network can reach. They may report no version number, so new versions are recognised by
+// their --map-host-loopback option.
 func loopbackForwarding() string {
 	help, _ := exec.Command("pasta", "--help").CombinedOutput() // old versions exit with an error
 	if strings.Contains(string(help), "--tcp-ns") && !strings.Contains(string(help), "--map-host-loopback") {
@@ -225,7 +229,7 @@ func loopbackForwarding() string {
 	return "none"
 }
 
-// connected reports whether a process has a link that is up and has a route.
+// connected reports whether a process's network namespace has a route through a link other than the loopback.
 func connected(pid int) bool {
 	for _, name := range []string{"route", "ipv6_route"} {
 		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/net/%s", pid, name))
@@ -238,7 +242,7 @@ func connected(pid int) bool {
 	return false
 }
 
-// used reports whether any process other than the holder runs in the holder's user namespace.
+// used reports whether any other process runs in the user namespace of the process with the given PID.
 func used(holder int) bool {
 	own, err := os.Readlink(fmt.Sprintf("/proc/%d/ns/user", holder))
 	if err != nil {

@@ -12,10 +12,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The keeper stays in the machine's network namespace and creates sockets there for the daemon. A request
-// is two bytes, family and type. The answer is one byte, an errno, with the descriptor if that is zero.
+// The keeper process stays in the machine's network namespace, and creates sockets there for the daemon. A request is
+// two bytes: the address family and the socket type. The reply is one byte, an errno, accompanied by the descriptor if
+// the errno is zero.
 const (
-	// socketsVariable gives the daemon the path at which the keeper listens.
+	// socketsVariable is the environment variable that gives the daemon the path of the keeper process's Unix socket.
 	socketsVariable = "DNET_ROOTLESS_SOCKETS"
 	socketsFile     = "sockets"
 	socketsTime     = 10 * time.Second
@@ -24,7 +25,8 @@ const (
 // Active reports whether this process is a rootless daemon.
 func Active() bool { return os.Getenv(socketsVariable) != "" }
 
-// serveSockets answers requests until the listener is closed.
+// serveSockets listens on a Unix socket, and creates sockets in this namespace for its clients until the listener is
+// closed.
 func serveSockets(folder string) (io.Closer, error) {
 	path := filepath.Join(folder, socketsFile)
 	_ = os.Remove(path) // left by a keeper that was killed; Listen reports any remaining problem
@@ -64,7 +66,8 @@ func giveSocket(conn *net.UnixConn) {
 	_ = unix.Close(fd)
 }
 
-// Socket is socket(2) for TCP or UDP in the machine's network namespace. The descriptor is closed on exec.
+// Socket creates a TCP or UDP socket in the machine's network namespace, outside the rootless one. It takes the
+// arguments of socket(2). The descriptor is closed on exec.
 func Socket(family, kind, _ int) (int, error) {
 	conn, err := net.DialUnix("unix", nil, &net.UnixAddr{Name: os.Getenv(socketsVariable)})
 	if err != nil {
@@ -83,7 +86,7 @@ func Socket(family, kind, _ int) (int, error) {
 	if answer[0] != 0 {
 		return -1, unix.Errno(answer[0])
 	}
-	_, _ = conn.Read(answer) // at EOF the keeper has closed its copy, which would keep a port bound
+	_, _ = conn.Read(answer) // wait for EOF: until the keeper closes its copy, that would keep a port bound
 	if messages, _ := unix.ParseSocketControlMessage(control[:n]); len(messages) == 1 {
 		if fds, _ := unix.ParseUnixRights(&messages[0]); len(fds) == 1 {
 			return fds[0], unix.SetNonblock(fds[0], kind&unix.SOCK_NONBLOCK != 0)
@@ -92,7 +95,7 @@ func Socket(family, kind, _ int) (int, error) {
 	return -1, unix.EMFILE // the kernel drops a descriptor that does not fit
 }
 
-// announceSockets tells the daemon that is about to start where the keeper listens.
+// announceSockets sets socketsVariable, which tells the daemon that is about to start where the keeper process listens.
 func announceSockets(folder string) error {
 	path := filepath.Join(folder, socketsFile)
 	if _, err := os.Stat(path); errors.Is(err, os.ErrNotExist) {
