@@ -33,8 +33,8 @@ func AddAddr(link int, prefix netip.Prefix) Request {
 	return Request{message: r}
 }
 
-// AddFloatingAddr adds a single address without a route, which the kernel does not choose as the source of the host's own
-// connections. It fails if the link has the address already.
+// AddFloatingAddr returns a request that adds a /32 or /128 address without a route. The kernel does not choose this
+// address as the source of the host's own connections. The request fails if the link already has the address.
 func AddFloatingAddr(link int, address netip.Addr, metric uint32) Request {
 	r := addrRequest(unix.RTM_NEWADDR, unix.NLM_F_CREATE|unix.NLM_F_EXCL, link, netip.PrefixFrom(address, address.BitLen()))
 	r.AddData(nl.NewRtAttr(unix.IFA_RT_PRIORITY, nl.Uint32Attr(metric)))
@@ -59,7 +59,7 @@ func addrRequest(kind, flags, link int, prefix netip.Prefix) *nl.NetlinkRequest 
 	if prefix.Addr().Is6() {
 		header.Flags = unix.IFA_F_NODAD
 	}
-	if prefix.Addr() == netstate.ProbeAddress() { // masquerading must not choose it
+	if prefix.Addr() == netstate.ProbeAddress() { // so that masquerading never picks this address
 		header.Scope = unix.RT_SCOPE_LINK
 	}
 	r.AddData(header)
@@ -199,7 +199,7 @@ func allNeighbors() Request {
 	return Request{message: r}
 }
 
-// permanentNeighbor is like parseNeighbor, but accepts only permanent entries.
+// permanentNeighbor parses a neighbour message, and reports whether it describes a permanent entry.
 func permanentNeighbor(body []byte) (Neighbor, bool) {
 	n, ok := parseNeighbor(body)
 	return n, ok && binary.NativeEndian.Uint16(body[8:])&unix.NUD_PERMANENT != 0

@@ -31,7 +31,7 @@ func AddBlocks(link int, b Blocks) Request {
 	return Request{message: r}
 }
 
-// RemoveBlocks deletes a link's clsact qdisc.
+// RemoveBlocks returns a request that deletes a link's clsact qdisc.
 func RemoveBlocks(link int) Request {
 	return Request{message: qdisc(unix.RTM_DELQDISC, 0, link, handleIngress, ingressMajor, "clsact")}
 }
@@ -65,7 +65,8 @@ func SetProgram(block uint32, fd int, name string) Request {
 	return Request{message: r}
 }
 
-// Program returns the id of the program of the filter with that name in a shared block; zero if there is none.
+// Program returns the ID of the eBPF program that the named filter in a shared tc block runs, or zero if there is no
+// such filter.
 func (c *Conn) Program(ctx context.Context, block uint32, name string) (id uint32, err error) {
 	r := nl.NewNetlinkRequest(unix.RTM_GETTFILTER, 0)
 	r.AddData(&nl.TcMsg{Ifindex: anyLinkOfBlock, Parent: block})

@@ -79,8 +79,8 @@ func (c *Conn) Execute(ctx context.Context, requests ...Request) error {
 	return nil
 }
 
-// ExecuteAll is like Execute, but returns each request's error, or nil. It checks ctx before each datagram, and always
-// waits for the replies to one that was sent.
+// ExecuteAll sends the requests, [MaxRequests] per datagram, and returns each request's error, or nil. It checks ctx
+// before each datagram, and always waits for the replies to one that was sent.
 func (c *Conn) ExecuteAll(ctx context.Context, requests ...Request) ([]error, error) {
 	errs := make([]error, len(requests))
 	for start := 0; start < len(requests); start += MaxRequests {
@@ -110,8 +110,8 @@ func (c *Conn) exchange(requests []Request, offset int, errs []error) error {
 	})
 }
 
-// Dump sends a request for a whole table and calls each with every entry. If the
-// table changes meanwhile it is read again, so restart is called before each pass.
+// Dump requests a whole table and passes every entry to the callback each. If the table changes meanwhile it is read
+// again, so the callback restart is called before each pass.
 func (c *Conn) Dump(ctx context.Context, request Request, restart func(), each func(body []byte)) error {
 	for n := 1; n <= dumpAttempts; n++ {
 		if err := ctx.Err(); err != nil {
@@ -138,22 +138,24 @@ const (
 // turn serialises this process's changes to links, addresses and routes; see InTurn.
 var turn sync.Mutex
 
-// InTurn calls do, which takes the kernel's RTNL lock, while no other goroutine of this process does so. Waiting for
-// that lock in the kernel takes CPU time from its holder, especially for sysctl writes, which the kernel retries in a
-// loop.
+// InTurn calls do with a process-wide mutex held. It is for functions that take the kernel's RTNL lock: waiting for
+// that lock in the kernel takes CPU time from the thread that holds it, especially for sysctl writes, which the kernel
+// retries in a loop.
 func InTurn(do func() error) error {
 	turn.Lock()
 	defer turn.Unlock()
 	return do()
 }
 
-// turnTaker is a transport that sends changes through InTurn, and counts datagrams.
+// turnTaker is a transport that lets only one goroutine at a time send modifying requests (see InTurn), and counts
+// datagrams.
 type turnTaker struct {
 	nlsocket.Transport
 	sends *atomic.Uint64
 }
 
-// Send implements nlsocket.Transport.
+// Send counts the datagram and sends it. It holds the process-wide mutex of InTurn, except for reads and link
+// deletions.
 func (t turnTaker) Send(datagram []byte) error {
 	t.sends.Add(1)
 	// Reads hold the RTNL lock only briefly, if at all. A link deletion returns long after it has released the lock.

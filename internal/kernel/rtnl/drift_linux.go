@@ -9,7 +9,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// option is a link attribute that has one value on all of our links of a kind.
+// option is a link attribute that has the same fixed value on all of our links of one kind.
 type option struct {
 	name  string // as in ip-link(8)
 	kind  uint16
@@ -38,7 +38,7 @@ func kindOptions(kind string) []option {
 	return nil
 }
 
-// portOptions returns the fixed attributes of a bridge port. See BridgePort for static.
+// portOptions returns the attributes that we set to fixed values on a bridge port. The argument is [BridgePort.Static].
 func portOptions(static bool) []option {
 	return []option{
 		{"learning", unix.IFLA_BRPORT_LEARNING, flag(!static)},

@@ -10,7 +10,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Deletion is a netlink notice that a neighbour or FDB entry was removed. A zero Entry means an address, or one of our routes.
+// Deletion is a netlink notice that a neighbour or FDB entry was removed. A zero Entry means that an address, or one of
+// our routes, was removed.
 type Deletion struct {
 	Entry Entry
 }
@@ -41,8 +42,8 @@ func ParseDeletions(datagram []byte) (out []Deletion) {
 	return out
 }
 
-// lostEntry returns the entry in an RTM_DELNEIGH message, if it can be one of ours. Of FDB entries only a tunnel's
-// count, which are those with a remote host.
+// lostEntry returns the entry in an RTM_DELNEIGH message, and reports whether it can be one of ours. An FDB entry
+// counts only if it has a remote host, as a tunnel's entries do.
 func lostEntry(body []byte) (Entry, bool) {
 	if len(body) < unix.SizeofNdMsg {
 		return Entry{}, false

@@ -25,7 +25,8 @@ const (
 	modeTransport = 0
 )
 
-// DialIPsec is like Dial, but opens an XFRM socket for IPsec states and policies. This may load a kernel module.
+// DialIPsec opens an XFRM netlink socket, for IPsec states and policies, in the calling thread's namespace. This may
+// load a kernel module.
 func DialIPsec() (*Conn, error) { return dial(unix.NETLINK_XFRM) }
 
 // GroupsIPsec are the XFRM multicast groups for changes to states and policies.
@@ -72,7 +73,7 @@ func requestOf(body []byte, head int) uint32 {
 type State struct {
 	From, To netip.Addr
 	netstate.Association
-	// Request is the reqid, which identifies the state's owner.
+	// Request is the reqid, by which we recognise our own SAs.
 	Request uint32
 }
 
@@ -121,7 +122,7 @@ func SetPolicy(p Policy) Request {
 	return Request{message: r}
 }
 
-// RemovePolicy removes the policy for the addresses and the port.
+// RemovePolicy returns a request that deletes the IPsec policy for a pair of addresses and a port.
 func RemovePolicy(p Policy) Request {
 	r := nl.NewNetlinkRequest(nl.XFRM_MSG_DELPOLICY, 0)
 	r.Pid = p.Request

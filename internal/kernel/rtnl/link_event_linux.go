@@ -7,14 +7,15 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/nlsocket"
 )
 
-// LinkEvent is a notification about a link. Besides Index, one field is set; Deleted comes with Link.
+// LinkEvent is a notification about a link. Only one field besides Index is set, except that Deleted is set together
+// with Link.
 type LinkEvent struct {
 	Index   int
 	Link    *Link
 	Deleted bool
 	// Port holds the attributes of a bridge port, for Link.SetPort.
 	Port []byte
-	// Queue is true if the root qdisc has changed, and ReversePath if rp_filter has.
+	// Queue is true if the link's root qdisc has changed, and ReversePath is true if its rp_filter sysctl has.
 	Queue, ReversePath bool
 	// Unhooked is true if the link's clsact or ingress qdisc was deleted.
 	Unhooked bool

@@ -38,7 +38,8 @@ type Link struct {
 	Settings []Setting
 	// Port is zero unless the link is a bridge port.
 	Port BridgePort
-	// Drift and PortDrift name the link's and the bridge port's fixed options that no longer have the value we set.
+	// Drift and PortDrift list, separated by spaces, the link options and the bridge port options that we set to a
+	// fixed value and that now have a different one.
 	Drift, PortDrift string
 	// Mode, Flag and VLANID are set for macvlan, ipvlan and VLAN links.
 	Mode, Flag netstate.Mode
@@ -143,13 +144,13 @@ func newLink(name string, a Attributes) *nl.NetlinkRequest {
 	r.AddData(nl.NewIfInfomsg(unix.AF_UNSPEC))
 	r.AddData(nl.NewRtAttr(unix.IFLA_IFNAME, nl.ZeroTerminated(name)))
 	r.AddData(nl.NewRtAttr(unix.IFLA_GROUP, nl.Uint32Attr(cmp.Or(a.Group, Group))))
-	// The kernel accepts these two only for an existing link.
+	// The kernel accepts an alias and an IPv6 address generation mode only for an existing link.
 	a.Alias, a.NoIPv6 = "", nil
 	a.add(r)
 	return r
 }
 
-// SetLink changes a link, by name.
+// SetLink returns a request that changes the attributes of the named link.
 func SetLink(name string, a Attributes) Request {
 	r := nl.NewNetlinkRequest(unix.RTM_SETLINK, 0)
 	header := nl.NewIfInfomsg(unix.AF_UNSPEC)
@@ -171,7 +172,8 @@ const (
 	bridgePortIsolated = 33
 )
 
-// MoveLink moves a link, by index, into the namespace of the descriptor, and renames it.
+// MoveLink returns a request that renames the link with the given index, and moves it into the namespace of the given
+// descriptor.
 func MoveLink(index int, name string, namespace int) Request {
 	r := nl.NewNetlinkRequest(unix.RTM_SETLINK, 0)
 	header := nl.NewIfInfomsg(unix.AF_UNSPEC)
@@ -206,7 +208,7 @@ func SetBridgePort(name string, port BridgePort) Request {
 	return Request{message: r}
 }
 
-// DeleteLink deletes a link, by index.
+// DeleteLink returns a request that deletes the link with the given index.
 func DeleteLink(index int) Request {
 	r := nl.NewNetlinkRequest(unix.RTM_DELLINK, 0)
 	header := nl.NewIfInfomsg(unix.AF_UNSPEC)
@@ -215,7 +217,7 @@ func DeleteLink(index int) Request {
 	return Request{message: r}
 }
 
-// SetLinkGroup puts a link, by index, into a group.
+// SetLinkGroup returns a request that puts the link with the given index into an interface group.
 func SetLinkGroup(index int, group uint32) Request {
 	r := nl.NewNetlinkRequest(unix.RTM_SETLINK, 0)
 	header := nl.NewIfInfomsg(unix.AF_UNSPEC)
@@ -225,7 +227,7 @@ func SetLinkGroup(index int, group uint32) Request {
 	return Request{message: r}
 }
 
-// DeleteLinkGroup deletes all links of a group at once.
+// DeleteLinkGroup returns a request that deletes all links of an interface group at once.
 func DeleteLinkGroup(group uint32) Request {
 	r := nl.NewNetlinkRequest(unix.RTM_DELLINK, 0)
 	r.AddData(nl.NewIfInfomsg(unix.AF_UNSPEC))
@@ -233,7 +235,7 @@ func DeleteLinkGroup(group uint32) Request {
 	return Request{message: r}
 }
 
-// GetLink reads a link by name into out.
+// GetLink returns a request that reads the named link into out.
 func GetLink(name string, out *Link) Request {
 	r := nl.NewNetlinkRequest(unix.RTM_GETLINK, 0)
 	r.AddData(nl.NewIfInfomsg(unix.AF_UNSPEC))
@@ -241,7 +243,7 @@ func GetLink(name string, out *Link) Request {
 	return Request{message: r, reply: func(body []byte) { *out, _ = parseLink(body) }}
 }
 
-// GetLinkByIndex reads a link by index into out.
+// GetLinkByIndex returns a request that reads the link with the given index into out.
 func GetLinkByIndex(index int, out *Link) Request {
 	r := nl.NewNetlinkRequest(unix.RTM_GETLINK, 0)
 	header := nl.NewIfInfomsg(unix.AF_UNSPEC)

@@ -68,7 +68,7 @@ func NewPlain(name string, a Attributes, kind netstate.Kind) Request {
 	return Request{message: r}
 }
 
-// RenameLink gives a link, by index, another name. It must be down.
+// RenameLink returns a request that renames the link with the given index. The link must be down.
 func RenameLink(index int, name string) Request {
 	r := nl.NewNetlinkRequest(unix.RTM_SETLINK, 0)
 	header := nl.NewIfInfomsg(unix.AF_UNSPEC)

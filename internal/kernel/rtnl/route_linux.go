@@ -75,7 +75,7 @@ func allRoutes(protocol uint8) Request {
 	// Kernels with strict checking filter the dump. Others return everything, so parseRoute filters too.
 	table := uint8(unix.RT_TABLE_MAIN)
 	if protocol == Protocol {
-		table = unix.RT_TABLE_UNSPEC // see tableOf
+		table = unix.RT_TABLE_UNSPEC // some of ours are in the local table; see tableOf
 	}
 	r.AddData(&nl.RtMsg{RtMsg: unix.RtMsg{Family: unix.AF_UNSPEC, Table: table, Protocol: protocol}})
 	return Request{message: r}

@@ -15,8 +15,8 @@ const Protocol = 108
 // that creates the link, so a link is recognisable as ours even if the process died before writing the alias.
 const Group = 108
 
-// GroupOf returns the group of one instance's links: Group is its lowest byte. Two instances share one by a
-// chance of one in eight million.
+// GroupOf returns the interface group for one instance's links: a hash of its name, with [Group] as the lowest byte.
+// The chance that two instances get the same group is one in eight million.
 func GroupOf(instance string) uint32 {
 	return Group | crc32.ChecksumIEEE([]byte(instance))>>9<<8
 }

@@ -22,7 +22,7 @@ type Rule struct {
 	// Diverts is set if the rule sends packets to a table other than the standard ones regardless of their sender: it
 	// is inverted, or matches no source, fwmark, VRF or link other than the loopback.
 	Diverts bool
-	// BySource says that it selects by source address.
+	// BySource is set if the rule selects by source address.
 	BySource bool
 }
 
@@ -123,7 +123,7 @@ func isSourceRoute(body []byte) bool {
 	return header.Family == unix.AF_INET6 && header.Src_len > 0 && header.Flags&unix.RTM_F_CLONED == 0
 }
 
-// ChangesRules reports whether a datagram of notifications has one about a rule, or about a source-specific route.
+// ChangesRules reports whether a datagram contains a notification about a routing rule or a source-specific route.
 func ChangesRules(datagram []byte) (changes bool) {
 	_ = nlsocket.EachMessage(datagram, func(m nlsocket.Message) { // a malformed message is no change
 		changes = changes || m.Type == unix.RTM_NEWRULE || m.Type == unix.RTM_DELRULE ||

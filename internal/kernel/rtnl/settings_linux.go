@@ -21,7 +21,8 @@ const (
 	inet6AddrGenMode = 8 // IFLA_INET6_ADDR_GEN_MODE
 )
 
-// addrGenModePlace is DEVCONF_ADDR_GEN_MODE. Kernels from before April 2025 omit IFLA_INET6_ADDR_GEN_MODE from a dump without statistics.
+// addrGenModePlace is DEVCONF_ADDR_GEN_MODE, an index into IFLA_INET6_CONF. It is needed because kernels from before
+// April 2025 omit IFLA_INET6_ADDR_GEN_MODE from a dump without statistics.
 const addrGenModePlace = 47
 
 // linkSettings lists the per-link sysctls to read, with their array indexes: IPV4_DEVCONF_ in include/uapi/linux/ip.h
