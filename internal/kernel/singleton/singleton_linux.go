@@ -30,6 +30,6 @@ func Start(log string, command func() (*exec.Cmd, error)) error {
 	if err := errors.Join(file.Truncate(0), c.Start()); err != nil {
 		return err
 	}
-	go func() { _ = c.Wait() }() // reaps it, if it ends before this process
+	go func() { _ = c.Wait() }() // reap the child if it exits before this process
 	return nil
 }
