@@ -13,8 +13,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// With its nftables backend, Docker filters the traffic to each of its bridges in one chain of this table, named after
-// the bridge.
+// With its nftables backend, Docker filters the traffic to each of its bridges in one chain of dockerTable. The chain's
+// name is dockerInbound followed by the bridge's name.
 const dockerTable, dockerInbound = "docker-bridges", "filter-forward-in__"
 
 // dockerBridge returns the bridge whose inbound traffic a Docker chain filters.
@@ -23,7 +23,8 @@ func dockerBridge(c *nftables.Chain) (bridge string, ok bool) {
 	return bridge, ok && c.Table.Name == dockerTable
 }
 
-// noteDocker records what a Docker chain shows in the report. It ignores other chains.
+// noteDocker adds to the report the number of rules in DOCKER-USER, and the Docker bridges that drop traffic to
+// published services. It ignores other chains.
 func (t *surveyor) noteDocker(c *nftables.Chain, rules []nftrules.Rule) {
 	if c.Name == userChain {
 		t.report.UserRules += countRules(rules)
@@ -39,7 +40,8 @@ func dropsServices(c *nftables.Chain, rules []nftrules.Rule) bool {
 	return dropping && !slices.ContainsFunc(rules, func(r nftrules.Rule) bool { return acceptsServiceMark(byte(c.Table.Family), r) })
 }
 
-// acceptsServiceMark reports whether a rule of the form "meta mark [& MASK] == VALUE accept" matches the mark.
+// acceptsServiceMark reports whether r has the form "meta mark [& MASK] == VALUE accept" and matches
+// netstate.ServiceMark.
 func acceptsServiceMark(family byte, r nftrules.Rule) bool {
 	var value []byte
 	for _, e := range r.Expressions {

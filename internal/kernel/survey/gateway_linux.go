@@ -8,8 +8,8 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/rtnl"
 )
 
-// BypassedGateway returns the main table's default IPv4 gateway if a routing rule, such as a VPN's, takes all traffic from that table.
-// Otherwise it returns the zero Addr.
+// BypassedGateway returns the main table's default IPv4 gateway if a routing rule, such as a VPN's, diverts all traffic
+// to another table. Otherwise it returns the zero Addr.
 func BypassedGateway(ctx context.Context, namespace string) (gateway netip.Addr, err error) {
 	err = withConn(namespace, func(conn *rtnl.Conn) error {
 		rules, err := conn.Rules(ctx)

@@ -26,7 +26,8 @@ func (t *surveyor) neighborTables(context.Context) error {
 	})
 }
 
-// parseNeighborTable reads a header and a row of hexadecimal counters for each CPU. Every row has the total of entries.
+// parseNeighborTable parses a file such as /proc/net/stat/arp_cache: a header, and one row of hexadecimal counters per
+// CPU. Every row repeats the total number of entries.
 func parseNeighborTable(text string) (out NeighborTable, _ error) {
 	header, rows, _ := strings.Cut(text, "\n")
 	columns := strings.Fields(header)

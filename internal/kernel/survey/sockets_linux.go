@@ -16,8 +16,8 @@ func addrFromIP(ip net.IP) (netip.Addr, bool) {
 	return address.Unmap(), ok
 }
 
-// instance is the name under which the host is opened to look at its ports. No link or
-// rule gets this name.
+// instance is the kernel.Options.Instance used when the host is opened to list its ports. No link or rule gets this
+// name.
 const instance = "survey"
 
 func (t *surveyor) sockets(ctx context.Context) (err error) {

@@ -29,7 +29,7 @@ type Options struct {
 	// PathOnly limits the report to what affects a packet's path: links, routes, sysctls, chains, sockets and the
 	// firewall commands.
 	PathOnly bool
-	// Firewalld requests the check for a running firewalld even with PathOnly.
+	// Firewalld makes Take check whether firewalld is running, even if PathOnly is set.
 	Firewalld bool
 }
 
@@ -75,7 +75,7 @@ type Report struct {
 	Errors []error
 }
 
-// Bridge is a bridge in one address family.
+// Bridge identifies a bridge and one IP family of its traffic.
 type Bridge struct {
 	Name string
 	IPv6 bool
@@ -92,9 +92,10 @@ type NeighborTable struct {
 type Ability struct {
 	// Name describes the feature, such as "nftables: network address translation".
 	Name string
-	// Present is set if the kernel has the feature. Otherwise Reason holds the kernel's error.
+	// Present is set if the kernel has the feature.
 	Present bool
-	Reason  string
+	// Reason is the kernel's error if the feature is missing.
+	Reason string
 	// Config and Module are the kernel option and the module that provide the feature.
 	Config, Module string
 }
@@ -159,9 +160,10 @@ type Chain struct {
 	Priority int
 	// NAT is true if the chain is of type nat.
 	NAT bool
-	// Drops is set if the chain drops or rejects packets that no rule accepts. Why explains how.
+	// Drops is set if the chain drops or rejects packets that no rule accepts.
 	Drops bool
-	Why   string
+	// Why explains how it does so, such as "its policy is drop".
+	Why string
 
 	rules  ruleset
 	policy Verdict
@@ -237,7 +239,7 @@ func (s *Space) Way(address netip.Addr) (Route, bool) {
 
 // BridgedLink is a container's interface on a bridge of the host.
 type BridgedLink struct {
-	// Port is the host's end of the veth pair.
+	// Port is the name of the host's end of the veth pair, and Bridge is the name of the bridge that it is attached to.
 	Port, Bridge string
 	// MAC is the address of the container's end.
 	MAC netstate.MAC

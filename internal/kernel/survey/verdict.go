@@ -22,19 +22,20 @@ type Packet struct {
 	// Local is set if the packet is for an address of the host, without NAT.
 	Local bool
 
-	// The remaining fields count only for Trace.
+	// The remaining fields are used only by [Chain.Trace].
 
 	// Source and Destination are zero if they are not known.
 	Source, Destination netip.Addr
 	// Translated is set if the connection was DNATed, and Service if the packet has netstate.ServiceMark.
 	Translated, Service bool
-	// Managed is true if the packet passes one of our links, so that our own iptables chain accepts it.
+	// Managed is true if the packet enters or leaves through one of our links, so that our own iptables chain accepts
+	// it.
 	Managed bool
 
 	traced bool
 }
 
-// Verdict is the set of things that a chain may do with a packet.
+// Verdict is a bit set of the possible outcomes for a packet in a chain.
 type Verdict uint8
 
 // Verdicts of a base chain.
@@ -44,7 +45,7 @@ const (
 	// Diverted means that the chain translates the destination, or hands the packet to a program. Only Trace reports it.
 	Diverted
 	returned
-	// Undecided means that a rule that cannot be evaluated decides whether the packet is dropped.
+	// Undecided means that the outcome depends on a rule that this package cannot evaluate.
 	Undecided = Accepted | Dropped
 )
 
@@ -67,7 +68,8 @@ func matchIf(ok bool) match {
 // rule is a rule of nftables or iptables.
 type rule struct {
 	conditions []func(Packet) match
-	// verdict applies when the chain in jump, if any, returns. Zero continues with the next rule.
+	// verdict is the rule's outcome. If the rule jumps to a chain, it applies once that chain returns. Zero continues
+	// with the next rule.
 	verdict Verdict
 	jump    string
 	handle  uint64
@@ -77,7 +79,8 @@ func (r *rule) when(condition func(Packet) match) { r.conditions = append(r.cond
 
 func unknown(Packet) match { return perhaps }
 
-// toPorts matches destination ports in one of the inclusive ranges, or outside of all.
+// toPorts returns a condition that matches destination ports in one of the inclusive ranges or, if negated, in none of
+// them.
 func toPorts(negated bool, ranges ...netstate.PortRange) func(Packet) match {
 	return func(p Packet) match {
 		if p.Port == 0 {
@@ -87,8 +90,8 @@ func toPorts(negated bool, ranges ...netstate.PortRange) func(Packet) match {
 	}
 }
 
-// toTypes models "--dst-type" of iptables. The arguments say whether it matches the host's own addresses, and other
-// unicast ones.
+// toTypes models the iptables option --dst-type. The arguments say whether the option matches the host's own addresses
+// (local) and other unicast addresses (unicast).
 func toTypes(local, unicast bool) func(Packet) match {
 	return func(p Packet) match {
 		switch {
@@ -127,7 +130,8 @@ func inStates(negated bool, mask uint32) func(Packet) match {
 	}
 }
 
-// serviceMark returns the only bit of the packet mark that is known. Any program may set the others.
+// serviceMark returns netstate.ServiceMark if the packet has that bit, and zero otherwise. The other bits of the packet
+// mark are unknown, because any program may set them.
 func (p Packet) serviceMark() uint32 {
 	if p.Service {
 		return netstate.ServiceMark
@@ -159,11 +163,12 @@ func targetVerdict(target string) Verdict {
 // ruleset holds the chains of one table, by name.
 type ruleset map[string][]rule
 
-// Verdict evaluates the chain for a kind of traffic. A rule that drops selected addresses or ports is taken not to match.
+// Verdict returns what the chain does with traffic like p in general. A rule that drops only selected addresses or
+// ports is assumed not to match.
 func (c Chain) Verdict(p Packet) Verdict { return c.evaluation(p).run(c) }
 
-// Trace evaluates the chain for one packet, and returns everything that may happen to it. By names the chain of the last rule
-// that may drop or divert it, which is the base chain itself if there is none.
+// Trace evaluates the chain for one packet, and returns every possible outcome. The second result names the chain of
+// the last rule that may drop or divert the packet, or the base chain itself if there is no such rule.
 func (c Chain) Trace(p Packet) (v Verdict, by string) {
 	p.traced = true
 	e := c.evaluation(p)
@@ -205,7 +210,7 @@ func (e *evaluation) run(c Chain) Verdict {
 const ownChains, ownForward = "LN-", ".FWD"
 
 func (e *evaluation) chain(name string) (out Verdict) {
-	if p := e.packet; p.traced && strings.HasPrefix(name, ownChains) { // the caller evaluates our own rules from the records
+	if p := e.packet; p.traced && strings.HasPrefix(name, ownChains) { // the caller evaluates our own rules from the configuration
 		if strings.HasSuffix(name, ownForward) && (p.Managed || p.Service) {
 			return Accepted
 		}
@@ -251,7 +256,7 @@ func (e *evaluation) apply(chain string, r rule) (v Verdict, final bool) {
 	return v, final && m == always
 }
 
-// Beside reports whether the chain's table also has a chain of that name in use.
+// Beside reports whether a chain with the given name is in use in the same table as c.
 func (c Chain) Beside(name string) bool {
 	_, has := c.rules[name]
 	return has
@@ -260,7 +265,8 @@ func (c Chain) Beside(name string) bool {
 // Handle returns the nftables handle of the rule at an index.
 func (c Chain) Handle(index int) uint64 { return c.rules[c.Name][index].handle }
 
-// Blocker returns the index of the first rule that drops the packet, or -1 if that is left to the policy.
+// Blocker returns the index of the first rule in the chain that drops the packet or returns it to the chain's policy,
+// or -1 if there is no such rule.
 func (c Chain) Blocker(p Packet) int {
 	for i, r := range c.rules[c.Name] {
 		if v, _ := c.evaluation(p).apply(c.Name, r); v&Dropped != 0 || v == returned {

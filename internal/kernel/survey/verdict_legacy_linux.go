@@ -43,7 +43,7 @@ func parseRule(words []string) (r rule) {
 		case option == "--comment":
 			i++
 		case option == "-m" && slices.Contains([]string{"comment", "conntrack", "state", "tcp", "udp", "multiport", "addrtype", "mark"}, value):
-			// Their options follow.
+			// Skip the match module's name; its options are parsed next.
 		case strings.HasPrefix(option, "-"):
 			r.when(parseCondition(option, value, i > 0 && words[i-1] == "!"))
 		}

@@ -15,7 +15,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// tableReader translates the rules of an nftables table, which may be one of iptables-nft.
+// tableReader converts the rules of an nftables table, which may belong to iptables-nft, into rules that this package
+// can evaluate.
 type tableReader struct {
 	conn   *nftables.Conn
 	socket *netlink.Conn
@@ -25,7 +26,7 @@ type tableReader struct {
 	links []Link
 }
 
-// complete reads the rules of a base chain, unless it is ours, and sets its policy.
+// complete fills in the rules and policy of the base chain out. The rules of our own tables are left out.
 func (t *tableReader) complete(out *Chain, c *nftables.Chain, rules []nftrules.Rule) {
 	if !strings.HasPrefix(out.Table, "libnetwork-") {
 		t.read(c.Name, rules)
@@ -33,7 +34,7 @@ func (t *tableReader) complete(out *Chain, c *nftables.Chain, rules []nftrules.R
 	out.setRules(t.rules, c.Policy != nil && *c.Policy == nftables.ChainPolicyDrop)
 }
 
-// read adds a chain and those that it jumps to.
+// read adds a chain to t.rules, along with all chains that it jumps to.
 func (t *tableReader) read(chain string, rules []nftrules.Rule) {
 	t.rules[chain] = nil
 	for _, in := range rules {
@@ -55,7 +56,7 @@ func (t *tableReader) decode(e nftrules.Expression, to expr.Any) bool {
 	return expr.Unmarshal(byte(t.table.Family), e.Data, to) == nil
 }
 
-// translate returns one rule, or one for each element of the rule's verdict map.
+// translate converts an nftables rule into one rule or, if it has a verdict map, into one rule per map element.
 func (t *tableReader) translate(in nftrules.Rule) []rule {
 	r := rule{handle: in.Handle}
 	var loaded register
@@ -168,7 +169,8 @@ func (t *tableReader) loadMeta(key expr.MetaKey) register {
 	}[key]
 }
 
-// header returns the bytes of a header that an expression loads, if they lie within a field that is known.
+// header returns the bytes of p's header that a payload expression would load, or nil if they are not within a known
+// field.
 func (p Packet) header(want *expr.Payload) []byte {
 	// The keys are offsets: RFC 791 section 3.1, RFC 8200 section 3.
 	var fields map[uint32][]byte
@@ -215,7 +217,7 @@ func knownIf(known bool, value []byte) []byte {
 	return value
 }
 
-// test returns a condition that applies holds to the register's value.
+// test returns a condition that applies the given predicate to the register's value.
 func (load register) test(holds func(value []byte) bool) func(Packet) match {
 	if load == nil {
 		return unknown
@@ -241,7 +243,8 @@ func (t *tableReader) compare(e nftrules.Expression, loaded register) func(Packe
 	})
 }
 
-// bothPorts adds the destination's half of one comparison of both ports, which is how "--sport 67 --dport 68" is compiled.
+// bothPorts adds a destination port condition to r if the expressions compare both ports at once, which is how "--sport
+// 67 --dport 68" is compiled.
 func (t *tableReader) bothPorts(r *rule, load, compare nftrules.Expression) {
 	field, c := new(expr.Payload), new(expr.Cmp)
 	if load.Name == "payload" && t.decode(load, field) && field.Base == expr.PayloadBaseTransportHeader && field.Offset == 0 &&
@@ -282,7 +285,8 @@ func (t *tableReader) lookup(l *expr.Lookup, loaded register) func(Packet) match
 	return loaded.test(func(key []byte) bool { return find(elements, intervals, key) >= 0 != l.Invert })
 }
 
-// longestMap bounds the verdict maps that are evaluated: the time grows with the square of their length.
+// longestMap is the maximum size of a verdict map that is evaluated, because the time grows with the square of the
+// size.
 const longestMap = 1024
 
 // verdictMap returns a copy of the rule for each element of the map.

@@ -37,9 +37,10 @@ func (t *tableReader) extension(e nftrules.Expression) func(Packet) match {
 	return inStates(ct.InvertFlags != 0, uint32(ct.StateMask))
 }
 
-// destination evaluates the extensions that test the destination port or address type; nil for others.
+// destination returns the condition for an iptables match extension that tests the destination port or address type, or
+// nil for any other extension.
 func destination(m *expr.Match) func(Packet) match {
-	// If further is set, the match has more options, so even a packet to the port may not match.
+	// The further flag means that the match has more options, so even a packet to the port may not match.
 	ports := func(negated, further bool, to [2]uint16) func(Packet) match {
 		condition := toPorts(negated, netstate.PortRange{First: to[0], Last: to[1]})
 		if !further {
@@ -66,7 +67,8 @@ func destination(m *expr.Match) func(Packet) match {
 	return nil
 }
 
-// multiport reads struct xt_multiport_v1 (include/uapi/linux/netfilter/xt_multiport.h); nil unless it is about the destination.
+// multiport returns the condition for a struct xt_multiport_v1 (include/uapi/linux/netfilter/xt_multiport.h), or nil if
+// it does not match on destination ports.
 func multiport(data []byte) func(Packet) match {
 	const forDestination, most, ports, startsRange, inverted = 1, 15, 2, 32, 47
 	if len(data) <= inverted || data[0] != forDestination {
