@@ -10,21 +10,26 @@ import (
 
 // Segments gives access to the Ethernet segments that the host is on.
 type Segments interface {
-	// Segments returns the host's global unicast addresses on Ethernet links that are not ours. With a valid address it returns only
-	// those whose subnet contains it.
+	// Segments returns the host's global unicast addresses on Ethernet links that this library did not create. If the
+	// argument containing is a valid address, only addresses whose subnet includes it are returned.
 	Segments(ctx context.Context, containing netip.Addr) ([]netstate.Segment, error)
-	// Election opens a socket for the messages about one address on a segment.
+	// Election opens a packet socket on an Ethernet segment, over which hosts elect the one that takes a floating
+	// address.
 	Election(ctx context.Context, on netstate.Segment, address netip.Addr) (ElectionSocket, error)
 }
 
-// ElectionSocket sends and receives the messages about one floating address. It is for one goroutine.
+// ElectionSocket sends and receives the ARP or NDP messages by which hosts elect the one that takes a floating
+// (failover) address. It is not safe for concurrent use.
 type ElectionSocket interface {
 	Send(netstate.ElectionMessage) error
-	// Announce makes all neighbours send the address's packets to a MAC address.
+	// Announce sends a gratuitous ARP or neighbour advertisement that maps the floating address to the given MAC
+	// address.
 	Announce(netstate.MAC) error
-	// Receive waits until there are messages, the time has come or ctx is done. It always returns those that have arrived.
+	// Receive waits until a message arrives, the deadline until passes or ctx is done. In each case it returns the
+	// messages that have arrived so far.
 	Receive(ctx context.Context, until time.Time) ([]netstate.ElectionMessage, error)
-	// IsOwn reports whether a link of this host has a MAC address. Linux answers ARP requests on all of them.
+	// IsOwn reports whether the MAC address belongs to any link of this host. Linux answers ARP requests on all of its
+	// links, so a reply may come from the host itself.
 	IsOwn(context.Context, netstate.MAC) bool
 	Close() error
 }

@@ -7,7 +7,8 @@ import (
 
 // Links reads links that other programs have created.
 type Links interface {
-	// Exits returns the interfaces that lead out of a container's namespace, each with its port of a host bridge if it has one.
+	// Exits returns the interfaces that connect a container's namespace to the outside. It maps each name to the
+	// interface's veth peer on the host, or to "" if there is none.
 	Exits(ctx context.Context, namespace string) (map[string]string, error)
 	// HostSubnets returns the subnets of one of the host's links.
 	HostSubnets(ctx context.Context, link string) ([]netip.Prefix, error)

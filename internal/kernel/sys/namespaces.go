@@ -36,16 +36,18 @@ type Container interface {
 	// address on the link, so that neighbours learn it (RFC 5227 section 3,
 	// RFC 4861 section 7.2.6).
 	Announce(ctx context.Context, namespace, link string, addresses []netip.Addr) error
-	// AnnounceOnBridge is Announce on behalf of other MAC addresses, to all containers on a bridge of the host. It also deletes the
-	// host's own neighbour entries for the addresses, unless they are permanent.
+	// AnnounceOnBridge sends a gratuitous ARP or neighbour advertisement for each IP-to-MAC pair in macs to all
+	// containers on a host bridge. It also deletes the host's own neighbour entries for the addresses, unless they are
+	// permanent.
 	AnnounceOnBridge(ctx context.Context, bridge string, macs map[netip.Addr]netstate.MAC) error
 	// Statistics returns the counters of the named links; missing ones are left out.
 	Statistics(ctx context.Context, namespace string, links []string) (map[string]Statistics, error)
 	// Prefixes returns the prefixes that the namespace can route to: the subnets of its addresses, and the destinations
-	// of its routes other than default routes (see netstate.Route.IsDefault) and those of host access.
+	// of its routes. Default routes and host access routes are left out (see [netstate.Route.IsDefault] and
+	// [netstate.Route.IsHostAccess]).
 	Prefixes(ctx context.Context, namespace string) ([]netip.Prefix, error)
-	// Subnets is like Prefixes, but also names each route's link, for which it reads all links. A multipath route has
-	// an empty link.
+	// Subnets returns the same prefixes as Prefixes, each with the name of its link. It is slower, because it reads all
+	// links. A multipath route has an empty link name.
 	Subnets(ctx context.Context, namespace string) ([]netstate.Route, error)
 	// Listen opens UDP and TCP sockets that receive what the namespace's processes send to an IPv4 loopback address and
 	// port. A firewall redirect leads there, so those processes can still bind the port on other addresses and on the
@@ -55,13 +57,17 @@ type Container interface {
 	// Resume restores the redirect to sockets from an earlier Listen, possibly of another process. It returns Invalid
 	// if they belong to another namespace or do not fit the firewall backend.
 	Resume(ctx context.Context, namespace string, address netip.AddrPort, packets net.PacketConn, streams net.Listener) error
-	// ListenAhead opens the sockets for a netstate.Redirect with a Mode, which the caller applies.
+	// ListenAhead opens the UDP and TCP sockets of a DNS server that takes queries before the container engine's own
+	// DNS server. It installs no firewall rule: the caller applies a [netstate.Redirect] with a Mode for that.
 	ListenAhead(ctx context.Context, namespace string, address netip.Addr) (net.PacketConn, net.Listener, error)
-	// DialBehind is like Dial, but bypasses a redirect with the mode RedirectAhead.
+	// DialBehind connects from the namespace as Dial does, but bypasses a DNS redirect in mode RedirectAhead, and so
+	// reaches the container engine's own DNS server.
 	DialBehind(ctx context.Context, namespace, network, address string) (net.Conn, error)
-	// Balanced maps each of the namespace's VIPs that has exactly one backend to that backend.
+	// Balanced returns the namespace's service VIPs that have exactly one backend, each mapped to that backend's
+	// address.
 	Balanced(ctx context.Context, namespace string) (map[netip.Addr]netip.Addr, error)
-	// Forget ends the namespace's connections to addresses that have departed.
+	// Forget ends the namespace's connections to addresses that are gone or unreachable, by resetting them or deleting
+	// their conntrack entries.
 	Forget(ctx context.Context, namespace string, departed Departed) error
 	// Connections counts the open inbound connections to the given addresses of the namespace: TCP and SCTP connections
 	// that neither side has closed, and UDP flows with sustained traffic both ways.
@@ -74,10 +80,10 @@ type Container interface {
 	// Dial connects to an IP address and port from the namespace; network is "tcp" or
 	// "udp".
 	Dial(ctx context.Context, namespace, network, address string) (net.Conn, error)
-	// Detains reports whether the namespace keeps UDP packets to a destination off our links: by its firewall, by a
-	// route that rejects them, or by a route through another link. A missing route does not count. A destination
-	// without an address stands for the internet, which may also be reached through another container network's link.
-	// Detains may send an empty datagram with a TTL of 1.
+	// Detains reports whether the namespace keeps UDP packets for a destination from leaving through our links: its
+	// firewall drops them, or a route rejects them or uses another link. A missing route does not count. If to has no
+	// address, the destination is the internet, and a route through another container network's link does not count
+	// either. Detains may send an empty datagram with a TTL of 1.
 	Detains(ctx context.Context, namespace string, to netip.AddrPort) (bool, error)
 	// HasIPv6 reports whether IPv6 works in the namespace: whether its loopback, once
 	// up, has the address ::1.
@@ -96,18 +102,19 @@ func InternetProbes() []netip.Addr {
 	return []netip.Addr{netip.AddrFrom4([4]byte{192, 0, 0, 8}), netip.AddrFrom16([16]byte{0x20, 0x01, 0, 2, 15: 1})}
 }
 
-// Departed has addresses whose connections are to end, by how.
+// Departed lists addresses that are gone or unreachable, grouped by how connections to them are ended.
 type Departed struct {
-	// Reset are backends whose translated TCP connections are answered with RST at their next segment.
+	// Reset lists service backends whose DNATed TCP connections get an RST in reply to their next segment.
 	Reset []netip.Addr
-	// Released lose all other conntrack entries. Unreachable lose only those of UDP, so that TCP survives a short outage.
+	// Released lists addresses whose conntrack entries are deleted, and Unreachable lists addresses that lose only
+	// their UDP entries, so that TCP survives a short outage.
 	Released, Unreachable []netip.Addr
 }
 
 // IsZero reports whether there are no addresses.
 func (d *Departed) IsZero() bool { return len(d.Reset)+len(d.Released)+len(d.Unreachable) == 0 }
 
-// Add appends the addresses of another.
+// Add appends each of o's address lists to the same list in d.
 func (d *Departed) Add(o Departed) {
 	d.Reset, d.Released, d.Unreachable = append(d.Reset, o.Reset...), append(d.Released, o.Released...), append(d.Unreachable, o.Unreachable...)
 }

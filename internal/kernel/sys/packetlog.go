@@ -15,6 +15,7 @@ type PacketLog interface {
 	Read(ctx context.Context, deliver func(packets []netstate.LoggedPacket, lost uint64), failed func(error)) (stop func(), err error)
 	// Counters returns the rules' packet counters, whether or not Read is active.
 	Counters(ctx context.Context) (netstate.VerdictCounters, error)
-	// CanTrace returns the reason if a netstate.Trace cannot be applied.
+	// CanTrace returns nil if the kernel can log new connections for a [netstate.Trace], and otherwise an error that
+	// says why not.
 	CanTrace(ctx context.Context) error
 }

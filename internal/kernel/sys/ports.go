@@ -15,12 +15,12 @@ type Ports interface {
 	// Do runs fn in the host's namespace, where Bind and InUse are cheap. Other callers wait meanwhile, so fn must not
 	// block.
 	Do(fn func() error) error
-	// Bind reserves a port and returns the socket that holds it. No other program can bind the port, and the socket
-	// answers nothing until Admit. Bind returns Exists if the port is in use, Invalid if the address is not the host's,
-	// and Unsupported if the kernel lacks the protocol.
+	// Bind reserves a port by binding a socket to it, and returns the socket. No other program can bind the port, and
+	// the socket accepts no traffic until Admit is called. Set admit if that call will follow. Bind returns Exists if
+	// the port is in use, Invalid if the address is not the host's, and Unsupported if the kernel lacks the protocol.
 	Bind(ctx context.Context, protocol netstate.Protocol, address netip.AddrPort, admit bool) (*os.File, error)
-	// Admit makes a socket that was bound with admit set start accepting connections or datagrams. A second call does
-	// nothing.
+	// Admit makes a socket from Bind start accepting connections or datagrams. Bind must have been called with admit
+	// set to true. A second call does nothing.
 	Admit(protocol netstate.Protocol, socket *os.File) error
 	// InUse returns the sockets bound to one of the ports: listeners, or all sockets of a connectionless protocol. For
 	// a single port it also names their processes.
@@ -31,12 +31,12 @@ type Ports interface {
 	// Dial connects to an IP address and port from the host's namespace; network is "tcp"
 	// or "udp".
 	Dial(ctx context.Context, network, address string) (net.Conn, error)
-	// DialChecked is like Dial, on behalf of a client that policies already allow. The firewall does not apply them
-	// again to the host's address.
+	// DialChecked connects from the host's namespace on behalf of a client that has already passed the network
+	// policies. The firewall does not check this connection against them.
 	DialChecked(ctx context.Context, network, address string) (net.Conn, error)
 	// Probes opens a socket for liveness probes on a tunnel to other hosts.
 	Probes(ctx context.Context, link string) (ProbeSocket, error)
-	// Segments is for floating addresses.
+	// Segments provides the access to Ethernet segments that floating (failover) addresses need.
 	Segments
 	// ClientSockets opens DHCP client sockets. It returns Unavailable if the link is down.
 	cnm.ClientSockets
@@ -45,10 +45,11 @@ type Ports interface {
 // ProbeSocket sends liveness probes through a tunnel. A remote host's kernel answers them, even without a daemon, if
 // its end of the tunnel has netstate.ProbeAddress. It is not safe for concurrent use.
 type ProbeSocket interface {
-	// Send probes a host. synced tells that host's daemon that this one can reach the cluster store. An error means
-	// that the link is gone or down.
+	// Send sends a probe to the host with the given tunnel MAC address. The synced flag tells that host's daemon that
+	// this daemon can reach the cluster store. An error means that the link is gone or down.
 	Send(to netstate.MAC, synced bool) error
-	// Receive returns, without waiting, the hosts that have answered and those that have sent a probe with synced.
+	// Receive returns, without waiting, the MAC addresses of the hosts that have answered a probe, and of the hosts
+	// that have probed us with the synced flag set.
 	Receive() (answered, synced []netstate.MAC)
 	Close() error
 }

@@ -1,6 +1,6 @@
-// Package sys defines the host operations that features may use: namespaces, sockets, conntrack entries and read-only
-// queries. It cannot change links, addresses, routes, firewall rules or WireGuard peers: features describe those as
-// parts, which the core applies through package kernel.
+// Package sys defines the host operations that the packages in internal/feature may call directly: namespaces, sockets,
+// conntrack entries and read-only queries. It cannot change links, addresses, routes, firewall rules or WireGuard
+// peers. Those are described as desired state ([netstate.Part]), which package core applies through package kernel.
 package sys
 
 import (
@@ -14,8 +14,9 @@ import (
 // Host gives access to a machine's network namespaces. The host's own is named "", and others by the path of their
 // file. It is safe for concurrent use.
 type Host interface {
-	// Observe returns the state of the namespaces, as one part per namespace and owner. Objects that are not ours are
-	// in a part without an owner. Namespaces that do not exist are skipped.
+	// Observe reads the current kernel state of the namespaces. It returns one [netstate.Part] for each namespace and
+	// owner (the network, endpoint or sandbox that an object belongs to). Other programs' objects are in a Part with an
+	// empty owner. Namespaces that do not exist are skipped.
 	Observe(ctx context.Context, namespaces ...string) ([]netstate.Part, error)
 	// Namespaces returns the operations that create and delete namespaces.
 	Namespaces() Namespaces
@@ -23,19 +24,20 @@ type Host interface {
 	Container() Container
 	// Ports returns the operations on the host's ports.
 	Ports() Ports
-	// Features returns the prober of the kernel's features.
+	// Features returns a Prober, which detects optional kernel features.
 	Features() Prober
 	// WireGuard returns a reader for a namespace's WireGuard links. It returns Unsupported in a binary built without
 	// encryption.
 	WireGuard(namespace string) (WireGuard, error)
-	// Forget deletes, in the background, the conntrack entries of container addresses that were released, so that their
-	// packets cannot reach the next container with that address. A change that adds one of the addresses waits for the
+	// Forget deletes, in the background, the conntrack entries of addresses that containers no longer use, so that old
+	// flows cannot reach the next container with such an address. Assigning one of the addresses again waits for the
 	// deletion.
 	Forget(addresses ...netip.Addr)
 	// SplitDNS makes systemd-resolved, if it is running, send queries for the domains to a server behind a host link.
 	SplitDNS(ctx context.Context, link string, server netip.Addr, domains []string) error
-	// WatchSplitDNS calls lost when SplitDNS must be repeated, because systemd-resolved has started or the system bus has gone,
-	// until stop is called or the host is closed. Without a system bus it watches nothing.
+	// WatchSplitDNS calls the callback lost whenever SplitDNS must be called again, because systemd-resolved has
+	// started or the system bus has gone away. It watches until stop is called or the host is closed. Without a system
+	// bus it does nothing.
 	WatchSplitDNS(lost func()) (stop func(), err error)
 }
 
@@ -47,7 +49,8 @@ type WireGuard interface {
 	Met(ctx context.Context, link string) (map[netstate.PublicKey]time.Time, error)
 }
 
-// Feature is an optional kernel feature, named as in messages. A link kind's feature has the kind's name.
+// Feature is the name of an optional kernel feature, as shown in error messages. The feature for a link type has that
+// type's name, such as "vxlan".
 type Feature string
 
 // FeatureStatus describes a kernel feature, and whether it is available.
@@ -57,8 +60,9 @@ type FeatureStatus struct {
 	Purpose string `json:"purpose"`
 	// Since is the first Linux version that has the feature.
 	Since string `json:"since"`
-	// Config is the feature's kernel option, and Module its module unless it is built in.
+	// Config is the kernel build option for the feature, such as CONFIG_VXLAN.
 	Config string `json:"config"`
+	// Module is the kernel module that provides the feature, unless it is built in.
 	Module string `json:"module"`
 	// Present is set if this kernel has the feature or, for FeatureWireGuard, the userspace implementation is
 	// installed.
@@ -71,6 +75,7 @@ type Prober interface {
 	List() ([]FeatureStatus, error)
 	// Require returns an Unsupported error that names the first feature that is absent.
 	Require(features ...Feature) error
-	// FastPath returns the reason why this process cannot apply a netstate.FastPath, or nil. It probes nothing else.
+	// FastPath returns nil if this process can use the eBPF fast path ([netstate.FastPath]), and otherwise an error
+	// that says why not. It probes no other feature.
 	FastPath() error
 }
