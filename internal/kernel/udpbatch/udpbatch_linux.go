@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// mostSegments and longestBatch are the kernel's limits on one batch, in datagrams and bytes.
+	// mostSegments and longestBatch are the kernel's limits on one batch, in datagrams and in bytes respectively.
 	mostSegments = 64
 	longestBatch = 65000
 	// mostQueued is how many bytes may wait to be sent. More are dropped.
@@ -61,19 +61,19 @@ type Conn struct {
 	end   func()
 }
 
-// New takes over a socket. It works without the offloads where the kernel lacks them.
+// New wraps a UDP socket, which the Conn then owns. It works without the offloads if the kernel lacks them.
 func New(socket *net.UDPConn) *Conn {
 	c := &Conn{UDPConn: socket, in: make([]byte, 1<<16), control: make([]byte, 128), wake: make(chan struct{}, 1), ended: make(chan struct{})}
 	c.end = sync.OnceFunc(func() { close(c.ended) })
 	_ = c.set(unix.IPPROTO_UDP, unix.UDP_GRO, 1)
-	if c.set(unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, socketBuffer) != nil { // which needs CAP_NET_ADMIN
+	if c.set(unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, socketBuffer) != nil { // SO_RCVBUFFORCE needs CAP_NET_ADMIN
 		_ = socket.SetReadBuffer(socketBuffer)
 	}
 	go c.drain()
 	return c
 }
 
-// ReportLocal makes Receive return Path.Local.
+// ReportLocal enables IP_PKTINFO, so that Receive fills in Path.Local.
 func (c *Conn) ReportLocal() error { return c.set(unix.IPPROTO_IP, unix.IP_PKTINFO, 1) }
 
 func (c *Conn) set(level, option, value int) error {
@@ -121,7 +121,7 @@ func (c *Conn) readControl(control []byte) {
 	}
 }
 
-// ReadFrom implements net.PacketConn.
+// ReadFrom implements net.PacketConn. It copies the next datagram into the buffer.
 func (c *Conn) ReadFrom(to []byte) (int, net.Addr, error) {
 	datagram, path, err := c.Receive()
 	if err != nil {
@@ -130,7 +130,7 @@ func (c *Conn) ReadFrom(to []byte) (int, net.Addr, error) {
 	return copy(to, datagram), net.UDPAddrFromAddrPort(path.Remote), nil
 }
 
-// WriteTo implements net.PacketConn with Send.
+// WriteTo implements net.PacketConn. It queues the datagram with [Conn.Send], and never blocks or fails.
 func (c *Conn) WriteTo(datagram []byte, to net.Addr) (int, error) {
 	var path Path
 	if address, is := to.(*net.UDPAddr); is && c.RemoteAddr() == nil {
@@ -140,8 +140,8 @@ func (c *Conn) WriteTo(datagram []byte, to net.Addr) (int, error) {
 	return len(datagram), nil
 }
 
-// Send queues a copy of a datagram without blocking, and drops it if it cannot be sent. alone keeps it out of batches,
-// which raw sockets on this host would see as one packet.
+// Send queues a copy of a datagram without blocking, and drops it if it cannot be sent. If alone is true, the datagram
+// is not batched with others, because raw sockets on this host would see a batch as one packet.
 func (c *Conn) Send(datagram []byte, path Path, alone bool) {
 	c.mu.Lock()
 	c.queue.add(datagram, path, alone)
