@@ -28,13 +28,14 @@ const (
 	// greetTime is the keepalive interval of peers with Greet set. WireGuard retries an unanswered handshake no more
 	// often than that.
 	greetTime = 5 * time.Second
-	// keepaliveTime keeps NAT mappings open while the daemon is stopped. Linux forgets an unanswered one after 30 s.
+	// keepaliveTime is the keepalive interval that holds NAT mappings open while the daemon is stopped. Linux forgets
+	// an unanswered mapping after 30 s.
 	keepaliveTime = 20 * time.Second
 	// sessionTime is how long WireGuard uses a session (REJECT_AFTER_TIME).
 	sessionTime = 3 * time.Minute
 )
 
-// Encrypter implements kernel.WireGuard. Create one with New.
+// Encrypter configures the WireGuard links of one namespace, and implements kernel.WireGuard. Create one with New.
 type Encrypter struct {
 	inside func(func() error) error
 
@@ -47,12 +48,13 @@ type Encrypter struct {
 	sent map[string]map[netstate.PublicKey]netip.AddrPort
 }
 
-// New returns an Encrypter for the links of a namespace. inside must run its argument on a thread in that namespace.
+// New returns an Encrypter for the links of a namespace. The function inside must run its argument on a thread in that
+// namespace.
 func New(inside func(func() error) error) *Encrypter {
 	return &Encrypter{inside: inside, busy: make(map[string]chan struct{}), sent: make(map[string]map[netstate.PublicKey]netip.AddrPort)}
 }
 
-// Set implements kernel.WireGuard.
+// Set updates a link's key, port and peers to match want. Unchanged peers are not disturbed.
 func (e *Encrypter) Set(ctx context.Context, want netstate.Encryption) error {
 	return e.ask(ctx, want.Link, func(client *wgctrl.Client, there *wgtypes.Device) error {
 		e.mu.Lock()
@@ -76,7 +78,8 @@ func (e *Encrypter) Set(ctx context.Context, want netstate.Encryption) error {
 	})
 }
 
-// Compare implements kernel.WireGuard. Endpoints and keepalives do not count, since they change with the path.
+// Compare describes how a link's configuration differs from want, or returns "" if it matches. It ignores endpoints and
+// keepalives, since they change with the network path.
 func (e *Encrypter) Compare(ctx context.Context, want netstate.Encryption) (string, error) {
 	answer := make(chan string, 1)
 	err := e.ask(ctx, want.Link, func(_ *wgctrl.Client, there *wgtypes.Device) error {
@@ -115,8 +118,8 @@ func privateKey(e netstate.Encryption) (key wgtypes.Key) {
 	return key
 }
 
-// Steer implements kernel.WireGuard. It calls decide on the caller's goroutine, so that a hung link cannot cause a call
-// after Steer has returned.
+// Steer calls decide with the session state of each of the link's peers, and applies the returned updates. It calls
+// decide on the caller's goroutine, so that a hung link cannot cause a call after Steer has returned.
 func (e *Encrypter) Steer(ctx context.Context, link string, decide func(netstate.PublicKey, netstate.Session) netstate.Course) error {
 	peers, err := ofPeers(ctx, e, link, func(p *wgtypes.Peer) *wgtypes.Peer { return p })
 	if err != nil {
@@ -152,7 +155,8 @@ func (e *Encrypter) Steer(ctx context.Context, link string, decide func(netstate
 	})
 }
 
-// follow returns the changes that apply a course to a peer. A peer that has a session is not restarted.
+// follow returns the configuration changes that apply a NAT traversal update (a Course) to a peer. It does not restart
+// the handshake of a peer that has a live session.
 func follow(p *wgtypes.Peer, course netstate.Course) []wgtypes.PeerConfig {
 	config := wgtypes.PeerConfig{PublicKey: p.PublicKey, Endpoint: net.UDPAddrFromAddrPort(course.Endpoint)}
 	if !course.Restart || time.Since(p.LastHandshakeTime) < sessionTime {
@@ -172,17 +176,18 @@ func follow(p *wgtypes.Peer, course netstate.Course) []wgtypes.PeerConfig {
 
 func met(p *wgtypes.Peer) bool { return !p.LastHandshakeTime.IsZero() }
 
-// Met implements kernel.WireGuard.
+// Met returns the time of the last handshake with each of the link's peers, or the zero time if there was none.
 func (e *Encrypter) Met(ctx context.Context, link string) (map[netstate.PublicKey]time.Time, error) {
 	return ofPeers(ctx, e, link, func(p *wgtypes.Peer) time.Time { return p.LastHandshakeTime })
 }
 
-// Received implements kernel.WireGuard.
+// Received returns the number of bytes received from each of the link's peers.
 func (e *Encrypter) Received(ctx context.Context, link string) (map[netstate.PublicKey]int64, error) {
 	return ofPeers(ctx, e, link, func(p *wgtypes.Peer) int64 { return p.ReceiveBytes })
 }
 
-// ofPeers maps the public key of each of a link's peers to what(peer).
+// ofPeers returns a map from the public key of each of a link's peers to the value that the given function extracts
+// from that peer.
 func ofPeers[T any](ctx context.Context, e *Encrypter, link string, what func(*wgtypes.Peer) T) (map[netstate.PublicKey]T, error) {
 	answer := make(chan map[netstate.PublicKey]T, 1)
 	err := e.ask(ctx, link, func(_ *wgctrl.Client, there *wgtypes.Device) error {
@@ -199,7 +204,8 @@ func ofPeers[T any](ctx context.Context, e *Encrypter, link string, what func(*w
 	return <-answer, nil
 }
 
-// ask calls question with a link's current configuration. It returns a Timeout error after answerTime.
+// ask calls the given function with a wgctrl client and the link's current configuration. It returns a Timeout error
+// after answerTime.
 func (e *Encrypter) ask(ctx context.Context, link string, question func(*wgctrl.Client, *wgtypes.Device) error) error {
 	operation := fmt.Sprintf("encrypt by link %q", link)
 	ctx, cancel := context.WithTimeout(ctx, answerTime)
@@ -214,7 +220,7 @@ func (e *Encrypter) ask(ctx context.Context, link string, question func(*wgctrl.
 	select {
 	case busy <- struct{}{}:
 	case <-ctx.Done():
-		return silent // an earlier call still waits
+		return silent // an earlier call for this link is still blocked
 	}
 	done := make(chan error, 1)
 	go func() {
@@ -293,8 +299,9 @@ func difference(there *wgtypes.Device, want netstate.Encryption, sent map[netsta
 	return change, differs || len(change.Peers) > 0
 }
 
-// needsReset reports whether a peer that is down has to be removed and added again before a handshake can succeed.
-// If its clock was set back like ours, its handshakes look like replays until its last one is forgotten.
+// needsReset reports whether a peer that is down must be removed and added again before a handshake can succeed. That
+// is so if its last handshake lies in the future: if the peer's clock was set back like ours, its new handshakes look
+// like replays until that one is forgotten.
 func needsReset(p netstate.WireGuardPeer, have *wgtypes.Peer) bool {
 	return p.Down && have.LastHandshakeTime.After(time.Now())
 }
@@ -312,8 +319,8 @@ func sameIPs(have, want []net.IPNet) bool {
 	})
 }
 
-// keepalive returns the keepalive interval that a peer should have. For a steered peer, Steer turns it on once there is
-// a path.
+// keepalive returns the keepalive interval that a peer should have. For a peer under NAT traversal (Steered), Steer
+// turns keepalives on once there is a path.
 func keepalive(p netstate.WireGuardPeer, have time.Duration) time.Duration {
 	switch {
 	case p.Greet:
@@ -324,7 +331,8 @@ func keepalive(p netstate.WireGuardPeer, have time.Duration) time.Duration {
 	return 0
 }
 
-// outdated reports whether a peer has moved since it was last set, or still leads through a relay.
+// outdated reports whether a peer's endpoint must be set again. That is so if it differs from want, and either want has
+// changed since it was last configured or the endpoint is still a relay on the loopback.
 func outdated(have *net.UDPAddr, sent, want netip.AddrPort) bool {
 	return !same(have, want) && (sent != want || have.IP.IsLoopback())
 }
