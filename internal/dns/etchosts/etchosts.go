@@ -26,8 +26,7 @@ import (
 	"github.com/docker/libnetwork/internal/util/atomicfile"
 )
 
-// Entry is one line that we write: an address and its names. It does not record who requested the line, since the file
-// does not depend on that.
+// Entry is one hosts file line that this package writes: an address and its names.
 type Entry struct {
 	// IP must have no zone, because resolvers disagree on what a zone means in this file.
 	IP netip.Addr
@@ -35,8 +34,8 @@ type Entry struct {
 	Names []string
 }
 
-// The default lines of a file that has no origin. The IPv6 addresses are those of RFC 4291 section 2.7.1, under
-// Debian's names.
+// The default lines of a hosts file that is not based on an existing file. The IPv6 addresses are those of RFC 4291
+// section 2.7.1, under Debian's names.
 const (
 	defaultIPv4 = "127.0.0.1\tlocalhost\n"
 	defaultIPv6 = "::1\tlocalhost ip6-localhost ip6-loopback\n" +
@@ -46,9 +45,9 @@ const (
 		"ff02::2\tip6-allrouters\n"
 )
 
-// Build returns the contents of a new hosts file: origin, or the default lines if it is nil, followed by the entries.
-// ipv6 adds the IPv6 default lines. All lines of origin count as the user's, even those that we wrote there. Errors are
-// as for Update.
+// Build returns the contents of a new hosts file: the text in origin, or the default localhost lines if origin is nil,
+// followed by the entries. ipv6 adds the IPv6 default lines. All lines of origin count as the user's, even those that
+// this package once wrote. Build returns Invalid for a name or address that cannot be written.
 func Build(origin []byte, entries []Entry, ipv6 bool) ([]byte, error) {
 	text := string(origin)
 	if origin == nil {
@@ -87,7 +86,7 @@ func update(f *file, entries []Entry) ([]byte, error) {
 	return f.bytes(), nil
 }
 
-// linesOf returns the lines of the entries, each once.
+// linesOf formats the entries as hosts file lines, without duplicates.
 func linesOf(entries []Entry) ([]string, error) {
 	var lines []string
 	known := map[string]bool{}
@@ -110,7 +109,8 @@ func WriteFile(path string, content []byte) error {
 	return atomicfile.Write(path, content, 0o644)
 }
 
-// statements records, for each address and name in our lines, whether the user's lines already have that mapping.
+// statements records, for each address and name that we want to write, whether the user's own lines in the hosts file
+// already map that address to that name.
 type statements map[netip.Addr]map[string]bool
 
 func ask(lines []string) statements {
@@ -134,8 +134,8 @@ const (
 	invalidCost = 4
 )
 
-// read marks the mappings that the user's text contains. The text may have a million lines, so read stores none of them
-// and skips those without an address quickly.
+// read scans the user's hosts file text, and sets to true each address-to-name mapping in s that it finds. The text may
+// have a million lines, so read stores none of them and quickly skips lines without an address.
 func (s statements) read(text string) {
 	for at, cost := 0, 0; at < len(text) && cost < readingCost; at = nextLine(text, at) {
 		first, end := at, 0
@@ -173,7 +173,7 @@ func (s statements) read(text string) {
 
 // nextLine returns the offset of the line after the one that contains offset at.
 func nextLine(text string, at int) int {
-	// Check the next few bytes directly, since a hostile file has mostly short lines.
+	// Look for the newline in the next few bytes before calling IndexByte, since a hostile file has mostly short lines.
 	for near := min(at+8, len(text)); at < near; at++ {
 		if text[at] == '\n' {
 			return at + 1

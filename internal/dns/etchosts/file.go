@@ -102,11 +102,12 @@ func (f *file) learn(line string) {
 	}
 }
 
-// mostForeign is the most user lines that are examined inside the block; after that, all the rest count as the user's.
-// This limits how many hashes a container can make us compute.
+// mostForeign limits how many user-written lines inside our marked block are hashed to check whether they are ours. All
+// later lines count as the user's. This bounds the work that a container can cause by editing the file.
 const mostForeign = 1 << 14
 
-// foreign appends the user's lines in a chunk of the block to pieces, and marks our lines there as present.
+// foreign scans piece, a chunk of text from inside our marked block. It appends the lines that the user wrote to
+// pieces, and records in f.hashes which of our own lines are still present.
 func (f *file) foreign(pieces []string, piece string) []string {
 	from := 0
 	for at := 0; at < len(piece) && len(f.hashes) > 0 && f.others < mostForeign; {
@@ -147,7 +148,7 @@ func (f *file) drop(wanted []string) []string {
 	})
 }
 
-// bytes returns the file's contents. Without a block, that is the user's text byte for byte.
+// bytes returns the file's contents. If there is no marked block to write, the result is the user's text unchanged.
 func (f *file) bytes() []byte {
 	var block strings.Builder
 	hashes := slices.Clone(f.dropped)

@@ -13,14 +13,14 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// prefix distinguishes stored sockets from those of socket units.
+// prefix starts the names of stored DNS sockets, to tell them from the sockets that systemd socket units pass in.
 const prefix = "dns-"
 
 // NameLength is the length in bytes of a stored socket's name. systemd passes all names in one environment variable,
 // and cannot start the daemon if that exceeds 128 KiB (MAX_ARG_STRLEN, execve(2)).
 const NameLength = len(prefix) + 12
 
-// Store implements cnm.SocketStore.
+// Store keeps DNS server sockets in systemd's file descriptor store. It implements cnm.SocketStore.
 type Store struct {
 	notify Notify
 
@@ -34,14 +34,14 @@ type Store struct {
 // systemd it does nothing.
 type Notify func(state string, control ...byte) error
 
-// server has the sockets of a DNS server.
+// server holds the UDP socket and the TCP listener of one container's DNS server.
 type server struct {
 	packets net.PacketConn
 	streams net.Listener
 }
 
-// New returns a Store with the DNS sockets that an earlier process kept. passed holds the files inherited from systemd,
-// under their systemd names; those that are not DNS sockets are returned as others.
+// New returns a Store with the DNS sockets that an earlier process stored. The argument passed holds the files
+// inherited from systemd, under their systemd names. The second result holds the files that are not DNS sockets.
 func New(notify Notify, passed []*os.File) (s *Store, others []*os.File) {
 	s = &Store{notify: notify, left: make(map[string]server), used: make(map[string]server)}
 	for _, file := range passed {
@@ -65,14 +65,15 @@ func nameOf(sandboxID string) string {
 	return prefix + sandboxID[:min(NameLength-len(prefix), len(sandboxID))]
 }
 
-// Take implements cnm.SocketStore.
+// Take implements cnm.SocketStore. It returns the UDP socket and TCP listener that were stored for the sandbox's DNS
+// server, or two nils if either is missing.
 func (s *Store) Take(sandboxID string) (net.PacketConn, net.Listener) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	name := nameOf(sandboxID)
 	kept, known := s.left[name]
 	if known && (kept.packets == nil || kept.streams == nil) {
-		_ = s.drop(name) // systemd's log says why it kept only one
+		_ = s.drop(name) // systemd's log says why it stored only one of the two sockets
 		return nil, nil
 	}
 	delete(s.left, name)
@@ -114,7 +115,8 @@ func duplicate(socket any) *os.File {
 	return nil
 }
 
-// Keep implements cnm.SocketStore. If the store is full, systemd logs it.
+// Keep implements cnm.SocketStore. It sends a sandbox's DNS sockets to systemd, which holds them open across restarts.
+// If systemd's store is full, systemd logs that and Keep returns no error.
 func (s *Store) Keep(sandboxID string, packets net.PacketConn, streams net.Listener) error {
 	s.mu.Lock()
 	s.used[nameOf(sandboxID)] = server{packets, streams}
@@ -139,7 +141,7 @@ func (s *Store) Keep(sandboxID string, packets net.PacketConn, streams net.Liste
 	return nil
 }
 
-// Remove implements cnm.SocketStore.
+// Remove implements cnm.SocketStore. It tells systemd to drop the sandbox's DNS sockets from its store.
 func (s *Store) Remove(sandboxID string) error {
 	s.mu.Lock()
 	delete(s.used, nameOf(sandboxID))
@@ -149,7 +151,8 @@ func (s *Store) Remove(sandboxID string) error {
 
 func (s *Store) remove(name string) error { return s.notify("FDSTOREREMOVE=1\nFDNAME=" + name) }
 
-// RemoveRest closes and removes the sockets that were not taken, whose containers are gone.
+// RemoveRest closes the inherited sockets that Take was never called for, and removes them from systemd's store. Their
+// containers no longer exist.
 func (s *Store) RemoveRest() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -10,9 +10,9 @@ const ResolvedPath = "/run/systemd/resolve/resolv.conf"
 
 // Direct adapts a host's resolv.conf for a container that has no embedded resolver and queries the servers itself. It
 // drops the servers that the container cannot reach. If none is left, it falls back as Docker does: to the upstream
-// servers of systemd-resolved if the file named its stub, or else to Google Public DNS. resolved returns those upstream
-// servers, and is called only if they are needed. Servers configured for the container are kept, and a file that names
-// no server gets none.
+// servers of systemd-resolved if the file named its stub, or else to Google Public DNS. The callback resolved returns
+// systemd-resolved's upstream servers, and is called only if they are needed. Servers configured for the container are
+// kept, and a file that names no server gets none.
 func (f *File) Direct(ipv6 bool, resolved func() []netip.Addr) {
 	if f.given || len(f.Servers) == 0 {
 		return

@@ -12,11 +12,11 @@ import (
 // External is an upstream name server of the embedded resolver.
 type External struct {
 	Addr netip.Addr
-	// Host is true for a server that only the host's network namespace reaches: by its
-	// loopback, by one of its interfaces, or by an IP version that the container lacks.
+	// Host is true if the server must be queried from the host's network namespace: it is on the host's loopback or on
+	// one of its interfaces, or it uses an IP version that the container lacks.
 	Host bool
-	// Fallback is true for one of the host's servers that the container should be able to reach. If it cannot, the
-	// server may also be queried from the host.
+	// Fallback is true for a server from the host's resolv.conf that is queried from the container first. If the
+	// container cannot reach it, it may also be queried from the host.
 	Fallback bool
 }
 
@@ -42,21 +42,22 @@ type Outside struct {
 type Container struct {
 	// IPv4 and IPv6 say which address families the container has in its networks.
 	IPv4, IPv6 bool
-	// Local reports whether an address belongs to the host, whose firewall may block containers. If Local is nil, none
-	// does.
+	// Local reports whether an address belongs to the host, whose firewall may block containers. If Local is nil, no
+	// address is treated as the host's.
 	Local func(netip.Addr) bool
-	// Ours reports whether a server in the host's file is one that the daemon runs for the host. Such a server is
-	// omitted, because it answers for networks that the container is not on. If Ours is nil, none is.
+	// Ours reports whether a name server in the host's resolv.conf is one that this daemon runs for the host. Such a
+	// server is omitted, because it answers for networks that the container is not on. Ours may be nil.
 	Ours func(netip.Addr) bool
 }
 
-// Internal makes the embedded resolver, at the container address listener, the file's only name server, and returns the
-// resolver's upstreams. The resolver never forwards to itself, though it may to a host server on the same address. As
-// in libc, a host file without servers means the loopback.
+// Internal rewrites the file for a container that uses the embedded resolver. It makes listener, the resolver's address
+// in the container, the only name server, and returns the previous servers as the resolver's upstreams. The resolver
+// never forwards to itself, though it may forward to a server on the host with the same address. As in libc, a host
+// file without servers means the loopback.
 //
-// Options about how the host resolves names are dropped, unless they were given for the container. If no remaining
-// option sets ndots and the ndots argument is not negative, it is added: container names have no dots, and the resolver
-// should see them without a search domain.
+// Options about how the host resolves names are dropped, unless they were configured for the container. If no remaining
+// option sets ndots and the ndots argument is not negative, an ndots option is added: container names have no dots, and
+// the resolver should see them without a search domain.
 func (f *File) Internal(listener netip.Addr, ndots int, c Container) Outside {
 	out := f.queryOptions()
 	servers := f.Servers
@@ -99,8 +100,8 @@ func loopback(is4 bool) netip.Addr {
 	return netip.IPv6Loopback()
 }
 
-// fromHost reports whether a server must be queried from the host's namespace. A loopback or link-local server that was
-// given for the container refers to the container's own.
+// fromHost reports whether a server must be queried from the host's namespace. A loopback or link-local server address
+// that was configured for the container refers to the container's own namespace.
 func (f *File) fromHost(server netip.Addr, c Container) bool {
 	is4 := server.Unmap().Is4()
 	lacks := is4 && !c.IPv4 || !is4 && !c.IPv6
@@ -130,8 +131,8 @@ const (
 	usualAttempts  = 2
 )
 
-// dropHostOptions removes the options that only suit the host's own names and servers. It keeps a timeout or attempts
-// above the default, which the container's clients need too.
+// dropHostOptions removes the resolv.conf options that only make sense for the host's own names and servers. It keeps
+// the timeout and attempts options if they exceed the defaults, because the container's clients need those too.
 func (f *File) dropHostOptions(c Container) {
 	var kept []string
 	for _, option := range f.Options {

@@ -16,12 +16,12 @@ const (
 	hashMark = mark + "hash "
 )
 
-// usedServers is MAXNS of resolv.conf(5).
+// usedServers is the number of name servers that libc uses (MAXNS in resolv.conf(5)).
 const usedServers = 3
 
-// Render returns the file's text. Its comments name the source, usually a path, and list the changes and possible
-// surprises. The last one holds the hash for Modified. The output is deterministic. Invalid server addresses are
-// omitted.
+// Render returns the file's text. Comment lines in it name the source, usually a path, and list the changes made and
+// any warnings. The last line holds the hash that [Modified] checks. The output is deterministic. Invalid server
+// addresses are omitted.
 func (f *File) Render(source string) []byte {
 	var b bytes.Buffer
 	b.WriteString(mark + "made from " + oneLine(source) + "; if you change this file, it stays as you leave it\n")

@@ -28,7 +28,7 @@ type File struct {
 	// Servers are the name servers, in query order. A link-local one has its interface as the zone. libc uses only the
 	// first three.
 	Servers []netip.Addr
-	// Search are the domains that short names are tried in.
+	// Search lists the search domains, which libc appends to short names.
 	Search []string
 	// Options are the words of the options line, such as "ndots:1".
 	Options []string
@@ -36,8 +36,9 @@ type File struct {
 	others []string // comments and unrecognised lines, verbatim
 	notes  []string // descriptions of the changes, for the file's reader
 	given  bool     // the servers were configured for this container, not inherited from the host
-	// chosen is set if the options were configured for this container. replaced then holds the host's.
-	chosen   bool
+	// chosen is set if Options was configured for this container rather than inherited from the host.
+	chosen bool
+	// replaced holds the host's options if chosen is set.
 	replaced []string
 }
 

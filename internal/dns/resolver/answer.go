@@ -13,7 +13,7 @@ const ownSize = 1232
 // toQuestion is a compression pointer to the question's name (RFC 1035, section 4.1.4).
 const toQuestion = 0xC000 | headerSize
 
-// builder builds an authoritative answer from a view.
+// builder builds an authoritative DNS reply from the container names in a [View].
 type builder struct {
 	out   []byte
 	limit int // in bytes, minus room for an OPT record
@@ -22,8 +22,8 @@ type builder struct {
 	tc bool
 }
 
-// localAnswer builds the answer to q from a view in out's buffer, in at most limit bytes. It reports false if the query
-// must be forwarded.
+// localAnswer answers q from the container names in v. It builds the reply in out's buffer, in at most limit bytes. It
+// reports false if v does not know the name, so that the query must be forwarded.
 func localAnswer(out []byte, q *query, v *View, ttl uint32, ra uint16, limit int) ([]byte, bool) {
 	if q.edns {
 		limit -= optSize
@@ -69,8 +69,8 @@ func localAnswer(out []byte, q *query, v *View, ttl uint32, ra uint16, limit int
 	return b.out, true
 }
 
-// derived looks up the names that a view implies: reverse names of addresses, and names with underscore labels below a
-// known name.
+// derived looks up the names that a View answers for without listing them: reverse (PTR) names of its addresses, and
+// names such as _http._tcp.web that add underscore labels to a known name.
 func derived(q *query, v *View) (name []byte, rcode int, known bool) {
 	if addr, ok := reverseAddr(q.name); ok {
 		name, inside := v.name(addr)

@@ -11,20 +11,22 @@ import (
 	"github.com/miekg/dns"
 )
 
-// mostAttempts limits the messages that one trip sends, so that the answer channel has room for all replies.
+// mostAttempts limits the messages sent upstream for one client query. The channel that receives the replies has this
+// capacity, so it has room for all of them.
 const mostAttempts = 32
 
 // way is one route to an upstream server, that is, one namespace to query it from.
 type way struct {
 	upstream *Upstream
 	peer     *peer
-	// plain is set if queries are sent without an OPT record. refused is set if that is because the last query with one
-	// got no usable answer.
+	// plain is set if queries are sent without an OPT (EDNS) record. The field refused is set if that is because the
+	// last query with an OPT record got no usable answer.
 	plain, refused bool
-	errors         int
+	// errors counts the network errors on this route; see wayErrors.
+	errors int
 }
 
-// wayErrors is the number of network errors after which a trip stops using a route.
+// wayErrors is the number of network errors after which a query stops using one route to an upstream server.
 const wayErrors = 2
 
 // attempt is one query message sent to an upstream.
@@ -37,7 +39,7 @@ type attempt struct {
 	edns   bool
 	// fresh is set if the socket was opened for this message.
 	fresh bool
-	// late is set once the next upstream has been queried.
+	// late is set once this attempt has been counted as a timeout. Its answer is still accepted.
 	late bool
 	// part is the truncated UDP answer that this attempt is fetching in full over TCP.
 	part *answer
@@ -93,7 +95,8 @@ func (t *trip) stream(ctx context.Context, x *attempt) {
 	})
 }
 
-// take handles a finished exchange. If its answer is usable, take returns it with the server that sent it.
+// take handles the reply to, or failure of, one message sent upstream, and retries if necessary. If the answer is
+// usable, take returns it with the server that sent it.
 func (t *trip) take(ctx context.Context, e *exchange) (*answer, *server) {
 	at := slices.IndexFunc(t.open, func(x *attempt) bool { return &x.exchange == e })
 	if at < 0 {
@@ -123,7 +126,7 @@ func (t *trip) take(ctx context.Context, e *exchange) (*answer, *server) {
 		t.put(ctx, x.server, x.way)
 		return nil, nil
 	case a.rcode == dns.RcodeRefused && x.server.used < len(x.server.ways):
-		// Many servers refuse clients that they do not know, but may answer the host.
+		// Many servers refuse queries from unknown source addresses, so retry from the host's namespace.
 		t.last = a
 		t.elsewhere(ctx, x.server)
 		return nil, nil
@@ -142,7 +145,7 @@ func (t *trip) take(ctx context.Context, e *exchange) (*answer, *server) {
 	return a, x.server
 }
 
-// retryTCP retries a truncated answer over TCP.
+// retryTCP repeats a query over TCP after its UDP answer, part, was truncated.
 func (t *trip) retryTCP(ctx context.Context, x *attempt, part *answer) {
 	if t.sent == mostAttempts {
 		t.cut = part
@@ -155,7 +158,7 @@ func (t *trip) retryTCP(ctx context.Context, x *attempt, part *answer) {
 	t.stream(ctx, more)
 }
 
-// read parses an answer.
+// read parses the reply to attempt x, or returns the error that the attempt failed with.
 func (t *trip) read(x *attempt) (*answer, error) {
 	r := x.reply
 	if r.err != nil {
@@ -177,7 +180,8 @@ func (t *trip) read(x *attempt) (*answer, error) {
 // errCut is returned when an upstream's answer is truncated and cannot be fetched in full over TCP.
 var errCut = errors.New("does not give the whole answer by TCP")
 
-// broken handles a network error or a malformed answer.
+// broken records that attempt x failed with a network error or a malformed answer. It retries with EDNS, or from
+// another namespace, if that may help.
 func (t *trip) broken(ctx context.Context, x *attempt, err error) {
 	if ctx.Err() != nil {
 		return
@@ -194,7 +198,7 @@ func (t *trip) broken(ctx context.Context, x *attempt, err error) {
 	}
 }
 
-// elsewhere queries a server by all routes that were not tried yet.
+// elsewhere sends the query to server s from each network namespace that has not been tried yet.
 func (t *trip) elsewhere(ctx context.Context, s *server) {
 	for s.used < len(s.ways) {
 		s.used++
@@ -216,8 +220,8 @@ func unreachable(err error) bool {
 	return false
 }
 
-// note counts a failure, and logs when it marks the server as down. An unanswered query does not count against a server
-// that has answered others since it was sent.
+// note counts a failed attempt against its upstream server, and logs if the server is now considered down. An
+// unanswered query does not count against a server that has answered others since it was sent.
 func (t *trip) note(w *way, err error, sent time.Time) {
 	f := t.forwarder
 	if errors.Is(err, context.DeadlineExceeded) {

@@ -2,11 +2,12 @@ package resolver
 
 import "github.com/miekg/dns"
 
-// Backend answers in place of a View, for names that cannot be listed in advance. Unlike a View, it allocates.
+// Backend is a source of local DNS answers that replaces a [View] when the names cannot be listed in advance. Unlike a
+// View, it allocates memory for each query.
 type Backend interface {
 	// Answer returns the records for the name and type in the header. The query is forwarded unless known is true.
 	Answer(header dns.RR_Header) (answer, extra []dns.RR, known bool)
-	// Forwarded gets each record that a client receives from an upstream or the cache.
+	// Forwarded is called with each answer record that a client receives from an upstream server or the cache.
 	Forwarded(dns.RR)
 }
 

@@ -104,7 +104,8 @@ func (c *cache) put(key string, a *answer) {
 	}
 }
 
-// evict removes the next entry that is unused or expired, other than fresh.
+// evict advances the CLOCK hand and removes the first entry that has expired or was not used recently. It never removes
+// the entry fresh, which was just inserted.
 func (s *shard) evict(fresh *cached, now time.Time) {
 	for {
 		if s.hand >= len(s.ring) {

@@ -1,6 +1,7 @@
 package resolver
 
-// Detention says whether the host holds back a sandbox's DNS queries, because the sandbox's own firewall or routes stop them.
+// Detention says whether the host declines to forward a sandbox's DNS queries from the host's own namespace, because
+// that would bypass a firewall rule or route in the sandbox that blocks them.
 type Detention int
 
 // Values of Detention.

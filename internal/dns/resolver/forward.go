@@ -31,7 +31,7 @@ const reservedInFlight = 16
 
 var errClosed = errors.New("resolver is closed")
 
-// Upstream is an external name server, and the namespace that it is queried from.
+// Upstream is an external name server, and the network namespace that it is queried from.
 type Upstream struct {
 	// Address is the server's IP address and port.
 	Address netip.AddrPort
@@ -45,14 +45,16 @@ type Upstream struct {
 	// Fallback, if not nil, is the same server queried from another namespace. It is used at once if the server is
 	// unreachable from this one, and in addition if the server is silent.
 	Fallback *Upstream
-	// Barred, if set on a Fallback, is called before each message to it, and reports whether that must not be sent.
+	// Barred, if set on an Upstream that is used as a Fallback, is called before each message to that upstream. If it
+	// returns true, the message is not sent.
 	Barred func(context.Context) bool
-	// Uncached keeps the answers out of the cache, if this is the first upstream.
+	// Uncached keeps all answers from a list of upstreams out of the cache, if it is set on the list's first element.
 	Uncached bool
 	// Stream makes all queries to the server use TCP.
 	Stream bool
-	// Timeout is how long clients wait for an answer (resolv.conf(5), timeout); 0 means 5 seconds. A longer one scales
-	// up the time limits in ForwarderOptions. Below 4 seconds, the next upstream is queried after half of it.
+	// Timeout is how long clients wait for an answer (resolv.conf(5), timeout); 0 means 5 seconds. A longer timeout
+	// scales up the time limits in ForwarderOptions. If it is below 4 seconds, the next upstream is queried after half
+	// the timeout.
 	Timeout time.Duration
 }
 
@@ -77,7 +79,7 @@ type ForwarderOptions struct {
 	// Timeout is how long to wait for an answer before querying the next upstream, or the same one again; 0 means 2
 	// seconds. Late answers are still accepted.
 	Timeout time.Duration
-	// Attempts is how many rounds of queries a silent upstream gets, each after all the others; 0 means 5.
+	// Attempts is how many times the list of upstreams is tried, in order, while none answers; 0 means 5.
 	Attempts int
 	// Wait is how long a client waits before it gets an error; 0 means 4.5 seconds, so that clients learn the reason
 	// before their usual timeout of 5. The upstream query continues, so a client that retries, as most do, gets any
@@ -88,8 +90,8 @@ type ForwarderOptions struct {
 	// MaxInFlight limits the distinct upstream queries in flight; 0 means 4096. Each takes a goroutine and a few KiB.
 	// One Server may always have 16, and otherwise less than half of the free capacity. Further queries fail.
 	MaxInFlight int
-	// MaxSockets limits the sockets to all upstreams; 0 means 1024. Beyond it each upstream may still have one for UDP
-	// and one for TCP.
+	// MaxSockets limits the total number of sockets to upstreams; 0 means 1024. Even at the limit, each upstream may
+	// have one UDP and one TCP socket.
 	MaxSockets int
 	// Log receives failures. If it is nil, nothing is logged.
 	Log *slog.Logger
@@ -197,7 +199,7 @@ func (f *Forwarder) forget(which func(peerKey) bool, why error) {
 	}
 }
 
-// Statistics returns the counts so far.
+// Statistics returns the forwarder's counters and current usage.
 func (f *Forwarder) Statistics() ForwarderStatistics {
 	s := ForwarderStatistics{
 		Asked: f.asked.Load(), Shared: f.shared.Load(), Sent: f.sent.Load(),
@@ -213,7 +215,7 @@ func (f *Forwarder) Statistics() ForwarderStatistics {
 	return s
 }
 
-// spawn runs fn in a goroutine that Close waits for, unless the forwarder is closed.
+// spawn runs fn in a goroutine that Close waits for. If the forwarder is closed, it returns false without running fn.
 func (f *Forwarder) spawn(fn func()) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -224,7 +226,7 @@ func (f *Forwarder) spawn(fn func()) bool {
 	return true
 }
 
-// peer returns the state of an upstream.
+// peer returns the sockets and health record of an upstream, creating the record if needed.
 func (f *Forwarder) peer(u Upstream) *peer {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -17,11 +17,12 @@ import (
 type Gate interface {
 	// Ask returns the verdict for a name. It must not block.
 	Ask(name string) Verdict
-	// Answered is called with each answer that has records. If it returns an error, the client gets SERVFAIL.
+	// Answered is called with each upstream answer that has records, before it is sent to the client. If it returns an
+	// error, the client gets SERVFAIL.
 	Answered(Answer) error
 }
 
-// Answer is an upstream's answer, as a Gate sees it.
+// Answer is the summary of an upstream's DNS answer that is passed to [Gate.Answered].
 type Answer struct {
 	Name string
 	// Type is the record type that was asked for, such as "SRV"; empty for A and AAAA.
@@ -34,21 +35,24 @@ type Answer struct {
 
 // Verdict is a Gate's decision. The zero Verdict forwards the query as usual.
 type Verdict struct {
-	// Refused queries get NXDOMAIN, after which libc tries its next search domain. It would not after REFUSED.
+	// Refused makes the query fail with NXDOMAIN. That code is used because libc then tries its next search domain,
+	// which it does not after REFUSED.
 	Refused bool
-	// Trusted queries go to Options.TrustedUpstreams.
+	// Trusted sends the query to Options.TrustedUpstreams, whose answers the client cannot forge.
 	Trusted bool
-	// PreferTrusted queries go to Options.TrustedUpstreams if the host is known to reach all of their usual upstreams.
+	// PreferTrusted acts like Trusted, but only if each of the query's usual upstreams can be queried from the host.
 	PreferTrusted bool
-	// Bare queries are stripped of all extra records and EDNS options, which could smuggle data out.
+	// Bare strips the query of all extra records and EDNS options, which could smuggle data out.
 	Bare bool
 	// Undecided, if not nil, makes the query wait until the channel is closed. The gate is then asked again.
 	Undecided <-chan struct{}
-	// Lenient forwards an undecided query after lenientWait. Otherwise it fails at the client's timeout.
+	// Lenient forwards a query that is still Undecided after lenientWait. Without it, such a query fails at the
+	// client's timeout.
 	Lenient bool
 }
 
-// lenientWait leaves an upstream half of the 4 seconds that Docker's resolver waits.
+// lenientWait is how long a query waits for a lenient Gate's verdict before it is forwarded anyway. It leaves an
+// upstream half of the 4 seconds that Docker's resolver waits.
 const lenientWait = 2 * time.Second
 
 // Resolved is a record of an answer: an address, or the target of a CNAME.
@@ -61,8 +65,8 @@ type Resolved struct {
 // longestChain bounds the CNAME records that are followed.
 const longestChain = 16
 
-// probeName is a name that cannot exist (RFC 6761 section 6.4). Every client with a gate is refused it, with the reason
-// whyRefused.
+// probeName is the name that Probe queries, which cannot exist (RFC 6761 section 6.4). A server refuses it to every
+// client that has a Gate, with whyRefused as the Extended DNS Error text.
 const probeName, whyRefused = "egress-probe.invalid", "no egress policy allows this name"
 
 // Probe queries the DNS server on conn for a name that does not exist, and reports whether a Gate refused it. If gated
@@ -82,13 +86,14 @@ func Probe(ctx context.Context, conn net.Conn) (gated bool, _ error) {
 
 func plainName(name string) string { return strings.ToLower(strings.TrimSuffix(name, ".")) }
 
-// text returns the name as a Gate gets it.
+// text returns the queried name in lower case and without a final dot, the form that a Gate receives.
 func (q *query) text() string {
 	name, _, _ := dns.UnpackDomainName(q.name, 0) // parse has validated the name
 	return plainName(name)
 }
 
-// gated is like outside, but first asks the query's gate.
+// gated handles a query for an external name from a client that has a Gate. Depending on the gate's verdict, it refuses
+// the query, passes it to s.outside for forwarding, or returns a waiter that waits for the decision.
 func (s *Server) gated(out []byte, q *query, upstreams []Upstream, stream bool) ([]byte, *waiter) {
 	v := Verdict{Refused: true}
 	if name := q.text(); name != probeName {
@@ -112,7 +117,8 @@ func (s *Server) gated(out []byte, q *query, upstreams []Upstream, stream bool) 
 	return nil, w
 }
 
-// admitted applies a verdict to a query. It returns the upstreams to use, or the answer if the query is not forwarded.
+// admitted applies a Gate's verdict to a query. It returns the upstreams to forward the query to, or else the error
+// answer to send to the client.
 func (s *Server) admitted(q *query, v Verdict, usual []Upstream) ([]Upstream, *answer) {
 	if v.Refused {
 		a := failure(q, &reason{code: dns.ExtendedErrorCodeBlocked, text: whyRefused})
@@ -181,8 +187,8 @@ func (s *Server) decide(w *waiter, late <-chan time.Time) *answer {
 	return nil
 }
 
-// throughGate shows an upstream's answer to the query's gate. It returns the answer, or SERVFAIL if the gate rejects
-// it.
+// throughGate passes an upstream's answer to Gate.Answered. It returns the message unchanged, or a SERVFAIL reply if
+// the gate returns an error.
 func (s *Server) throughGate(message []byte, q *query) []byte {
 	var reply dns.Msg
 	if counts(message)[1] == 0 || reply.Unpack(message) != nil {

@@ -12,8 +12,8 @@ import (
 )
 
 // Limits on an upstream socket. An attacker who wants to forge answers can discover a long-lived port (RFC 5452,
-// section 9), but a port per query is expensive, since the dialer may have to enter a namespace. So a port serves a few
-// dozen queries or a few seconds.
+// section 9), but a port per query is expensive, since the dialer may have to enter a namespace. So a source port is
+// replaced after a few dozen queries or a few seconds.
 const (
 	linePort    = 64               // queries per UDP port
 	lineAge     = 5 * time.Second  // lifetime of a UDP port
@@ -152,7 +152,7 @@ func (l *upstreamConn) spent(err error, fresh bool) bool {
 	return true
 }
 
-// load returns the number of pending queries. ok is false if the socket should get no more.
+// load returns the number of pending queries on the socket. ok is false if the socket must not take new queries.
 func (l *upstreamConn) load(now time.Time) (pending int, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -17,8 +17,8 @@ type Record struct {
 	// Addrs are the name's addresses, of both families. Several records for one name are merged in order, without
 	// duplicates. If there are none, the name exists without addresses. Zones are dropped, since DNS cannot carry them.
 	Addrs []netip.Addr
-	// Reverse makes Name the answer to PTR queries for these addresses. If several records claim an address, the first
-	// wins.
+	// Reverse makes Name the answer to PTR queries for these addresses. If several such records have the same address,
+	// the first is used.
 	Reverse bool
 }
 
@@ -53,8 +53,8 @@ type node struct {
 type addresses struct {
 	packed []byte // the addresses' bytes, concatenated
 	count  int
-	// next is the round-robin counter. Each family has its own: clients query both in turn, so with a shared counter
-	// and two addresses they would always get the same one first.
+	// next is the round-robin counter. IPv4 and IPv6 have separate counters: clients query A and AAAA alternately, so
+	// with a shared counter and two addresses they would always get the same address first.
 	next atomic.Uint32
 }
 
@@ -97,8 +97,8 @@ func NewNames(records []Record, services []Service, prefixes []netip.Prefix) *Na
 		n.prefixes = append(n.prefixes, p.Masked())
 	}
 	for _, node := range n.nodes {
-		// Start at a random address. Names are rebuilt on each change, so the first address would otherwise get more
-		// traffic.
+		// Start the round-robin at a random address. The table is rebuilt on each change, so the first address would
+		// otherwise get more traffic.
 		node.v4.next.Store(rand.Uint32())
 		node.v6.next.Store(rand.Uint32())
 	}
@@ -106,7 +106,7 @@ func NewNames(records []Record, services []Service, prefixes []netip.Prefix) *Na
 }
 
 // namesBuilder builds a Names with few allocations, because a network with a thousand containers is rebuilt on each
-// change. Nodes are allocated together, and names only if they are kept.
+// change. All nodes come from one slice, and a name is copied only if it is stored.
 type namesBuilder struct {
 	*Names
 	slab   []node // preallocated for all nodes
@@ -205,9 +205,10 @@ type View struct {
 	layers []*Names
 }
 
-// NewView layers private names over those of the networks, in order. It copies only pointers, any of which may be nil.
+// NewView returns a View that searches a container's private names first, and then each network's names in order. It
+// copies only pointers, any of which may be nil.
 //
-// For each name and record type, the first layer that has records wins. A name with IPv4 addresses in the first network
+// For each name and record type, the first Names that has records wins. A name with IPv4 addresses in the first network
 // and both families in the second gets IPv4 from the first and IPv6 from the second.
 func NewView(private *Names, networks ...*Names) *View {
 	v := &View{layers: make([]*Names, 0, 1+len(networks))}
@@ -219,8 +220,8 @@ func NewView(private *Names, networks ...*Names) *View {
 	return v
 }
 
-// each calls fn with a name's node in each layer, in order, until it returns false. It reports whether any layer has
-// the name.
+// each calls fn with the records of the name key from each Names in the view, in order, until fn returns false. It
+// reports whether any of them has the name.
 func (v *View) each(key []byte, fn func(*node) bool) bool {
 	known := false
 	if v == nil {

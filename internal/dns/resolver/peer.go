@@ -17,12 +17,15 @@ const (
 	peerPorts   = 4  // UDP sockets, including retired ones
 	peerStreams = 2  // TCP connections
 	peerBusy    = 32 // pending queries per socket before another is opened
-	// peerReserved is how many sockets of each kind an upstream may have regardless of the global limit.
+	// peerReserved is how many UDP sockets, and how many TCP sockets, an upstream may have even if MaxSockets is
+	// reached.
 	peerReserved = 1
-	// peerFailures is the number of consecutive failures after which an upstream is queried last, for peerDown. One
-	// lost datagram is not the server's fault, and a server that recovers is soon used again.
+	// peerFailures is the number of consecutive failures after which an upstream is considered down and queried last.
+	// It is more than one because a single lost datagram is not the server's fault.
 	peerFailures = 2
-	peerDown     = 5 * time.Second
+	// peerDown is the interval between probes of an upstream that is down. It is short, so that a server that recovers
+	// is soon used again.
+	peerDown = 5 * time.Second
 	// peerPlain is how long EDNS stays off for a server that ignored a query with an OPT record. It expires because a
 	// lost datagram looks the same, and a router may be replaced.
 	peerPlain = 10 * time.Minute
@@ -79,7 +82,8 @@ func (p *peer) pool(stream bool) *pool {
 	return &p.udp
 }
 
-// pick returns the least busy usable socket, or nil, and whether another should be opened.
+// pick returns the least busy usable socket, or nil, and whether another socket should be opened. The argument most is
+// the pool's size limit.
 func (p *pool) pick(most int) (found *upstreamConn, more bool) {
 	now := time.Now()
 	var old []*upstreamConn
@@ -105,7 +109,8 @@ func (p *pool) pick(most int) (found *upstreamConn, more bool) {
 	return found, more || found == nil
 }
 
-// line returns a socket for a query. fresh is true if it was opened for this query.
+// line returns a UDP socket to the upstream, or a TCP one if stream is set. fresh is true if it was opened for this
+// query.
 func (p *peer) line(ctx context.Context, u Upstream, stream bool) (l *upstreamConn, fresh bool, err error) {
 	pool, most := p.pool(stream), peerPorts
 	if stream {

@@ -16,12 +16,13 @@ type answer struct {
 	ttls  []uint16 // offsets of the TTL fields in wire
 	end   int      // offset of the question's end in wire
 	rcode int      // including the extended bits from the OPT record
-	// verbatim is true if the answer is passed on unchanged, including its OPT record.
+	// verbatim is true if the answer is sent to the client unchanged, including its OPT record.
 	verbatim bool
 	// failed is true for the SERVFAIL that is generated when no upstream answered.
 	failed bool
-	// life is how long after came the answer may be cached. Zero means not at all.
+	// life is how long the answer may be cached, counted from its arrival. Zero means not at all.
 	life time.Duration
+	// came is when the answer arrived.
 	came time.Time
 }
 
@@ -68,7 +69,7 @@ func equalFold(a, b []byte) bool {
 func parseAnswer(msg, question []byte, verbatim bool) (*answer, error) {
 	a := &answer{rcode: int(flags(msg) & rcodeMask), verbatim: verbatim, came: time.Now()}
 	if counts(msg)[0] == 0 {
-		// Put the question back for the client, and ignore the record counts.
+		// The reply omitted the question. Rebuild it as a header and the question, without records.
 		a.wire = append(slices.Clip(bytes.Clone(msg[:4])), 0, 1, 0, 0, 0, 0, 0, 0)
 		a.wire = append(a.wire, question...)
 		a.end = len(a.wire)
@@ -144,7 +145,7 @@ func (f *facts) add(msg []byte, section int, r rr) {
 	if section == 1 && (r.kind == f.kind || f.kind == dns.TypeANY) {
 		f.positive = true
 	}
-	// Two names and five numbers, of which the last is the minimum.
+	// An SOA record's data is two names and five 32-bit numbers. The last number is the MINIMUM field.
 	if section == 2 && r.kind == dns.TypeSOA && r.end-r.data >= 2+20 {
 		f.soa = true
 		f.minimum = binary.BigEndian.Uint32(msg[r.end-4:])

@@ -26,29 +26,34 @@ type Options struct {
 	// View returns the names that the container can resolve. It is called concurrently, once per query, and must not
 	// block: it should just load an atomic pointer.
 	View func() *View
-	// ViewOf, if set, returns the view for a client address. If it returns nil, View is used.
+	// ViewOf, if set, returns the names that the client at the given address can resolve. If it returns nil, View is
+	// used.
 	ViewOf func(client netip.Addr) *View
-	// Backend, if set, replaces View.
+	// Backend, if set, answers for local names instead of View and ViewOf.
 	Backend Backend
 	// TTL is the TTL of local answers, rounded up to whole seconds. 0 means one second, and a negative value means
 	// zero. It is short because a name may move to another container at any time, and a query costs only microseconds.
 	TTL time.Duration
-	// Upstreams returns, in order, the servers for names that are not in the view. It is called like View, and the
-	// returned slice must not be modified afterwards. Without upstreams such queries get SERVFAIL: libc then tries its
-	// next search domain, which it does not after REFUSED, and NXDOMAIN would be wrong from a server that does not know
-	// all names.
+	// Upstreams returns, in order, the servers for names that are not in the view. It is called concurrently and must
+	// not block, and the returned slice must not be modified afterwards. Without upstreams such queries get SERVFAIL:
+	// libc then tries its next search domain, which it does not after REFUSED, and NXDOMAIN would be wrong from a
+	// server that does not know all names.
 	Upstreams func() []Upstream
-	// Gate, if set, returns the Gate for a client's external queries, or nil if it has none. It is called like View.
+	// Gate, if set, returns the Gate for a client's external queries, or nil if it has none. It is called concurrently
+	// and must not block.
 	Gate func(client netip.Addr) Gate
-	// TrustedUpstreams returns the upstreams, queried so that the client cannot forge their answers. If it is nil,
-	// Upstreams is used.
+	// TrustedUpstreams returns upstreams that are queried by a path on which the client cannot forge answers. A Gate's
+	// Verdict selects them. If TrustedUpstreams is nil, Upstreams is used.
 	TrustedUpstreams func() []Upstream
-	// SplitDomains, if set, returns domains in lower case and without a final dot. Queries for names in them go to
-	// SplitUpstreams, which must be trusted, unless there are no Upstreams at all. Both are called as Upstreams is.
-	SplitDomains   func() []string
+	// SplitDomains, if set, returns the domains for split DNS, in lower case and without a final dot. Queries for names
+	// in them go to SplitUpstreams, unless there are no Upstreams at all. It is called concurrently and must not block.
+	SplitDomains func() []string
+	// SplitUpstreams returns the servers for names in SplitDomains. The client must not be able to forge their answers.
+	// It is called concurrently and must not block, and the returned slice must not be modified afterwards.
 	SplitUpstreams func() []Upstream
-	// Detained, if set, reports whether the client's own firewall or routes block its outgoing queries. If so, only
-	// upstreams with a Key are queried for it. It is called for each such query that the cache does not answer.
+	// Detained, if set, reports whether the client's own firewall or routes block its outgoing queries. If so, the
+	// upstreams that are queried from the host (those with an empty Key) are skipped. It is called for each query to
+	// such an upstream that the cache does not answer.
 	Detained func(context.Context) bool
 	// Forwarder queries the upstreams. It is not closed with the Server. If it is nil, nothing is forwarded.
 	Forwarder *Forwarder
@@ -108,7 +113,8 @@ func Serve(udp Packets, tcp net.Listener, o Options) *Server {
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	if udp != nil {
 		s.udp = udp
-		// Queries already read are still answered. The rest stay queued for the next server on this socket.
+		// On Close, interrupt the read instead of closing the socket at once, so that queries already read are still
+		// answered. Unread queries stay queued for the next server on this socket.
 		context.AfterFunc(s.ctx, func() { _ = udp.SetReadDeadline(time.Unix(1, 0)) })
 		s.group.Go(s.serveUDP)
 	}
@@ -126,7 +132,7 @@ func (s *Server) Close() error {
 	return nil
 }
 
-// Statistics returns the counts so far.
+// Statistics returns the server's counters and current usage.
 func (s *Server) Statistics() Statistics {
 	return Statistics{
 		Local: s.local.Load(), Cached: s.cached.Load(), Forwarded: s.forwarded.Load(),
@@ -138,7 +144,7 @@ func (s *Server) Statistics() Statistics {
 
 // pause waits briefly after a socket error, and reports false if the server is closed meanwhile.
 func (s *Server) pause() bool {
-	// Such errors mean that memory or descriptors have run out, and an immediate retry would spin.
+	// Socket errors here mean that memory or file descriptors have run out, and an immediate retry would spin.
 	const wait = 50 * time.Millisecond
 	select {
 	case <-s.ctx.Done():
@@ -275,7 +281,7 @@ func (s *Server) outside(out []byte, q *query, upstreams []Upstream, stream bool
 	return nil, w
 }
 
-// waiter is a client's query that waits for a gate or an upstream.
+// waiter is a client's query that is waiting for a Gate's verdict or an upstream's answer.
 type waiter struct {
 	flight    *flight // nil while the query's gate is undecided
 	verdict   Verdict
@@ -315,7 +321,7 @@ func (s *Server) wait(w *waiter) *answer {
 	return a
 }
 
-// finish renders an upstream's answer for one client.
+// finish builds the reply to query q from an upstream's answer, and shows it to the Gate and the Backend, if any.
 func (s *Server) finish(out []byte, a *answer, q *query, stream bool, now time.Time) []byte {
 	limit := maxMessage
 	if !stream {

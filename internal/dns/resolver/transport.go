@@ -19,16 +19,16 @@ const (
 	maxQuery = 4096
 	// maxDatagram is the largest UDP payload over IPv4, after headers of 20 and 8 bytes (RFC 791, RFC 768).
 	maxDatagram = 1<<16 - 1 - 28
-	// tcpIdle is the timeout for an idle connection (RFC 7766, section 6.2.3) and for reading a message. tcpWrite is
-	// the timeout for writing one.
-	tcpIdle  = 10 * time.Second
+	// tcpIdle is the timeout for an idle connection (RFC 7766, section 6.2.3) and for reading a message.
+	tcpIdle = 10 * time.Second
+	// tcpWrite is the timeout for writing a message.
 	tcpWrite = 5 * time.Second
 	// tcpPipeline is how many queries of one connection may wait for upstreams. Reading then pauses until one is
 	// answered.
 	tcpPipeline = 16
 )
 
-// Packets is a UDP socket.
+// Packets is the UDP socket on which a Server receives queries and sends replies.
 type Packets interface {
 	// Exchange waits for datagrams, calls answer for each, and sends the replies. answer appends its reply to out; an
 	// empty reply is not sent. After Close, Exchange returns net.ErrClosed.
@@ -69,7 +69,7 @@ func (s *Server) serveUDP() {
 	}
 }
 
-// answerLater answers a datagram that waits for an upstream.
+// answerLater waits for the upstream's answer to a UDP query, and sends it to the client.
 func (s *Server) answerLater(w *waiter, to netip.AddrPort) {
 	if a := s.wait(w); a != nil {
 		answer := s.finish(nil, a, &w.query, false, time.Now())
@@ -159,7 +159,8 @@ func (c *connection) read(reader *bufio.Reader, in []byte) ([]byte, error) {
 	return in[:size], err
 }
 
-// answer answers a message, now or later, and reports whether to read on.
+// answer replies to a query, at once or from a goroutine if it must wait for an upstream. It reports whether to keep
+// reading from the connection.
 func (c *connection) answer(msg []byte, q *query) bool {
 	var wait *waiter
 	ok := c.send(func(out []byte) []byte {

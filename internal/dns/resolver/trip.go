@@ -9,8 +9,8 @@ import (
 	"github.com/miekg/dns"
 )
 
-// trip resolves one query through the upstreams. It sends from one goroutine and accepts the first good answer to any
-// of its messages, even one that arrives after the next upstream was queried.
+// trip is the state of one query while it is resolved through the upstream servers. It sends from one goroutine and
+// accepts the first good answer to any of its messages, even one that arrives after the next upstream was queried.
 type trip struct {
 	forwarder *Forwarder
 	query     *query // a copy
@@ -19,9 +19,10 @@ type trip struct {
 	began     time.Time
 	// stretch is the factor by which the clients' timeout exceeds the default.
 	stretch float64
-	// framed is the query message, after two bytes for the TCP length. edns is set if it has our OPT record.
+	// framed is the query message, preceded by two bytes for the TCP length.
 	framed []byte
-	edns   bool
+	// edns is set if the message in framed has our OPT record.
+	edns bool
 
 	open    []*attempt // unanswered attempts
 	sent    int
@@ -36,7 +37,7 @@ type trip struct {
 type server struct {
 	rank int // position in the trip's query order
 	ways []way
-	// used is the number of routes in use. The second is added when the first fails.
+	// used is how many elements of ways are being tried. The second route is added when the first fails.
 	used int
 	// done is set once the server has answered with an error.
 	done bool
@@ -52,8 +53,8 @@ func newTrip(f *Forwarder, q *query, upstreams []Upstream) *trip {
 	return t
 }
 
-// compose builds the upstream query in t.framed. A query with extra data is copied unchanged. Any other depends only on
-// its cache key and on edns.
+// compose builds the upstream query in t.framed. A query with extra data is copied unchanged. Any other query is
+// rebuilt from the fields in its cache key, with an OPT record if edns is set.
 func (t *trip) compose(edns bool) {
 	q := t.query
 	if t.framed != nil && (q.raw != nil || edns == t.edns) {
@@ -100,8 +101,8 @@ func (t *trip) order() []server {
 	return all
 }
 
-// way returns a route to an upstream. It uses EDNS only if the client did, so that a server that drops such queries
-// causes no delay.
+// way returns the route by which to query upstream u. The route uses EDNS only if the client did, so that a server that
+// drops EDNS queries does not delay other clients.
 func (t *trip) way(u *Upstream) way {
 	p := t.forwarder.peer(*u)
 	edns := t.query.do || t.query.edns && p.takesEDNS(t.began)
@@ -128,8 +129,8 @@ func (t *trip) up(w way) bool {
 	return up
 }
 
-// run returns the first positive or negative answer. Like libc, it tries the next upstream after one fails or refuses.
-// If all do, it returns the last one's error.
+// run queries the upstreams and returns the first positive or negative answer. Like libc, it tries the next upstream
+// after one fails or refuses. If all of them fail, it returns the last error answer.
 func (t *trip) run() *answer {
 	f := t.forwarder
 	ctx, cancel := context.WithDeadline(f.ctx, t.began.Add(t.stretched(f.options.Deadline)))
@@ -177,8 +178,9 @@ func (t *trip) stretched(d time.Duration) time.Duration {
 	return time.Duration(float64(d) * t.stretch)
 }
 
-// awaitAnswer waits for a usable answer until the timeout, or until nothing is pending for s (for any server, if s is nil). A
-// negative answer is held back while earlier servers may still answer, since they may know names that others do not.
+// awaitAnswer waits for a usable answer until the timeout, or until nothing is pending for s (for any server, if s is
+// nil). A negative answer is held back while servers earlier in the list may still answer, since they may know names
+// that others do not.
 func (t *trip) awaitAnswer(ctx context.Context, s *server, wait time.Duration) *answer {
 	timer := time.NewTimer(wait)
 	defer timer.Stop()
@@ -216,8 +218,8 @@ func (t *trip) waitsBefore(s *server) bool {
 	return t.waits(func(x *attempt) bool { return x.server.rank < s.rank })
 }
 
-// vary retries a silent server differently: by another route, and without an OPT record, since some servers drop
-// queries that have one.
+// vary retries a server that has not answered, in two other ways: from another network namespace, and without an OPT
+// record, since some servers drop queries that have one.
 func (t *trip) vary(ctx context.Context, s *server) {
 	if s.done {
 		return

@@ -33,7 +33,7 @@ const (
 	rcodeMask  = 15
 )
 
-// bitDO is among the flags of an OPT record (RFC 3225).
+// bitDO is the DNSSEC OK bit in the flags of an OPT record (RFC 3225).
 const bitDO = 1 << 15
 
 // errMessage is the error for a message that cannot be parsed further.
@@ -157,7 +157,7 @@ type query struct {
 	version byte
 	// raw is the whole message if it holds more than a question and a plain OPT record.
 	raw []byte
-	// forgeable is Answer.Forgeable, once the gate has admitted the query.
+	// forgeable is set if the client could forge the answer to this query. It becomes Answer.Forgeable for the Gate.
 	forgeable bool
 
 	questionBuffer [maxName + 4]byte
@@ -301,7 +301,7 @@ func appendOPT(out []byte, size uint16, do bool, extended byte, why *reason) []b
 	return out
 }
 
-// reason is an Extended DNS Error (RFC 8914): the cause of a failure, for people.
+// reason is an Extended DNS Error (RFC 8914): a code and a human-readable explanation of a failure.
 type reason struct {
 	code uint16
 	text string // keep it short: it must fit in a 512-byte datagram
