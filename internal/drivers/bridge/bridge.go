@@ -1,8 +1,8 @@
 // Package bridge is the driver for networks that are an Ethernet bridge on one host. Each endpoint is a veth pair, with
 // one end on the bridge and the other in the sandbox.
 //
-// The driver is stateless: its results depend only on the records. Its options are listed in
-// docs/reference/drivers/bridge.md. Package firewall decides which traffic may pass.
+// The driver is stateless: its results depend only on the network and endpoint records passed to it. Its options are
+// listed in docs/reference/drivers/bridge.md. Package firewall decides which traffic may pass.
 package bridge
 
 import (
@@ -18,24 +18,26 @@ import (
 	"github.com/docker/libnetwork/internal/util/label"
 )
 
-// Driver implements cnm.Driver.
+// Driver is the bridge network driver. It implements cnm.Driver.
 type Driver struct{ config Config }
 
-// New returns a driver with the configuration.
+// New returns a bridge driver that uses config.
 func New(config Config) *Driver { return &Driver{config} }
 
-// Plan implements cnm.Driver. The options' values are checked later, by Network, since that depends on the subnets.
-// Only a bridge that another program created can lead to machines outside.
+// Plan implements cnm.Driver. It rejects unknown option names; Network checks the values later, once the subnets are
+// known. If the user named the bridge, Plan reports it as a LAN segment, because only a bridge that another program
+// created can lead to other machines.
 func (*Driver) Plan(n *cnm.Network) (cnm.Plan, error) {
 	d := label.NewDecoder(n.Options, networkOptions...)
 	if d.Err() != nil {
-		_, err := parseNetwork(n) // its error has more advice
+		_, err := parseNetwork(n) // parseNetwork's error message is more helpful
 		return cnm.Plan{}, err
 	}
 	return cnm.Plan{Segment: cnm.Segment{Link: d.String(optName)}}, nil
 }
 
-// Network implements cnm.Driver.
+// Network implements cnm.Driver. It returns the host's desired kernel state for the network: the bridge with its
+// addresses, sysctls and firewall rules.
 func (d *Driver) Network(_ *cnm.Self, network *cnm.Network) ([]netstate.Part, error) {
 	o, err := parseNetwork(network)
 	if err != nil {
@@ -60,8 +62,8 @@ func (d *Driver) Network(_ *cnm.Self, network *cnm.Network) ([]netstate.Part, er
 	return []netstate.Part{part}, nil
 }
 
-// checkPools rejects a /0 pool, as the null IPAM driver returns, because the firewall would treat all traffic as the
-// network's own.
+// checkPools rejects a /0 pool, such as the null IPAM driver returns, because the firewall would treat all traffic as
+// the network's own.
 func checkPools(network *cnm.Network) error {
 	for _, s := range slices.Concat(network.Subnets4, network.Subnets6) {
 		if s.Pool.Prefix.Bits() == 0 {
@@ -78,8 +80,8 @@ func derivedMAC(networkID string) netstate.MAC {
 	return linkoption.Local(sum[:])
 }
 
-// Endpoint implements cnm.Driver. An endpoint without a MAC address gets a
-// random one.
+// Endpoint implements cnm.Driver. It validates the endpoint's options and port bindings, and assigns a MAC address,
+// random by default, if the endpoint has none.
 func (d *Driver) Endpoint(_ *cnm.Self, network *cnm.Network, ep *cnm.Endpoint) error {
 	for _, asked := range ep.PortBindings {
 		if _, err := d.PortBindings(network, ep, asked); err != nil {
@@ -100,7 +102,9 @@ func (d *Driver) Endpoint(_ *cnm.Self, network *cnm.Network, ep *cnm.Endpoint) e
 // on one host are negligible.
 const hostLinkDigits = 11
 
-// Attach implements cnm.Driver.
+// Attach implements cnm.Driver. It returns the desired kernel state that connects the endpoint: a veth pair from the
+// bridge into the sandbox, with its addresses, source address checks and bandwidth limits. It also sets the endpoint's
+// gateways.
 func (d *Driver) Attach(_ *cnm.Self, network *cnm.Network, ep *cnm.Endpoint, sandbox *cnm.Sandbox) ([]netstate.Part, error) {
 	if sandbox.Namespace.Kind == cnm.HostNamespace {
 		return nil, cnm.E("", cnm.Forbidden, errors.New("a bridge network is for sandboxes with a namespace of their own"))
@@ -131,7 +135,7 @@ func (d *Driver) Attach(_ *cnm.Self, network *cnm.Network, ep *cnm.Endpoint, san
 				Isolated: !o.icc && !policy.IsolatesByRule(), Hairpin: policy.TurnsRound(),
 				Peer: netstate.Peer{Namespace: sandbox.Namespace.Path, Name: ep.Interface},
 			}},
-			// The container's ingress is the egress of the link's end on the host.
+			// Traffic into the container is limited where it leaves the host end of the veth pair.
 			Limits: e.Ingress.Limits(hostLink, ""),
 		},
 		{

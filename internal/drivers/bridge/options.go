@@ -14,8 +14,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/label"
 )
 
-// Option names, as labels. Where the tables below have a second spelling, it is the field name that Go callers of the
-// first releases used.
+// Names of driver and network options. Where driverOptions or networkOptions lists a second spelling, that is the
+// struct field name that Go callers of the first releases used.
 const (
 	prefix          = "com.docker.network."
 	optName         = prefix + "bridge.name"
@@ -68,10 +68,11 @@ type Config struct {
 	// NoSourceCheck lets containers send from any address, overriding network and endpoint options. It is for kernels
 	// without nftables.
 	NoSourceCheck bool
-	// UserlandProxy relays through a proxy what the kernel cannot DNAT: connections to the host's loopback addresses,
-	// and from IPv6 to IPv4.
+	// UserlandProxy enables a userspace proxy for the published-port traffic that the kernel cannot DNAT: connections
+	// to the host's loopback addresses, and from IPv6 clients to IPv4 containers.
 	UserlandProxy bool
-	// Rootless means that only ports with a listening socket can be reached from outside.
+	// Rootless is set if the daemon runs rootless, where only ports with a listening socket can be reached from
+	// outside.
 	Rootless bool
 	// BindingIP is the default host address for published ports. Zero means all addresses.
 	BindingIP netip.Addr
@@ -125,9 +126,9 @@ func parseNetwork(n *cnm.Network) (*network, error) {
 	o.mode4, o.mode6 = gatewayMode(d, optGatewayMode4, n), gatewayMode(d, optGatewayMode6, n)
 	o.address4, o.address6 = inSubnet(d, optAddressIPv4, n.Subnets4), inSubnet(d, optAddressIPv6, n.Subnets6)
 	o.gateway4, o.gateway6 = gatewayIn(d, optGatewayIPv4, n.Subnets4), gatewayIn(d, optGatewayIPv6, n.Subnets6)
-	// Docker passes a gateway other than the bridge as an auxiliary address.
+	// Docker passes a default gateway that is not the bridge's own address as a named auxiliary address.
 	o.gateway4, o.gateway6 = cmp.Or(o.gateway4, kept(optGatewayIPv4, n.Subnets4)), cmp.Or(o.gateway6, kept(optGatewayIPv6, n.Subnets6))
-	// An interface's name is the prefix and a number.
+	// An interface name is this prefix plus a number, so leave room for three digits.
 	if name := d.String(optIfacePrefix); d.Has(optIfacePrefix) && (len(name) > 12 || !linkoption.ValidName(name)) {
 		d.Refuse(optIfacePrefix, "1 to 12 characters without blanks, '/', ':' and '%'")
 	}
@@ -197,7 +198,7 @@ func gatewayIn(d *label.Decoder, name string, subnets []cnm.Subnet) netip.Addr {
 	return address
 }
 
-// kept returns the auxiliary address of that name; the zero Addr if there is none.
+// kept returns the auxiliary address with the given name in any of the subnets, or the zero Addr if there is none.
 func kept(name string, subnets []cnm.Subnet) netip.Addr {
 	for _, s := range subnets {
 		if address := s.Aux[name]; address.IsValid() {
@@ -238,8 +239,8 @@ func (o *network) hostAddresses(n *cnm.Network) []netip.Prefix {
 	return out
 }
 
-// gateways returns the next hops of an endpoint's default routes. With inhibit_ipv4, the gateway address is on a
-// machine that something else manages.
+// gateways returns the next hops of an endpoint's default routes. With inhibit_ipv4, the gateway address is not on the
+// bridge, but on a router that libnetwork does not manage.
 func (o *network) gateways(n *cnm.Network, ep *cnm.Endpoint) (gateway4, gateway6 netip.Addr) {
 	if n.Internal {
 		return netip.Addr{}, netip.Addr{}

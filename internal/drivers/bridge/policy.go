@@ -9,7 +9,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate/firewall"
 )
 
-// policy returns the network's description for package firewall.
+// policy converts the network's options and subnets to the input from which package firewall derives its rules.
 func (d *Driver) policy(n *cnm.Network, o *network) firewall.Network {
 	family := func(off bool, mode firewall.Mode, subnets []cnm.Subnet, source netip.Addr) firewall.Family {
 		f := firewall.Family{Off: off, Mode: mode, Masquerade: o.masquerade, Source: source}
@@ -35,7 +35,8 @@ func (d *Driver) forwarding(n *cnm.Network, o *network) []netstate.Sysctl {
 		return nil
 	}
 	var out []netstate.Sysctl
-	// Reset the sysctl on a user-named bridge, which may outlive the firewall rules that make the setting safe.
+	// If the user named the bridge, reset the sysctl to 0 when the network is deleted: the bridge may outlive the
+	// firewall rules that make the setting safe.
 	onBridge := func(name string) netstate.Sysctl {
 		setting := netstate.Sysctl{Key: "net/ipv4/conf/" + o.bridge + "/" + name, Value: "1"}
 		if o.named {

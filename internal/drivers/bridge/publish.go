@@ -10,8 +10,9 @@ import (
 	"github.com/docker/libnetwork/internal/netstate/firewall"
 )
 
-// PortBindings expands a requested binding into one per host address, all with the same host port. A resulting binding
-// without a host address uses no host port, and only opens the container's own.
+// PortBindings expands a requested binding into one binding per host address, all with the same host port. In gateway
+// modes without NAT, a resulting binding has no host address or host port, and only opens the container's own port in
+// the firewall.
 func (d *Driver) PortBindings(n *cnm.Network, ep *cnm.Endpoint, asked cnm.PortBinding) ([]cnm.PortBinding, error) {
 	o, err := parseNetwork(n)
 	if err != nil {
@@ -26,7 +27,7 @@ func (d *Driver) PortBindings(n *cnm.Network, ep *cnm.Endpoint, asked cnm.PortBi
 	return out, nil
 }
 
-// publisher expands one binding.
+// publisher expands one requested port binding into a binding for each host address.
 type publisher struct {
 	d        *Driver
 	network  *cnm.Network
@@ -91,7 +92,7 @@ func (p *publisher) hosts() []netip.Addr {
 	return []netip.Addr{netip.IPv4Unspecified(), netip.IPv6Unspecified()}
 }
 
-// bind publishes the port at one address of the host.
+// bind returns the binding for one host address. It reports false if no container address can be reached from it.
 func (p *publisher) bind(host netip.Addr, targets []netip.Addr) (cnm.PortBinding, bool) {
 	target, ok := p.target(host, targets)
 	if !ok {
@@ -117,8 +118,8 @@ func (p *publisher) target(host netip.Addr, targets []netip.Addr) (netip.Addr, b
 	return targets[0], proxied
 }
 
-// proxiedRow is the longest port range that is proxied unless the proxy was requested, since each port needs a
-// listening socket.
+// proxiedRow is the longest port range that gets a userland proxy automatically, since each proxied port needs a
+// listening socket. The limit does not apply if the configuration enables the proxy.
 const proxiedRow = 256
 
 // proxied reports whether a userland proxy serves the binding, for traffic that the kernel cannot DNAT: the IPv6
@@ -158,7 +159,7 @@ func (p *publisher) filterOff(target netip.Addr) bool {
 	return p.d.config.NoFilter4
 }
 
-// Publications returns the firewall intents for the endpoint's published ports.
+// Publications returns the firewall rules that forward and admit traffic to the endpoint's published ports.
 func (d *Driver) Publications(n *cnm.Network, ep *cnm.Endpoint) ([]netstate.Intent, error) {
 	o, err := parseNetwork(n)
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/docker/libnetwork/internal/util/label"
 )
 
-// Endpoint options that only the bridge driver supports, because it has a port on the host to enforce them at.
+// Endpoint options that only the bridge driver supports, because they are enforced on the host end of the veth pair.
 const (
 	optEndpointSourceCheck = prefix + "endpoint.source_check"
 	optAllowedAddresses    = prefix + "endpoint.allowed_addresses"
@@ -55,7 +55,8 @@ func (o *network) parseEndpoint(ep *cnm.Endpoint) (*endpoint, error) {
 	return e, d.Err()
 }
 
-// sources returns the intents that check the endpoint's source addresses on its host veth, and that link's sysctls.
+// sources returns the firewall rules that stop the endpoint from spoofing source addresses, which apply to its host
+// veth, and the sysctls for that link.
 func (d *Driver) sources(o *network, ep *cnm.Endpoint, e *endpoint, hostLink string) ([]netstate.Intent, []netstate.Sysctl) {
 	if e.unchecked || !d.checksSources() {
 		// Some frames bypass the bridge and reach the host veth itself, which must not act on them.
@@ -71,8 +72,8 @@ func (d *Driver) sources(o *network, ep *cnm.Endpoint, e *endpoint, hostLink str
 	return port.Intents(), linkoption.PortSysctls(hostLink)
 }
 
-// checksSources reports whether the firewall checks source addresses. It does not if that is turned off, or both
-// families are left to the operator.
+// checksSources reports whether the firewall checks source addresses. It does not if NoSourceCheck is set, or if the
+// driver manages neither the IPv4 nor the IPv6 firewall.
 func (d *Driver) checksSources() bool {
 	return !d.config.NoSourceCheck && (!d.config.NoFilter4 || !d.config.NoFilter6)
 }

@@ -1,8 +1,8 @@
 // Package ipvlan is the driver for networks whose endpoints share the MAC address of a host link, the parent, and have
 // their own IP addresses on it.
 //
-// The driver is stateless: its results depend only on the records. Its options are listed in
-// docs/reference/drivers/ipvlan.md.
+// The driver is stateless: its results depend only on the network and endpoint records passed to it. Its options are
+// listed in docs/reference/drivers/ipvlan.md.
 package ipvlan
 
 import (
@@ -20,7 +20,7 @@ const (
 	optFlag = "ipvlan_flag"
 )
 
-// Driver implements cnm.Driver.
+// Driver is the ipvlan network driver. It implements cnm.Driver.
 type Driver struct{}
 
 // New returns the driver.
@@ -42,11 +42,11 @@ func parse(n *cnm.Network) (network, error) {
 	return o, d.Err()
 }
 
-// routed reports whether packets are routed by the host's tables and not switched.
+// routed reports whether the network is in mode l3 or l3s, where packets are routed rather than switched.
 func (o network) routed() bool { return o.mode != netstate.ModeL2 }
 
-// Plan implements cnm.Driver. No gateway is allocated unless the user names one, and a network without a parent is
-// internal.
+// Plan implements cnm.Driver. It validates the options. No gateway address is allocated unless the user specifies one,
+// and a network without a parent link is internal.
 func (*Driver) Plan(n *cnm.Network) (cnm.Plan, error) {
 	o, err := parse(n)
 	if err != nil {
@@ -64,7 +64,7 @@ func (*Driver) Plan(n *cnm.Network) (cnm.Plan, error) {
 	return plan, nil
 }
 
-// Network implements cnm.Driver.
+// Network implements cnm.Driver. It returns the desired state of the network's parent link on the host.
 func (*Driver) Network(_ *cnm.Self, n *cnm.Network) ([]netstate.Part, error) {
 	o, err := parse(n)
 	if err != nil {
@@ -73,8 +73,8 @@ func (*Driver) Network(_ *cnm.Self, n *cnm.Network) ([]netstate.Part, error) {
 	return o.Parts(n, netstate.Load{Kind: netstate.IPvlan, Mode: o.mode, Flag: o.flag}), nil
 }
 
-// Endpoint implements cnm.Driver. The endpoint has the MAC address of the parent,
-// which is not known here.
+// Endpoint implements cnm.Driver. It validates the endpoint's options, and rejects a MAC address, because ipvlan
+// endpoints always use the parent link's.
 func (*Driver) Endpoint(_ *cnm.Self, n *cnm.Network, ep *cnm.Endpoint) error {
 	o, err := parse(n)
 	if err != nil {
@@ -86,7 +86,8 @@ func (*Driver) Endpoint(_ *cnm.Self, n *cnm.Network, ep *cnm.Endpoint) error {
 	return o.CheckEndpoint(n, ep)
 }
 
-// Attach implements cnm.Driver.
+// Attach implements cnm.Driver. It sets the endpoint's gateways, and returns the desired state of the sandbox: an
+// ipvlan link with its addresses and routes.
 func (*Driver) Attach(_ *cnm.Self, n *cnm.Network, ep *cnm.Endpoint, sandbox *cnm.Sandbox) ([]netstate.Part, error) {
 	o, err := parse(n)
 	if err != nil {
@@ -135,5 +136,5 @@ func (*Driver) PortBindings(n *cnm.Network, _ *cnm.Endpoint, asked cnm.PortBindi
 	return nil, parentlink.RefusePort(n, asked)
 }
 
-// Publications returns nil, since ports cannot be published.
+// Publications returns no firewall rules, since ipvlan networks cannot publish ports.
 func (*Driver) Publications(*cnm.Network, *cnm.Endpoint) ([]netstate.Intent, error) { return nil, nil }

@@ -32,20 +32,21 @@ const (
 
 // Endpoint holds an endpoint's parsed interface options.
 type Endpoint struct {
-	// Ifname is the interface's name; empty leaves it to the controller.
+	// Ifname is the interface's name in the sandbox. If it is empty, the controller chooses one.
 	Ifname string
 	// Ingress limits the container's incoming traffic, and Egress its outgoing traffic.
 	Ingress, Egress Bandwidth
-	settings        []netstate.Sysctl // keys contain placeholder for the interface's name
+	settings        []netstate.Sysctl // the keys contain "IFNAME" in place of the interface's name
 }
 
-// Named reports whether the endpoint's interface was given a name by its creator.
+// Named reports whether the endpoint's options specify the name of its interface.
 func Named(ep *cnm.Endpoint) bool { return ep.Options[optIfname] != "" }
 
 // Bandwidth is a rate limit. The zero Bandwidth means unlimited.
 type Bandwidth struct {
-	// Rate is in bits per second, a multiple of 8, and Burst in bytes.
-	Rate  uint64
+	// Rate is in bits per second, and a multiple of 8.
+	Rate uint64
+	// Burst is the burst size in bytes.
 	Burst uint32
 }
 
@@ -57,7 +58,7 @@ func Parse(ep *cnm.Endpoint, mtu int) (*Endpoint, error) {
 	return parse(ep.Options, mtu)
 }
 
-// ParseOurs is like Parse, but ignores unknown options, which are meant for a plugin.
+// ParseOurs reads an endpoint's options as [Parse] does, but ignores unknown options, which are meant for a plugin.
 func ParseOurs(ep *cnm.Endpoint, mtu int) (*Endpoint, error) {
 	ours := make(map[string]string)
 	for _, spellings := range known() {
@@ -108,8 +109,8 @@ func (e *Endpoint) Sysctls(link string) []netstate.Sysctl {
 	return out
 }
 
-// The default burst is 10 ms of traffic, because timers run late on a busy machine. leastBurst, a few full packets, and
-// mostBurst bound it in bytes.
+// The default burst is 10 ms of traffic, because timers run late on a busy machine. It is at least leastBurst bytes,
+// which is a few full packets, and at most mostBurst bytes.
 const (
 	burstsPerSecond = 100
 	leastBurst      = 16 << 10
@@ -175,7 +176,8 @@ func ParseBits(text string) (uint64, error) {
 	return n * factor, nil
 }
 
-// Limits returns the bandwidth as a link's limit, or nil if it is unlimited.
+// Limits returns the rate limit to install on link, or nil if b is unlimited. The argument through, if not empty, names
+// the IFB link that incoming traffic is redirected through for shaping.
 func (b Bandwidth) Limits(link, through string) []netstate.Limit {
 	if b.Rate == 0 {
 		return nil
@@ -221,7 +223,7 @@ func CheckMAC(ep *cnm.Endpoint) error {
 	return nil
 }
 
-// Addresses returns an endpoint's IP addresses, assigned to its interface.
+// Addresses returns the IP addresses to assign to an endpoint's interface, including link-local ones.
 func Addresses(ep *cnm.Endpoint) []netstate.Addr {
 	var out []netstate.Addr
 	for _, prefix := range append([]netip.Prefix{ep.IPv4, ep.IPv6}, ep.LinkLocal...) {

@@ -9,8 +9,8 @@ import (
 // Per-link sysctls are described in the kernel's Documentation/networking/ip-sysctl.rst.
 
 // Sysctls returns the sysctls for a link in a container. The link ignores router advertisements and redirects, so it
-// has only the addresses and routes in the records. Duplicate address detection is left to IPAM. Reverse path filtering
-// is loose, because replies may arrive on another link if the container has several.
+// has only the addresses and routes that libnetwork configures. Duplicate address detection is left to IPAM. Reverse
+// path filtering is loose, because replies may arrive on another link if the container has several.
 func Sysctls(link string, ipv6 bool) []netstate.Sysctl {
 	return append(ipv6Sysctls(link, ipv6),
 		netstate.Sysctl{Key: "net/ipv4/conf/all/accept_redirects", Value: "0"},
@@ -19,8 +19,9 @@ func Sysctls(link string, ipv6 bool) []netstate.Sysctl {
 	)
 }
 
-// HostSysctls is like Sysctls, for a host link that was created for a network. A pre-existing link is left unchanged,
-// since the host may get its own addresses through it.
+// HostSysctls returns the sysctls for a network's link on the host: ignore router advertisements and redirects, skip
+// duplicate address detection, and use loose reverse path filtering. They apply only if libnetwork created the link,
+// since the host may get its own addresses through a pre-existing one.
 func HostSysctls(link string, ipv6 bool) []netstate.Sysctl {
 	out := append(ipv6Sysctls(link, ipv6),
 		netstate.Sysctl{Key: "net/ipv4/conf/" + link + "/accept_redirects", Value: "0"},

@@ -1,8 +1,8 @@
 // Package macvlan is the driver for networks whose endpoints appear as separate hosts, each with its own MAC address,
 // on the Ethernet segment of a host link, the parent.
 //
-// The driver is stateless: its results depend only on the records. Its options are listed in
-// docs/reference/drivers/macvlan.md.
+// The driver is stateless: its results depend only on the network and endpoint records passed to it. Its options are
+// listed in docs/reference/drivers/macvlan.md.
 package macvlan
 
 import (
@@ -18,7 +18,7 @@ const (
 	optShim = "com.docker.network.macvlan.host_shim"
 )
 
-// Driver implements cnm.Driver.
+// Driver is the macvlan network driver. It implements cnm.Driver.
 type Driver struct{}
 
 // New returns the driver.
@@ -44,15 +44,16 @@ func parse(n *cnm.Network) (network, error) {
 	return o, d.Err()
 }
 
-// Plan implements cnm.Driver. No gateway is allocated unless the user names one, the host gets an address if it has a
-// shim link, and a network without a parent is internal.
+// Plan implements cnm.Driver. It validates the options. No gateway address is allocated unless the user specifies one,
+// and a network without a parent link is internal. With the host_shim option, the host gets an address too.
 func (*Driver) Plan(n *cnm.Network) (cnm.Plan, error) {
 	o, err := parse(n)
 	segment := o.Segment(o.mode == netstate.ModePassthru)
 	return cnm.Plan{NoGateway4: true, NoGateway6: true, Internal: o.Own, Spans: true, Host: o.shim, Segment: segment}, err
 }
 
-// Network implements cnm.Driver.
+// Network implements cnm.Driver. It returns the desired state of the network's parent link and, with the host_shim
+// option, of the macvlan link through which the host reaches the containers.
 func (*Driver) Network(_ *cnm.Self, n *cnm.Network) ([]netstate.Part, error) {
 	o, err := parse(n)
 	if err != nil {
@@ -83,7 +84,8 @@ func (*Driver) Endpoint(_ *cnm.Self, n *cnm.Network, ep *cnm.Endpoint) error {
 	return linkoption.ChooseMAC(ep)
 }
 
-// Attach implements cnm.Driver.
+// Attach implements cnm.Driver. It sets the endpoint's gateways, and returns the desired state of the sandbox: a
+// macvlan link with its addresses.
 func (*Driver) Attach(_ *cnm.Self, n *cnm.Network, ep *cnm.Endpoint, sandbox *cnm.Sandbox) ([]netstate.Part, error) {
 	o, err := parse(n)
 	if err != nil {
@@ -100,5 +102,5 @@ func (*Driver) PortBindings(n *cnm.Network, _ *cnm.Endpoint, asked cnm.PortBindi
 	return nil, parentlink.RefusePort(n, asked)
 }
 
-// Publications returns nil, since ports cannot be published.
+// Publications returns no firewall rules, since macvlan networks cannot publish ports.
 func (*Driver) Publications(*cnm.Network, *cnm.Endpoint) ([]netstate.Intent, error) { return nil, nil }

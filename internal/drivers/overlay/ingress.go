@@ -8,7 +8,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// IngressMTU returns the size of the longest packet that crosses either ingress tunnel without fragmentation, in bytes.
+// IngressMTU returns the size in bytes of the longest packet that crosses an ingress tunnel, encrypted or not, without
+// fragmentation. Ingress tunnels carry traffic for published services between hosts.
 func IngressMTU(self *cnm.Self) int {
 	switch c := (host{self}); {
 	case c.MTU == 0: // no cluster store, so no tunnels
@@ -24,7 +25,8 @@ func IngressMTU(self *cnm.Self) int {
 // narrower.
 func (c host) ingressLinkMTU() int { return max(c.pathMTU(), netstate.DefaultMTU) }
 
-// ingressParts returns the ingress tunnel of the encrypted or of the unencrypted networks, if the host has it.
+// ingressParts returns the desired kernel state of one of this host's two ingress tunnels: the encrypted one or the
+// unencrypted one. It returns nil if the host has no such tunnel.
 func (d *Driver) ingressParts(c host, encrypted bool) []netstate.Part {
 	for _, tunnel := range c.IngressTunnels {
 		if tunnel.Encrypted == encrypted {
@@ -38,8 +40,9 @@ func (d *Driver) ingressParts(c host, encrypted bool) []netstate.Part {
 // and conntrack would then treat its segments as out of window and break the connections.
 const warnLiberal = "enabled liberal TCP connection tracking on the host, so that connections survive a move between hosts"
 
-// ingressPart returns a tunnel's link and entries. The link accepts full-size packets, which are fragmented on a narrow path: an ICMP
-// error would name addresses that the sender does not know.
+// ingressPart returns the desired kernel state of an ingress tunnel: its VXLAN link, forwarding entries and firewall
+// rules. The link accepts full-size packets, which are fragmented on a narrow path: an ICMP error would name addresses
+// that the sender does not know.
 func (d *Driver) ingressPart(c host, h cnm.IngressTunnel) netstate.Part {
 	link, local := h.Link(), c.Address
 	if h.Encrypted {
@@ -61,14 +64,15 @@ func (d *Driver) ingressPart(c host, h cnm.IngressTunnel) netstate.Part {
 			part.Intents = append(part.Intents, netstate.Intent{Kind: netstate.Admit, Source: source, TunnelID: h.TunnelID()})
 		}
 	}
-	if h.Idle { // a bound link with no allowed senders blocks all IP packets, but passes ARP probes
+	if h.Idle { // a Bound rule that allows no senders blocks all IP packets, but passes ARP probes
 		part.Intents = append(part.Intents, netstate.Intent{Kind: netstate.Bound, Link: link})
 		return part
 	}
 	return d.routed(part, h)
 }
 
-// routed adds the routes, neighbours, sysctls and intents that published services need to a tunnel's part.
+// routed extends part, the desired state of an ingress tunnel, with the routes, neighbours, sysctls and firewall rules
+// that published services need.
 func (d *Driver) routed(part netstate.Part, h cnm.IngressTunnel) netstate.Part {
 	link := h.Link()
 	four, six := h.Prefixes()
@@ -104,8 +108,8 @@ func (d *Driver) routed(part netstate.Part, h cnm.IngressTunnel) netstate.Part {
 	return part
 }
 
-// nextHop returns the gateway of the route to a host. In IPv6 it differs from the destination: each network adds the route again, and
-// Linux refuses a gateway that is itself routed through one.
+// nextHop returns the gateway of the route to another host's tunnel address. In IPv6 it differs from the destination:
+// each network adds the route again, and Linux refuses a gateway that is itself routed through one.
 func nextHop(host netip.Addr) netip.Addr {
 	if host.Is4() {
 		return host

@@ -27,12 +27,12 @@ const (
 	UDPPort = 4788
 
 	optMTU = "com.docker.network.driver.mtu"
-	// In a swarm, a list with one VNI for each subnet.
+	// optTunnelID sets the network's VNI. In a swarm it is a comma-separated list, with one VNI for each subnet.
 	optTunnelID = "com.docker.network.driver.overlay.vxlanid_list"
-	// Docker passes this option without a value.
+	// optEncrypted turns on encryption. Docker passes this option without a value.
 	optEncrypted = "encrypted"
 	optMulticast = "multicast"
-	// Docker Engines use direct server return whatever its value is.
+	// optDirect enables direct server return. As in Docker Engine, its value is ignored.
 	optDirect = "dsr"
 	// VXLAN overhead over IPv4 and IPv6 in bytes: the Ethernet, VXLAN, UDP and IP headers.
 	overhead4, overhead6 = 50, 70
@@ -45,19 +45,19 @@ const (
 	channelOverhead, channelBlock = 26, 4
 )
 
-// Driver implements cnm.Driver.
+// Driver is the overlay network driver. It implements cnm.Driver.
 type Driver struct {
 	// NoForwarding leaves it to the operator to enable IP forwarding on the host.
 	NoForwarding bool
 }
 
-// host computes MTUs and shared links from this host's record.
+// host wraps this host's cluster record, to compute MTUs and the links that all overlay networks share.
 type host struct{ *cnm.Self }
 
 // options holds an overlay network's parsed options.
 type options struct {
 	mtu int
-	// tunnelID is zero unless the user has chosen one.
+	// tunnelID is the VNI that the options specify, or zero if they specify none.
 	tunnelID int
 	// moreTunnelIDs are the VNIs of a swarm network's subnets after the first.
 	moreTunnelIDs []int
@@ -70,7 +70,7 @@ func (c host) parse(n *cnm.Network) (o options, _ error) {
 	decoder := label.NewDecoder(n.Options, []string{optMTU, "MTU"}, []string{optTunnelID}, []string{optEncrypted}, []string{optMulticast}, []string{optDirect})
 	o.encrypted = decoder.Has(optEncrypted) && (decoder.String(optEncrypted) == "" || decoder.Bool(optEncrypted, true))
 	if n.Dynamic {
-		// Docker Engines encrypt whatever the option's value is.
+		// Docker Engine enables encryption whenever the option is present, regardless of its value.
 		o.encrypted, o.channeled = false, decoder.Has(optEncrypted)
 	}
 	if o.direct = decoder.Has(optDirect); o.direct && !n.Dynamic {
@@ -87,7 +87,7 @@ func (c host) parse(n *cnm.Network) (o options, _ error) {
 		default:
 			o.mtu = c.pathMTU() - overhead4
 		}
-		if n.EnableIPv6 { // the tunnel's packets are fragmented instead
+		if n.EnableIPv6 { // IPv6 needs 1280 bytes, even if the tunnel's packets must then be fragmented
 			o.mtu = max(o.mtu, netstate.LeastIPv6MTU)
 		}
 	}
@@ -144,9 +144,9 @@ func (c host) encryptingLinkMTU() int {
 	return max(min(c.ingressLinkMTU()+overhead6, math.MaxUint16-encrypted6), whole)
 }
 
-// Plan implements cnm.Driver.
+// Plan implements cnm.Driver. It validates the options, and requests a VNI and no gateway addresses.
 func (*Driver) Plan(n *cnm.Network) (cnm.Plan, error) {
-	o, err := host{&cnm.Self{}}.parse(n) // the plan has no MTU
+	o, err := host{&cnm.Self{}}.parse(n) // an empty host record will do, since only the MTU depends on it
 	return cnm.Plan{
 		NoGateway4: true, NoGateway6: true, Tunnel: true, TunnelID: o.tunnelID, Encrypted: o.encrypted, Channeled: o.channeled,
 		Multicast: o.multicast, DirectReturn: o.direct,
@@ -158,7 +158,8 @@ func bridgeName(networkID string) string {
 	return netstate.BridgePrefix + networkID[:min(12, len(networkID))]
 }
 
-// Network implements cnm.Driver.
+// Network implements cnm.Driver. It returns the host's desired kernel state for the network: a bridge, its VXLAN links
+// and firewall rules, and the WireGuard links, IPsec state and ingress tunnel that it shares with other networks.
 func (d *Driver) Network(self *cnm.Self, n *cnm.Network) ([]netstate.Part, error) {
 	c := host{self}
 	if !c.Address.IsValid() && !n.Dynamic {
@@ -181,7 +182,8 @@ func (d *Driver) Network(self *cnm.Self, n *cnm.Network) ([]netstate.Part, error
 		}
 	}
 	if o.encrypted {
-		// Leave the local address open: the route selects the WireGuard link, and so the source address.
+		// Leave the tunnel's local address unspecified: the route selects the WireGuard link, and so the source
+		// address.
 		if local = netip.IPv6Unspecified(); c.NoWireGuard != nil {
 			return nil, c.NoWireGuard
 		}
@@ -222,8 +224,8 @@ func (d *Driver) Network(self *cnm.Self, n *cnm.Network) ([]netstate.Part, error
 	return append(parts, d.ingressParts(c, o.encrypted)...), nil
 }
 
-// encryptedParts returns the WireGuard links that all encrypted networks share. Traffic to other hosts leaves by the
-// first link or not at all.
+// encryptedParts returns the desired state of the WireGuard links that all encrypted networks share. Encrypted traffic
+// to other hosts is routed only through the first link, and never falls back to another route.
 func (c host) encryptedParts() (parts []netstate.Part) {
 	for i, l := range c.WireGuard {
 		part := netstate.Part{
@@ -258,7 +260,8 @@ func (*Driver) Endpoint(self *cnm.Self, n *cnm.Network, ep *cnm.Endpoint) error 
 // hostLinkDigits is how many hex digits of an endpoint's ID go into the name of its host veth.
 const hostLinkDigits = 11
 
-// Attach implements cnm.Driver.
+// Attach implements cnm.Driver. It returns the desired kernel state that connects the endpoint: a veth pair from the
+// network's bridge into the sandbox, with its addresses, routes, source address checks and bandwidth limits.
 func (*Driver) Attach(self *cnm.Self, n *cnm.Network, ep *cnm.Endpoint, sandbox *cnm.Sandbox) ([]netstate.Part, error) {
 	if sandbox.Namespace.Kind == cnm.HostNamespace {
 		return nil, cnm.E("", cnm.Forbidden, errors.New("an overlay network is for sandboxes with a namespace of their own"))
@@ -307,10 +310,11 @@ func (*Driver) Attach(self *cnm.Self, n *cnm.Network, ep *cnm.Endpoint, sandbox 
 	}, nil
 }
 
-// PortBindings implements cnm.Driver: ports are published by the default gateway network.
+// PortBindings implements cnm.Driver. It returns nil, because a container's ports are published through its endpoint in
+// the default gateway network instead.
 func (*Driver) PortBindings(*cnm.Network, *cnm.Endpoint, cnm.PortBinding) ([]cnm.PortBinding, error) {
 	return nil, nil
 }
 
-// Publications implements cnm.Driver.
+// Publications implements cnm.Driver. It returns no firewall rules, because overlay endpoints publish no ports.
 func (*Driver) Publications(*cnm.Network, *cnm.Endpoint) ([]netstate.Intent, error) { return nil, nil }

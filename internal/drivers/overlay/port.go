@@ -5,8 +5,8 @@ import "sync/atomic"
 // DefaultClusterPort is the default VXLAN port of Swarm networks, the registered one (RFC 7348 section 5).
 const DefaultClusterPort = 4789
 
-// chosen is the port that the Swarm manager set, or zero. It is process-wide, like the function of the 2019 API that
-// sets it.
+// chosen is the VXLAN port that the Swarm manager set, or zero. It is global because the legacy API sets it through a
+// package-level function.
 var chosen atomic.Uint32
 
 // ClusterPort returns the VXLAN port of Swarm networks.

@@ -47,7 +47,8 @@ func tunnelName(networkID string, index int) string {
 	return netstate.TunnelPrefix + networkID[:min(12, len(networkID))]
 }
 
-// routeSubnets gives an endpoint of a swarm network on-link routes to the other subnets, and returns them.
+// routeSubnets stores on-link routes to a swarm network's other IPv4 subnets in ep.Routes, and returns the same routes
+// for the kernel.
 func routeSubnets(n *cnm.Network, ep *cnm.Endpoint) (routes []netstate.Route) {
 	if !n.Dynamic || !ep.IPv4.IsValid() {
 		return nil

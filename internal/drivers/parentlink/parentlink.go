@@ -1,5 +1,5 @@
-// Package parentlink holds the code that the macvlan and ipvlan drivers share: their options, the host links that they
-// need, and their endpoints' parts. Both put endpoints on a host link, the parent.
+// Package parentlink holds the code that the macvlan and ipvlan drivers share: option parsing, and the desired kernel
+// state of their links on the host and in sandboxes. Both drivers put endpoints on a host link, the parent.
 package parentlink
 
 import (
@@ -42,10 +42,12 @@ type Network struct {
 // idLength is how many characters of an ID go into a link's name.
 const idLength = 12
 
-// LinkName returns the name for one of the network's own links: start followed by the network's short ID.
+// LinkName returns the name of a link that is created for network n: the prefix start, followed by the short network
+// ID.
 func LinkName(start string, n *cnm.Network) string { return start + n.ID[:min(idLength, len(n.ID))] }
 
-// NewDecoder returns a decoder for a network's options, which accepts the shared ones and those named in own.
+// NewDecoder returns a decoder for a network's options. It accepts the options common to macvlan and ipvlan, and the
+// driver-specific option names in the argument own.
 func NewDecoder(n *cnm.Network, own ...string) *label.Decoder {
 	known := [][]string{{optParent}, {optMTU, "Mtu"}, {optIfacePrefix, "ContainerIfacePrefix"}, {optNMsgs}, {optMsgInterval}}
 	for _, name := range own {
@@ -70,7 +72,7 @@ func Parse(d *label.Decoder, n *cnm.Network) Network {
 	if o.base == "lo" {
 		d.Refuse(optParent, "a VLAN of another link: the loopback cannot be a parent")
 	}
-	// An interface's name is the prefix and a number.
+	// An interface name is this prefix plus a number, so leave room for three digits.
 	if name := d.String(optIfacePrefix); d.Has(optIfacePrefix) && (len(name) > 12 || !linkoption.ValidName(name)) {
 		d.Refuse(optIfacePrefix, "1 to 12 characters without blanks, '/', ':' and '%'")
 	}
@@ -79,8 +81,8 @@ func Parse(d *label.Decoder, n *cnm.Network) Network {
 	return o
 }
 
-// Segment returns the LAN segment that the endpoints share with other machines. oneMAC says that they use the parent's
-// MAC address.
+// Segment returns the LAN segment that the endpoints share with other machines. oneMAC is true if all endpoints use the
+// parent's MAC address.
 func (o Network) Segment(oneMAC bool) cnm.Segment {
 	if o.Own {
 		return cnm.Segment{}
@@ -88,7 +90,7 @@ func (o Network) Segment(oneMAC bool) cnm.Segment {
 	return cnm.Segment{Link: o.Parent, OneMAC: oneMAC}
 }
 
-// Choose reads an option that must be one of words. The first is the default.
+// Choose reads the named option, whose value must be one of the given modes. The first mode is the default.
 func Choose(d *label.Decoder, name string, words ...netstate.Mode) netstate.Mode {
 	given := netstate.Mode(d.String(name))
 	if given == "" {
@@ -119,7 +121,8 @@ func splitVLAN(name string) (base string, vlan int) {
 	return name[:i], vlan
 }
 
-// Parts returns the part for the network's parent link, which must be able to carry links such as load describes.
+// Parts returns the desired state of the network's parent link: an existing link, a VLAN link or a dummy. load
+// describes the macvlan or ipvlan links that the parent must be able to carry.
 func (o Network) Parts(n *cnm.Network, load netstate.Load) []netstate.Part {
 	load.MTU = o.MTU
 	link := netstate.Link{Name: o.Parent, Kind: netstate.Existing, Carries: load}
@@ -128,7 +131,8 @@ func (o Network) Parts(n *cnm.Network, load netstate.Load) []netstate.Part {
 	case o.Own:
 		link.Kind, link.MTU, link.NoIPv6 = netstate.Dummy, o.MTU, true
 	case o.vlan != 0:
-		// Several networks may share the VLAN link, so it has its own owner.
+		// Several networks may share the VLAN link, so it is tracked under its own name instead of belonging to this
+		// network.
 		owner = cnm.ParentOwner(o.Parent)
 		link.Kind, link.Parent, link.VLANID = netstate.VLAN, o.base, o.vlan
 		link.Adopt = true
@@ -139,7 +143,7 @@ func (o Network) Parts(n *cnm.Network, load netstate.Load) []netstate.Part {
 	return []netstate.Part{{Owner: owner, Links: []netstate.Link{link}}}
 }
 
-// Shim returns the part for a link that connects the host itself to the network. It routes only the range that
+// Shim returns the desired state of a link that connects the host itself to the network. It routes only the range that
 // endpoints get addresses from, since the host may have its own route to the rest of the subnet.
 func (o Network) Shim(n *cnm.Network, link netstate.Link) netstate.Part {
 	link.Name, link.Parent, link.MTU = LinkName(netstate.ShimPrefix, n), o.Parent, o.MTU
@@ -189,7 +193,8 @@ func Gateways(n *cnm.Network, ep *cnm.Endpoint) (gateway4, gateway6 netip.Addr) 
 	return find(ep.IPv4, n.Subnets4), find(ep.IPv6, n.Subnets6)
 }
 
-// Join returns an endpoint's part in its sandbox. link gives the kind and mode of its interface.
+// Join returns the desired kernel state of an endpoint in its sandbox: its link, addresses, sysctls and bandwidth
+// limits. The argument link gives the kind and mode of the interface.
 func (o Network) Join(ep *cnm.Endpoint, sandbox *cnm.Sandbox, link netstate.Link) ([]netstate.Part, error) {
 	if sandbox.Namespace.Kind == cnm.HostNamespace {
 		return nil, cnm.E("", cnm.Forbidden, fmt.Errorf("a %s network is for sandboxes with a namespace of their own", link.Kind))

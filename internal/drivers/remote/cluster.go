@@ -47,7 +47,7 @@ func (d *Driver) merge(options, added map[string]string) error {
 	return nil
 }
 
-// FreeNetwork releases what AllocateNetwork reserved.
+// FreeNetwork has the plugin release the cluster-wide resources that AllocateNetwork reserved.
 func (d *Driver) FreeNetwork(ctx context.Context, n *cnm.Network) error {
 	return ignoreNotImplemented(d.repeat(ctx, "FreeNetwork", protocol.DeleteNetworkRequest{NetworkID: n.ID}, nil))
 }

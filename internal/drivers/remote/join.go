@@ -19,12 +19,12 @@ import (
 // mostRoutes is the most static routes that a plugin may return for an endpoint.
 const mostRoutes = 1024
 
-// longestAlias bounds the name of an interface on Windows (IF_MAX_STRING_SIZE).
+// longestAlias is the maximum length of an interface name on Windows (IF_MAX_STRING_SIZE).
 const longestAlias = 256
 
-// Join joins the endpoint in the plugin, and updates ep from the reply. If the plugin names no link, the endpoint has
-// no interface or addresses in the sandbox. For an internal network, the plugin's gateways and default routes are
-// ignored.
+// Join calls the plugin's Join method to attach the endpoint to a sandbox, and updates ep from the reply. If the plugin
+// names no link, the endpoint has no interface or addresses in the sandbox. For an internal network, the plugin's
+// gateways and default routes are ignored.
 func (d *Driver) Join(ctx context.Context, n *cnm.Network, ep *cnm.Endpoint, sandbox *cnm.Sandbox) error {
 	if sandbox.Namespace.Kind == cnm.HostNamespace {
 		return cnm.E("", cnm.Forbidden, errors.New("a plugin's network is for sandboxes with a namespace of their own"))
@@ -57,7 +57,7 @@ func (d *Driver) Leave(ctx context.Context, n *cnm.Network, ep *cnm.Endpoint) er
 	return d.repeat(ctx, "Leave", protocol.EndpointRequest{NetworkID: n.ID, EndpointID: ep.ID}, nil)
 }
 
-// accept validates the reply to Join, updates the endpoint, and returns its parts.
+// accept validates the reply to Join, updates the endpoint, and returns the desired kernel state of its interface.
 func accept(n *cnm.Network, ep *cnm.Endpoint, sandbox *cnm.Sandbox, own *linkoption.Endpoint, reply protocol.JoinReply) ([]netstate.Part, error) {
 	ep.SeeksGateway = !reply.DisableGatewayService && !n.Internal
 	if sandbox.Namespace.Kind == cnm.NoNamespace {
@@ -83,8 +83,8 @@ func accept(n *cnm.Network, ep *cnm.Endpoint, sandbox *cnm.Sandbox, own *linkopt
 	return adopt(ep, sandbox, source, own), nil
 }
 
-// record completes the endpoint of a sandbox without a namespace. No link is moved, so the interface keeps the plugin's name for
-// it, and a plugin may report gateways and routes without naming one.
+// record stores the plugin's Join reply in the endpoint of a sandbox that has no network namespace. No link is moved,
+// so the interface keeps the plugin's name for it, and the plugin may report gateways and routes without an interface.
 func record(n *cnm.Network, ep *cnm.Endpoint, reply protocol.JoinReply) error {
 	ep.Interface = ""
 	if names := reply.InterfaceName; names != nil && names.SrcName != "" {
@@ -97,8 +97,9 @@ func record(n *cnm.Network, ep *cnm.Endpoint, reply protocol.JoinReply) error {
 }
 
 // nameInterface chooses the interface's name in the sandbox. The user's choice comes first, then the plugin's full
-// name, then the plugin's prefix. The controller's proposal is known to be free, and is kept if it has that prefix.
-// Otherwise the prefix gets the join's number, which is unique in the sandbox.
+// name, then the plugin's prefix. In the last case, the name that the controller already put in ep.Interface, which is
+// known to be free, is kept if it has that prefix. Otherwise the name is the prefix plus a number from ep.Order, which
+// is unique in the sandbox.
 func nameInterface(n *cnm.Network, ep *cnm.Endpoint, own *linkoption.Endpoint, names protocol.InterfaceName) error {
 	start, err := checkNetwork(n)
 	switch {
@@ -126,7 +127,8 @@ func startsNumbered(name, prefix string) bool {
 	return ok && number != "" && strings.Trim(number, "0123456789") == ""
 }
 
-// adopt returns the part that moves the plugin's link into the sandbox and configures it.
+// adopt returns the desired kernel state in which the plugin's host link, source, is moved into the sandbox and
+// configured.
 func adopt(ep *cnm.Endpoint, sandbox *cnm.Sandbox, source string, own *linkoption.Endpoint) []netstate.Part {
 	ipv6 := linkoption.UsesIPv6(ep)
 	part := netstate.Part{
@@ -281,9 +283,9 @@ func onLink(ep *cnm.Endpoint, h netip.Addr) bool {
 	return ep.Gateway4 == everything || ep.Gateway6 == everything
 }
 
-// CheckLinks returns an Exists error if parts adopt a host link that is already in use: adopted by another endpoint, or
-// created for a network or endpoint. The caller must run this check, because a driver does not know other endpoints'
-// records.
+// CheckLinks returns an Exists error if a host link that a plugin returned, and that parts would move into a sandbox,
+// is already in use by another endpoint or network. The argument others yields the desired kernel state of those. The
+// caller must run this check, because a driver does not know other endpoints' records.
 func CheckLinks(parts []netstate.Part, others iter.Seq[netstate.Part]) error {
 	adopted := make(map[string]string) // owner by link name
 	for _, p := range parts {
@@ -312,7 +314,8 @@ func CheckLinks(parts []netstate.Part, others iter.Seq[netstate.Part]) error {
 	return nil
 }
 
-// hostNames returns the names of the host links that a link is, or depends on.
+// hostNames returns the names of the links in the host's namespace that l refers to: l itself if it is there, and its
+// source, parent, bridge and veth peer.
 func hostNames(p netstate.Part, l netstate.Link) []string {
 	names := []string{l.Source, l.Parent}
 	if p.Namespace == "" {

@@ -10,7 +10,7 @@ import (
 // Node is a node of the cluster.
 type Node = protocol.NodeDiscoveryData
 
-// answered reports whether the plugin has answered the call with an error: the call had
+// answered reports whether err is an error reply from the plugin, rather than a transport failure. If so, the call had
 // no effect, and the same call will fail again.
 func answered(err error) bool {
 	var said *plugin.Error

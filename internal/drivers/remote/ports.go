@@ -26,7 +26,8 @@ func (d *Driver) ProgramExternalConnectivity(ctx context.Context, n *cnm.Network
 	return d.rollBack(ctx, err, "RevokeExternalConnectivity", protocol.EndpointRequest{NetworkID: n.ID, EndpointID: ep.ID})
 }
 
-// RevokeExternalConnectivity undoes ProgramExternalConnectivity.
+// RevokeExternalConnectivity tells the plugin that the endpoint is no longer its sandbox's default gateway, so that the
+// plugin removes the published ports.
 func (d *Driver) RevokeExternalConnectivity(ctx context.Context, n *cnm.Network, ep *cnm.Endpoint) error {
 	return ignoreNotImplemented(d.repeat(ctx, "RevokeExternalConnectivity", protocol.EndpointRequest{NetworkID: n.ID, EndpointID: ep.ID}, nil))
 }

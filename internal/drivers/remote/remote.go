@@ -33,20 +33,21 @@ type Driver struct {
 
 	mu        sync.Mutex // guards the fields below
 	abilities *Capabilities
-	// activation is the plugin's activation count when abilities was cached.
+	// activation is the plugin's activation count at the time abilities was cached. A different count means that the
+	// plugin has restarted.
 	activation uint64
 }
 
-// New returns a driver for the networks of the plugin with that name. It need not run
-// yet: each method waits for it as long as the registry allows.
+// New returns a driver for the networks of the plugin with that name. The plugin need not be running yet: each method
+// waits for it, up to the registry's time limit.
 func New(registry *plugin.Registry, name string) *Driver {
 	return &Driver{registry: registry, name: name}
 }
 
 // Capabilities describes the optional features that a plugin supports.
 type Capabilities struct {
-	// Scope is the scope of the plugin's networks, and Connectivity the scope within which their containers can reach
-	// each other.
+	// Scope says whether the plugin's networks are local to one host or global. Connectivity says the same about where
+	// their containers can be reached from.
 	Scope, Connectivity cnm.Scope
 	// ChecksGateways means that the plugin decides whether a network gets a gateway.
 	ChecksGateways bool
@@ -54,7 +55,8 @@ type Capabilities struct {
 
 // Capabilities returns the plugin's capabilities, which are cached until it restarts.
 func (d *Driver) Capabilities(ctx context.Context) (Capabilities, error) {
-	// Use Get, not Wait: before a network exists, the driver's name is unchecked user input.
+	// Use Get, which unlike Wait fails at once if there is no such plugin: before a network exists, the driver's name
+	// is unchecked user input.
 	p, err := d.registry.Get(ctx, d.name, Type)
 	if err != nil {
 		return Capabilities{}, err
@@ -191,8 +193,8 @@ func (d *Driver) repeat(ctx context.Context, name string, request, reply any) er
 	return p.Repeat(ctx, method(name), request, reply)
 }
 
-// rollBack asks the plugin to undo a call that failed with err and may have taken effect, and returns err. Any reply
-// settles it: either the plugin has undone the call, or the call had no effect.
+// rollBack asks the plugin to undo a call that failed with err but may have taken effect, and returns err. Any reply to
+// the undo request, even an error, makes the outcome certain: the call was undone, or never had an effect.
 func (d *Driver) rollBack(ctx context.Context, err error, name string, request any) error {
 	if !plugin.MayHaveHappened(err) {
 		return err
@@ -203,8 +205,8 @@ func (d *Driver) rollBack(ctx context.Context, err error, name string, request a
 	if undo == nil || answered(undo) {
 		return plugin.Certain(err)
 	}
-	// Only the text of the second error is kept: its kind would say nothing about the
-	// first call.
+	// Include only the text of the rollback error, so that callers do not mistake its kind for that of the original
+	// call.
 	return cnm.E("", cnm.KindOf(err), fmt.Errorf("%w; rollback failed: %s", err, undo.Error()))
 }
 
