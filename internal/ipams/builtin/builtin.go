@@ -14,9 +14,9 @@ import (
 
 // Address space names, unchanged since the first releases.
 const (
-	// LocalSpace has the pools of networks of scope cnm.Local.
+	// LocalSpace is the address space for the pools of single-host networks (scope cnm.Local).
 	LocalSpace = "LocalDefault"
-	// GlobalSpace has the pools of networks of scope cnm.Global.
+	// GlobalSpace is the address space for the pools of multi-host networks (scope cnm.Global).
 	GlobalSpace = "GlobalDefault"
 )
 
@@ -29,7 +29,8 @@ const (
 	opStatus         = "pool status"
 )
 
-// IPAM implements cnm.IPAM. It is safe for concurrent use. Create one with New.
+// IPAM allocates pools and addresses in memory, and implements cnm.IPAM. It is safe for concurrent use. Create one with
+// New.
 //
 // A pool's ID is its address space, its prefix and any sub-pool, separated by slashes:
 // LocalDefault/172.17.0.0/16/172.17.1.0/24.
@@ -42,7 +43,7 @@ type IPAM struct {
 	pools map[string]*pool // by id
 }
 
-// space is a set of pools that do not overlap.
+// space is an address space: a set of pools that do not overlap.
 type space struct {
 	bases     []PoolBase
 	allocated prefixes
@@ -87,13 +88,13 @@ func (m *IPAM) space(name string) (*space, error) {
 	return nil, cnm.E("", cnm.Invalid, fmt.Errorf("address space %q: is unknown; there are %q and %q", name, LocalSpace, GlobalSpace))
 }
 
-// AddressSpaces implements cnm.IPAM.
+// AddressSpaces implements cnm.IPAM. It returns LocalSpace and GlobalSpace.
 func (*IPAM) AddressSpaces(context.Context) (local, global string, err error) {
 	return LocalSpace, GlobalSpace, nil
 }
 
-// RequestPool implements cnm.IPAM. A Pool with an unspecified address, such as 0.0.0.0/24 or ::/80, requests any pool
-// of that length.
+// RequestPool implements cnm.IPAM. It allocates the subnet r.Pool, or picks a free one if that is zero. An r.Pool with
+// an unspecified address, such as 0.0.0.0/24 or ::/80, requests any pool of that length.
 //
 // It returns Invalid for a request that can never succeed, Exists if the chosen pool overlaps another in the address
 // space, and Exhausted if no automatic pool is left.
@@ -118,7 +119,7 @@ func (m *IPAM) RequestPool(_ context.Context, r cnm.PoolRequest) (cnm.Pool, erro
 	return cnm.Pool{ID: p.id, Prefix: prefix}, nil
 }
 
-// ReleasePool implements cnm.IPAM. It also releases the pool's addresses.
+// ReleasePool implements cnm.IPAM. It frees the pool and all addresses in it.
 func (m *IPAM) ReleasePool(_ context.Context, poolID string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -145,8 +146,9 @@ func (m *IPAM) pool(op, poolID string) (*pool, error) {
 	return nil, unknown(op, poolID)
 }
 
-// RequestAddress implements cnm.IPAM. An automatic address is the lowest free one. A serial one is the next free after
-// the last allocated, wrapping around at the end. A gateway is never serial.
+// RequestAddress implements cnm.IPAM. It allocates r.Address or, if that is zero, the lowest free address. With
+// r.Serial it takes the next free address after the last one allocated, wrapping around at the end. r.Serial is ignored
+// for a gateway.
 //
 // It returns Invalid for an address that the pool cannot provide, Exists if the address is taken, Exhausted if none is
 // free, and NotFound for an unknown pool.
@@ -162,8 +164,8 @@ func (m *IPAM) RequestAddress(_ context.Context, r cnm.AddressRequest) (cnm.Addr
 	return cnm.Address{Prefix: prefix}, nil
 }
 
-// ReleaseAddress implements cnm.IPAM. It returns Invalid for an address outside the pool, and NotFound for an unknown
-// pool.
+// ReleaseAddress implements cnm.IPAM. It makes the address available again. It returns Invalid for an address outside
+// the pool, and NotFound for an unknown pool.
 func (m *IPAM) ReleaseAddress(_ context.Context, poolID string, address netip.Addr) error {
 	p, err := m.pool(opReleaseAddress, poolID)
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// check rejects pool requests that can never succeed, whatever is free.
+// check rejects pool requests that can never succeed, regardless of which subnets are free.
 func check(r cnm.PoolRequest) error {
 	for _, given := range []struct {
 		what   string
@@ -100,9 +100,9 @@ func (m *IPAM) automaticPool(s *space, r cnm.PoolRequest) (netip.Prefix, error) 
 	return netip.Prefix{}, exhausted(s, r.AddressSpace, ipv6, len(avoid))
 }
 
-// cut returns the first prefix of the size within the base that overlaps no obstacle.
+// cut returns the first subnet of base, with prefix length size, that overlaps none of the prefixes in obstacles.
 func cut(base netip.Prefix, size int, obstacles []prefixes) (netip.Prefix, bool) {
-	ahead := make([]prefixes, len(obstacles)) // the obstacles not yet passed
+	ahead := make([]prefixes, len(obstacles)) // the obstacles that do not end before the current candidate
 	for i, list := range obstacles {
 		ahead[i] = list.from(base)
 	}
@@ -143,7 +143,7 @@ func firstOverlapping(lists []prefixes, candidate netip.Prefix) (netip.Prefix, b
 	return netip.Prefix{}, false
 }
 
-// setting is the operator-facing name of Config.LocalPools and GlobalPools.
+// setting is the name by which error messages refer to Config.LocalPools and Config.GlobalPools.
 const setting = "default address pools"
 
 func family(ipv6 bool) string {

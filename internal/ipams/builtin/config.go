@@ -20,8 +20,8 @@ type PoolBase struct {
 // Config lists the address ranges from which pools are allocated automatically. The zero Config selects the defaults,
 // which have no IPv6.
 type Config struct {
-	// LocalPools and GlobalPools, of both families, are used in order. Empty means the
-	// defaults.
+	// LocalPools and GlobalPools list the IPv4 and IPv6 ranges for single-host and multi-host networks. Ranges are used
+	// in order. An empty list selects the defaults.
 	LocalPools, GlobalPools []PoolBase
 	// NeverUse lists prefixes that no automatic pool may overlap.
 	NeverUse []netip.Prefix
@@ -33,12 +33,13 @@ type Config struct {
 // ulaPoolSize is the prefix length of ULA subnets: a 48-bit prefix plus a 16-bit subnet ID (RFC 4193 section 3.1).
 const ulaPoolSize = 64
 
-// DefaultLocalPools returns the pools for local networks, from the private IPv4 space of RFC 1918. First come those of
-// the first releases: 15 of 65,536 addresses from 172.17.0.0/16 to 172.31.0.0/16, and 16 of 4,096 in 192.168.0.0/16.
+// DefaultLocalPools returns the default pools for local networks, from the private IPv4 space of RFC 1918. The list
+// starts with the pools of the earliest releases: the 15 /16 subnets from 172.17.0.0/16 to 172.31.0.0/16, and the 16
+// /20 subnets of 192.168.0.0/16.
 //
-// Then come 32,768 of 256 addresses in 10.128.0.0/9, since no other private space fits thousands of networks. Global
-// networks use all of 10.0.0.0/8, but from the low end, so the two meet only after the 32,768th global network.
-// Starting high also avoids sites' own machines, which are usually numbered from 10.0.
+// It continues with the 32,768 /24 subnets of 10.128.0.0/9, since no other private space fits thousands of networks.
+// Global networks use all of 10.0.0.0/8, but from the low end, so the two meet only after the 32,768th global network.
+// Starting high also avoids an organisation's own machines, which are usually numbered from 10.0.
 func DefaultLocalPools() []PoolBase {
 	var pools []PoolBase
 	for second := byte(17); second <= 31; second++ {
@@ -50,8 +51,8 @@ func DefaultLocalPools() []PoolBase {
 	)
 }
 
-// DefaultGlobalPools returns the pools of global networks: 65,536 of 256 addresses in
-// 10.0.0.0/8, as the first releases had.
+// DefaultGlobalPools returns the default pools for global networks: the 65,536 /24 subnets of 10.0.0.0/8, as in the
+// earliest releases.
 func DefaultGlobalPools() []PoolBase {
 	return []PoolBase{{netip.MustParsePrefix("10.0.0.0/8"), 24}}
 }

@@ -55,7 +55,7 @@ func (n number) uint64() uint64 {
 	return n.low
 }
 
-// shiftRight returns n>>by. Like shiftLeft, it needs by to be from 1 to 63.
+// shiftRight returns n>>by. The shift count must be from 1 to 63, here and in shiftLeft.
 
 func (n number) shiftRight(by uint) number {
 	return number{n.high >> by, n.low>>by | n.high<<(64-by)}
@@ -65,7 +65,7 @@ func (n number) shiftLeft(by uint) number {
 	return number{n.high<<by | n.low>>(64-by), n.low << by}
 }
 
-// ones returns the number whose lowest count bits are set, from 0 to 128.
+// ones returns a mask with the lowest count bits set. count ranges from 0 to 128.
 func ones(count int) number {
 	if count > 64 {
 		return number{1<<(count-64) - 1, math.MaxUint64}

@@ -25,9 +25,9 @@ type pool struct {
 	used  uint64 // number of addresses in taken
 	// usedInRange is the number of taken addresses from first to last.
 	usedInRange uint64
-	// hint is a lower bound for the lowest free number of the range.
+	// hint is the offset at which the search for a free address starts. No automatic address below it is free.
 	hint number
-	// next is where serial allocation continues.
+	// next is the offset at which serial allocation continues.
 	next number
 	// started is true once an automatic address was allocated.
 	started bool
@@ -127,9 +127,9 @@ func (p *pool) chosen(address netip.Addr) (number, error) {
 		return number{}, cnm.E("", cnm.Exists, fmt.Errorf(
 			"address %q: is in use in %s; choose another or none", address, p.name()))
 	}
-	// Addresses chosen before the first automatic one are the gateway, or are restored from an earlier process's
-	// records in any order. Serial allocation continues after the highest of them, since a free address in between may
-	// have just been released.
+	// An address that is requested explicitly before any automatic allocation is the gateway, or is being restored
+	// after a restart, in any order. Serial allocation continues after the highest such address, since a free address
+	// below it may have just been released.
 	if !p.started && p.inRange(n) && !n.less(p.next) {
 		p.next = n.next()
 	}
@@ -162,7 +162,7 @@ func (p *pool) inRange(n number) bool { return !n.less(p.first) && !p.last.less(
 // size returns how many automatic addresses the pool has.
 func (p *pool) size() number { return p.last.minus(p.first).next() }
 
-// name describes the pool with its holder.
+// name describes the pool for error messages: its subnet, and the network that uses it.
 func (p *pool) name() string { return heldBy(fmt.Sprintf("subnet %q", p.prefix), p.holder) }
 
 // subject describes the pool in errors about automatic addresses.

@@ -47,7 +47,7 @@ func (p prefixes) overlapping(prefix netip.Prefix) (netip.Prefix, bool) {
 	return netip.Prefix{}, false
 }
 
-// from returns the list without the prefixes that end before base.
+// from returns the tail of the list, starting at the first prefix that overlaps base or comes after it.
 func (p prefixes) from(base netip.Prefix) prefixes {
 	at, _ := p.find(base.Addr())
 	if at > 0 && p[at-1].Overlaps(base) {

@@ -39,7 +39,7 @@ func (s *set) has(n number) bool {
 	return s.blocks[key].has(bit)
 }
 
-// add puts a number that is not in the set into it.
+// add inserts n, which must not be in the set yet.
 func (s *set) add(n number) {
 	key, bit := split(n)
 	b := s.blocks[key]
@@ -76,7 +76,7 @@ func (s *set) remove(n number) bool {
 	return true
 }
 
-// free returns the lowest number at or above from that is not in the set.
+// free returns the lowest number n >= from that is not in the set.
 func (s *set) free(from number) number {
 	key, bit := split(from)
 	if found, ok := s.blocks[key].free(bit); ok {
@@ -86,7 +86,7 @@ func (s *set) free(from number) number {
 	if s.full != nil {
 		key = s.full.free(key)
 	}
-	// That block has a free number, for it is not among the full ones.
+	// This block is not in s.full, so it has a free number.
 	found, _ := s.blocks[key].free(0)
 	return join(key, found)
 }
@@ -97,7 +97,7 @@ func (b *block) has(bit uint) bool {
 	return b != nil && b.words[bit/64]&(1<<(bit%64)) != 0
 }
 
-// free returns the lowest clear bit at or above from.
+// free returns the lowest clear bit whose index is >= from, and whether there is one.
 func (b *block) free(from uint) (uint, bool) {
 	if b == nil {
 		return from, true

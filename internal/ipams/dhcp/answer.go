@@ -18,7 +18,7 @@ const forever = 1<<32 - 1
 const shortest = time.Second
 
 // leastMTU is the datagram size that every host must accept (RFC 791). mostRoutes is the maximum number of routes that
-// a server can add to a record.
+// are accepted from a DHCP server for one lease.
 const leastMTU, mostRoutes = 576, 256
 
 // granted converts a DHCP offer or acknowledgement to a lease. It ignores all options but the mask, routers, routes,

@@ -24,13 +24,14 @@ var (
 )
 
 const (
-	// probeTime is how long a machine on the segment has to claim an address. Each new lease waits for it.
+	// probeTime is how long to wait for a reply to an ARP probe, which shows that another machine already uses the
+	// address. Each new lease is delayed by this much.
 	probeTime = 150 * time.Millisecond
-	// mostDeclined is how many addresses in use a client declines before it gives up.
+	// mostDeclined is how many offered addresses the client declines as already in use before it gives up.
 	mostDeclined = 3
 )
 
-// client is a DHCP client for one transaction about one lease.
+// client is the state of one DHCP transaction, which acquires, renews or releases one lease.
 type client struct {
 	socket      cnm.ClientSocket
 	lease       cnm.Lease
@@ -52,7 +53,8 @@ func (m *IPAM) open(ctx context.Context, lease cnm.Lease) (*client, error) {
 	return c, err
 }
 
-// Lease implements cnm.Lender.
+// Lease implements cnm.Lender. It renews the given lease if a DHCP server granted it, and otherwise acquires a new one.
+// It also starts afresh if no server answers once the rebinding time has passed.
 func (m *IPAM) Lease(ctx context.Context, lease cnm.Lease) (cnm.Lease, error) {
 	c, err := m.open(ctx, lease)
 	if err != nil {
@@ -70,7 +72,8 @@ func (m *IPAM) Lease(ctx context.Context, lease cnm.Lease) (cnm.Lease, error) {
 	return c.acquire(ctx)
 }
 
-// renew extends the lease. Until it is rebinding, only the server that granted it counts (RFC 2131 section 4.4.5).
+// renew extends the lease. Unless rebinding is set, only a reply from the server that granted the lease is accepted
+// (RFC 2131 section 4.4.5).
 func (c *client) renew(ctx context.Context, rebinding bool) (cnm.Lease, error) {
 	address, from := c.lease.Address.Addr(), c.lease.Server
 	if rebinding {
@@ -131,8 +134,8 @@ func (c *client) acquire(ctx context.Context) (cnm.Lease, error) {
 	}
 }
 
-// Return implements cnm.Lender. It broadcasts the release and names the server in it, because that server may be behind
-// a relay that the host does not know.
+// Return implements cnm.Lender. It gives the leased address back. It broadcasts the DHCPRELEASE and names the server in
+// it, because that server may be behind a relay that the host does not know.
 func (m *IPAM) Return(ctx context.Context, lease cnm.Lease) error {
 	if !lease.Server.IsValid() {
 		return nil
@@ -172,7 +175,8 @@ func (c *client) message(kind dhcpv4.MessageType, with ...dhcpv4.Modifier) (*dhc
 	if kind != dhcpv4.MessageTypeRelease && kind != dhcpv4.MessageTypeDecline {
 		out.UpdateOption(dhcpv4.OptParameterRequestList(dhcpv4.OptionSubnetMask, dhcpv4.OptionClasslessStaticRoute, dhcpv4.OptionRouter, dhcpv4.OptionInterfaceMTU))
 	}
-	// dnsmasq offers a reserved address again unless the decline has the name that it is reserved for.
+	// Send the host name in a DHCPDECLINE too. Without it, dnsmasq offers an address that is reserved for that name
+	// again.
 	if kind != dhcpv4.MessageTypeRelease && c.lease.HostName != "" {
 		out.UpdateOption(dhcpv4.OptHostName(c.lease.HostName))
 	}
@@ -186,7 +190,8 @@ func (c *client) send(message *dhcpv4.DHCPv4, envelope cnm.ClientMessage) error 
 	return c.socket.Send(envelope)
 }
 
-// exchange sends a message, and retransmits it after each of the waits, until take accepts a reply or fails.
+// exchange sends a message and passes each reply to the callback take, until take reports done or returns an error. It
+// transmits once for each timeout in waits.
 func (c *client) exchange(ctx context.Context, message *dhcpv4.DHCPv4, envelope cnm.ClientMessage, waits []time.Duration, take func(*dhcpv4.DHCPv4) (done bool, err error)) error {
 	for _, wait := range waits {
 		if err := c.send(message, envelope); err != nil {
@@ -212,8 +217,8 @@ func (c *client) exchange(ctx context.Context, message *dhcpv4.DHCPv4, envelope 
 	return cnm.E("", cnm.Timeout, fmt.Errorf("no DHCP server on link %q has answered for %s", c.lease.Segment.Link, time.Since(c.began).Round(time.Second)))
 }
 
-// discover returns the first offer. It requests want if that is valid. If only is set, it rejects offers of other
-// addresses.
+// discover sends a DHCPDISCOVER and returns the first offer. It asks for the address want, if valid. If the flag only
+// is set, it rejects offers of any other address.
 func (c *client) discover(ctx context.Context, want netip.Addr, only bool) (offer cnm.Lease, err error) {
 	var with []dhcpv4.Modifier
 	if want.IsValid() {
@@ -244,8 +249,7 @@ func (c *client) discover(ctx context.Context, want netip.Addr, only bool) (offe
 	return offer, err
 }
 
-// request sends a DHCPREQUEST for an address. It accepts the reply of the server from, or of any server if from is
-// zero.
+// request sends a DHCPREQUEST for an address. If the argument from is valid, replies from any other server are ignored.
 func (c *client) request(ctx context.Context, envelope cnm.ClientMessage, address, from netip.Addr, waits []time.Duration, with ...dhcpv4.Modifier) (lease cnm.Lease, err error) {
 	message, err := c.message(dhcpv4.MessageTypeRequest, with...)
 	if err != nil {

@@ -16,19 +16,20 @@ import (
 	"github.com/docker/libnetwork/internal/drivers/linkoption"
 )
 
-// Space is the address space of single-host networks. There is no global one, since each host asks the server itself.
+// Space is the address space of single-host networks. There is no global address space, since each host asks the DHCP
+// server itself.
 const Space = "lan"
 
 // metaGateway is the key in a pool's metadata that holds its gateway.
 const metaGateway = "com.docker.network.gateway"
 
-// IPAM implements cnm.Lender. It is safe for concurrent use.
+// IPAM leases endpoint addresses from a DHCP server, and implements cnm.Lender. It is safe for concurrent use.
 type IPAM struct{ sockets cnm.ClientSockets }
 
 // New returns the DHCP IPAM driver.
 func New(sockets cnm.ClientSockets) *IPAM { return &IPAM{sockets} }
 
-// AddressSpaces implements cnm.IPAM.
+// AddressSpaces implements cnm.IPAM. It returns Space for local networks, and no global address space.
 func (*IPAM) AddressSpaces(context.Context) (local, global string, err error) { return Space, "", nil }
 
 func refuse(format string, args ...any) error {
@@ -49,7 +50,7 @@ func (m *IPAM) RequestPool(ctx context.Context, r cnm.PoolRequest) (cnm.Pool, er
 	case r.Pool.IsValid() && !r.Pool.Addr().IsUnspecified():
 		return pool(r.Pool), nil
 	}
-	// This only discovers. Servers soon forget an offer that is not requested.
+	// Send only a DHCPDISCOVER, to learn the subnet. Servers soon forget an offer that is not followed by a request.
 	sum := sha256.Sum256([]byte(r.Segment.Link + " " + r.Holder))
 	probe := cnm.Lease{Segment: r.Segment, ClientID: "dnet/" + r.Holder}
 	if !r.Segment.OneMAC {
@@ -83,8 +84,8 @@ func pool(prefix netip.Prefix) cnm.Pool {
 // ReleasePool implements cnm.IPAM. There is nothing to release.
 func (*IPAM) ReleasePool(context.Context, string) error { return nil }
 
-// RequestAddress implements cnm.IPAM for gateways only. It accepts any in the subnet, since that is a machine on the
-// LAN. Endpoints use Lease instead.
+// RequestAddress implements cnm.IPAM for gateways only. It accepts any gateway address in the subnet, since the gateway
+// is an existing router on the LAN. Endpoints use Lease instead.
 func (*IPAM) RequestAddress(_ context.Context, r cnm.AddressRequest) (cnm.Address, error) {
 	switch {
 	case !r.Gateway:

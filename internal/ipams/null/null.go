@@ -10,16 +10,16 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Space is the one address space, of local and of global networks.
+// Space is the driver's only address space, used for both local and global networks.
 const Space = "null"
 
-// IPAM implements cnm.IPAM. It holds nothing; the zero IPAM is ready.
+// IPAM is the null IPAM driver, and implements cnm.IPAM. It has no state, and the zero value is ready to use.
 type IPAM struct{}
 
 // New returns the null IPAM driver.
 func New() *IPAM { return &IPAM{} }
 
-// AddressSpaces implements cnm.IPAM.
+// AddressSpaces implements cnm.IPAM. It returns Space for both local and global networks.
 func (*IPAM) AddressSpaces(context.Context) (local, global string, err error) {
 	return Space, Space, nil
 }
@@ -43,7 +43,7 @@ func (*IPAM) RequestPool(_ context.Context, r cnm.PoolRequest) (cnm.Pool, error)
 	return cnm.Pool{ID: Space + "/" + everything.String(), Prefix: everything}, nil
 }
 
-// ReleasePool implements cnm.IPAM. There is nothing to release, so every id will do.
+// ReleasePool implements cnm.IPAM. There is nothing to release, so it succeeds for any pool ID.
 func (*IPAM) ReleasePool(context.Context, string) error { return nil }
 
 // RequestAddress implements cnm.IPAM. It returns the zero Address, or Invalid if a specific one is requested.

@@ -81,8 +81,8 @@ func normaliseGateway(pool cnm.Pool) error {
 		}
 	}
 	if none := err == nil && gateway.Addr().IsUnspecified() && gateway.Addr().Is4() == pool.Prefix.Addr().Is4(); none {
-		// The plugin says that no gateway address is to be requested: its network
-		// driver knows the gateway.
+		// An unspecified gateway means that no gateway address should be requested: the plugin's network driver
+		// supplies it.
 		pool.Meta[protocol.GatewayAddress] = netip.PrefixFrom(gateway.Addr(), 0).String()
 		return nil
 	}

@@ -11,11 +11,13 @@ import (
 	"github.com/docker/libnetwork/internal/plugin/protocol"
 )
 
-// mostOffers is how many pools are requested from a plugin, at most, to find one that overlaps nothing to avoid.
+// mostOffers is the maximum number of pools requested from a plugin while looking for one that overlaps none of the
+// prefixes in PoolRequest.Avoid.
 const mostOffers = 64
 
-// RequestPool implements cnm.IPAM. The protocol cannot pass r.Avoid to the plugin. So an unusable pool is held while
-// another is requested, to keep the plugin from offering it again, and released afterwards.
+// RequestPool implements cnm.IPAM. It asks the plugin for a pool. The protocol cannot pass r.Avoid, so a pool that
+// overlaps r.Avoid stays allocated while another is requested, to keep the plugin from offering it again. Such pools
+// are released before RequestPool returns.
 func (m *IPAM) RequestPool(ctx context.Context, r cnm.PoolRequest) (_ cnm.Pool, err error) {
 	p, err := m.registry.Get(ctx, m.name, Type)
 	if err != nil {
@@ -57,7 +59,8 @@ func (m *IPAM) RequestPool(ctx context.Context, r cnm.PoolRequest) (_ cnm.Pool, 
 		"the plugin has offered %d subnets that the host uses, the last %q; name a subnet", len(kept), kept[len(kept)-1].Prefix)))
 }
 
-// refusePool releases an invalid pool, unless it is among those being held, and returns err.
+// refusePool releases the invalid pool with the given ID, and returns err. It skips a pool that is in kept, which the
+// caller releases later.
 func (m *IPAM) refusePool(ctx context.Context, err error, id string, kept []cnm.Pool) error {
 	same := func(pool cnm.Pool) bool { return pool.ID == id }
 	if id == "" || !validText(id) || slices.ContainsFunc(kept, same) {
@@ -80,11 +83,11 @@ func offeredBefore(kept []cnm.Pool, pool cnm.Pool) error {
 	return nil
 }
 
-// automatic reports whether the choice is left to the plugin.
+// automatic reports whether the requested pool leaves the choice of a subnet to the plugin.
 func automatic(pool netip.Prefix) bool { return !pool.IsValid() || pool.Addr().IsUnspecified() }
 
-// overlapsAny reports whether an automatic pool is one to be avoided. A pool of all
-// addresses overlaps none.
+// overlapsAny reports whether a pool that the plugin chose overlaps a prefix in r.Avoid. It is false for a /0 pool, and
+// for a pool that the caller asked for by address.
 func overlapsAny(pool netip.Prefix, r cnm.PoolRequest) bool {
 	return automatic(r.Pool) && pool.Bits() > 0 && slices.ContainsFunc(r.Avoid, pool.Overlaps)
 }

@@ -1,6 +1,7 @@
 // Package remote is the IPAM driver that calls a plugin, through the IpamDriver methods of Docker's plugin protocol.
 //
-// Replies are validated like user input: they must match the request and be usable. Anything else is released again.
+// Replies are validated like user input: they must match the request and be usable. A pool or address that fails
+// validation is released again.
 package remote
 
 import (
@@ -34,7 +35,8 @@ type IPAM struct {
 	mu    sync.Mutex              // guards the fields below
 	pools map[string]netip.Prefix // by id
 	needs *Needs
-	// activation is the plugin's activation count when needs was cached.
+	// activation is the plugin's activation count at the time needs was cached. A different count means that the plugin
+	// has restarted.
 	activation uint64
 }
 
@@ -43,7 +45,8 @@ func New(registry *plugin.Registry, name string) *IPAM {
 	return &IPAM{registry: registry, name: name, pools: make(map[string]netip.Prefix)}
 }
 
-// Restore adds a pool that was allocated for an earlier process.
+// Restore registers a pool that the plugin has already allocated, for example before a restart, so that addresses can
+// be checked against it.
 func (m *IPAM) Restore(pool cnm.Pool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -87,19 +90,20 @@ func (m *IPAM) Needs(ctx context.Context) (Needs, error) {
 	return needs, nil
 }
 
-// RequiresMAC reports Needs.MAC.
+// RequiresMAC reports whether the plugin needs the endpoint's MAC address in each address request.
 func (m *IPAM) RequiresMAC(ctx context.Context) (bool, error) {
 	needs, err := m.Needs(ctx)
 	return needs.MAC, err
 }
 
-// RequiresReplay reports Needs.Replay.
+// RequiresReplay reports whether the plugin keeps no state across restarts, so that all pool and address requests must
+// be repeated after one.
 func (m *IPAM) RequiresReplay(ctx context.Context) (bool, error) {
 	needs, err := m.Needs(ctx)
 	return needs.Replay, err
 }
 
-// AddressSpaces implements cnm.IPAM.
+// AddressSpaces implements cnm.IPAM. It asks the plugin for its default local and global address spaces.
 func (m *IPAM) AddressSpaces(ctx context.Context) (local, global string, err error) {
 	p, err := m.registry.Get(ctx, m.name, Type)
 	if err != nil {
@@ -117,10 +121,10 @@ func (m *IPAM) AddressSpaces(ctx context.Context) (local, global string, err err
 	return reply.LocalDefaultAddressSpace, reply.GlobalDefaultAddressSpace, nil
 }
 
-// ReleasePool implements cnm.IPAM. If the plugin does not know the pool, the error has the
-// plugin's text.
+// ReleasePool implements cnm.IPAM. It asks the plugin to free the pool. If the plugin does not know the pool, the error
+// contains the plugin's message.
 func (m *IPAM) ReleasePool(ctx context.Context, poolID string) error {
-	// Do not retry: a second call might release a pool that another program has got meanwhile.
+	// Do not retry: a second call might release the pool after the plugin has allocated it to another program.
 	if err := m.call(ctx, "ReleasePool", protocol.ReleasePoolRequest{PoolID: poolID}, nil); err != nil {
 		return err
 	}
@@ -130,9 +134,10 @@ func (m *IPAM) ReleasePool(ctx context.Context, poolID string) error {
 	return nil
 }
 
-// RequestAddress implements cnm.IPAM. The unspecified address means that a pool has no gateway, and is neither
-// requested from the plugin nor released to it. The plugin may return a longer prefix than the pool's, as one that
-// routes each address does. For a /0 pool it may return no address, which gives the zero Address.
+// RequestAddress implements cnm.IPAM. It asks the plugin for an address and validates the reply. The unspecified
+// address means that a pool has no gateway, and is neither requested from the plugin nor released to it. The plugin may
+// return a longer prefix than the pool's, for example if it routes each address separately. For a /0 pool it may return
+// no address, which gives the zero Address.
 func (m *IPAM) RequestAddress(ctx context.Context, r cnm.AddressRequest) (cnm.Address, error) {
 	if r.Address.IsUnspecified() {
 		return cnm.Address{Prefix: netip.PrefixFrom(r.Address, 0)}, nil
@@ -179,7 +184,8 @@ func (m *IPAM) RequestAddress(ctx context.Context, r cnm.AddressRequest) (cnm.Ad
 	return cnm.Address{}, m.wrap("RequestAddress", err)
 }
 
-// ReleaseAddress implements cnm.IPAM.
+// ReleaseAddress implements cnm.IPAM. It asks the plugin to free the address, unless that is the unspecified address,
+// which was never requested.
 func (m *IPAM) ReleaseAddress(ctx context.Context, poolID string, address netip.Addr) error {
 	if address.IsUnspecified() {
 		return nil
@@ -198,8 +204,8 @@ func (m *IPAM) call(ctx context.Context, name string, request, reply any) error 
 	return p.Call(ctx, method(name), request, reply)
 }
 
-// giveBack releases an unusable pool or address. It returns err, the reason for that, together with any error of the
-// release.
+// giveBack calls the plugin method name to release a pool or address that turned out to be unusable. It returns err,
+// which says why it was unusable, combined with any error from the call.
 func (m *IPAM) giveBack(ctx context.Context, err error, name string, request any) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), giveBackTime)
 	defer cancel()

@@ -12,7 +12,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// pool is this host's state of a pool.
+// pool is this host's cached view of an address pool in the cluster store.
 type pool struct {
 	id       string
 	instance string
@@ -20,11 +20,13 @@ type pool struct {
 	automatic netip.Prefix
 
 	mu sync.Mutex // guards the fields below; never held during I/O
-	// replica holds this pool, and the addresses that were taken when the store was last read.
+	// replica is an in-memory IPAM driver that holds this pool, with the addresses that were taken when the store was
+	// last read. It proposes the addresses to claim.
 	replica cnm.IPAM
 	// earlier holds the addresses that this node claimed before this process started, and has not requested since.
 	earlier map[netip.Addr]bool
-	heat    int
+	// heat rises when this host's claims collide with those of other hosts; see mostHeat.
+	heat int
 }
 
 // pool returns this host's state of a pool, and loads it from the store on first use.
@@ -41,8 +43,8 @@ func (m *IPAM) pool(ctx context.Context, poolID string) (*pool, error) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	// Keep the pool that was loaded first. This process had claimed nothing by then, so all of this node's claims in it
-	// are an earlier process's.
+	// If another goroutine loaded the pool meanwhile, keep its copy. That copy was read before this process claimed any
+	// address, so its set of claims from before the restart is accurate.
 	if first := m.pools[poolID]; first != nil {
 		return first, nil
 	}
@@ -58,7 +60,7 @@ func (m *IPAM) forget(poolID, instance string) {
 	}
 }
 
-// load reads a pool and its addresses.
+// load reads a pool and its claimed addresses from the cluster store.
 func (m *IPAM) load(ctx context.Context, poolID string) (*pool, error) {
 	var record poolRecord
 	var entries []cnm.KeyValue
@@ -97,7 +99,8 @@ func (m *IPAM) load(ctx context.Context, poolID string) (*pool, error) {
 	return p, nil
 }
 
-// refresh updates the replica with the addresses that are taken now.
+// refresh reloads the pool's in-memory replica from the cluster store, so that it knows the addresses that are taken
+// now.
 func (m *IPAM) refresh(ctx context.Context, p *pool) error {
 	now, err := m.load(ctx, p.id)
 	if err != nil {
@@ -112,7 +115,8 @@ func (m *IPAM) refresh(ctx context.Context, p *pool) error {
 	return nil
 }
 
-// abandon removes an address from p.earlier, and reports whether it was there.
+// abandon removes an address from the set that this node claimed before its last restart, and reports whether it was in
+// that set.
 func (p *pool) abandon(address netip.Addr) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -121,20 +125,20 @@ func (p *pool) abandon(address netip.Addr) bool {
 	return was
 }
 
-// Heat measures how often hosts collide on an address. Each collision adds one, up to mostHeat. On average, every
-// coolEach claims without a collision subtract one.
+// A pool's heat measures how often this host tries to claim an address that another host has just taken. Each such
+// collision adds one, up to mostHeat. On average, every coolEach claims without a collision subtract one.
 const (
 	mostHeat = 6
 	coolEach = 8
-	// scatterFrom is the heat at which addresses start being chosen at random, because all hosts want the lowest free
-	// address and only one can have it.
+	// scatterFrom is the collision score (pool.heat) at which addresses start being chosen at random. Otherwise all
+	// hosts would try the lowest free address, which only one can get.
 	scatterFrom = 2
-	// scatterTries is the number of random attempts before the replica chooses.
+	// scatterTries is how many random addresses are tried before falling back to the lowest free one.
 	scatterTries = 4
 )
 
-// suggest returns a random address if there were many collisions, and the replica's choice
-// otherwise.
+// suggest picks an address to claim and marks it as taken in the in-memory replica. It picks at random if recent claims
+// often collided with other hosts', and otherwise lets the replica choose.
 func (p *pool) suggest(ctx context.Context, r cnm.AddressRequest) (cnm.Address, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -150,7 +154,8 @@ func (p *pool) suggest(ctx context.Context, r cnm.AddressRequest) (cnm.Address, 
 	return p.replica.RequestAddress(ctx, r)
 }
 
-// collided updates the pool's heat after a claim that did or did not collide.
+// collided updates the pool's collision score, p.heat, after an attempt to claim an address. The argument says whether
+// another host already had the address.
 func (p *pool) collided(collided bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -174,19 +179,19 @@ func randomIn(prefix netip.Prefix) netip.Addr {
 	return address
 }
 
-// untake marks an address as free in the replica.
+// untake marks an address as free in this host's in-memory copy of the pool. It does not change the store.
 func (p *pool) untake(ctx context.Context, address netip.Addr) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.replica.ReleaseAddress(ctx, p.id, address)
 }
 
-// refreshEach is the number of collisions in a row after which the replica is updated.
+// refreshEach is the number of failed claims in a row after which the pool is reloaded from the cluster store.
 const refreshEach = 6
 
-// RequestAddress implements cnm.IPAM. A request for an address that this node claimed before it started succeeds once,
-// and so does one for a network's gateway. Errors come from the replica or the store. If an Unavailable error leaves it
-// unknown whether the claim was committed, Sweep releases it after a restart.
+// RequestAddress implements cnm.IPAM. It claims an address for this node in the cluster store. An address that this
+// node claimed before its last restart can be requested once more, and a network's gateway can be requested by every
+// host. If an Unavailable error leaves it unknown whether the claim was committed, Sweep releases it after a restart.
 func (m *IPAM) RequestAddress(ctx context.Context, r cnm.AddressRequest) (cnm.Address, error) {
 	r.Address = r.Address.Unmap()
 	var allocated cnm.Address
@@ -197,11 +202,11 @@ func (m *IPAM) RequestAddress(ctx context.Context, r cnm.AddressRequest) (cnm.Ad
 	return allocated, cnm.Wrap(opRequestAddress, err)
 }
 
-// errReplaced means that the pool was released and requested again, possibly by another host, so the cached state is of
-// an earlier pool.
+// errReplaced means that the pool was released and requested again, possibly by another host, so the cached state
+// describes an earlier pool with the same ID.
 var errReplaced = errors.New("was released and requested again")
 
-// replacedLimit is how often one request is retried after errReplaced.
+// replacedLimit is the maximum number of attempts at a request that keeps failing with errReplaced.
 const replacedLimit = 5
 
 // onPool calls fn with a pool's cached state, and retries with fresh state if the pool was replaced by another of the
@@ -311,7 +316,7 @@ func (m *IPAM) claim(ctx context.Context, p *pool, address netip.Addr, r cnm.Add
 		allocated = err == nil && (earlier && held.Node == m.node || r.Gateway && held.Gateway && r.Address.IsValid())
 		return nil
 	})
-	if err != nil && earlier { // it may be requested again
+	if err != nil && earlier { // the store update failed, so allow the address to be requested again
 		p.mu.Lock()
 		p.earlier[address] = true
 		p.mu.Unlock()
@@ -319,14 +324,16 @@ func (m *IPAM) claim(ctx context.Context, p *pool, address netip.Addr, r cnm.Add
 	return allocated, err
 }
 
-// ReleaseAddress implements cnm.IPAM, also for an address that another node claimed.
+// ReleaseAddress implements cnm.IPAM. It deletes the address's claim from the cluster store, even if another node made
+// it.
 func (m *IPAM) ReleaseAddress(ctx context.Context, poolID string, address netip.Addr) error {
 	address = address.Unmap()
 	return cnm.Wrap(opReleaseAddress, m.onPool(ctx, poolID, func(p *pool) error { return m.release(ctx, p, address) }))
 }
 
 func (m *IPAM) release(ctx context.Context, p *pool, address netip.Addr) error {
-	// The replica checks that the address is in the pool. Freeing it there too early only makes a claim collide.
+	// Free the address in the in-memory replica first, which checks that it is in the pool. If the store update then
+	// fails, the only harm is that a later claim collides and is retried.
 	if err := p.untake(ctx, address); err != nil {
 		return err
 	}

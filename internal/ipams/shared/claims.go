@@ -13,16 +13,21 @@ import (
 // Idle says why a host holds an address that no endpoint has. The zero Idle means that the address is in use, which is
 // also what hosts that do not know these fields assume.
 type Idle struct {
-	// Spare addresses are for containers that start without quorum.
+	// Spare is set for an address that the host keeps in reserve, for containers that start while the cluster store has
+	// no quorum.
 	Spare bool `json:"spare,omitempty"`
-	// Resting addresses cannot be reused until other hosts have acknowledged this host's release numbered Count.
-	Resting bool  `json:"resting,omitempty"`
-	Count   int64 `json:"count,omitempty"`
-	// Rights is the cnm.RightsOf of the last endpoint.
+	// Resting is set for an address whose endpoint was deleted. It cannot be reused until the other hosts have
+	// acknowledged that they saw the address being freed.
+	Resting bool `json:"resting,omitempty"`
+	// Count is this host's sequence number for the freeing of a Resting address, which the other hosts must
+	// acknowledge.
+	Count int64 `json:"count,omitempty"`
+	// Rights is a digest of the names and labels by which policies matched the last endpoint that had the address; see
+	// cnm.RightsOf.
 	Rights string `json:"rights,omitempty"`
 }
 
-// Claim records which host holds an address in the store. An empty Node means that it is free.
+// Claim records which host has reserved an address in the cluster store. An empty Node means that the address is free.
 type Claim struct {
 	Pool    string
 	Address netip.Addr
@@ -51,8 +56,8 @@ func (m *IPAM) Claims(ctx context.Context, poolID string) (out []Claim, err erro
 	return out, cnm.Wrap(fmt.Sprintf("read pool %q", poolID), err)
 }
 
-// Claimant returns the host that has claimed an address for an endpoint, or "" if none has. get must return a store
-// key's value, or nil.
+// Claimant returns the host that has claimed an address for an endpoint, or "" if none has. The callback get must
+// return the value of a store key, or nil if the key does not exist.
 func Claimant(get func(key string) []byte, poolID string, address netip.Addr) string {
 	pool, err := decodePool(poolID, get(poolKeys+poolID))
 	if err != nil {
@@ -66,8 +71,8 @@ func Claimant(get func(key string) []byte, poolID string, address netip.Addr) st
 	return claimed.Node
 }
 
-// Swap updates the claim on an address in one commit, and returns the previous claim. change edits the claim, or
-// returns false to leave it unchanged. change may be called more than once, possibly with a stale claim.
+// Swap updates the claim on an address in one commit, and returns the previous claim. The callback change edits the
+// claim, or returns false to leave it unchanged. It may be called more than once, possibly with a stale claim.
 func (m *IPAM) Swap(ctx context.Context, poolID string, address netip.Addr, change func(*Claim) bool) (was Claim, changed bool, err error) {
 	var is Claim
 	err = m.store.Update(cnm.Optimistic(ctx), func(tx cnm.Tx) (err error) {
@@ -81,9 +86,9 @@ func (m *IPAM) Swap(ctx context.Context, poolID string, address netip.Addr, chan
 	p := m.pools[poolID]
 	m.mu.Unlock()
 	if p != nil && is.Node == "" {
-		_ = p.untake(ctx, address) // at worst the address is offered later
+		_ = p.untake(ctx, address) // on error, the address only becomes available later
 	} else if p != nil {
-		_, _ = p.suggest(ctx, cnm.AddressRequest{PoolID: poolID, Address: address}) // at worst a claim of it collides
+		_, _ = p.suggest(ctx, cnm.AddressRequest{PoolID: poolID, Address: address}) // on error, a later claim collides and is retried
 	}
 	return was, changed, nil
 }
@@ -119,7 +124,7 @@ func swap(tx cnm.Tx, poolID string, address netip.Addr, change func(*Claim) bool
 	return was, put(tx, key, stored)
 }
 
-// SweepPools deletes the entries of pools that were released.
+// SweepPools deletes the address entries that released pools have left in the store.
 func (m *IPAM) SweepPools(ctx context.Context) error {
 	stale := make(map[string]bool)
 	err := m.store.View(ctx, func(tx cnm.Tx) error {

@@ -41,7 +41,7 @@ const (
 	addressKeys = Keys + "addresses/" // followed by the pool's instance, a slash and the address
 )
 
-// longestNode bounds the name of a node, in bytes.
+// longestNode is the maximum length of a node name, in bytes.
 const longestNode = 256
 
 // Options describe this host.
@@ -49,30 +49,32 @@ type Options struct {
 	// Node is this host's name in the store, and is required. It must stay the same across restarts, and only one IPAM
 	// may use it at a time.
 	Node string
-	// NoReplay is set if the caller tracks this host's claims itself. An earlier process's claims are then not
-	// allocated again.
+	// NoReplay is set if the caller tracks this host's claimed addresses itself. RequestAddress then treats an address
+	// that this host claimed before a restart as taken, instead of handing it out once more.
 	NoReplay bool
 	// Log receives errors from cleaning up entries. If it is nil, nothing is logged.
 	Log *slog.Logger
 }
 
-// IPAM implements cnm.IPAM on a shared store. It is safe for concurrent use. Create one with New. Pool IDs come from
-// the replicas.
+// IPAM allocates pools and addresses in a store that all hosts of a cluster share, and implements cnm.IPAM. It is safe
+// for concurrent use. Create one with New. Pool IDs have the format of the IPAM driver passed to New.
 type IPAM struct {
 	store   cnm.Store
 	replica func() (cnm.IPAM, error)
 	node    string
 	replays bool
 	log     *slog.Logger
-	// global is the address space that is served. local is only reported by AddressSpaces.
+	// local and global are the names of the default address spaces. Pools come only from global; local is only reported
+	// by AddressSpaces.
 	local, global string
 
 	mu    sync.Mutex // guards pools
 	pools map[string]*pool
 }
 
-// New returns an IPAM driver on a store, which it does not close. replica must return a new, empty IPAM driver that is
-// configured the same on all hosts, usually from package builtin. New returns Invalid if options.Node is missing.
+// New returns an IPAM driver on a store, which it does not close. The function replica must return a new, empty IPAM
+// driver that is configured the same on all hosts, usually from package builtin. New returns Invalid if options.Node is
+// missing.
 func New(store cnm.Store, replica func() (cnm.IPAM, error), options Options) (*IPAM, error) {
 	const op = "create shared IPAM driver"
 	if options.Node == "" || len(options.Node) > longestNode {
@@ -95,7 +97,8 @@ func New(store cnm.Store, replica func() (cnm.IPAM, error), options Options) (*I
 	}, nil
 }
 
-// AddressSpaces implements cnm.IPAM. Pools can be requested only from the global one.
+// AddressSpaces implements cnm.IPAM. It returns the default address spaces of the driver passed to New. Pools can be
+// requested only from the global space.
 func (m *IPAM) AddressSpaces(context.Context) (local, global string, err error) {
 	return m.local, m.global, nil
 }
@@ -113,7 +116,7 @@ type poolRecord struct {
 	Prefix   netip.Prefix `json:"prefix"`
 	SubPool  netip.Prefix `json:"subPool,omitzero"`
 	Holder   string       `json:"holder,omitempty"`
-	// Node is the host that requested the pool first; empty if an earlier release did.
+	// Node is the host that requested the pool first. It is empty in records written by older versions.
 	Node string `json:"node,omitempty"`
 }
 
@@ -157,8 +160,9 @@ func put(tx cnm.Tx, key string, record any) error {
 	return tx.Put(key, value)
 }
 
-// RequestPool implements cnm.IPAM. Requesting a pool that the same holder already has succeeds, because each host
-// requests its networks' pools when it starts. Other errors come from the replica.
+// RequestPool implements cnm.IPAM. It allocates a pool and records it in the cluster store. Requesting an existing pool
+// for the same network (r.Holder) succeeds, because each host requests its networks' pools when it starts. Other
+// requests can fail with the errors of the IPAM driver passed to New.
 func (m *IPAM) RequestPool(ctx context.Context, r cnm.PoolRequest) (cnm.Pool, error) {
 	if r.AddressSpace != m.global {
 		return cnm.Pool{}, cnm.E(opRequestPool, cnm.Invalid, fmt.Errorf("address space %q: is not shared by hosts; use %q", r.AddressSpace, m.global))
@@ -223,7 +227,7 @@ func listPools(tx cnm.Tx) ([]poolRecord, error) {
 	return out, nil
 }
 
-// replicaWith returns a new replica in which the given pools are allocated.
+// replicaWith returns a new in-memory IPAM driver in which the given pools are already allocated.
 func (m *IPAM) replicaWith(ctx context.Context, records []poolRecord) (cnm.IPAM, error) {
 	replica, err := m.replica()
 	if err != nil {
@@ -238,7 +242,7 @@ func (m *IPAM) replicaWith(ctx context.Context, records []poolRecord) (cnm.IPAM,
 	return replica, nil
 }
 
-// ReleasePool implements cnm.IPAM. The addresses in it are released with it.
+// ReleasePool implements cnm.IPAM. It deletes the pool from the cluster store, which also frees its addresses.
 func (m *IPAM) ReleasePool(ctx context.Context, poolID string) error {
 	var record poolRecord
 	err := m.store.Update(ctx, func(tx cnm.Tx) (err error) {
@@ -251,7 +255,7 @@ func (m *IPAM) ReleasePool(ctx context.Context, poolID string) error {
 		return cnm.Wrap(opReleasePool, err)
 	}
 	m.forget(poolID, record.Instance)
-	// The addresses are already free, since their instance is gone. Their entries only take up space.
+	// The addresses became free when the pool's record was deleted. Their entries only take up space.
 	if err := m.deleteAddresses(ctx, addressKeys+record.Instance+"/", nil); err != nil {
 		m.log.Info("entries of a released pool stay in the store until the next sweep", "pool", poolID, "error", err)
 	}
@@ -269,10 +273,11 @@ func getPool(tx cnm.Tx, poolID string) (poolRecord, error) {
 	return decodePool(poolKeys+poolID, value)
 }
 
-// deleteBatch is how many entries one transaction deletes, a number that all stores support.
+// deleteBatch is how many entries one transaction deletes. It is within the transaction size limit of every store.
 const deleteBatch = 50
 
-// deleteAddresses deletes the address entries below a key prefix that match, or all if match is nil, in batches.
+// deleteAddresses deletes, in batches, the address entries under a key prefix for which match returns true. A nil match
+// deletes all of them.
 func (m *IPAM) deleteAddresses(ctx context.Context, prefix string, match func(key string, record addressRecord) bool) error {
 	var found []cnm.KeyValue
 	err := m.store.View(ctx, func(tx cnm.Tx) (err error) {
@@ -317,9 +322,9 @@ func (m *IPAM) ReleaseNode(ctx context.Context, node string) error {
 	return cnm.Wrap(fmt.Sprintf("release addresses of node %q", node), err)
 }
 
-// Sweep releases the addresses that this node claimed before it started and has not requested since, which a crash
-// between the claim and the endpoint's record leaves behind. It also deletes the entries of released pools. Call it
-// once all records are restored.
+// Sweep releases the addresses that this node claimed before its last restart and has not requested since. They leak if
+// the daemon crashes after claiming an address but before storing its endpoint. Sweep also deletes the entries of
+// released pools. Call it once all endpoints are restored.
 func (m *IPAM) Sweep(ctx context.Context) error {
 	const op = "release unused claims"
 	var records []poolRecord
