@@ -15,11 +15,11 @@ import (
 	"time"
 )
 
-// api is the path of a Unix socket that serves the Docker Engine API, as podman's also does. Request paths have no version, so
-// each runtime uses its own.
+// api is a client for the Docker Engine API, which podman serves too. Its value is the path of the Unix socket.
+// Requests name no API version, so each runtime uses its default.
 type api string
 
-// largestReply bounds a reply, in bytes. A network with 1,000 containers takes 300 KB.
+// largestReply is the maximum size of an API response, in bytes. A network with 1,000 containers takes 300 KB.
 const largestReply = 24 << 20
 
 // container is the part of GET /containers/ID/json that is used.
@@ -33,7 +33,7 @@ type container struct {
 	}
 	Config          struct{ Labels map[string]string }
 	NetworkSettings struct {
-		// SandboxKey is the path of the namespace; each start has a new one.
+		// SandboxKey is the path of the container's network namespace, which changes each time the container starts.
 		SandboxKey string
 		// Ports is keyed by container port, such as "80/tcp".
 		Ports    map[string][]struct{ HostIP, HostPort string }
@@ -50,7 +50,8 @@ type attachment struct {
 	IPAMConfig struct{ LinkLocalIPs []netip.Addr }
 }
 
-// health returns the value for cnm.Runtime.Health. A paused container completes handshakes and answers nothing.
+// health returns "paused", "starting" or "unhealthy", or "" if the container can serve traffic. Being paused counts,
+// because a paused container completes TCP handshakes but answers nothing.
 func (c container) health() string {
 	switch status := c.State.Health.Status; {
 	case c.State.Paused:
@@ -134,7 +135,8 @@ func (a api) find(ctx context.Context, name string) (listed, error) {
 	return list[0], nil
 }
 
-// DockerHas reports whether the Docker at DockerSocket has a container. Unlike an inspection, it does not wait for the container's start.
+// DockerHas reports whether the Docker daemon at DockerSocket has a container with the given ID. Unlike docker inspect,
+// it does not block while the container starts.
 func DockerHas(ctx context.Context, id string) bool {
 	list, err := api(DockerSocket()).listBy(ctx, "id", id)
 	return err == nil && len(list) > 0
@@ -165,7 +167,8 @@ type listener struct {
 // events passes the runtime's events to l until the stream ends.
 func (a api) events(ctx context.Context, l listener) error {
 	const filters = `{"type":["container","network"],"event":["health_status","rename","connect","disconnect","pause","unpause","destroy","remove"]}`
-	// Docker sends the header before it subscribes. "since" covers the gap.
+	// Docker sends the response header before it subscribes to events. The "since" parameter replays any events from
+	// that gap.
 	body, err := a.open(ctx, "/events?since="+strconv.FormatInt(time.Now().Unix(), 10)+"&filters="+url.QueryEscape(filters))
 	if err != nil {
 		return err

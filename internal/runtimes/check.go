@@ -10,8 +10,9 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// declareCheck gives the service its health check before the endpoints become its backends, so that none gets connections
-// unchecked. Backends do not declare it again, so the container that starts last decides.
+// declareCheck sets the health check from a container's labels on its service, before the container's endpoints become
+// backends, so that none gets connections unchecked. Endpoints that are already backends are skipped, so the container
+// that started last decides the check.
 func (f *follower) declareCheck(ctx context.Context, s service, members []*cnm.Endpoint) error {
 	if s.check == "" {
 		return nil

@@ -17,14 +17,15 @@ import (
 )
 
 const (
-	// containerdTime is the timeout for all requests about one container, whose start waits for them.
+	// containerdTime is the total timeout for the requests to containerd about one container. The container cannot
+	// start until they finish.
 	containerdTime = 10 * time.Second
 	// longestCNIID is the length of a containerd namespace and ID, 76 bytes each, joined by a dash.
 	longestCNIID = 2*76 + 1
 	// nerdctlPrefix is the prefix of nerdctl's internal labels, and nerdctlIDLength the length of its container IDs.
 	nerdctlPrefix, nerdctlIDLength = "nerdctl/", 64
-	// labelsReported is the value of cnm.LabelRuntimeLabels for a CNI endpoint whose labels are known. By default such
-	// an endpoint has none.
+	// labelsReported is the value of the label cnm.LabelRuntimeLabels on a CNI endpoint once its container's labels
+	// have been read from containerd. Other CNI endpoints lack that label.
 	labelsReported = "reported"
 )
 
@@ -33,7 +34,7 @@ const (
 type Containerd struct {
 	// Socket is the path of its API socket.
 	Socket string
-	// DistrustImages has the same meaning as in Options.
+	// DistrustImages keeps the labels that a container inherits from its image from giving it access under any policy.
 	DistrustImages bool
 }
 
@@ -45,8 +46,9 @@ func ContainerdSocket() string {
 	return "/run/containerd/containerd.sock"
 }
 
-// Describe adds the name and labels of a ctr or nerdctl container to the drafts of its endpoint and, if isNew, its sandbox. It
-// leaves other containers alone. If containerd runs and does not answer, a network with policies is refused.
+// Describe looks up a ctr or nerdctl container in containerd, and adds its name and labels to the endpoint that is
+// about to be created, and to the sandbox if isNew is set. It leaves other containers alone. If containerd is running
+// but does not answer, Describe fails for a network with policies, which need the labels.
 func (c Containerd) Describe(ctx context.Context, n *cnm.Network, sb *cnm.Sandbox, isNew bool, ep *cnm.Endpoint) error {
 	id := ep.Labels[cnm.LabelCNIContainer]
 	if ep.Labels[cnm.LabelPodmanName] != "" || !strings.Contains(id, "-") || len(id) > longestCNIID {
@@ -133,8 +135,8 @@ func fromContainerd(namespace, id string, container message) (out cnm.Runtime, e
 	return out, err
 }
 
-// describeTask records whether a containerd container is paused. After an error, the next event subscription tries
-// again.
+// describeTask records whether a containerd container is paused. After an error, it is retried when the daemon next
+// subscribes to containerd's events.
 func (f *follower) describeTask(ctx context.Context, sb *cnm.Sandbox) {
 	members := f.Engine.View().Members(sb.ID)
 	i := slices.IndexFunc(members, func(ep *cnm.Endpoint) bool { return ep.Labels[cnm.LabelCNIContainer] != "" })
@@ -150,7 +152,8 @@ func (f *follower) describeTask(ctx context.Context, sb *cnm.Sandbox) {
 	}
 }
 
-// health returns the value for cnm.Runtime.Health.
+// health asks containerd for the state of a container's task. It returns healthPaused if the task is paused, and ""
+// otherwise.
 func (c Containerd) health(ctx context.Context, namespace, id string) (string, error) {
 	const fieldStatus, paused = 4, 4 // of Process in api/types/task/task.proto
 	ctx, cancel := context.WithTimeout(ctx, containerdTime)
@@ -170,7 +173,8 @@ func (c Containerd) health(ctx context.Context, namespace, id string) (string, e
 	return "", err
 }
 
-// events reports the tasks of all namespaces that are paused or resumed. It returns when the stream ends.
+// events calls l.changed for each task, in any containerd namespace, that is paused or resumed. It returns when the
+// event stream ends.
 func (c Containerd) events(ctx context.Context, l listener) error {
 	conn, hangUp, err := c.dial(ctx)
 	if err != nil {

@@ -22,8 +22,8 @@ const (
 	mostDocuments = 128
 )
 
-// containerdImage returns the keys of the labels that a container has from its image. containerd records only the image's name, so an
-// image that has changed since the container was created proves nothing.
+// containerdImage returns the keys of the labels that a container inherited from its image. containerd records only the
+// image's name, so containerdImage returns an error if that image has changed since the container was created.
 func containerdImage(ctx context.Context, conn *grpc.ClientConn, container message, labels map[string]string) ([]string, error) {
 	// Fields of Container and Image in api/services, and of Descriptor in api/types.
 	const containerImage, containerCreated, imageTarget, imageUpdated, targetDigest = 3, 8, 3, 8, 2
@@ -53,7 +53,7 @@ func containerdImage(ctx context.Context, conn *grpc.ClientConn, container messa
 // timeOf reads a google.protobuf.Timestamp.
 func timeOf(m message) time.Time { return time.Unix(int64(m.numbers[1]), int64(m.numbers[2])) }
 
-// document has the fields that are used of an OCI index, a manifest or an image configuration.
+// document holds the fields that this package needs from an OCI index, manifest or image configuration.
 type document struct {
 	Manifests []struct{ Digest string }
 	Config    struct {

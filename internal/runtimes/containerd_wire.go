@@ -65,7 +65,7 @@ func receive(stream grpc.ClientStream) (message, error) {
 	return parseMessage(reply.ProtoReflect().GetUnknown())
 }
 
-// message has the length-delimited and the varint fields of a protobuf message.
+// message is a protobuf message decoded without a schema: its length-delimited and varint fields, by field number.
 type message struct {
 	bytes   map[protowire.Number][]string
 	numbers map[protowire.Number]uint64
@@ -93,7 +93,7 @@ func parseMessage(wire []byte) (message, error) {
 
 func (m message) text(number protowire.Number) string { return strings.Join(m.bytes[number], "") }
 
-// at returns the nested message that a path of fields leads to.
+// at returns the nested message reached by following the given field numbers.
 func (m message) at(path ...protowire.Number) (_ message, err error) {
 	for _, number := range path {
 		if m, err = parseMessage([]byte(m.text(number))); err != nil {

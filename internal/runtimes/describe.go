@@ -14,17 +14,19 @@ import (
 	"github.com/docker/libnetwork/internal/runtimes/docker/server"
 )
 
-// largestLabels bounds the labels of a container, in bytes. Every host of a cluster stores them.
+// largestLabels is the maximum total size of a container's labels, in bytes. Every host of a cluster stores them.
 const largestLabels = 32 << 10
 
-// errAgain requests another attempt after a problem that is already recorded.
+// errAgain tells the caller to inspect the container again later. The problem itself is already recorded in the
+// sandbox.
 var errAgain = errors.New("the service is not ready for the container")
 
-// describe asks a runtime about a container once, and records the answer.
+// describe makes one attempt to fetch a container's name, labels and health from its runtime, and stores them in the
+// sandbox and its endpoints.
 func (f *follower) describe(ctx context.Context, r *runtime, sb *cnm.Sandbox) error {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	// Describe only the current endpoints, since the reply may predate one that joins meanwhile.
+	// List the endpoints before asking the runtime, since its reply may not cover an endpoint that joins meanwhile.
 	members := f.Engine.View().Members(sb.ID)
 	if len(members) == 0 {
 		return nil
@@ -64,11 +66,11 @@ func (f *follower) describe(ctx context.Context, r *runtime, sb *cnm.Sandbox) er
 	return err
 }
 
-// recordWithService records a container's description. If its service is rejected, it records the rest along with the
-// reason.
+// recordWithService stores what the runtime reported about a container, and makes it a backend of the service in its
+// labels. If the service is rejected, it stores everything else, along with the reason.
 func (f *follower) recordWithService(ctx context.Context, sb *cnm.Sandbox, d description) error {
 	if d.service.check != "" {
-		if sb.Runtime.ID == "" { // policies must not wait for the cluster store, which the check may need
+		if sb.Runtime.ID == "" { // store the labels first: policies must not wait for the cluster store, as the check may
 			first := d
 			first.service = service{}
 			if err := f.record(ctx, sb, first); err != nil {
@@ -96,13 +98,13 @@ func (f *follower) recordWithService(ctx context.Context, sb *cnm.Sandbox, d des
 	return err
 }
 
-// inspect finds and inspects a sandbox's container. While Docker is still starting it, inspect first records what is
-// already known.
+// inspect asks the runtime for the details of a sandbox's container. Docker blocks that request while the container
+// starts, so inspect first stores the name and, if they are needed early, the labels.
 func (f *follower) inspect(ctx context.Context, r *runtime, sb *cnm.Sandbox, members []*cnm.Endpoint) (container, error) {
 	if r == &f.podman || sb.Runtime.ID != "" {
 		return r.inspect(ctx, cmp.Or(sb.Runtime.ID, sb.ContainerID))
 	}
-	// Any network counts, because the container may be about to join more.
+	// Policies on any network make the labels urgent, because the container may be about to join that network.
 	urgent := f.recording() || slices.ContainsFunc(f.Engine.View().Networks(), func(n *cnm.Network) bool { return len(n.Policies) > 0 })
 	if urgent && slices.ContainsFunc(members, joined) && !absent(r) {
 		starting, started := context.WithCancel(ctx)
@@ -133,7 +135,8 @@ func (f *follower) inspect(ctx context.Context, r *runtime, sb *cnm.Sandbox, mem
 	return r.inspect(ctx, name)
 }
 
-// readEarlyLabels adds the labels of a container that is starting. The image is read only if its labels must not count.
+// readEarlyLabels fetches the labels of a container that is still starting, and stores them in early. It inspects the
+// image only if DistrustImages is set.
 func (f *follower) readEarlyLabels(ctx context.Context, r *runtime, early *cnm.Runtime) error {
 	c, err := r.find(ctx, early.Name)
 	if err != nil {
@@ -150,10 +153,12 @@ func (f *follower) readEarlyLabels(ctx context.Context, r *runtime, early *cnm.R
 // recording reports whether the connections of any containers are being recorded.
 func (f *follower) recording() bool { return f.Engine.Inside().Flows.Recording() }
 
-// joined reports whether a Docker container's endpoint is on a network of the daemon. On its own networks, Docker resolves names.
+// joined reports whether a Docker container's endpoint is on a network that Docker shares with the daemon. If not, the
+// network is Docker's own, and Docker resolves its names.
 func joined(ep *cnm.Endpoint) bool { return ep.Labels[server.LabelNetwork] != "" }
 
-// selectable returns the labels that a selector can match. An image cannot claim a name, or the daemon's own labels.
+// selectable returns the container labels that a policy selector may match. It drops the name label and the daemon's
+// own labels, so that an image cannot forge them.
 func selectable(all map[string]string) (out map[string]string, _ error) {
 	size := 0
 	for key, value := range all {
@@ -172,7 +177,7 @@ func selectable(all map[string]string) (out map[string]string, _ error) {
 	return out, nil
 }
 
-// description holds the facts about a container that are to be recorded.
+// description holds what a runtime reported about a container, before it is stored in the sandbox and its endpoints.
 type description struct {
 	cnm.Runtime
 	members []*cnm.Endpoint
@@ -234,7 +239,8 @@ func qualified(names []string, network string) (out []string) {
 	return out
 }
 
-// rename replaces the container's name among the aliases of its endpoints. It comes first, where other hosts look for it.
+// rename replaces the container's old name with its new one in the DNS aliases of its endpoints. The name becomes the
+// first alias, which is where other hosts look for it.
 func rename(members []*cnm.Endpoint, was, is string) {
 	for _, ep := range members {
 		if !joined(ep) && ep.Labels[cnm.LabelPodmanName] == "" {
@@ -248,7 +254,7 @@ func rename(members []*cnm.Endpoint, was, is string) {
 	}
 }
 
-// failed records why a container could not be described. Earlier information stays in effect.
+// failed records in the sandbox why its container could not be inspected. Earlier information stays in effect.
 func (f *follower) failed(ctx context.Context, r *runtime, sb *cnm.Sandbox, cause error) {
 	problem, missing := fmt.Sprintf("cannot learn its labels and health from %s: %v", r.name, cause), absent(r)
 	if missing {

@@ -17,7 +17,8 @@ const (
 
 var errStopped = errors.New("the container is not running")
 
-// vanished reports whether a Docker container has no namespace, although it has run or has had time to start.
+// vanished reports whether a Docker container's network namespace is missing, although the container has run or has had
+// time to start.
 func vanished(sb *cnm.Sandbox) bool {
 	return (sb.Runtime.ID != "" || time.Since(sb.Created) >= startTime) && !hasNamespace(sb)
 }

@@ -24,8 +24,8 @@ import (
 )
 
 const (
-	// askTime is the timeout for one attempt to describe a container. An inspection waits for the container's start,
-	// and after a boot for all containers' starts.
+	// askTime is the timeout for one attempt to inspect a container. It is long because the runtime answers only once
+	// the container has started, or after a boot, once all containers have.
 	askTime = time.Minute
 	// startTime is how long a container may be without a namespace before it counts as ended.
 	startTime = 5 * time.Minute
@@ -41,9 +41,10 @@ type Options struct {
 	// Docker and Podman are the paths of the API sockets. A socket is used only while its runtime has containers here.
 	Docker, Podman string
 	Containerd     Containerd
-	// DistrustImages keeps labels that a container inherits from its image from granting it anything.
+	// DistrustImages keeps the labels that a container inherits from its image from giving it access under any policy.
 	DistrustImages bool
-	// RemoveEnded is the plugin server's method of the same name. It is required if Plugin is set.
+	// RemoveEnded removes the endpoints of a Docker container that has ended; see [server.Server.RemoveEnded]. It is
+	// required if Plugin is set.
 	RemoveEnded func(ctx context.Context, sb *cnm.Sandbox, confirmed bool) (bool, error)
 	Log         *slog.Logger
 }
@@ -56,7 +57,8 @@ func DockerSocket() string {
 	return "/var/run/docker.sock"
 }
 
-// runtime is Docker, podman or containerd. For containerd, api serves only as the socket's path.
+// runtime is a container runtime whose API is queried: Docker, podman or containerd. For containerd, the api field only
+// provides the socket's path.
 type runtime struct {
 	api
 	name string
@@ -73,11 +75,13 @@ type follower struct {
 	group                      sync.WaitGroup
 
 	mu sync.Mutex
-	// again has an entry for each sandbox that is being described; true if it has changed meanwhile.
+	// again has an entry for each sandbox ID whose container is being inspected. The value is true if the container has
+	// changed meanwhile and must be inspected again.
 	again map[string]bool
 }
 
-// Follow keeps the records of the runtimes' containers current until ctx is done.
+// Follow watches the container runtimes until ctx is done, and copies each container's name, labels and health into its
+// sandbox and endpoints.
 func Follow(ctx context.Context, o Options) {
 	f := &follower{
 		Options: o, again: make(map[string]bool),
@@ -117,7 +121,7 @@ func (f *follower) runtimeOf(sb *cnm.Sandbox) *runtime {
 	return nil
 }
 
-// namespaceOf returns the path at which a container's namespace is, or will be once it runs.
+// namespaceOf returns the path of a container's network namespace, which may not exist until the container runs.
 func namespaceOf(sb *cnm.Sandbox) string {
 	if key, is := sb.Labels[server.LabelKey].(string); is {
 		return key
@@ -125,8 +129,8 @@ func namespaceOf(sb *cnm.Sandbox) string {
 	return sb.Namespace.Path
 }
 
-// lives reports whether a container may still be running. One that ended without notice is not asked about, since that
-// could start its runtime by socket activation.
+// lives reports whether a container may still be running. The runtime is not queried about other containers, since that
+// could start it by socket activation.
 func lives(sb *cnm.Sandbox) bool { return time.Since(sb.Created) < startTime || hasNamespace(sb) }
 
 // hasNamespace reports whether a container's namespace exists. It returns true if that cannot be determined.
@@ -143,7 +147,7 @@ func (f *follower) wakeAll(ctx context.Context, which func(*cnm.Sandbox) bool) {
 	}
 }
 
-// wake schedules a new description of a sandbox, by a request that starts after this call. It does not block.
+// wake schedules a fresh inspection of a sandbox's container, which starts after this call. It does not block.
 func (f *follower) wake(ctx context.Context, id string) {
 	r := f.runtimeOf(f.Engine.View().Sandbox(id))
 	if r == nil {
@@ -166,7 +170,7 @@ func (f *follower) work(ctx context.Context, r *runtime, id string) {
 	for pause := retry.Next(); ctx.Err() == nil; {
 		if sb := f.Engine.View().Sandbox(id); sb != nil {
 			err := f.update(ctx, r, sb)
-			// Early failures are normal: a start that fails, or a container that exits at once.
+			// Do not report the first few failures. They are normal if a container fails to start or exits at once.
 			if err != nil && !errors.Is(err, errAgain) && (pause == longestPause || absent(r)) {
 				f.failed(ctx, r, sb, err)
 			}

@@ -40,8 +40,8 @@ func (v verdicts) store(id string, keys []string) error {
 	return atomicfile.Write(filepath.Join(string(v), id), text, 0o600)
 }
 
-// fromImage returns the keys of the labels that a container has from its image. The error is errNotFound if the image is gone and
-// was never read for this container.
+// fromImage returns the keys of the labels that a container inherited from its image. The error is errNotFound if the
+// image is gone and was never read for this container.
 func (f *follower) fromImage(ctx context.Context, r *runtime, c listed) ([]string, error) {
 	if len(c.Labels) == 0 {
 		return nil, nil
@@ -60,9 +60,10 @@ func (f *follower) fromImage(ctx context.Context, r *runtime, c listed) ([]strin
 	return keys, nil
 }
 
-// inherited returns the keys that have the same value in a container and in one of the images, sorted. Compose writes three labels into the
-// images that it builds, and sets them again on its containers. An image cannot pass for such a container, because the label that
-// marks one would be inherited too.
+// inherited returns the sorted label keys that have the same value in the container and in one of the images. For a
+// Compose container it leaves out the project, service and version labels, which Compose writes into the images that it
+// builds but also sets on its containers. An image cannot fake a Compose container, because the config-hash label that
+// marks one counts only if it is not inherited.
 func inherited(labels map[string]string, images ...map[string]string) []string {
 	const compose = "com.docker.compose."
 	keys := slices.DeleteFunc(slices.Sorted(maps.Keys(labels)), func(key string) bool {
@@ -76,7 +77,8 @@ func inherited(labels map[string]string, images ...map[string]string) []string {
 	})
 }
 
-// imageRecord converts the result of fromImage to its stored form, for a container with the given selectable labels.
+// imageRecord returns the stored record of which of a container's labels came from its image. keys lists the inherited
+// labels, and known says whether the image could be read.
 func imageRecord(labels map[string]string, keys []string, known, distrusted bool) cnm.ImageLabels {
 	if len(labels) == 0 {
 		return cnm.ImageLabels{}
@@ -90,7 +92,8 @@ func imageRecord(labels map[string]string, keys []string, known, distrusted bool
 	return out
 }
 
-// applyTrust applies a changed DistrustImages to the containers that run, whether or not their runtimes answer.
+// applyTrust updates the sandboxes of running containers after the DistrustImages setting has changed. It does not need
+// their runtimes to answer.
 func (f *follower) applyTrust(ctx context.Context) {
 	for _, sb := range f.Engine.View().Sandboxes() {
 		if len(sb.Runtime.Labels) == 0 || sb.Runtime.Image.Distrusted == f.DistrustImages {
@@ -112,7 +115,8 @@ func (f *follower) forgetVerdict(r *runtime, id string) {
 	}
 }
 
-// pruneVerdicts forgets the containers that were removed while nobody followed the runtime's events.
+// pruneVerdicts deletes the stored image label lists of containers that were removed while the daemon was not watching
+// the runtime's events.
 func (f *follower) pruneVerdicts(ctx context.Context, r *runtime) {
 	files, _ := os.ReadDir(string(r.verdicts)) // read first, so that the runtime's list includes all of these containers that still exist
 	if len(files) == 0 {

@@ -14,7 +14,8 @@ import (
 
 // This file applies the settings of a container that no plugin protocol carries, and reports those that have no effect.
 
-// checkLabels reads the daemon's own labels, except those of services.
+// checkLabels reads the container's "dnet." labels, other than the service labels, and records a problem if one is
+// unknown.
 func (d *description) checkLabels(labels map[string]string) {
 	d.fullPath = labels[cnm.LabelFullPath]
 	for _, key := range slices.Sorted(maps.Keys(labels)) {

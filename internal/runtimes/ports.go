@@ -9,8 +9,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// publishedPorts returns the single ports that Docker itself publishes for a container. It may also list those that it has asked the
-// plugin to publish.
+// publishedPorts returns the ports that Docker itself publishes for a container, one binding per port. It leaves out
+// those that this daemon publishes, which Docker may list too.
 func publishedPorts(c container, members []*cnm.Endpoint) (out []cnm.PortBinding, _ error) {
 	type hostPort struct {
 		protocol uint8

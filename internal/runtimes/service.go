@@ -16,13 +16,15 @@ import (
 
 // Container labels that declare a service.
 const (
-	// labelService is NAME for all of the container's networks, or NAME.NETWORK for one.
+	// labelService names the service that the container is a backend of: NAME on all of its networks, or NAME.NETWORK
+	// on one.
 	labelService = "dnet.service"
-	// labelPublish lists ports as --publish-service takes them, separated by commas.
+	// labelPublish lists the service's published ports, separated by commas, in the syntax of --publish-service.
 	labelPublish = labelService + ".publish"
-	// labelCheck is a health check as --check takes it, except exec.
+	// labelCheck sets the service's health check, in the syntax of --check. Exec checks are not allowed.
 	labelCheck = labelService + ".check"
-	// labelFloating is true to make the addresses of labelPublish floating addresses.
+	// labelFloating makes the host addresses in labelPublish floating addresses, which move between hosts, if it is
+	// "true".
 	labelFloating = labelService + ".floating"
 )
 
@@ -37,7 +39,8 @@ type service struct {
 	check string
 }
 
-// readService adds the declared service to a description, or the reason why there is none. The last arguments are the results of fromImage.
+// readService parses a container's service labels into d.service, or records in d why they are not applied. fromImage
+// lists the labels inherited from the image, and unread is the error from reading the image, if any.
 func (f *follower) readService(sb *cnm.Sandbox, c container, d *description, fromImage []string, unread error) {
 	labels := maps.Clone(c.Config.Labels)
 	maps.DeleteFunc(labels, func(key, _ string) bool { return !isServiceLabel(key) })
@@ -128,7 +131,7 @@ func (s service) backends(v *cnm.View, members []*cnm.Endpoint) (name string, ou
 	return name, out
 }
 
-// apply makes endpoints backends of the service. The one that joined first publishes the ports.
+// apply makes endpoints backends of the service. The endpoint that joined first publishes the ports.
 func (s service) apply(v *cnm.View, members []*cnm.Endpoint) {
 	if s.name == "" {
 		return

@@ -20,7 +20,8 @@ const gatewayBridge = "docker_gwbridge"
 // gatewayPoll is the interval at which a starting container's namespace is polled, plus a fraction of the elapsed time.
 const gatewayPoll = 5 * time.Millisecond
 
-// locate adds a Docker container's published ports, namespace and uplink to its description.
+// locate stores in d a Docker container's published ports, its network namespace, and its uplink, the interface that
+// Docker gave it for its default route.
 func (f *follower) locate(ctx context.Context, sb *cnm.Sandbox, c container, d *description) (err error) {
 	ports, err := publishedPorts(c, d.members)
 	if err != nil {
@@ -99,8 +100,9 @@ func (f *follower) uplink(ctx context.Context, sb *cnm.Sandbox) (out cnm.Uplink,
 	return out, nil
 }
 
-// awaitGateway records the gateway port as soon as a starting container has it, so that policies cover its published ports before
-// Docker answers. Egress policies drop the container's packets until then, and need its addresses for DNS, as recordings do.
+// awaitGateway polls a starting container until it has a port on docker_gwbridge, and records that port, so that
+// policies cover its published ports before Docker answers. Egress policies drop the container's packets until then. If
+// egress policies or flow recordings exist, it also waits for the interface's address, which they need for DNS.
 func (f *follower) awaitGateway(ctx context.Context, sb *cnm.Sandbox) {
 	addressed, patience := f.recording() || slices.ContainsFunc(f.Engine.View().Networks(), (*cnm.Network).HasEgress), time.Duration(10)
 	if addressed {
@@ -125,7 +127,8 @@ func (f *follower) awaitGateway(ctx context.Context, sb *cnm.Sandbox) {
 	}
 }
 
-// takeUplink removes an uplink's addresses from other sandboxes. Docker reuses them, and a crashed Docker leaves records behind.
+// takeUplink removes the IP and MAC addresses of a container's default-route interface from any other sandbox that
+// still lists them. Docker reuses addresses, and a Docker crash leaves stale sandboxes behind.
 func (f *follower) takeUplink(ctx context.Context, sb *cnm.Sandbox, uplink cnm.Uplink) error {
 	for _, other := range f.Engine.View().Sandboxes() {
 		sameMAC := !uplink.MAC.IsZero() && other.Runtime.Uplink.MAC == uplink.MAC

@@ -33,7 +33,7 @@ type retryWait struct {
 
 func (b *backend) patience(longest time.Duration) *retryWait {
 	if b.own != nil {
-		longest = 0 // no other process uses the engine
+		longest = 0 // no other process uses the in-process engine, so there is nothing to wait for
 	}
 	return &retryWait{time.Now().Add(longest), backoff.Backoff{First: firstPause, Max: longestPause}}
 }
@@ -58,9 +58,9 @@ func (b *backend) add(ctx context.Context) (httpapi.Endpoint, error) {
 	}
 }
 
-// tryAdd inspects the current state after an attachment was refused, and attaches again. It sets again if something
-// that it saw has since been deleted, or is being deleted. If the attachment fails, it deletes a network that it
-// created for it.
+// tryAdd retries an attachment that failed with the error refused. It first creates the network if needed, and removes
+// stale state. The result again is true if a concurrent change got in the way, so that another try may succeed. If the
+// attachment fails, tryAdd deletes any network that it created.
 func (b *backend) tryAdd(ctx context.Context, refused error) (made httpapi.Endpoint, again bool, err error) {
 	id, fresh, release, err := b.network(ctx)
 	if err != nil {
@@ -77,8 +77,8 @@ func (b *backend) tryAdd(ctx context.Context, refused error) (made httpapi.Endpo
 			return nil
 		})
 	} else if b.own != nil && !b.repaired && !errors.Is(refused, cnm.Exists) {
-		// The network's record exists, so the kernel state has changed: its bridge was deleted, or the firewall
-		// flushed.
+		// The network's record exists but attaching failed, so the kernel state must have changed: for example, the
+		// bridge was deleted or the firewall flushed.
 		b.repairOwn(ctx, "after its state changed")
 	}
 	sb, err := b.dropStale(ctx)
@@ -163,14 +163,14 @@ func (b *backend) dropStale(ctx context.Context) (*httpapi.Sandbox, error) {
 	if ep.SandboxID != "" {
 		return nil, errAttached(a, ep.Network)
 	}
-	// Another ADD may be joining it right now, in which case the deletion is refused.
+	// Another ADD may be joining this endpoint right now, in which case the deletion is refused.
 	if err = ignoreGone(b.deleteEndpoint(ctx, ep.ID, nil)); errors.Is(err, cnm.Forbidden) {
 		return nil, errAttached(a, ep.Network)
 	}
 	return sb, err
 }
 
-// dropDead deletes a sandbox if its namespace is gone, and reports whether that was so.
+// dropDead deletes a sandbox if its network namespace no longer exists, and reports whether the namespace was gone.
 func (b *backend) dropDead(ctx context.Context, sb *httpapi.Sandbox) (gone bool, _ error) {
 	if alive, err := netns.Same(sb.Key, sb.NamespaceIdentity); alive || err != nil {
 		return false, err

@@ -25,21 +25,22 @@ type Engine interface {
 	Answer(ctx context.Context, method string, path []string, query url.Values, in any) (any, error)
 	// ID returns the controller's ID, which is stored with the records.
 	ID() string
-	// CloseStore releases the store for other processes. It precedes Close, which may have to wait for the kernel to
-	// free deleted links.
+	// CloseStore closes the data store so that other processes can open it. Call it before Close, which may have to
+	// wait for the kernel to free deleted links.
 	CloseStore() error
 	Close()
 }
 
 // EngineOptions configures an in-process Engine.
 type EngineOptions struct {
-	// DataDir holds the records, and ExecRoot the runtime files that do not survive a reboot.
+	// DataDir is the directory for persistent state. ExecRoot is the directory for runtime files that do not survive a
+	// reboot.
 	DataDir, ExecRoot string
 	// LockTimeout limits the wait for a store that another process has open.
 	LockTimeout time.Duration
 	// Firewall is the firewall backend. Empty selects one automatically.
 	Firewall string
-	// Announce sends gratuitous ARP and neighbour advertisements for new containers' addresses.
+	// Announce enables gratuitous ARP and neighbour advertisements for new containers' addresses.
 	Announce bool
 }
 
@@ -107,7 +108,8 @@ func (b *backend) repairOnce(ctx context.Context) error {
 		return fail(types.ErrIOFailure, "%s", err)
 	}
 	if program, err := os.Stat("/proc/self/exe"); err == nil {
-		// Another version of the plugin may render the same records otherwise.
+		// Repair after an upgrade too: another version of the plugin may derive different kernel state from the same
+		// records.
 		boot += fmt.Sprintf(" %d %d", program.Size(), program.ModTime().UnixNano())
 	}
 	marker := filepath.Join(b.conf.execRoot, "boot-"+b.own.ID()[:min(12, len(b.own.ID()))])
@@ -152,7 +154,8 @@ func (b *backend) close() error {
 	if b.own == nil {
 		return nil
 	}
-	// The next operation need not wait until the kernel has freed what this one deleted.
+	// Release the store and the lock first, so that the next plugin call need not wait for the kernel to free deleted
+	// links.
 	err := errors.Join(b.own.CloseStore(), b.lock.Release())
 	b.own.Close()
 	return err
@@ -191,8 +194,9 @@ func (b *backend) lockDaemon(ctx context.Context) (release func(), _ error) {
 	return func() { _ = lock.Release() }, nil // nothing was written
 }
 
-// withoutDaemon calls do on the in-process backend, for what was created before the configuration named a daemon. If
-// that backend cannot be opened, it only logs the error, since the daemon can still serve the request.
+// withoutDaemon runs the callback do on the in-process engine, to reach networks and attachments that were created
+// before the configuration named a daemon. If that engine cannot be opened, it only logs the error, since the daemon
+// can still serve the request.
 func (b *backend) withoutDaemon(ctx context.Context, do func(*backend) error) (err error) {
 	if b.own != nil {
 		return nil

@@ -15,7 +15,7 @@ import (
 // too, but takes longer to initialise than a daemon takes to answer.
 type calls struct {
 	place apiconn.Place
-	// own is the in-process engine. If it is nil, requests go to the daemon at place.
+	// own is the in-process engine. If it is nil, requests go to the daemon whose address is in the field place.
 	own Engine
 }
 
@@ -58,7 +58,7 @@ func call[T any](ctx context.Context, c calls, method string, query url.Values, 
 	return out, nil
 }
 
-// tell is like call, for requests without a request or response body.
+// tell makes an API request that has no body, and discards the response.
 func tell(ctx context.Context, c calls, method string, query url.Values, path ...string) error {
 	_, err := call[json.RawMessage](ctx, c, method, query, nil, path...)
 	return err

@@ -18,7 +18,8 @@ import (
 // When a configuration changes, the network created for the old one remains: under the same name, or under another with
 // the same subnet or bridge. It is deleted to make room if the plugin created it and nothing is attached to it.
 
-// createdConfig returns the configuration that the plugin created a network for, or nil if something else created it.
+// createdConfig returns the CNI configuration from which this plugin created a network, read from the network's label.
+// It returns nil if the plugin did not create the network.
 func createdConfig(is httpapi.Network) *network {
 	text, found := is.Labels[labelNetwork]
 	var out network
@@ -38,8 +39,8 @@ type keeper interface {
 	forgetDead(context.Context) error
 }
 
-// deleteConflicting deletes the networks for which inTheWay returns true. If one of them has containers or was not created by the
-// plugin, deleteConflicting returns it as stays instead.
+// deleteConflicting deletes the networks for which inTheWay returns true, and returns how many it deleted. If one of
+// them cannot be deleted, because it has containers or was not created by the plugin, it is returned in stays.
 func deleteConflicting(ctx context.Context, k keeper, inTheWay func(httpapi.Network) bool) (removed int, stays *httpapi.Network, err error) {
 	for try := range 2 {
 		there, err := k.listNetworks(ctx)
@@ -81,7 +82,8 @@ func removeAll(ctx context.Context, k keeper, networks []httpapi.Network) (int, 
 	return len(networks), nil
 }
 
-// replace deletes a network that has the wanted name but a different configuration, or explains why it cannot.
+// replace deletes the existing network, which has the wanted name but a different configuration, so that it can be
+// re-created. If that is not possible, the error says why.
 func replace(ctx context.Context, k keeper, is httpapi.Network, differs string) error {
 	_, stays, err := deleteConflicting(ctx, k, func(s httpapi.Network) bool { return s.ID == is.ID })
 	switch {
@@ -95,15 +97,15 @@ func replace(ctx context.Context, k keeper, is httpapi.Network, differs string) 
 		is.Name, differs, max(len(stays.Endpoints), 1))
 }
 
-// makeRoom deletes the networks that caused the wanted one to be refused. A nil error means that a retry may succeed.
-// Otherwise found reports whether a conflicting network exists.
+// makeRoom deletes unused networks that conflict with want, after creating want failed with the error refused. If it
+// returns a nil error, a retry may succeed. Otherwise found reports whether a conflicting network exists.
 func makeRoom(ctx context.Context, k keeper, want *network, refused error) (found bool, _ error) {
 	var inTheWay []func(httpapi.Network) bool
 	switch {
 	case errors.Is(refused, cnm.Exhausted):
 		inTheWay = append(inTheWay, func(s httpapi.Network) bool { return len(s.Endpoints) == 0 && createdConfig(s) != nil })
 	case errors.Is(refused, cnm.Exists), errors.Is(refused, cnm.Forbidden):
-		// Check links second, since networks may legitimately share a parent.
+		// Look for overlapping subnets before shared links, since networks may legitimately share a parent link.
 		inTheWay = append(inTheWay, want.overlaps, want.sharesLink)
 	}
 	for _, is := range inTheWay {
@@ -127,7 +129,8 @@ const defaultIPAM = "default"
 
 // overlaps reports whether an existing network's subnets overlap any of n's.
 func (n *network) overlaps(is httpapi.Network) bool {
-	// Other networks use a different address space than the plugin's.
+	// The plugin's networks are local and use the default IPAM driver. Other networks are in a different address space,
+	// and cannot overlap them.
 	usual := is.IPAMDriver == defaultIPAM && is.Scope == string(cnm.Local)
 	return slices.ContainsFunc(n.Subnets, func(s subnet) bool {
 		p, err := netip.ParsePrefix(s.Subnet)
@@ -145,8 +148,8 @@ func (n *network) sharesLink(is httpapi.Network) bool {
 	return false
 }
 
-// ready returns, for STATUS, the error that an ADD would get because of the existing networks. Otherwise it returns the
-// network's ID, or "" if it has yet to be created.
+// ready checks for STATUS whether n conflicts with the existing networks, and returns an error if that would make an
+// ADD fail. Otherwise it returns the network's ID, or "" if the network has yet to be created.
 func (n *network) ready(there []httpapi.Network) (id string, _ error) {
 	stays := func(is httpapi.Network) bool { return len(is.Endpoints) > 0 || createdConfig(is) == nil }
 	for _, is := range there {
@@ -169,8 +172,8 @@ func (n *network) ready(there []httpapi.Network) (id string, _ error) {
 	return "", nil
 }
 
-// sweep deletes the plugin's networks that have no endpoints, because no runtime refers again to one whose
-// configuration was removed.
+// sweep deletes the plugin's networks that have no endpoints. Nothing else would delete them, because a runtime never
+// mentions a network again once its configuration file is removed.
 func sweep(ctx context.Context, k keeper) error {
 	there, err := k.listNetworks(ctx)
 	if err != nil {

@@ -20,7 +20,8 @@ func errElsewhere(c *configuration, network string) error {
 	return fail(types.ErrUnknownContainer, "container %q: has its interface %q in network %q, and not in %q; DEL and ADD move it", c.attachment.container, c.attachment.ifname, network, c.network.Name)
 }
 
-// check implements CHECK. It compares the result of the ADD with the records, and those with the kernel state.
+// check implements CHECK. It compares prevResult with the stored endpoint, and the stored endpoint with the kernel
+// state.
 func (b *backend) check(ctx context.Context) error {
 	c := b.conf
 	if c.previous == nil {

@@ -14,9 +14,9 @@ import (
 
 // Configuration defaults and limits.
 const (
-	// DefaultDataDir holds the records when there is no daemon.
+	// DefaultDataDir is the directory in which the plugin stores its networks and endpoints when there is no daemon.
 	DefaultDataDir = "/var/lib/dnet-cni"
-	// DefaultExecRoot holds the runtime files that do not survive a reboot.
+	// DefaultExecRoot is the directory for runtime files that do not survive a reboot.
 	DefaultExecRoot = "/run/dnet-cni"
 
 	defaultLockTimeout = 30 * time.Second
@@ -73,13 +73,15 @@ type network struct {
 	IPv6     bool              `json:"ipv6"`
 	Internal bool              `json:"internal,omitempty"`
 	Options  map[string]string `json:"options,omitempty"`
-	// given holds the keys that were set explicitly, which a network created by something else must match.
+	// given holds the configuration keys that were set explicitly. A network that the plugin did not create must match
+	// in these keys only.
 	given map[string]bool
 	// anySubnet is set if the runtime passes the subnets with each ADD, so that STATUS does not know them.
 	anySubnet bool
-	// podman is the name of the podman network, or empty for CNI. If it is set, any network of the right name matches,
-	// since that was checked when podman created its own. existing is set if the plugin must never create the network.
-	podman   string
+	// podman is the name of the podman network, or empty for CNI. If it is set, any network with the right name is
+	// accepted, since its settings were checked by "podman network create".
+	podman string
+	// existing is set if the network must exist already, so that the plugin never creates it.
 	existing bool
 }
 
@@ -132,7 +134,8 @@ func decodeConfig(text []byte, r *request) (*configuration, error) {
 	if r.command == commandDelete {
 		return c, nil // DEL takes everything else from the records
 	}
-	// Before an erratum, version 1.1.0 of the specification used the second name for this list.
+	// Version 1.1.0 of the specification called this key "cni.dev/attachments" until an erratum renamed it, so accept
+	// both.
 	if !o.take("cni.dev/valid-attachments", &c.valid) {
 		o.take("cni.dev/attachments", &c.valid)
 	}
@@ -259,7 +262,8 @@ func (c *configuration) decodeNetwork(o *object) {
 	c.decodeUsual(o)
 }
 
-// option sets a driver option for a key, or records an error if "options" has a different value.
+// option sets the driver option that a configuration key such as "mtu" stands for. It records an error if the "options"
+// object gives that option a different value.
 func (c *configuration) option(o *object, key, name, value string) {
 	if old, ok := c.network.Options[name]; ok && old != value {
 		o.refuse(key, value, "conflicts with \"options\": "+name+" is "+old)

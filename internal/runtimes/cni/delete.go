@@ -10,9 +10,9 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// delete removes an attachment, and the container's sandbox with the last one. A missing attachment is not an error. It
-// is found by container and interface name alone, because after a configuration change the runtime knows the network
-// only by its new name.
+// delete removes an attachment, and the container's sandbox too if that was its last attachment. A missing attachment
+// is not an error. The attachment is looked up by container and interface name alone, because after a configuration
+// change the runtime knows the network only by its new name.
 func (b *backend) delete(ctx context.Context, k key) error {
 	sb, err := b.sandbox(ctx, k.container)
 	if err != nil {
@@ -31,7 +31,7 @@ func (b *backend) delete(ctx context.Context, k key) error {
 	if err := ignoreGone(b.deleteEndpoint(ctx, ep.ID, forced())); err != nil || sb == nil {
 		return err
 	}
-	// With the last attachment, delete the sandbox and any endpoints that the engine added to it.
+	// If that was the last attachment, delete the sandbox and any endpoints that the engine added to it.
 	if sb, err = b.sandbox(ctx, k.container); err != nil || sb == nil || len(sb.Endpoints) > 0 {
 		return err
 	}
@@ -59,8 +59,9 @@ func joined(errs []error) error {
 	return err
 }
 
-// collect implements GC. It deletes invalid attachments, then networks without endpoints, then marked kernel objects
-// without a record. It continues after errors, and leaves a daemon's other networks and containers alone.
+// collect implements GC. It deletes the attachments that are not in valid, then networks without endpoints, then kernel
+// objects that libnetwork created but has no record of. It continues after errors, and leaves a daemon's other networks
+// and containers alone.
 func (b *backend) collect(ctx context.Context, valid map[key]bool) error {
 	found, err := b.listEndpoints(ctx, labelContainer)
 	if err != nil {
@@ -86,7 +87,8 @@ func (b *backend) collect(ctx context.Context, valid map[key]bool) error {
 	return joined(append(errs, err, b.repairAll(ctx)))
 }
 
-// removeInvalid removes the attachments that are not in valid. It continues after errors.
+// removeInvalid calls remove for each attachment that is missing from the set valid. It continues after errors, and
+// returns them all.
 func removeInvalid(attachments []key, valid map[key]bool, remove func(key) error) []error {
 	var errs []error
 	for _, k := range attachments {
@@ -100,7 +102,7 @@ func removeInvalid(attachments []key, valid map[key]bool, remove func(key) error
 	return errs
 }
 
-// forgetDead implements keeper.
+// forgetDead deletes the sandboxes of this plugin's containers whose network namespace is gone. It implements keeper.
 func (b *backend) forgetDead(ctx context.Context) error {
 	all, err := b.listSandboxes(ctx, nil)
 	if err != nil {

@@ -22,7 +22,7 @@ type NetavarkCall struct {
 	// Arguments follow the program's name: "create", "info", or "setup" or "teardown" with the path of the container's
 	// network namespace.
 	Arguments []string
-	// Environment returns a variable, as os.Getenv does.
+	// Environment returns the value of an environment variable, like os.Getenv.
 	Environment func(name string) string
 	// Input is the JSON request. Output receives the JSON response or error.
 	Input  io.Reader
@@ -34,14 +34,15 @@ type NetavarkCall struct {
 // netavarkAPI is the version of the protocol between netavark and its plugins.
 const netavarkAPI = "1.0.0"
 
-// labelPodman holds podman's name for a container or a network.
+// labelPodman is the key of the label that holds podman's name for a container or a network.
 const labelPodman = cnm.LabelPodmanName
 
-// labelServer marks the endpoint whose result told podman about the container's DNS server.
+// labelServer is a label that marks the one endpoint of a container whose setup result gave podman the DNS server's
+// address.
 const labelServer = "podman.dns"
 
-// RunNetavark carries out the one command that the arguments name, and returns the exit status of the
-// process: 0, or 1 with an error on the output.
+// RunNetavark runs the netavark command in call.Arguments. It returns the process's exit status: 0 on success, or 1
+// after writing an error to call.Output.
 func RunNetavark(ctx context.Context, call NetavarkCall) int {
 	answer, err := call.run(ctx)
 	if err == nil && answer != nil {
@@ -161,7 +162,8 @@ func setup(ctx context.Context, text []byte, namespace string) (any, error) {
 	return in.status(made), nil
 }
 
-// configuration converts the input to an attachment, and the network to create if it is missing.
+// configuration converts netavark's input to the plugin's configuration, which describes the attachment and the network
+// to create if it is missing.
 func (in *netavarkContainer) configuration(namespace string) (*configuration, error) {
 	c, err := in.Network.configuration()
 	if err != nil {
@@ -237,9 +239,10 @@ func (in *netavarkContainer) status(made httpapi.Endpoint) netavarkStatus {
 	return out
 }
 
-// forPodman adjusts a connect request for a podman container. Its ports belong to the sandbox, because podman lists
-// them with each network and they must move when the container leaves the first. Only one endpoint reports the DNS
-// server, because podman removes a server from resolv.conf when any network that named it is disconnected.
+// forPodman adjusts a connect request for a podman container. Published ports are set on the sandbox instead of the
+// endpoint, because podman repeats them for each network, and they must survive when the container leaves the first
+// network. Only one endpoint reports the DNS server, because podman removes a server from resolv.conf when any network
+// that named it is disconnected.
 func (a *attachment) forPodman(want *httpapi.NetworkConnect, sb *httpapi.Sandbox) {
 	want.Labels[labelPodman], want.DNS, want.DisableResolution = a.podman, a.servers, a.nameless
 	want.Labels[cnm.LabelRuntimeLabels] = cnm.LabelsPending // the daemon asks podman

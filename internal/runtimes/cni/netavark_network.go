@@ -40,17 +40,17 @@ type netavarkRange struct {
 
 // The podman network options that the plugin interprets itself. All others go to the driver.
 const (
-	// netavarkExisting names a network that the daemon has already.
+	// netavarkExisting is the option that names an existing network of the daemon to use, instead of creating one.
 	netavarkExisting = "network"
 	netavarkDriver   = "driver"
 	netavarkSocket   = "socket"
 )
 
-// netavarkIPAM is the IPAM driver name stored in podman's network. Podman leaves addresses to the plugin for any value
-// but "host-local" or none at all, and turns off DNS for "none".
+// netavarkIPAM is the IPAM driver name stored in podman's network. Podman leaves addresses to the plugin unless the
+// name is "host-local" or empty, and turns off DNS for "none".
 const netavarkIPAM = "dnet"
 
-// place returns a configuration that only locates the daemon.
+// place returns a minimal configuration, with just enough to connect to the daemon.
 func (in *netavarkNetwork) place() *configuration {
 	c := &configuration{name: in.Name, socket: in.Options[netavarkSocket], execRoot: DefaultExecRoot, lockTimeout: defaultLockTimeout}
 	if c.socket == "" {
@@ -191,8 +191,9 @@ func (in *netavarkNetwork) check() error {
 	return nil
 }
 
-// agreed returns the daemon's network if it matches podman's request, and creates it if it is missing. A local network
-// without endpoints that was created for an earlier podman network of that name is replaced.
+// agreed returns the daemon's network for a podman network, creating it if it is missing. It fails if the existing
+// network's settings differ from podman's request. As an exception, an unused local network left over from an earlier
+// podman network of that name is replaced.
 func (b *backend) agreed(ctx context.Context) (httpapi.Network, error) {
 	want := &b.conf.network
 	for again := true; ; again = false {

@@ -16,7 +16,7 @@ import (
 )
 
 // network returns the network's ID, and creates the network if it is missing, in which case fresh is true. No other
-// plugin call deletes the still empty network until release is called.
+// plugin call deletes the still empty network until the caller calls the returned release function.
 func (b *backend) network(ctx context.Context) (id string, fresh bool, release func(), _ error) {
 	want := &b.conf.network
 	if is, err := b.find(ctx, want.Name); err != nil || is != nil && want.differs(*is) == "" {
@@ -88,8 +88,8 @@ func (b *backend) makeNetwork(ctx context.Context, want *network) (id string, fr
 	}
 }
 
-// repairOthers repairs the in-process engine's existing networks before a new one is created. If the firewall has lost
-// their rules, adding the new one would make it look intact again.
+// repairOthers repairs the in-process engine's existing networks before a new one is created. If the firewall was
+// flushed, installing the new network's rules first would hide that the others' rules are missing.
 func (b *backend) repairOthers(ctx context.Context) error {
 	if b.own == nil || b.repaired {
 		return nil
@@ -101,8 +101,9 @@ func (b *backend) repairOthers(ctx context.Context) error {
 	return err
 }
 
-// labels returns the labels for a new network, which record its whole configuration. A podman network gets only its
-// name, since podman stores the rest, and so is never deleted to make room.
+// labels returns the labels for a new network, which record its whole configuration. A podman network is labelled only
+// with its name, since podman stores the configuration. Without the configuration label it is never deleted to resolve
+// a conflict.
 func (n *network) labels() map[string]string {
 	if n.podman != "" {
 		return map[string]string{labelPodman: n.podman}
@@ -135,8 +136,9 @@ func (n *network) create() httpapi.NetworkCreate {
 	return out
 }
 
-// differs names a key in which an existing network differs from n, or returns "". A network that the plugin created
-// must match in all keys, and any other only in those that were given.
+// differs compares n with an existing network, and describes a configuration key in which they differ, or returns "". A
+// network that the plugin created must match in all keys, and any other network only in the keys that were set
+// explicitly.
 func (n *network) differs(is httpapi.Network) string {
 	if n.podman != "" || is.Labels[labelNetwork] == n.text() {
 		return ""
@@ -151,7 +153,8 @@ func (n *network) differs(is httpapi.Network) string {
 	return n.disagrees(is)
 }
 
-// disagrees names an explicitly given key in which a network created by something else differs from n, or returns "".
+// disagrees compares n with an existing network in the keys that were set explicitly. It returns the name of a key that
+// differs, or "".
 func (n *network) disagrees(is httpapi.Network) string {
 	subnets := slices.ContainsFunc(n.Subnets, func(s subnet) bool {
 		p, err := netip.ParsePrefix(s.Subnet)
@@ -175,7 +178,8 @@ func (n *network) disagrees(is httpapi.Network) string {
 	return ""
 }
 
-// changed names a key in which another configuration differs from n, with both values, or returns "".
+// changed compares n with a newer configuration. It describes a key that differs, with its old and new value, or
+// returns "".
 func (n *network) changed(now *network) string {
 	type members map[string]json.RawMessage
 	var before, after members

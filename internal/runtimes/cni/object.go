@@ -70,7 +70,8 @@ func (o *object) remove(key string) json.RawMessage {
 // has reports whether there is such a member.
 func (o *object) has(key string) bool { return o.peek(key) != nil }
 
-// take consumes a member and decodes it into to, and reports whether that succeeded.
+// take removes the member key from the object and decodes its value into the pointer argument. It reports false if the
+// member is missing, or invalid, in which case it records an error.
 func (o *object) take(key string, to any) bool {
 	text := o.remove(key)
 	if text == nil {
@@ -122,7 +123,8 @@ func (o *object) refuse(key string, value any, why string) {
 	o.errs = append(o.errs, unsupported(o.path+key, value, why))
 }
 
-// only consumes a member, and rejects it unless it has one of the values that match the plugin's fixed behaviour.
+// only consumes a member for a setting that this plugin cannot vary. It records an error, with the explanation why,
+// unless the member is absent or has one of the given values.
 func (o *object) only(key string, why string, values ...any) {
 	var value any
 	if o.take(key, &value) && !slices.Contains(values, value) {

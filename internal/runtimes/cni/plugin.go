@@ -17,15 +17,16 @@ import (
 
 // Process is one invocation of the plugin by a runtime.
 type Process struct {
-	// Environment returns a variable, as os.Getenv does.
+	// Environment returns the value of an environment variable, like os.Getenv.
 	Environment func(name string) string
-	// Input has the configuration, as JSON.
+	// Input supplies the network configuration, as JSON.
 	Input io.Reader
 	// Output receives the result or the error, as JSON.
 	Output io.Writer
-	// OpenEngine and CheckKernel serve configurations without a daemon. OpenEngine opens the in-process engine.
-	// CheckKernel returns an error if the kernel cannot support a driver with a firewall backend.
-	OpenEngine  func(context.Context, EngineOptions) (Engine, error)
+	// OpenEngine opens the in-process engine, for configurations without a daemon.
+	OpenEngine func(context.Context, EngineOptions) (Engine, error)
+	// CheckKernel returns an error if the kernel cannot support the driver with the given firewall backend. It is used
+	// only for configurations without a daemon.
 	CheckKernel func(ctx context.Context, driver, firewall string) error
 	// HandOver, if not nil, is called instead of OpenEngine and CheckKernel. It replaces this process with another
 	// binary that does the whole operation, and returns only if that cannot be started.
@@ -39,12 +40,12 @@ type key struct{ container, ifname string }
 const (
 	labelContainer = cnm.LabelCNIContainer
 	labelInterface = "cni.interface"
-	// labelNetwork holds the configuration that the network was created with.
+	// labelNetwork is the key of the label that holds the CNI configuration that a network was created with.
 	labelNetwork = "cni.network"
 )
 
-// Run carries out the one operation that the environment names, and returns the exit
-// status of the process: 0, or 1 with an error on the output.
+// Run performs the CNI operation named by CNI_COMMAND. It returns the process's exit status: 0 on success, or 1 after
+// writing an error to p.Output.
 func Run(ctx context.Context, p Process) int {
 	version, result, err := run(ctx, p)
 	if err == nil && result != nil {

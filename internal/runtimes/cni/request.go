@@ -27,8 +27,7 @@ type request struct {
 	environment func(string) string
 }
 
-// longestID is how long a container's id may be, in bytes. The specification names no
-// bound; runtimes use 64.
+// longestID is the maximum length of a container ID, in bytes. The specification sets no limit; runtimes use 64.
 const longestID = 256
 
 // longestInterface is IFNAMSIZ minus the NUL (linux/if.h).
@@ -96,7 +95,7 @@ func validID(id string) bool {
 // validInterface reports whether the kernel accepts an interface name (dev_valid_name in net/core/dev.c) literally. It
 // would expand "eth%d" as a pattern.
 func validInterface(name string) bool {
-	// The records are JSON, which can hold only UTF-8.
+	// Reject invalid UTF-8 too, because the name is stored as JSON.
 	if name == "" || !utf8.ValidString(name) || name == "." || name == ".." || len(name) > longestInterface {
 		return false
 	}

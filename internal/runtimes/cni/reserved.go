@@ -8,8 +8,9 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/process"
 )
 
-// markReserved marks the ports that nerdctl has bound before it started the plugin, as it does from version 2.1.6. nerdctl
-// carries on when another program has a port, so only its own sockets count: the other ports are checked and held as usual.
+// markReserved marks the published host ports that nerdctl has already bound, as it does from version 2.1.6, so that
+// they are not bound again. Only nerdctl's own sockets count, because nerdctl carries on if another program has bound a
+// port. All other ports are checked and bound as usual.
 //
 // Other runtimes are not inspected. They are daemons, whose sockets serve their own APIs.
 func (a *attachment) markReserved() {
@@ -38,7 +39,8 @@ func (a *attachment) markReserved() {
 	}
 }
 
-// covers reports whether a socket that is bound to an address reserves a mapping's host address, which is zero for the default.
+// covers reports whether a socket listening on the address bound also occupies its port on the address host. A zero
+// host stands for a port mapping's default host address.
 func covers(bound, host netip.Addr) bool {
 	return bound == host || bound == netip.IPv6Unspecified() || bound == netip.IPv4Unspecified() && !host.Is6()
 }

@@ -33,10 +33,11 @@ type attachment struct {
 	dns types.DNS
 	// aliases are the container's DNS names on the network.
 	aliases []string
-	// podman is the container's name if netavark is the caller, and empty for CNI. servers are the upstreams of its DNS
-	// server, and nameless turns that server off.
-	podman   string
-	servers  []string
+	// podman is the container's name if netavark is the caller, and empty for CNI.
+	podman string
+	// servers lists the upstream name servers from podman's network.
+	servers []string
+	// nameless turns off the container's embedded DNS server.
 	nameless bool
 }
 
@@ -165,8 +166,8 @@ func (c *configuration) decodeArgs(text string) error {
 	return nil
 }
 
-// decodeConventions reads "args". It uses only the keys under "cni" that the specification's CONVENTIONS.md lists and
-// that apply here. That document allows ignoring the rest.
+// decodeConventions reads the configuration's "args" object. It uses only the keys under "cni" that the specification's
+// CONVENTIONS.md lists and that apply here. That document allows ignoring the rest.
 func (c *configuration) decodeConventions(o *object) error {
 	args := o.child("args")
 	if err := o.firstError(); err != nil {
@@ -287,8 +288,8 @@ func (o *object) ports(a *attachment) {
 	}
 }
 
-// unboundedBurst is the smallest of the values, in bits, that runtimes send for a pod that names
-// no burst. Such a pod gets the default one.
+// unboundedBurst is the threshold, in bits, from which a burst size means "not specified". Runtimes send this value or
+// a larger one for a pod that sets no burst. Such a pod gets the default burst.
 const unboundedBurst = 1<<31 - 1
 
 // mostKubeletRate is the highest rate that a pod's annotation may have, in bits per second.

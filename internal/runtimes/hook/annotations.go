@@ -38,7 +38,8 @@ type request struct {
 	sandbox  httpapi.SandboxCreate
 	networks []networkRequest
 	files    string
-	// addresses, aliases and mac are allowed only if there is a single network.
+	// addresses, aliases and mac come from the settings ip, aliases and mac, which are allowed only if the container
+	// has a single network.
 	addresses []netip.Addr
 	aliases   []string
 	mac       string
@@ -140,7 +141,7 @@ func (s setting) read(w *request, text string) error {
 	return nil
 }
 
-// complete assigns the settings that are for a single network, and fills in the
+// complete validates the network list, applies the ip, mac and aliases settings to the only network, and fills in the
 // defaults.
 func (w *request) complete() error {
 	switch {

@@ -23,7 +23,7 @@ import (
 
 // Labels on the sandboxes that attach creates.
 const (
-	// labelAttempt distinguishes the sandbox of one attempt from all others.
+	// labelAttempt holds a random value that identifies the run of the attach command that created the sandbox.
 	labelAttempt = "oci.attempt"
 	// labelPID and labelStart identify the container's init process; see process.Process.
 	labelPID   = "oci.pid"
@@ -38,7 +38,7 @@ type listFlag struct {
 	setting setting
 }
 
-// Set implements flag.Value.
+// Set implements flag.Value. It stores the value, appending to any earlier one if the setting is a list.
 func (l listFlag) Set(text string) error {
 	before, again := l.to[l.setting.name]
 	switch {
@@ -52,7 +52,7 @@ func (l listFlag) Set(text string) error {
 	return nil
 }
 
-// String implements flag.Value.
+// String implements flag.Value. It returns "", so that the help text shows no default.
 func (l listFlag) String() string { return "" }
 
 func runAttach(ctx context.Context, o Options, arguments []string) error {
@@ -131,7 +131,8 @@ func (a *attachment) checkLife() error {
 	return cnm.Wrap("the container has exited", err)
 }
 
-// prepare validates everything that it can before anything is changed.
+// prepare validates the container's state, bundle and settings without changing anything, and returns the attachment to
+// make.
 func prepare(state specs.State, flags map[string]string, noAnnotations bool) (*attachment, error) {
 	if err := checkProcess(state); err != nil {
 		return nil, err
@@ -205,8 +206,8 @@ func (a *attachment) do(ctx context.Context) error {
 	return nil
 }
 
-// createSandbox creates the sandbox. It first deletes one that an earlier attempt left for the same container, if that
-// one's process has exited, which means that the runtime has restarted the container.
+// createSandbox creates the container's sandbox. If one exists under the same container ID and its process has exited,
+// the runtime has restarted the container, so the old sandbox is replaced.
 func (a *attachment) createSandbox(ctx context.Context) (string, error) {
 	id, err := a.daemon.CreateSandbox(ctx, a.request.sandbox)
 	if !errors.Is(err, cnm.Exists) {
@@ -238,7 +239,7 @@ func isLeft(sb httpapi.Sandbox) bool {
 	return known && start != strconv.FormatUint(p.Start, 10)
 }
 
-// attached reports whether attach made the sandbox.
+// attached reports whether the sandbox was created by the hook's attach command.
 func attached(sb httpapi.Sandbox) bool {
 	_, ours := sb.Labels[labelAttempt]
 	return ours

@@ -131,8 +131,8 @@ type common struct {
 	timeout time.Duration
 }
 
-// parse parses flags, and requires exactly most arguments after them. For -h it prints help to standard output and
-// returns flag.ErrHelp.
+// parse parses the flags, and requires that the number of remaining arguments equals the parameter most. For -h it
+// prints help to standard output and returns flag.ErrHelp.
 func parse(o Options, flags *flag.FlagSet, arguments []string, most int) error {
 	flags.SetOutput(io.Discard)
 	err := flags.Parse(arguments)

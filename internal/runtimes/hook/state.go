@@ -25,8 +25,8 @@ const (
 	longestID     = 1024
 )
 
-// awaitState is like readState, but gives up when ctx is done. A read of standard input cannot be interrupted, so its
-// goroutine then lasts until the input or the process ends.
+// awaitState reads a container's OCI state, and gives up when ctx is done. A read of standard input cannot be
+// interrupted, so its goroutine then lasts until the input or the process ends.
 func awaitState(ctx context.Context, from io.Reader) (specs.State, error) {
 	type result struct {
 		state specs.State

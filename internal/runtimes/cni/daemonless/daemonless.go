@@ -11,7 +11,7 @@ import (
 	"github.com/docker/libnetwork/internal/runtimes/cni"
 )
 
-// opened is an engine with the REST API's request handlers.
+// opened implements cni.Engine by combining an engine with the REST API's request handlers.
 type opened struct {
 	httpserver.Inside
 	*engine.Engine

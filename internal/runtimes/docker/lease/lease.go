@@ -34,7 +34,8 @@ type Options struct {
 	Now func() time.Time
 }
 
-// Book implements cnm.IPAM, with its allocations in a store. It is safe for concurrent use. Create one with Open.
+// Book is an IPAM driver that saves each allocation in a store. It implements cnm.IPAM, and is safe for concurrent use.
+// Create one with Open.
 type Book struct {
 	options Options
 	store   cnm.Store
@@ -47,8 +48,9 @@ type Book struct {
 	pools map[string]*Pool // by id
 	// networks maps Docker's network IDs to the daemon's networks that they stand for.
 	networks map[string]Network
-	// open and replayable hold, by key, the allocations whose reply may not have reached the caller. open has this
-	// process's, until PoolAnswered or AddressAnswered removes them, and replayable an earlier process's.
+	// open and replayable map the store keys of allocations whose reply may not have reached the caller to their
+	// allocation times. open holds those of this process, until PoolAnswered or AddressAnswered removes them.
+	// replayable holds those loaded from before a restart.
 	open, replayable map[string]time.Time
 }
 
@@ -103,7 +105,7 @@ func Open(ctx context.Context, store cnm.Store, o Options) (*Book, error) {
 	return b, nil
 }
 
-// take restores a stored pool and its addresses in the manager.
+// take re-allocates a stored pool and its addresses in b.manager, the in-memory allocator.
 func (b *Book) take(ctx context.Context, p *Pool) error {
 	space, err := spaceOf(p.ID)
 	if err != nil {
@@ -134,13 +136,13 @@ func (b *Book) acquire(ctx context.Context) (release func(), err error) {
 	}
 }
 
-// AddressSpaces implements cnm.IPAM.
+// AddressSpaces implements cnm.IPAM. It returns the built-in driver's local and global address spaces.
 func (b *Book) AddressSpaces(ctx context.Context) (local, global string, err error) {
 	return b.manager.AddressSpaces(ctx)
 }
 
-// RequestPool implements cnm.IPAM. An automatic pool is not allocated again before it is
-// released.
+// RequestPool implements cnm.IPAM. It allocates a pool and saves it in the store, so that it stays allocated across
+// restarts until it is released.
 func (b *Book) RequestPool(ctx context.Context, r cnm.PoolRequest) (cnm.Pool, error) {
 	release, err := b.acquire(ctx)
 	if err != nil {
@@ -186,7 +188,8 @@ func (b *Book) replayedPool(r cnm.PoolRequest) *Pool {
 	return nil
 }
 
-// replays reports whether an allocation's reply may be repeated, and records that it now is.
+// replays reports whether the allocation with this store key was made shortly before a restart and never confirmed, so
+// that a repeated request should get the same reply. If so, it moves the key to b.open.
 func (b *Book) replays(key string) bool {
 	allocated, ok := b.replayable[key]
 	delete(b.replayable, key)
@@ -196,7 +199,7 @@ func (b *Book) replays(key string) bool {
 	return ok
 }
 
-// ReleasePool implements cnm.IPAM. It also releases the pool's addresses.
+// ReleasePool implements cnm.IPAM. It frees the pool and its addresses, and deletes them from the store.
 func (b *Book) ReleasePool(ctx context.Context, poolID string) error {
 	release, err := b.acquire(ctx)
 	if err != nil {
@@ -226,7 +229,8 @@ func (b *Book) ReleasePool(ctx context.Context, poolID string) error {
 	return b.manager.ReleasePool(context.WithoutCancel(ctx), poolID)
 }
 
-// RequestAddress implements cnm.IPAM.
+// RequestAddress implements cnm.IPAM. It allocates an address and saves it in the store. A request for a specific
+// address that is repeated after a restart gets the same reply, within ReplayTime.
 func (b *Book) RequestAddress(ctx context.Context, r cnm.AddressRequest) (cnm.Address, error) {
 	release, err := b.acquire(ctx)
 	if err != nil {
@@ -255,7 +259,7 @@ func (b *Book) RequestAddress(ctx context.Context, r cnm.AddressRequest) (cnm.Ad
 	return got, nil
 }
 
-// ReleaseAddress implements cnm.IPAM.
+// ReleaseAddress implements cnm.IPAM. It frees the address and deletes it from the store.
 func (b *Book) ReleaseAddress(ctx context.Context, poolID string, address netip.Addr) error {
 	release, err := b.acquire(ctx)
 	if err != nil {
@@ -281,8 +285,8 @@ func (b *Book) ReleaseAddress(ctx context.Context, poolID string, address netip.
 
 func (b *Book) now() time.Time { return b.options.Now().UTC().Truncate(time.Millisecond) }
 
-// unconfirmed returns the allocations whose reply the next process may repeat: this process's, and an earlier one's
-// that the caller may not have retried yet.
+// unconfirmed returns the allocations, younger than ReplayTime, whose reply may not have reached the caller. They are
+// saved so that the reply can be repeated after a restart.
 func (b *Book) unconfirmed() map[string]time.Time {
 	out := maps.Clone(b.open)
 	maps.Copy(out, b.replayable)
@@ -291,14 +295,15 @@ func (b *Book) unconfirmed() map[string]time.Time {
 	return out
 }
 
-// forget stops an allocation's reply from being repeated.
+// forget removes an allocation from the unconfirmed ones, so that a repeated request no longer gets the same reply.
 func (b *Book) forget(key string) {
 	delete(b.open, key)
 	delete(b.replayable, key)
 }
 
-// commit stores an allocation. If the caller chose the pool or address, it also stores that the reply is unconfirmed. A
-// repeated request for an automatic one cannot be told from a new request.
+// commit stores an allocation. If the caller chose the pool or address, it also marks the reply as unconfirmed, so that
+// it can be repeated after a restart. That is not done for automatic allocations, where a repeated request looks like a
+// new one.
 func (b *Book) commit(ctx context.Context, chosen bool, key string, allocated time.Time, put func(cnm.Tx) error) error {
 	if chosen {
 		b.open[key] = allocated
@@ -310,13 +315,14 @@ func (b *Book) commit(ctx context.Context, chosen bool, key string, allocated ti
 	return err
 }
 
-// PoolAnswered records that the caller has received the reply for a pool, so that the same request counts as a new one
-// from now on. It does nothing for an automatic pool.
+// PoolAnswered records that the caller has received the reply for a pool, so that an identical request is no longer
+// treated as a retry. It does nothing for an automatic pool.
 func (b *Book) PoolAnswered(ctx context.Context, poolID string) error {
 	return b.answered(ctx, keyPool(poolID))
 }
 
-// AddressAnswered is PoolAnswered for an address.
+// AddressAnswered records that the caller has received the reply for an address, so that an identical request is no
+// longer treated as a retry. It does nothing for an automatic address.
 func (b *Book) AddressAnswered(ctx context.Context, poolID string, address netip.Addr) error {
 	return b.answered(ctx, keyAddress(poolID, address))
 }

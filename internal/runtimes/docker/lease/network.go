@@ -14,7 +14,7 @@ const prefixNetwork = "lease/network/"
 // Network is one of the daemon's networks that Docker refers to by its own ID.
 type Network struct {
 	ID string
-	// Granted is when Docker's network was linked to it.
+	// Granted is when Docker's network ID was mapped to this network.
 	Granted time.Time
 	// Ignored describes an option of Docker's network that has no effect, if there is one.
 	Ignored string

@@ -18,7 +18,7 @@ import (
 // schema is the version of the JSON form of the records below.
 const schema = 1
 
-// Store keys. Pool IDs contain slashes, so an address follows its pool's ID after a separator that neither contains.
+// Store keys. Pool IDs contain slashes, so an address follows its pool's ID after a separator that occurs in neither.
 const (
 	prefixPool    = "lease/pool/"
 	prefixAddress = "lease/address/"
@@ -80,8 +80,8 @@ func putOpen(t cnm.Tx, open map[string]time.Time) error {
 	return put(t, keyOpen, openRecord{Schema: schema, Grants: open})
 }
 
-// load reads all pools, and the allocations of an earlier process whose answers may be
-// repeated.
+// load reads all pools from the store, and the allocations whose replies were unconfirmed when the previous process
+// exited.
 func load(ctx context.Context, store cnm.Store) (pools map[string]*Pool, open map[string]time.Time, err error) {
 	err = store.View(ctx, func(t cnm.Tx) error {
 		pools = make(map[string]*Pool)

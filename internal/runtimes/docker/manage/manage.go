@@ -41,12 +41,14 @@ type ListedEndpoint struct {
 	ID                   string
 	Address, AddressIPv6 string
 	MacAddress           string
-	// Interface is the link's name on the host until Docker moves it, and Key the namespace that Docker moves it to.
-	// Both are empty while the endpoint is in no container.
+	// Interface is the link's name on the host until Docker moves it. It is empty while the endpoint is in no
+	// container.
 	Interface string
-	Key       string
-	Ports     []protocol.PortBinding
-	Created   time.Time
+	// Key is the path of the network namespace that Docker moves the link to. It is empty while the endpoint is in no
+	// container.
+	Key     string
+	Ports   []protocol.PortBinding
+	Created time.Time
 }
 
 // ListedPool is a pool of the IPAM driver.
@@ -69,8 +71,8 @@ type ListedAddress struct {
 type PruneRequest struct {
 	// Networks lists all of Docker's networks, including those of other drivers, which may use this IPAM driver.
 	Networks []KeptNetwork
-	// Age is the minimum age in seconds of anything removed, since Docker may be about to create the object that owns
-	// it. Zero means one minute.
+	// Age is how old, in seconds, a network, endpoint or address must be before it is removed, since Docker may still
+	// be creating a newer one. Zero means one minute.
 	Age int
 	// DryRun lists what would be removed, and removes nothing.
 	DryRun bool

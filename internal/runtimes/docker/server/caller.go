@@ -30,7 +30,7 @@ func withConnection(ctx context.Context, conn net.Conn) context.Context {
 
 // caller is the Docker daemon process that sent a request.
 type caller struct {
-	// root is the path of its root directory, as seen from this process.
+	// root is the path of the Docker daemon's root directory as seen from this process, /proc/PID/root.
 	root    string
 	started time.Time
 }
@@ -68,8 +68,8 @@ func callerOf(ctx context.Context) (caller, error) {
 	return out, nil
 }
 
-// alive reports whether the namespace at key exists in Docker's view of the file system. It returns true if that cannot
-// be determined.
+// alive reports whether the network namespace at the path key exists in Docker's view of the file system. It returns
+// true if that cannot be determined.
 func (c caller) alive(key string) bool {
 	if key == "" {
 		return true
@@ -79,9 +79,9 @@ func (c caller) alive(key string) bool {
 	return alive || err != nil
 }
 
-// sweep removes the endpoints that a dead Docker daemon left behind: those created before the calling one started,
-// whose container's namespace is gone. After being killed, Docker drops them from its own records without telling
-// plugins, and considers their addresses and ports free.
+// sweep removes the endpoints that a killed Docker daemon left behind: those that are older than the Docker process
+// making this request, and whose container's namespace is gone. After being killed, Docker drops them from its own
+// records without telling plugins, and considers their addresses and ports free.
 func (s *Server) sweep(ctx context.Context) {
 	c, err := callerOf(ctx)
 	if err != nil {
@@ -91,7 +91,7 @@ func (s *Server) sweep(ctx context.Context) {
 	s.sweepFor(ctx, c)
 }
 
-// sweepFor is like sweep, for a given Docker process.
+// sweepFor removes the endpoints of dead containers that were created before the Docker process c started.
 func (s *Server) sweepFor(ctx context.Context, c caller) {
 	links, err := s.hostLinks()
 	if err != nil {
@@ -103,8 +103,8 @@ func (s *Server) sweepFor(ctx context.Context, c caller) {
 		if rec.Labels[LabelPlugin] != s.Name || !rec.Created.Before(c.started) {
 			continue
 		}
-		// The link proves life only without our DNS server, whose sockets keep a dead container's namespace and link
-		// alive.
+		// An existing host veth shows that the container is alive, but only if it does not use our DNS server, whose
+		// sockets keep a dead container's namespace and link in existence.
 		if rec.DisableResolution && connected(rec, s.controller.Parts(rec.Owner()), links) {
 			continue
 		}
@@ -122,8 +122,9 @@ func (s *Server) sweepFor(ctx context.Context, c caller) {
 	}
 }
 
-// sweeping calls do, and retries once after a sweep if it fails with Exists. A container's namespace may take a moment
-// to disappear.
+// sweeping runs the callback do. If that fails with Exists, sweeping removes the endpoints that a killed Docker daemon
+// left behind, and runs it once more. The sweep at activation can miss some, because a container's namespace may take a
+// moment to disappear.
 func (s *Server) sweeping(ctx context.Context, do func() error) error {
 	err := do()
 	if !errors.Is(err, cnm.Exists) {
@@ -181,8 +182,8 @@ func (s *Server) abandon(ctx context.Context, rec *cnm.Endpoint) error {
 	return s.releaseLeases(ctx, n, rec)
 }
 
-// releaseLeases releases the endpoint's addresses if they came from this plugin's IPAM driver, which is so if one of
-// its pools is the network's subnet.
+// releaseLeases releases the endpoint's addresses if they came from this plugin's IPAM driver, that is, if the
+// network's subnet is one of that driver's pools.
 func (s *Server) releaseLeases(ctx context.Context, n *engine.Network, rec *cnm.Endpoint) error {
 	if s.Leases == nil {
 		return nil
@@ -201,8 +202,8 @@ func (s *Server) releaseLeases(ctx context.Context, n *engine.Network, rec *cnm.
 				continue
 			}
 			for address, granted := range pool.Addresses {
-				// An address granted after the endpoint's creation is another's: Docker has already released and reused
-				// it.
+				// If the address was allocated after this endpoint was created, Docker has already released it and
+				// given it to another endpoint.
 				if address == has.address && !granted.Granted.After(rec.Created) {
 					errs = append(errs, ignoreNotFound(s.Leases.ReleaseAddress(ctx, pool.ID, address)))
 				}

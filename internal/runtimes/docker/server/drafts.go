@@ -16,7 +16,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/label"
 )
 
-// This file converts Docker's requests into drafts of networks and endpoints.
+// This file converts Docker's requests into drafts: networks and endpoints with only the user's fields set, which the
+// engine validates and creates.
 
 // The option that selects a network's driver, and its values.
 const (
@@ -35,8 +36,8 @@ const (
 	modeL2        = "l2"
 )
 
-// parseNetworkOptions converts Docker's network options to a draft. The address families follow from the subnets
-// instead.
+// parseNetworkOptions converts Docker's network options to the network to create. It ignores the options that enable
+// IPv4 and IPv6, because the subnets decide that.
 func parseNetworkOptions(given map[string]any) (engine.Network, error) {
 	n := engine.Network{Driver: driverBridge}
 	options, err := label.Texts(given)
@@ -161,7 +162,8 @@ func setEndpointOption(draft *engine.Endpoint, driver, key string, value any) er
 		_, err := portBindings(value)
 		return err
 	case protocol.LabelDNS:
-		// The container's --dns, for the queries that an egress policy diverts from Docker's DNS server.
+		// Keep the container's --dns servers as upstreams for the queries that an egress policy diverts from Docker's
+		// DNS server to ours.
 		return redecode(value, &draft.DNS)
 	case protocol.LabelSysctls, protocol.LabelEndpointName:
 		// Docker applies these itself, in the namespace that it owns.
@@ -269,7 +271,8 @@ func portBindings(value any) ([]engine.PortBinding, error) {
 
 func isTrue(value any) bool { return value != nil && strings.EqualFold(fmt.Sprint(value), "true") }
 
-// onlyIPv4 returns the bindings restricted to IPv4, when another endpoint of the container publishes them for IPv6.
+// onlyIPv4 returns the bindings restricted to IPv4, for use when another endpoint of the container publishes them for
+// IPv6.
 func onlyIPv4(bindings []engine.PortBinding) []engine.PortBinding {
 	var out []engine.PortBinding
 	for _, b := range bindings {

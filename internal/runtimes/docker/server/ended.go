@@ -8,9 +8,9 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// RemoveEnded removes the endpoints of a container whose namespace the caller cannot find, and reports whether it
-// tried. The namespace may just be hidden in another mount namespace, so it needs more evidence: Docker has confirmed
-// that the container ended, or its veth pairs are gone, as after a reboot.
+// RemoveEnded removes the endpoints of a container whose network namespace the caller cannot find, and reports whether
+// it tried. The namespace may just be hidden in another mount namespace, so RemoveEnded acts only if confirmed is set,
+// meaning that Docker reported the container as ended, or if the container's veth pairs are gone, as after a reboot.
 func (s *Server) RemoveEnded(ctx context.Context, sb *cnm.Sandbox, confirmed bool) (bool, error) {
 	v := s.controller.View()
 	members := v.Members(sb.ID)

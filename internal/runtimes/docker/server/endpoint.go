@@ -18,7 +18,8 @@ import (
 	"github.com/docker/libnetwork/internal/plugin/protocol"
 )
 
-// endpoint returns the endpoint with Docker's endpoint ID, which is its name here, or nil.
+// endpoint returns the endpoint in n that has the given Docker endpoint ID, or nil. Docker's ID is stored as the
+// endpoint's name.
 func (s *Server) endpoint(n *engine.Network, id string) *engine.Endpoint {
 	for _, ep := range s.controller.View().EndpointsOf(n.ID) {
 		if ep.Name == id && ep.Labels[LabelPlugin] == s.Name {
@@ -28,7 +29,8 @@ func (s *Server) endpoint(n *engine.Network, id string) *engine.Endpoint {
 	return nil
 }
 
-// withEndpoint calls do with an endpoint while holding its lock. It wraps errors with the operation's name.
+// withEndpoint looks up Docker's network and endpoint, and passes them to the callback do while holding the endpoint's
+// lock. It prefixes errors with the operation name in what.
 func (s *Server) withEndpoint(ctx context.Context, what, networkID, endpointID string, do func(*engine.Network, *engine.Endpoint) error) error {
 	op := fmt.Sprintf("%s endpoint %q", what, endpointID)
 	release, err := s.locks.Acquire(ctx, "endpoint "+endpointID)
@@ -110,8 +112,8 @@ func (s *Server) makeEndpoint(ctx context.Context, r *protocol.CreateEndpointReq
 	return ep, err
 }
 
-// added returns the addresses that Docker left to the driver, or nil if there are none. Docker rejects a reply that
-// repeats those that it requested.
+// added returns the IP and MAC addresses that this driver chose because Docker's request left them empty, or nil if
+// there are none. Docker rejects a reply that repeats the addresses that it requested.
 func added(asked protocol.Interface, has *engine.Endpoint) *protocol.Interface {
 	var out protocol.Interface
 	if asked.MacAddress == "" && !has.MAC.IsZero() {
@@ -139,7 +141,7 @@ func (s *Server) deleteEndpoint(ctx context.Context, r *protocol.EndpointRequest
 	return &protocol.Empty{}, nil
 }
 
-// removeEndpoint deletes an endpoint, and its sandbox if that has no other.
+// removeEndpoint deletes an endpoint, and its sandbox too if that has no other endpoint.
 func (s *Server) removeEndpoint(ctx context.Context, ep *engine.Endpoint) error {
 	if sb := s.sandboxOf(ep); sb != nil && len(s.controller.View().Members(sb.ID)) == 1 {
 		// Deleting the sandbox deletes its endpoint too.
@@ -176,7 +178,8 @@ func (s *Server) endpointInfo(ctx context.Context, r *protocol.EndpointRequest) 
 	return out, nil
 }
 
-// sandboxName returns the container ID for a sandbox that an endpoint creates, since Docker does not pass the real one.
+// sandboxName returns a placeholder container ID for the sandbox that is created when an endpoint joins, since Docker
+// does not pass the real ID.
 func sandboxName(endpointID string) string { return "docker-" + endpointID }
 
 func (s *Server) join(ctx context.Context, r *protocol.JoinRequest) (*protocol.JoinReply, error) {
@@ -185,8 +188,8 @@ func (s *Server) join(ctx context.Context, r *protocol.JoinRequest) (*protocol.J
 		if _, err := publishedPorts(r.Options); err != nil {
 			return err // fail before anything needs a rollback
 		}
-		// Leave any earlier sandbox, which Docker does not know about: it is retrying after a lost reply, or it died
-		// with the container.
+		// If the endpoint is still in a sandbox, leave that first. Docker does not know about it: Docker is retrying
+		// after a lost reply, or was killed together with the container.
 		if err := s.leaveSandbox(context.WithoutCancel(ctx), ep); err != nil {
 			return err
 		}
@@ -212,8 +215,8 @@ func (s *Server) join(ctx context.Context, r *protocol.JoinRequest) (*protocol.J
 }
 
 // resolvesInside reports whether an endpoint's container gets our DNS server in its namespace. That needs the namespace
-// to exist at join time, as it does since Docker 28. On its own networks Docker resolves all names, so only egress
-// policies need it there.
+// to exist at join time, as it does since Docker 28. On networks that Docker created, Docker resolves all names, so our
+// server is needed there only for egress policies.
 func (s *Server) resolvesInside(n *engine.Network, ep *engine.Endpoint, namespace string) bool {
 	if wanted := ep.Labels[LabelNetwork] != "" || n.HasEgress() && s.EngineSocket != ""; !wanted || namespace == "" {
 		return false
@@ -234,8 +237,8 @@ func (s *Server) awaitLabels(ep *engine.Endpoint) {
 	}
 }
 
-// sandboxFor returns the sandbox that an endpoint joins. A container's endpoints share one, because they share its egress policies,
-// its load balancer and its gateway.
+// sandboxFor returns the sandbox that an endpoint joins, creating it if needed. All endpoints of a container share one
+// sandbox, because they share its egress policies, load balancer and gateway.
 func (s *Server) sandboxFor(ctx context.Context, r *protocol.JoinRequest) (*engine.Sandbox, error) {
 	var found *engine.Sandbox
 	v := s.controller.View()
@@ -243,7 +246,8 @@ func (s *Server) sandboxFor(ctx context.Context, r *protocol.JoinRequest) (*engi
 		if r.SandboxKey == "" || sb.Labels[LabelPlugin] != s.Name || sb.Labels[LabelKey] != r.SandboxKey {
 			continue
 		}
-		// Earlier releases made a sandbox for each local network. The one with the daemon's networks has the policies.
+		// Older versions created a separate sandbox for each local network. Prefer the sandbox that is on the daemon's
+		// networks, since the policies apply to it.
 		if found == nil || slices.ContainsFunc(v.Members(sb.ID), func(ep *engine.Endpoint) bool { return ep.Labels[LabelNetwork] != "" }) {
 			found = sb
 		}
@@ -339,8 +343,8 @@ func joinReply(n *engine.Network, rec *engine.Endpoint, parts []netstate.Part) *
 func (s *Server) leave(ctx context.Context, r *protocol.EndpointRequest) (*protocol.Empty, error) {
 	err := s.withEndpoint(ctx, "leave", r.NetworkID, r.EndpointID, func(n *engine.Network, ep *engine.Endpoint) error {
 		if !pairs(n.Driver) {
-			// Docker returns the link to the host only after Leave, and then deletes the endpoint, so the link must be
-			// deleted then. A veth pair can be deleted from its host end.
+			// Keep a macvlan or ipvlan link until DeleteEndpoint, because Docker moves it back to the host only after
+			// Leave. A veth pair can be deleted now, from its host end.
 			return nil
 		}
 		ctx := context.WithoutCancel(ctx)
@@ -356,8 +360,9 @@ func (s *Server) leave(ctx context.Context, r *protocol.EndpointRequest) (*proto
 	return &protocol.Empty{}, nil
 }
 
-// expectGateway marks a confined container's other endpoints as pending before the one with its default route leaves. Docker then
-// connects the container to its gateway bridge, and the mark holds that port until the daemon has found it.
+// expectGateway prepares for a container under an egress policy losing the endpoint that has its default route. Docker
+// then connects the container to docker_gwbridge. Marking the other endpoints as pending blocks traffic on that new
+// bridge port until the daemon has found it.
 func (s *Server) expectGateway(ctx context.Context, leaving *engine.Endpoint) error {
 	sb, v := s.sandboxOf(leaving), s.controller.View()
 	if sb == nil || leaving.SeeksGateway || !slices.ContainsFunc(v.Members(sb.ID), func(ep *engine.Endpoint) bool { return ep.SeeksGateway }) {
@@ -414,7 +419,8 @@ func (s *Server) programConnectivity(ctx context.Context, r *protocol.Connectivi
 }
 
 // setPorts publishes a container's ports through the endpoint that Docker chose for the default route. Docker can
-// choose one per address family, so an endpoint without IPv4 holds the ports itself.
+// choose one per address family, so the ports of an IPv6-only endpoint are stored on that endpoint instead of the
+// sandbox.
 func setPorts(sb *engine.Sandbox, members []*engine.Endpoint, chosen *engine.Endpoint, ports []engine.PortBinding) {
 	if !chosen.IPv4.IsValid() {
 		setOwnPorts(members, chosen, ports)

@@ -25,7 +25,8 @@ func (s *Server) defaultAddressSpaces(ctx context.Context, _ *protocol.Empty) (*
 	return &protocol.DefaultAddressSpacesReply{LocalDefaultAddressSpace: local, GlobalDefaultAddressSpace: global}, err
 }
 
-// grantedPool is a RequestPool reply that implements acknowledged.
+// grantedPool is a RequestPool reply. It implements acknowledged, so that the pool is released if the reply cannot be
+// sent.
 type grantedPool struct {
 	protocol.RequestPoolReply
 	book *lease.Book
@@ -85,7 +86,8 @@ func (s *Server) releasePool(ctx context.Context, r *protocol.ReleasePoolRequest
 	return &protocol.Empty{}, nil
 }
 
-// grantedAddress is a RequestAddress reply that implements acknowledged.
+// grantedAddress is a RequestAddress reply. It implements acknowledged, so that the address is released if the reply
+// cannot be sent.
 type grantedAddress struct {
 	protocol.RequestAddressReply
 	book    *lease.Book

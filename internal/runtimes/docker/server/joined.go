@@ -17,9 +17,10 @@ import (
 // all hosts, but each Docker daemon refers to it by its own.
 
 const (
-	// optNetwork is the option that makes a Docker network stand for one of the daemon's.
+	// optNetwork is the option that names a dnet network. The Docker network then becomes an alias for that network.
 	optNetwork = "network"
-	// optSubnet lists the subnets of that network, separated by commas. Docker's null IPAM driver refuses --subnet.
+	// optSubnet is the option that lists the dnet network's subnets, separated by commas. It is needed because Docker's
+	// null IPAM driver refuses --subnet.
 	optSubnet = "subnet"
 	// optAlias is an endpoint option that adds a DNS name for its container, since Docker passes no names to plugins.
 	optAlias = "alias"
@@ -44,7 +45,8 @@ func joinsNetwork(given map[string]any) bool {
 	return named
 }
 
-// joinNetwork makes a Docker network ID stand for one of the daemon's networks.
+// joinNetwork handles a CreateNetwork request that names a dnet network. It records Docker's network ID as an alias for
+// that network.
 func (s *Server) joinNetwork(ctx context.Context, r *protocol.CreateNetworkRequest) error {
 	want, err := parseWanted(r)
 	if err != nil {
@@ -87,7 +89,7 @@ func (s *Server) leaveNetwork(ctx context.Context, engineID string) error {
 	return s.Leases.SetNetwork(ctx, engineID, "", "")
 }
 
-// served is a network as Docker sees it.
+// served is a network that Docker uses through this plugin, with Docker's ID for it and Docker's endpoints in it.
 type served struct {
 	id string // Docker's ID
 	*engine.Network

@@ -78,7 +78,8 @@ func (s *Server) prune(ctx context.Context, r *manage.PruneRequest) (*manage.Pru
 	return s.pruneAt(ctx, r, time.Now())
 }
 
-// pruneAt is prune with ages counted up to now.
+// pruneAt removes the networks, endpoints and addresses that Docker no longer has. It measures their age at the time
+// now.
 func (s *Server) pruneAt(ctx context.Context, r *manage.PruneRequest, now time.Time) (*manage.PruneReply, error) {
 	const op = "prune"
 	p := &pruning{s: s, dryRun: r.DryRun, networks: make(map[string]manage.KeptNetwork), reply: &manage.PruneReply{Removed: []string{}}}
@@ -136,7 +137,7 @@ type pruning struct {
 	dryRun bool
 	before time.Time
 	reply  *manage.PruneReply
-	// What Docker still has: networks by ID, and the IPAM driver's pools and addresses.
+	// The objects that Docker still has, which are kept: networks by ID, and their subnets and addresses.
 	networks  map[string]manage.KeptNetwork
 	prefixes  map[netip.Prefix]bool
 	addresses map[netip.Addr]bool

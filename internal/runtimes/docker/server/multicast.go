@@ -8,9 +8,9 @@ import (
 	"github.com/docker/libnetwork/internal/plugin/protocol"
 )
 
-// multicastRoutes returns the static routes that send a container's IPv4 multicast to the endpoint's overlay network. Only the
-// container's first such network gets them, because Docker fails on a route that exists. Docker cannot add the IPv6 route, which
-// belongs in the local table.
+// multicastRoutes returns the static routes that send a container's IPv4 multicast to the endpoint's overlay network.
+// Only the container's first multicast network gets them, because Docker fails to add a route that already exists.
+// Docker cannot add the IPv6 route, which belongs in the local table.
 func (s *Server) multicastRoutes(ep *engine.Endpoint, sandboxKey string) (out []protocol.StaticRoute) {
 	v := s.controller.View()
 	carries := func(ep *engine.Endpoint) bool {

@@ -16,7 +16,7 @@ import (
 	"github.com/docker/libnetwork/internal/plugin/protocol"
 )
 
-// method handles one plugin request, given its body.
+// method is the handler of one plugin method. It takes the request body and returns the reply.
 type method func(ctx context.Context, body []byte) (any, error)
 
 // answer adapts a typed handler to a method that decodes the JSON request.

@@ -11,26 +11,29 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// A container that restarts on Docker's bridge usually keeps its address, and programs that resolve a name once rely on that. On a
-// cluster network a released address is held back until the other hosts have acknowledged the release, and Docker does not say which
-// container an endpoint is for. So a new endpoint that resembles a stopped container's asks for that one's addresses, and waits for the
-// acknowledgements like any other endpoint. A wrong guess passes on no rights.
+// A container that restarts on Docker's own bridge usually keeps its address, and programs that resolve a name only
+// once rely on that. On a cluster network a freed address is not reused until the other hosts have acknowledged that it
+// is free, and Docker does not say which container a new endpoint is for. So if a new endpoint has the same network and
+// exposed ports as a recently stopped container, it requests that container's addresses and waits for the
+// acknowledgements. Because of that wait, a wrong guess cannot give it the old container's access under policies.
 
 const (
 	// vacantTime is how long a stopped container's addresses are remembered. It is the longest delay of Docker's restart policies.
 	vacantTime = time.Minute
-	// reclaimTime bounds the wait for the acknowledgements, which take about 300 ms.
+	// reclaimTime limits the wait for other hosts to acknowledge that a stopped container's addresses are free, which
+	// takes about 300 ms.
 	reclaimTime = 2 * time.Second
 )
 
-// vacancy is the endpoint that a container had on a cluster network until it stopped.
+// vacancy records the endpoint that a stopped container had on a cluster network, so that it can get the same addresses
+// if it restarts.
 type vacancy struct {
 	endpoint  *engine.Endpoint
 	container string
 	since     time.Time
 }
 
-// vacancies lists recent vacancies, oldest first.
+// vacancies lists the endpoints of recently stopped containers, oldest first.
 type vacancies struct {
 	mu   sync.Mutex
 	list []vacancy
@@ -44,7 +47,8 @@ func (v *vacancies) add(one vacancy) {
 	v.list = append(slices.DeleteFunc(v.list, vacancy.expired), one)
 }
 
-// take removes and returns the latest vacancy of the draft's network with the same exposed ports.
+// take removes and returns the most recently stopped container's entry that has the same network and exposed ports as
+// the new endpoint, draft.
 func (v *vacancies) take(draft *engine.Endpoint) (vacancy, bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -59,18 +63,20 @@ func (v *vacancies) take(draft *engine.Endpoint) (vacancy, bool) {
 	return vacancy{}, false
 }
 
-// noteVacancy remembers an endpoint that is about to leave its container.
+// noteVacancy remembers an endpoint that is about to leave its container, so that its addresses can be reused if the
+// container restarts.
 func (s *Server) noteVacancy(n *engine.Network, ep *engine.Endpoint) {
 	if sb := s.sandboxOf(ep); sb != nil && sb.Runtime.ID != "" && n.Scope == cnm.Global && s.HasContainer != nil {
 		s.vacancies.add(vacancy{ep, sb.Runtime.ID, time.Now()})
 	}
 }
 
-// reclaim creates an endpoint with the addresses of a container that may be restarting. It returns nil if there is no such
-// container, or if its addresses cannot be had soon.
+// reclaim creates an endpoint with the addresses of a container that may be restarting. It returns nil if there is no
+// such container, or if its addresses do not become available within reclaimTime.
 func (s *Server) reclaim(ctx context.Context, draft engine.Endpoint) *engine.Endpoint {
 	there := s.controller.View().Elsewhere(draft.NetworkID)
-	// A host that is down would be cut off from the network, because it cannot acknowledge.
+	// Skip this if Docker chose the addresses, or if a host is down. That host cannot acknowledge that the address is
+	// free, so reusing the address would cut it off from the network.
 	if draft.IPv4.IsValid() || draft.IPv6.IsValid() || there != nil && hasDownHost(there) {
 		return nil
 	}
@@ -81,7 +87,7 @@ func (s *Server) reclaim(ctx context.Context, draft engine.Endpoint) *engine.End
 		if !found {
 			break
 		}
-		// The addresses of a removed container are not worth a wait.
+		// Skip addresses that are in use again, and those of a removed container, which cannot be restarting.
 		if s.inUse(one.endpoint, there) || !s.HasContainer(ctx, one.container) {
 			continue
 		}
@@ -105,7 +111,8 @@ func hasDownHost(there *cnm.Elsewhere) bool {
 	return false
 }
 
-// inUse reports whether an endpoint on any host has one of an earlier endpoint's addresses. there may be nil.
+// inUse reports whether an endpoint on any host has one of an earlier endpoint's addresses. The last argument lists the
+// endpoints on other hosts, and may be nil.
 func (s *Server) inUse(earlier *engine.Endpoint, there *cnm.Elsewhere) bool {
 	had := func(a netip.Addr) bool { return a.IsValid() && (a == earlier.IPv4.Addr() || a == earlier.IPv6.Addr()) }
 	if there != nil {

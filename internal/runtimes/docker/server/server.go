@@ -27,18 +27,19 @@ import (
 
 // Labels on the objects that are created for Docker.
 const (
-	// LabelPlugin holds the plugin's name, on networks, endpoints and sandboxes.
+	// LabelPlugin is the label that holds the plugin's name, on the networks, endpoints and sandboxes that it created.
 	LabelPlugin = httpapi.LabelPlugin
-	// LabelRequest holds a digest of the request that created a network or endpoint.
+	// LabelRequest is the label that holds a digest of the request that created a network or endpoint, so that a retry
+	// can be recognised.
 	LabelRequest = "dnet.plugin.request"
-	// LabelKey holds, on a sandbox, the path of the namespace that Docker moves the interfaces to.
+	// LabelKey is the sandbox label that holds the path of the network namespace that Docker moves the interfaces to.
 	LabelKey = cnm.LabelEngineNamespace
 )
 
 // Limits on Docker's requests.
 const (
-	// maxBody, in bytes, is enough for the largest request: all ports of two protocols, in
-	// two lists with about 130 bytes for each.
+	// maxBody is the maximum request size in bytes. It fits the largest request, which lists every port of two
+	// protocols twice, at about 130 bytes per port.
 	maxBody     = 24 << 20
 	maxRequests = 64 // concurrent requests; others wait
 	// requestTime is the timeout for one request. The slowest is deleting a network with everything that a dead Docker
@@ -50,13 +51,15 @@ const (
 type Options struct {
 	// Name is the plugin's name, which users pass as the driver. It is required.
 	Name string
-	// Controller is this library's engine, which has the networks; it is required.
+	// Controller is the libnetwork engine that manages the networks. It is required.
 	Controller *engine.Engine
 	// Leases stores the addresses allocated for Docker. If it is nil, the plugin has no IPAM driver.
 	Leases *lease.Book
-	// EngineSocket is the path of the engine's API socket, if package runtimes asks it about containers; otherwise empty.
+	// EngineSocket is the path of Docker's API socket, from which package runtimes fetches container labels. It is
+	// empty if labels are not fetched.
 	EngineSocket string
-	// HasContainer reports whether the engine still has a container, running or not. If it is nil, restarted containers get any address.
+	// HasContainer reports whether Docker still has a container, running or not. If it is nil, a restarted container is
+	// not given its old addresses back.
 	HasContainer func(ctx context.Context, id string) bool
 	// Log receives problems that cannot be reported to Docker. If it is nil, they are discarded.
 	Log *slog.Logger
@@ -143,7 +146,7 @@ func (s *Server) addIPAMMethods() {
 	}
 }
 
-// ServeHTTP implements http.Handler.
+// ServeHTTP implements http.Handler. It passes a plugin request to its method's handler and writes the JSON reply.
 func (s *Server) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	m, err := s.find(req)
 	if err != nil {
@@ -178,11 +181,12 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	}
 }
 
-// acknowledged is a reply that grants a pool or address, which must be released if the reply does not reach Docker.
+// acknowledged is implemented by replies that carry a newly allocated pool or address, which must be released if the
+// reply does not reach Docker.
 type acknowledged interface {
 	// sent records that the reply was sent.
 	sent(context.Context) error
-	// lost releases the grant, because Docker disconnected before it got the reply.
+	// lost releases the pool or address, because Docker disconnected before it got the reply.
 	lost(context.Context) error
 }
 

@@ -18,10 +18,12 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// rivalTime is how long another host may take to finish creating a network that this host was refused. Docker waits 30 s for a reply.
+// rivalTime is how long to wait for another host to finish creating a network, after this host failed to create it.
+// Docker waits 30 s for a reply.
 const rivalTime = 10 * time.Second
 
-// wanted is a network of the daemon as an engine's request describes it. With a Driver it is created if it is missing.
+// wanted is the dnet network that a Docker CreateNetwork request names, with the settings in that request. If Driver is
+// set, a missing network is created.
 type wanted struct {
 	engine.Network
 }
@@ -104,8 +106,8 @@ func (w *wanted) check(n *engine.Network) error {
 	return nil
 }
 
-// ignored describes an address family setting in the request that differs from the network's, or returns "". Such
-// requests have always been accepted.
+// ignored describes an address family setting in the request that differs from the network's, or returns "". Such a
+// request is accepted rather than rejected, for compatibility.
 func (w *wanted) ignored(n *engine.Network) string {
 	switch {
 	case w.EnableIPv6 && !n.EnableIPv6:
@@ -123,8 +125,9 @@ func optionValue(key, text string) string {
 	return text
 }
 
-// findOrCreate returns the wanted network. Hosts that bring up one Compose file at the same time all try to create it: one wins, and
-// the others lose its name or subnet, and wait for its network. So does a worker, which may create none.
+// findOrCreate returns the wanted network, creating it if it is missing and the request names a driver. Hosts that
+// bring up one Compose file at the same time all try to create it. One succeeds; the others get a name or subnet
+// conflict and wait for its network to appear. A worker host, which may not create networks, waits too.
 func (s *Server) findOrCreate(ctx context.Context, want wanted) (*engine.Network, error) {
 	known := func() *engine.Network {
 		v := s.controller.View()

@@ -63,7 +63,7 @@ type listener struct {
 	once sync.Once
 }
 
-// Close implements net.Listener.
+// Close removes the socket file, unless another file has replaced it, and closes the listener.
 func (l *listener) Close() error {
 	l.once.Do(func() {
 		if now, err := os.Lstat(l.path); err == nil && os.SameFile(now, l.file) {
