@@ -20,7 +20,7 @@ type failure struct {
 	cause  error
 }
 
-// Failure returns an error that reads as report and also wraps cause.
+// Failure returns an error that has report's message, and wraps both report and cause.
 func Failure(report *httpapi.Error, cause error) error { return &failure{report, cause} }
 
 // Error returns the message of the report.

@@ -18,7 +18,7 @@ func Namespace() string {
 	return strings.TrimSpace(string(boot)) + "/" + namespace
 }
 
-// InNamespace reports whether the caller is in the network namespace at a path; empty stands for its own.
+// InNamespace reports whether the caller is in the network namespace at path. It returns true for an empty path.
 func InNamespace(path string) bool {
 	own, ownErr := os.Stat(ownNamespace)
 	other, err := os.Stat(path)

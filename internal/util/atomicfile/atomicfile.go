@@ -50,8 +50,8 @@ func Write(path string, content []byte, mode fs.FileMode) error {
 	return WriteResolved(real, content, mode)
 }
 
-// WriteResolved is like Write, for a path that Resolve returned. It returns Invalid if the path contains a symbolic
-// link.
+// WriteResolved replaces a file's contents as [Write] does, for a path that [Resolve] returned. It returns Invalid if
+// the path contains a symbolic link.
 func WriteResolved(path string, content []byte, mode fs.FileMode) error {
 	op := fmt.Sprintf("write file %q", path)
 	folder, file, err := open(path, os.O_RDWR)
@@ -123,7 +123,8 @@ func Read(path string, limit int) ([]byte, error) {
 	return content, wrap(op, err)
 }
 
-// ReadLinked is like Read, but follows all symbolic links in the path, including the last element.
+// ReadLinked returns the contents of a file of at most limit bytes. Unlike [Read], it follows all symbolic links in the
+// path, including the last element.
 func ReadLinked(path string, limit int) ([]byte, error) {
 	op := fmt.Sprintf("read file %q", path)
 	file, err := plainfile.Open(path)
@@ -192,7 +193,8 @@ func readAll(file *os.File, limit int) ([]byte, error) {
 	return content.Bytes(), nil
 }
 
-// mostCovered limits the padding in bytes, because a container can make its file arbitrarily long as a sparse file.
+// mostCovered limits how many bytes of a file's old contents are overwritten with newlines before it is truncated,
+// because a container can make its file arbitrarily long as a sparse file.
 const mostCovered = 1 << 20
 
 func overwrite(file *os.File, content []byte, size int64) error {

@@ -19,7 +19,8 @@ import (
 const mostLinks = 40
 
 // Resolve returns the absolute path of a file, which need not exist yet, with the symbolic links among its directories
-// resolved; /var/run is often one. It returns Invalid for a link owned by a user other than root and the caller.
+// resolved; /var/run is often such a link. It returns Invalid for a link owned by a user other than root and the
+// caller.
 func Resolve(path string) (string, error) {
 	op := fmt.Sprintf("resolve the directory of %q", path)
 	absolute, err := filepath.Abs(path)
@@ -47,7 +48,8 @@ func Resolve(path string) (string, error) {
 	return real, nil
 }
 
-// ResolveLinked is like Resolve, but also resolves the last element if it is a symbolic link.
+// ResolveLinked returns the absolute path with all symbolic links resolved. Unlike [Resolve], it also resolves the last
+// element.
 func ResolveLinked(path string) (string, error) {
 	below, err := Resolve(filepath.Join(path, "file")) // Resolve resolves everything before the last element
 	if err != nil {

@@ -22,10 +22,10 @@ func (b *Backoff) Next() time.Duration {
 	return b.last
 }
 
-// Reset starts again at First.
+// Reset restarts the sequence, so that the next pause is First.
 func (b *Backoff) Reset() { b.last = 0 }
 
-// Wait sleeps for the next pause.
+// Wait sleeps for the next pause in the sequence. If ctx is done first, it returns the context's cause.
 func (b *Backoff) Wait(ctx context.Context) error { return Sleep(ctx, b.Next()) }
 
 // Sleep waits for d. If ctx is done first, it returns the cause.

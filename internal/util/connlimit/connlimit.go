@@ -1,7 +1,8 @@
 // Package connlimit shares a fixed number of connection slots fairly among clients.
 //
-// While slots are free, every client gets one. After that, at each [Level] from the top, those with the most slots give
-// way to those with fewer. So a flood from one client, or to one server, does not affect the others.
+// While slots are free, every client gets one. Once they run out, a new connection can evict one from whichever client,
+// or group of clients (see [Level]), holds the most slots. So a flood from one client, or to one server, does not
+// affect the others.
 package connlimit
 
 import (
@@ -12,20 +13,22 @@ import (
 )
 
 // Level is a node in a tree whose siblings compete for connection slots. From the top, the levels might be a process,
-// its containers and their ports. Below the lowest one that Below created, client networks and addresses become levels
-// automatically. It is safe for concurrent use.
+// its containers and their ports. Under the level on which Enter is called, levels for client subnets and addresses are
+// added automatically. A Level is safe for concurrent use.
 type Level struct {
 	lock   *sync.Mutex // guards the whole tree
 	parent *Level
-	// used is the number of slots taken here and below. most is the limit, or 0 for none.
+	// used is the number of slots taken at this level and below. The field most is the limit on used, or 0 for no
+	// limit.
 	used, most int
-	// children is a heap of the children that hold slots, and index this level's position in its parent's.
+	// children is a heap of the child levels that hold slots.
 	children byUse
-	index    int
+	// index is this level's position in its parent's heap.
+	index int
 	// named maps client networks and addresses to their child levels.
 	named map[netip.Prefix]*Level
 	name  netip.Prefix
-	// places holds an address's slots, in eviction order.
+	// places lists the slots (*Place) of a level that stands for one client address, in eviction order.
 	places list.List
 }
 
@@ -47,11 +50,12 @@ func (l *Level) Used() int {
 type Order int
 
 const (
-	// NewestFirst suits clients whose end is known, such as TCP connections, where a long-lived one is worth more than
-	// a new one. A client that has as many slots as the others is refused more.
+	// NewestFirst evicts a client's newest slot first. It suits TCP connections, whose end is known, and where a
+	// long-lived one is worth more than a new one. When no slot is free, a client that already has as many as the
+	// others is refused.
 	NewestFirst Order = iota
-	// SilentFirst suits clients that may never return, such as UDP flows. A new one is always admitted, and evicts the
-	// least recently used slot of an equally busy client, or its own.
+	// SilentFirst evicts the least recently used slot first. It suits UDP flows, which may fall silent for good. A new
+	// flow is always admitted, and evicts a slot of a busier client, or one of its own client's.
 	SilentFirst
 )
 
@@ -62,9 +66,10 @@ type Place struct {
 	end     func()
 }
 
-// Enter takes a slot for the client at an address; each zero address counts as a different client. If no slot is free,
-// Enter may evict another client's and call the end function that it was taken with, which must block until that client
-// is disconnected. Enter returns nil if the client is refused.
+// Enter takes a connection slot for the client at the address from. Each call with a zero address counts as a different
+// client. If no slot is free, Enter may evict another connection, which it reports in displaced. It then calls the
+// function end that was passed for that connection, which must block until the connection is closed. Enter returns nil
+// if the client is refused.
 func (l *Level) Enter(from netip.Addr, order Order, end func()) (p *Place, displaced bool) {
 	l.lock.Lock()
 	client := l.client(from)
@@ -115,9 +120,9 @@ func (p *Place) remove() {
 	p.client.drop()
 }
 
-// networks returns the prefix lengths that clients are grouped by, from the widest to the address itself, since a
-// network's owner can use all its addresses. An IPv6 site usually gets at most a /48 (RFC 6177), and each of its links
-// a /64 (RFC 4291, section 2.5.1). In IPv4, a /24 is the smallest prefix that providers route.
+// networks returns the prefix lengths that clients are grouped by, from the widest to the address itself, since whoever
+// controls a subnet can connect from all of its addresses. An IPv6 site usually gets at most a /48 (RFC 6177), and each
+// of its links a /64 (RFC 4291, section 2.5.1). In IPv4, a /24 is the smallest prefix that providers route.
 func networks(of netip.Addr) []int {
 	if of.Is4() {
 		return []int{24, 32}
@@ -125,7 +130,7 @@ func networks(of netip.Addr) []int {
 	return []int{48, 64, 128}
 }
 
-// client returns the level for an address. A new one has no slots yet.
+// client returns the level for a client address, creating an empty one if needed.
 func (l *Level) client(from netip.Addr) *Level {
 	from = from.Unmap().WithZone("")
 	for _, length := range networks(from) {
@@ -150,8 +155,9 @@ func (l *Level) full() *Level {
 	return nil
 }
 
-// victim returns the slot below l to evict for the client, or nil if there is none. With NewestFirst, the victim's side
-// must keep at least as many slots as the client's, so that two do not evict each other in turn.
+// victim returns the slot below l to evict for the client, or nil if there is none. With NewestFirst, the subtree that
+// loses a slot must be left with at least as many as the client's subtree, so that two clients do not evict each other
+// in turn.
 func (l *Level) victim(client *Level, order Order) *Place {
 	ahead := 1
 	if order == SilentFirst {

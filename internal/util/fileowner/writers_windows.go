@@ -10,9 +10,11 @@ import (
 // Access rights (winnt.h).
 const (
 	fileDeleteChild = 0x40
-	// replaceRights let an account rename or delete an object or its children, or grant itself the right to.
+	// replaceRights are the rights that let an account rename or delete an object or its children, or give itself such
+	// a right.
 	replaceRights = windows.DELETE | windows.WRITE_DAC | windows.WRITE_OWNER | windows.GENERIC_ALL | fileDeleteChild
-	// writeRights let it change a file's content. In a directory they only add new names.
+	// writeRights are the rights that let an account change a file's content. In a directory they only allow adding
+	// entries.
 	writeRights = windows.FILE_WRITE_DATA | windows.FILE_APPEND_DATA | windows.GENERIC_WRITE
 )
 
@@ -22,8 +24,8 @@ const trustedInstaller = "S-1-5-80-956008885-3418522649-1831038044-1853292631-22
 // everyone is the SID of all users.
 const everyone = "S-1-1-0"
 
-// OtherWriter returns the SID of an account, other than the system, the administrators and this process's user, that owns the
-// file or directory or may replace it. For a file, an account that may write to it counts too. It is empty if there is none.
+// OtherWriter returns the SID of an untrusted account that owns the file or directory, may replace it or, for a file,
+// may write to it. It returns "" if there is none. The system, the administrators and this process's user are trusted.
 func OtherWriter(path string, isDir bool) (string, error) {
 	user, err := windows.GetCurrentProcessToken().GetTokenUser()
 	if err != nil {

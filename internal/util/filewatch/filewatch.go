@@ -16,10 +16,11 @@ import (
 const (
 	// burst is how long changes are collected before they are reported together.
 	burst = 100 * time.Millisecond
-	// Mounting over the path, and other hosts' writes to a network file system, cause no event. So the watcher also
-	// notifies every regular, or every blind if it could not get an inotify watch (inotify(7), limits).
+	// regular is the interval at which notify is called even without an event, because mounting over the path, and
+	// other hosts' writes to a network file system, cause none.
 	regular = 30 * time.Second
-	blind   = 2 * time.Second
+	// blind is the polling interval if no inotify watch is available (see the limits in inotify(7)).
+	blind = 2 * time.Second
 	// mostLinks is how many symbolic links Linux follows (path_resolution(7)).
 	mostLinks = 40
 )

@@ -6,32 +6,35 @@ import "time"
 
 // Intervals holds the periods of a daemon's background work.
 type Intervals struct {
-	// Heartbeat is how often a host reports to the cluster store, unless its probes tell the others that it runs.
+	// Heartbeat is how often a host writes a heartbeat to the cluster store, unless its liveness probes already show
+	// the other hosts that it is up.
 	Heartbeat time.Duration
-	// Overdue is the age of the last heartbeat at which a host that answers no probes is pinged.
+	// Overdue is how old a host's last heartbeat may get before that host is pinged, if it answers no liveness probes.
 	Overdue time.Duration
-	// Probe is how often hosts with backends are probed. Misses is the number of consecutive unanswered probes after
-	// which a host is down.
-	Probe  time.Duration
+	// Probe is how often liveness probes are sent to hosts that run service backends.
+	Probe time.Duration
+	// Misses is the number of consecutive unanswered probes after which a host is considered down.
 	Misses int
-	// Quorum is how often the store is read to check that it answers.
+	// Quorum is how often the cluster store is read to check that it is available.
 	Quorum time.Duration
-	// Members is how often the store's member list is read, and MembersChanging how often during a change.
+	// Members is how often the cluster store's member list is read. MembersChanging is the shorter interval used while
+	// the membership is changing.
 	Members, MembersChanging time.Duration
 	// Underlay is how often the host's address and MTU are read.
 	Underlay time.Duration
-	// Raft is the heartbeat of the etcd leader, on which idle members spend most of their CPU time. An election starts after five to
-	// ten missed ones. Members of earlier releases start one after a second, so it must stay well below that.
+	// Raft is the etcd leader's heartbeat interval. Idle members spend most of their CPU time on these heartbeats. An
+	// election starts after five to ten missed ones. Members running older versions start an election after one second,
+	// so the interval must stay well below that.
 	Raft time.Duration
 }
 
 // Shorten is the linker flag that selects the short intervals.
 const Shorten = "-X github.com/docker/libnetwork/internal/util/intervals.profile=short"
 
-// profile is set by the linker only.
+// profile selects the set of intervals. It is empty unless the linker sets it to "short"; see Shorten.
 var profile string
 
-// Get returns the intervals of this program.
+// Get returns the intervals that this binary was built with: the short ones for tests, or the defaults.
 func Get() Intervals {
 	if profile == "short" {
 		return Intervals{

@@ -12,9 +12,9 @@ type Log[E any] struct {
 	mu sync.Mutex
 	// ring holds the entry with number n at n modulo its length.
 	ring []E
-	// first is the number of the log's very first entry, and next that of the next one to be added.
+	// first is the sequence number of the log's very first entry. next is the number that the next entry will get.
 	first, next uint64
-	// grown is closed, and replaced, with each entry.
+	// grown is closed and replaced whenever an entry is added, to wake up readers.
 	grown  chan struct{}
 	closed bool
 }
@@ -24,7 +24,7 @@ func New[E any](size int, first uint64) *Log[E] {
 	return &Log[E]{ring: make([]E, size), first: first, next: first, grown: make(chan struct{})}
 }
 
-// Add appends the entry that build returns for the next number. build must not use the log.
+// Add calls build with the next sequence number, and appends the entry that it returns. build must not use the log.
 func (l *Log[E]) Add(build func(number uint64) E) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -47,10 +47,12 @@ func (l *Log[E]) Close() {
 	}
 }
 
-// Read yields the entries after the one numbered after, and then new ones, until ctx is done or the log is closed. If
-// after is in the future, it starts with the next entry. Where entries are missing, because they were overwritten or
-// the number is another log's, it yields missed(n), where n precedes the next entry. If after is zero, it starts with
-// the oldest entry and reports no gap.
+// Read yields the entries whose sequence numbers are greater than the argument after, and then new entries as they are
+// added, until ctx is done or the log is closed. If that argument is zero, Read starts with the oldest entry and
+// reports no gap. If it is beyond the newest entry, Read starts with the next one added.
+//
+// Where entries are missing, because they were overwritten or the number came from another log, Read yields missed(n),
+// where n is the last missing number.
 func (l *Log[E]) Read(ctx context.Context, after uint64, missed func(last uint64) E) iter.Seq[E] {
 	return func(yield func(E) bool) {
 		next := l.start(after)
@@ -93,8 +95,8 @@ func (l *Log[E]) start(after uint64) uint64 {
 	return after + 1
 }
 
-// from returns the stored entries from number on, and the number of the first. grown is the channel to wait on if there
-// are none, or nil if the log is closed.
+// from returns the stored entries whose sequence numbers are at least number, and the sequence number of the first. If
+// there are none, the caller can wait on grown, which is nil if the log is closed.
 func (l *Log[E]) from(number uint64) (batch []E, first uint64, grown <-chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

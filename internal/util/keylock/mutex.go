@@ -2,8 +2,8 @@ package keylock
 
 import "sync"
 
-// Mutex is a lock that is held across requests to the cluster store. Virtual time (testing/synctest) passes while a goroutine waits
-// for it, which it does not with a sync.Mutex. The zero value is unlocked.
+// Mutex is a lock for code that holds it across requests to the cluster store. Unlike sync.Mutex, it lets the virtual
+// clock of testing/synctest advance while a goroutine waits for it. The zero value is unlocked.
 type Mutex struct {
 	once sync.Once
 	held chan struct{}

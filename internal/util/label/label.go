@@ -78,7 +78,7 @@ func (d *Decoder) String(name string) string {
 	return d.values[name]
 }
 
-// Bool returns the option's value, or the default otherwise if it was not given.
+// Bool returns the option's value as a boolean. If the option was not given, it returns the last argument.
 func (d *Decoder) Bool(name string, otherwise bool) bool {
 	if !d.Has(name) {
 		return otherwise
@@ -91,7 +91,8 @@ func (d *Decoder) Bool(name string, otherwise bool) bool {
 	return value
 }
 
-// Int returns the option's value, which must be from lowest to highest, or the default otherwise if it was not given.
+// Int returns the option's value as an integer, which must be from lowest to highest. If the option was not given, it
+// returns the last argument.
 func (d *Decoder) Int(name string, lowest, highest, otherwise int) int {
 	if !d.Has(name) {
 		return otherwise
@@ -104,7 +105,7 @@ func (d *Decoder) Int(name string, lowest, highest, otherwise int) int {
 	return value
 }
 
-// Addr returns the option, or the zero Addr if it was not given or is empty.
+// Addr returns the option's value as an IP address, or the zero Addr if it was not given or is empty.
 func (d *Decoder) Addr(name string) netip.Addr {
 	if d.String(name) == "" {
 		return netip.Addr{}
@@ -116,7 +117,7 @@ func (d *Decoder) Addr(name string) netip.Addr {
 	return address.Unmap()
 }
 
-// Prefix returns the option, or the zero Prefix if it was not given or is empty.
+// Prefix returns the option's value as a CIDR prefix, or the zero Prefix if it was not given or is empty.
 func (d *Decoder) Prefix(name string) netip.Prefix {
 	if d.String(name) == "" {
 		return netip.Prefix{}

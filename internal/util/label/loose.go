@@ -35,7 +35,8 @@ func Flatten(given any) (map[string]any, error) {
 	return all, nil
 }
 
-// Texts is like Flatten, but converts each value to text.
+// Texts merges an option map with the driver options nested in it, as [Flatten] does, and converts each value to a
+// string.
 func Texts(given any) (map[string]string, error) {
 	all, err := Flatten(given)
 	if err != nil {
@@ -65,7 +66,8 @@ func anyMap(value any) (map[string]any, error) {
 	return out, nil
 }
 
-// Text returns the plain text form of a value, if it has one.
+// Text formats an option value as a string. It returns an Invalid error unless the value is a string, integer, boolean,
+// address or encoding.TextMarshaler.
 func Text(value any) (string, error) {
 	switch v := value.(type) {
 	case net.IP, net.HardwareAddr:

@@ -19,8 +19,8 @@ type Count[K comparable] struct {
 	Name string
 	// Failures counts the failed operations by error kind, as the caller defines it.
 	Failures map[K]uint64
-	// Buckets counts the durations up to the bound with the same index. The last bucket counts durations above all
-	// bounds.
+	// Buckets is a histogram of durations: Buckets[i] counts those in the range that ends at Bounds()[i]. The last
+	// bucket counts durations above all bounds.
 	Buckets []uint64
 	Count   uint64
 	Sum     time.Duration

@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 )
 
-// Each calls do for each number from 0 to n-1, on up to GOMAXPROCS goroutines, and waits for all calls. It yields after
-// each, so other goroutines wait at most as long as one call takes.
+// Each calls do(i) for each i from 0 to n-1, on up to GOMAXPROCS goroutines, and waits for all calls. It yields the
+// processor after each call, so other goroutines wait at most as long as one call takes.
 func Each(n int, do func(i int)) {
 	var next atomic.Int64
 	var group sync.WaitGroup

@@ -14,7 +14,8 @@ import (
 	"unicode/utf8"
 )
 
-// literal is text that is printed without quotes. Other packages can pass only constants for it.
+// literal is text that is printed without quotes. Because the type is unexported, other packages can pass only string
+// constants, never untrusted input.
 type literal string
 
 // Command is a command line. Its methods return a changed copy.
@@ -28,7 +29,8 @@ func New(start literal, operands ...string) Command {
 	return Command{start: start, operands: operands}
 }
 
-// Line returns the text of a command that needs no flag with a variable value.
+// Line returns the command start followed by the quoted operands. Use [New] if the command also needs flags with
+// variable values.
 func Line(start literal, operands ...string) string { return New(start, operands...).String() }
 
 // Flag adds the flag once for each value that is not empty.
@@ -47,7 +49,7 @@ func (c Command) Switch(name literal) Command {
 	return c
 }
 
-// Program ends the command with "--" and another program's words, as "dnet exec" takes them.
+// Program appends "--" and another program's command line, as "dnet exec" expects.
 func (c Command) Program(words ...string) Command {
 	c.program = append([]string{"--"}, words...)
 	return c

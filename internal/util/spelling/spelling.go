@@ -58,15 +58,16 @@ func distance(given, known string) (int, bool) {
 	if best <= most {
 		return best, true
 	}
-	// A substring ranks below any typo, and a prefix with a wrong last byte lower still.
+	// Otherwise fall back to two weaker matches: given is a substring of known or, weaker still, it starts a dotted
+	// part of known once its last byte is dropped.
 	if len(given) >= shortestPart && strings.Contains(known, given) {
 		return most + 1, true
 	}
 	return most + 2, len(given) > shortestPart && strings.Contains("."+known, "."+given[:len(given)-1])
 }
 
-// edits is the least number of bytes to insert, delete, replace, or exchange with the next
-// one (the optimal string alignment distance).
+// edits returns the edit distance between a and b: the fewest byte insertions, deletions, replacements and adjacent
+// swaps that turn one into the other (optimal string alignment).
 func edits(a, b string) int {
 	before, last, row := make([]int, len(b)+1), make([]int, len(b)+1), make([]int, len(b)+1)
 	for j := range last {
@@ -109,7 +110,8 @@ func Advice(given string, known []string) string {
 	return there
 }
 
-// Hint is like Advice, but omits the available names if it has a suggestion. It suits long lists of names.
+// Hint returns the text to add to an error about an unknown name. Unlike [Advice], it omits the list of available names
+// if it has a suggestion, so it suits long lists.
 func Hint(given string, known []string) string {
 	if near := Near(given, known); len(near) > 0 {
 		return Meant(near)

@@ -26,8 +26,9 @@ func Last(p netip.Prefix) netip.Addr {
 	return last
 }
 
-// Covering returns the prefix that provides the same container addresses as the range. For the whole pool, the range
-// may omit the network and broadcast addresses, and the first usable one, which is usually the gateway.
+// Covering returns the CIDR prefix that is equivalent to the address range from first to last, and whether there is one
+// within pool. A range counts as the whole pool even if it omits the network and broadcast addresses, and the first
+// usable address, which is usually the gateway.
 func Covering(first, last netip.Addr, pool netip.Prefix) (netip.Prefix, bool) {
 	for bits := pool.Bits(); bits <= pool.Addr().BitLen(); bits++ {
 		p := netip.PrefixFrom(first, bits).Masked()

@@ -44,8 +44,8 @@ func Check(pool netip.Prefix) error {
 	return nil
 }
 
-// Taken returns a route in reached that overlaps the subnet. It ignores on-link routes of the link named own, which is
-// the bridge that is to get the subnet.
+// Taken returns a route that overlaps the subnet pool, from the host routes in reached. It ignores on-link routes of
+// the link named own, which is the bridge that the subnet is meant for.
 func Taken(pool netip.Prefix, own string, reached []netstate.Route) (by netstate.Route, taken bool) {
 	for _, r := range reached {
 		if !r.Destination.Overlaps(pool) || r.Link == own && !r.Gateway.IsValid() {
@@ -59,8 +59,9 @@ func Taken(pool netip.Prefix, own string, reached []netstate.Route) (by netstate
 	return by, taken
 }
 
-// WithoutWider removes the routes that a subnet may be cut out of, such as a VPN's 172.16.0.0/12: the rest of such a
-// route keeps working. The subnets of the host's addresses stay, and all routes do if the subnet contains a next hop.
+// WithoutWider returns the routes in reached, except those with a shorter prefix than pool, such as a VPN's
+// 172.16.0.0/12. A subnet may be carved out of such a route, because the rest of the route keeps working. Routes to the
+// subnets of the host's own addresses are kept, and all routes are kept if pool contains a next hop.
 func WithoutWider(pool netip.Prefix, reached []netstate.Route, host []netstate.Part) []netstate.Route {
 	if slices.ContainsFunc(reached, func(r netstate.Route) bool { return pool.Contains(r.Gateway) }) {
 		return reached

@@ -24,7 +24,8 @@ func (s *Stack) Push(what string, run func(context.Context) error) {
 }
 
 // OnError runs all steps, latest first, if *err is not nil, and joins their errors to *err. Defer it to roll back an
-// operation that fails. The steps run even if ctx is done, since half an operation is worse than a late answer.
+// operation that fails. The steps run even if ctx is done, since leaving an operation half done is worse than returning
+// late.
 func (s *Stack) OnError(ctx context.Context, err *error) {
 	if *err == nil {
 		return
