@@ -14,7 +14,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// address is where a plugin listens.
+// address is the socket or TCP address that a plugin listens on.
 type address struct {
 	// network is "unix" or "tcp".
 	network string

@@ -43,7 +43,8 @@ func (p *Plugin) Name() string { return p.name }
 // replies may be stale.
 func (p *Plugin) Activations() uint64 { return p.activations.Load() }
 
-// forget drops s if it is the current session. If s is nil, it drops and retires whichever is current.
+// forget clears the plugin's current session if that is s. If s is nil, it clears any current session and closes its
+// idle connections.
 func (p *Plugin) forget(s *session) {
 	p.mu.Lock()
 	current := p.current
@@ -74,7 +75,8 @@ func (p *Plugin) Call(ctx context.Context, method string, request, reply any) er
 	return inHaste(ctx).reached(ctx, p.name, func(ctx context.Context) error { return p.call(ctx, method, request, reply, false) })
 }
 
-// Repeat is like Call, for idempotent methods. It retries if the plugin restarts before it has answered.
+// Repeat calls an idempotent plugin method. Unlike [Plugin.Call], it sends the request again if the plugin restarts
+// before it has answered.
 func (p *Plugin) Repeat(ctx context.Context, method string, request, reply any) error {
 	return inHaste(ctx).reached(ctx, p.name, func(ctx context.Context) error { return p.call(ctx, method, request, reply, true) })
 }
@@ -155,7 +157,8 @@ func (s *session) url(method string) string {
 	return scheme + "://" + s.address.host() + "/" + method
 }
 
-// failure classifies the error of an exchange that got no response.
+// failure converts the error of an HTTP request that got no response to one with a kind, and records whether the
+// request may have reached the plugin.
 func (s *session) failure(ctx, timed context.Context, err error) error {
 	var early unsent
 	sent := !errors.As(err, &early)
@@ -203,8 +206,8 @@ const (
 	longestWait = 4 * time.Second
 )
 
-// retry runs attempt until it succeeds, fails permanently or times out. With missing it also waits for a plugin that
-// has no file yet, and with repeat it retries after a broken connection.
+// retry runs attempt until it succeeds, fails permanently or times out. If the flag missing is set, it also waits for a
+// plugin whose socket or spec file does not exist yet. If repeat is set, it retries after a broken connection.
 func (p *Plugin) retry(ctx context.Context, missing, repeat bool, attempt func() error) error {
 	limit := p.registry.options.RetryFor
 	until := time.Now().Add(limit)

@@ -14,12 +14,12 @@ import (
 
 // Limits on what is read from the plugin directories.
 const (
-	// longestName keeps a socket's path below the 108 bytes of sockaddr_un (unix(7)) in the usual directories. A name
-	// that appears twice, as in NAME/NAME.sock, can be half as long.
+	// longestName is the maximum length of a plugin name. It keeps a socket's path below the 108 bytes of sockaddr_un
+	// (unix(7)) in the usual directories. A name that appears twice, as in NAME/NAME.sock, can be half as long.
 	longestName = 64
 	// longestFile is the maximum size in bytes of a .spec or .json file, far more than one needs.
 	longestFile = 64 << 10
-	// mostEntries is how many entries of a directory are listed.
+	// mostEntries is the maximum number of entries read from a plugin directory.
 	mostEntries = 4096
 )
 
@@ -55,7 +55,7 @@ const (
 	fromJSON                     // the file has the address and TLS settings
 )
 
-// source is the file that a plugin was found by.
+// source is the socket, .spec or .json file through which a plugin was discovered.
 type source struct {
 	kind sourceKind
 	path string

@@ -20,8 +20,8 @@ type Client interface {
 	Call(method string, args, ret any) error
 }
 
-// foreign returns the plugin that the embedding program finds. With wait, a plugin that is
-// not found yet is Unavailable, so that messages to it are kept and sent later.
+// foreign looks up a plugin through Options.Find, which the embedding program provides. If wait is set, a plugin that
+// is not found yields Unavailable instead of NotFound, so that notifications to it stay queued and are retried.
 func (r *Registry) foreign(ctx context.Context, name, implements string, wait bool) (*Plugin, error) {
 	op := fmt.Sprintf("plugin %q", name)
 	var client Client
@@ -53,9 +53,9 @@ type lookup struct {
 	err        error
 }
 
-// lookUp calls Options.Find, once at a time for each name. Docker Engine retries the address that
-// it read first, and overlapping lookups inherit that address, so a plugin that has moved would not
-// be found. For the same reason, the failure of a lookup that began before this call does not count.
+// lookUp calls Options.Find, with at most one call in progress per plugin name. Docker Engine retries the address that
+// it read first, and overlapping lookups inherit that address, so a plugin that has moved would not be found. For the
+// same reason, lookUp tries again if a lookup that began before this call fails.
 func (r *Registry) lookUp(name, implements string) (Client, error) {
 	for fresh := false; r.life.Err() == nil; fresh = true {
 		r.mu.Lock()
@@ -101,9 +101,9 @@ func isInterrupted(err error) bool {
 	return errors.As(err, new(interrupted)) || errors.As(err, new(unsent))
 }
 
-// callEmbedder runs do, the embedding program's code that takes no context, and waits for at most CallTimeout. It returns
-// do's error unchanged, interrupted if it stopped waiting, or unsent if do never ran. Variables that do sets may be
-// read only if it was not interrupted.
+// callEmbedder runs the callback do, which calls into the embedding program and cannot be cancelled, and waits for at
+// most CallTimeout. It returns the callback's error unchanged, an interrupted error if it stopped waiting, or an unsent
+// error if the callback never ran. Variables that the callback sets must not be read after an interrupted error.
 func (r *Registry) callEmbedder(ctx context.Context, do func() error) error {
 	ctx, done, err := r.begin(ctx)
 	if err != nil {
@@ -114,7 +114,7 @@ func (r *Registry) callEmbedder(ctx context.Context, do func() error) error {
 		return unsent{ended(ctx)}
 	}
 	result := make(chan error, 1)
-	go func() { // ends with do; Close waits for it
+	go func() { // runs until the callback returns; Close waits for it
 		defer done()
 		result <- do()
 	}()
@@ -125,7 +125,7 @@ func (r *Registry) callEmbedder(ctx context.Context, do func() error) error {
 		return err
 	case <-timed.Done():
 	}
-	// The context may have ended just after the result came: then the result counts.
+	// If the result arrived at the same time as the deadline, prefer the result.
 	select {
 	case err := <-result:
 		return err

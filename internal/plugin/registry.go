@@ -15,7 +15,7 @@ import (
 
 // Defaults of Options.
 const (
-	// DefaultCallTimeout is how long a plugin may take for one answer.
+	// DefaultCallTimeout is the default time limit for a plugin to answer one request.
 	DefaultCallTimeout = 30 * time.Second
 	// DefaultRetryFor is how long a plugin may take to start, the same as in Docker.
 	DefaultRetryFor = 30 * time.Second
@@ -34,7 +34,7 @@ type Options struct {
 	// RetryFor limits how long failed connections are retried. Zero means DefaultRetryFor, and a negative value turns
 	// retries off.
 	RetryFor time.Duration
-	// Find, if not nil, finds plugins by name and type instead of the directories.
+	// Find, if not nil, looks up a plugin by name and type. The directories are then not searched.
 	Find func(name, implements string) (Client, error)
 }
 
@@ -107,8 +107,8 @@ func (r *Registry) waitForCalls() error {
 	}
 }
 
-// Names returns the sorted names of all plugins that have a file. Only Get checks whether a plugin answers and may be
-// trusted.
+// Names returns the sorted names of all plugins that have a socket or spec file. Unlike [Registry.Get], it does not
+// check whether a plugin answers or can be trusted.
 func (r *Registry) Names(ctx context.Context) ([]string, error) {
 	const op = "list plugins"
 	_, done, err := r.begin(ctx)
@@ -136,15 +136,15 @@ func (r *Registry) Names(ctx context.Context) ([]string, error) {
 }
 
 // Get returns the named plugin, once it has declared that it implements the type, such as NetworkDriver. A plugin that
-// does not answer is retried for as long as the options allow, and then Unavailable. Get returns NotFound if there is
-// no file for the name, Unsupported if the plugin implements something else, Forbidden if another user could have put
-// its file there, and Invalid if the name or the file is malformed.
+// does not answer is retried for Options.RetryFor, after which Get returns Unavailable. Get returns NotFound if there
+// is no file for the name, Unsupported if the plugin implements something else, Forbidden if another user could have
+// put its file there, and Invalid if the name or the file is malformed.
 func (r *Registry) Get(ctx context.Context, name, implements string) (*Plugin, error) {
 	return r.get(ctx, name, implements, false)
 }
 
-// Wait is like Get, for a plugin that must exist because a record names it. It also waits for the file to appear, since
-// the machine may be booting.
+// Wait returns the named plugin as [Registry.Get] does, but also waits for its socket or spec file to appear, since the
+// machine may be booting. Use it for a plugin that must exist because a stored network refers to it.
 func (r *Registry) Wait(ctx context.Context, name, implements string) (*Plugin, error) {
 	return r.get(ctx, name, implements, true)
 }

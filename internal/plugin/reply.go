@@ -23,7 +23,7 @@ const NotImplemented = sentinel("the plugin has no such method")
 
 type sentinel string
 
-// Error implements error.
+// Error returns the error's text.
 func (s sentinel) Error() string { return string(s) }
 
 // Error is an error that the plugin reported. According to the plugin, nothing was changed.
@@ -34,7 +34,7 @@ type Error struct {
 	Status int
 }
 
-// Error implements error. The plugin's words are quoted.
+// Error returns the plugin's message in quotes, or the HTTP status if there is no message.
 func (e *Error) Error() string {
 	if e.Text == "" {
 		return fmt.Sprintf("the plugin answers with status %d", e.Status)
@@ -42,7 +42,8 @@ func (e *Error) Error() string {
 	return fmt.Sprintf("the plugin says %q", e.Text)
 }
 
-// kind derives the kind of the error from the status; 200 and 500 say nothing about it.
+// kind maps the HTTP status of the plugin's reply to an error kind. Statuses without a specific meaning, such as 200
+// and 500, map to Internal.
 func (e *Error) kind() cnm.Kind {
 	switch e.Status {
 	case http.StatusBadRequest:
@@ -82,8 +83,8 @@ func MayHaveHappened(err error) bool {
 	return errors.As(err, &open) && !errors.As(err, new(unsent)) && !errors.As(err, new(certain))
 }
 
-// Uncertain marks an error so that MayHaveHappened is true for it, for a caller that got an invalid reply. It returns
-// nil for nil.
+// Uncertain wraps err so that [MayHaveHappened] reports true for it. Callers use it when a plugin's reply was invalid,
+// so that the call may or may not have taken effect. It returns nil if err is nil.
 func Uncertain(err error) error {
 	if err == nil {
 		return nil
@@ -91,8 +92,8 @@ func Uncertain(err error) error {
 	return uncertain{err}
 }
 
-// Certain marks an error so that MayHaveHappened is false for it, for a caller that has undone the call. It returns nil
-// for nil.
+// Certain wraps err so that [MayHaveHappened] reports false for it. Callers use it once they have undone the failed
+// call. It returns nil if err is nil.
 func Certain(err error) error {
 	if err == nil {
 		return nil
@@ -124,7 +125,7 @@ func decode(status int, answer []byte, reply any) error {
 	if status != http.StatusOK && status != http.StatusNoContent {
 		var f failed
 		if err := json.Unmarshal(answer, &f); err != nil || f.text() == "" {
-			f.Err = string(answer) // not JSON: it may come from a web server in between
+			f.Err = string(answer) // not a JSON error: it may come from an HTTP proxy in front of the plugin
 		}
 		return answeredError(status, f.text())
 	}

@@ -34,9 +34,10 @@ type session struct {
 	plugin  *Plugin
 	source  source
 	address address
-	// ready is closed once activation has finished. err is its error, if it failed.
+	// ready is closed once activation has finished.
 	ready chan struct{}
-	err   error
+	// err is the activation's error, if it failed. It may be read once ready is closed.
+	err error
 	// gaveUp is set if activation failed because its caller's context ended.
 	gaveUp     bool
 	implements []string
@@ -92,8 +93,9 @@ func (p *Plugin) session(ctx context.Context) (*session, error) {
 	}
 }
 
-// good reports whether the activated plugin is still the one that was found. It checks the connections too, because
-// after sending on one that the plugin has closed, it is unknown whether the plugin read the request.
+// good reports whether the session can be reused: the plugin's file is still the one in found, and no connection shows
+// a restart. Connections are checked beforehand because, if a request is sent on one that the plugin has closed, it is
+// unknown whether the plugin read it.
 func (s *session) good(found source) bool {
 	select {
 	case <-s.ready:
@@ -103,8 +105,8 @@ func (s *session) good(found source) bool {
 	}
 }
 
-// connected reports whether the connections show no sign of a restart. Over TCP one must still be open, since nothing
-// else would reveal one.
+// connected reports whether the session's connections show no sign that the plugin has restarted. Over TCP at least one
+// connection must still be open, since nothing else would reveal a restart.
 func (s *session) connected() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -113,12 +115,12 @@ func (s *session) connected() bool {
 			return false
 		}
 	}
-	// A connection that ends sets lost before it leaves the map, so lost is read last.
+	// Read s.lost last: a connection that ends sets that flag before it is removed from the map.
 	return !s.lost.Load() && (s.address.network == "unix" || len(s.connections) > 0)
 }
 
-// resumed marks the context of a request that relies on an earlier activation. Other requests
-// are not checked when they connect: some plugins close the connection after every answer.
+// resumed is the context key that marks a request on a session that an earlier call activated. Only such requests check
+// for a plugin restart when they open a TCP connection, because some plugins close the connection after every answer.
 type resumed struct{}
 
 // start activates the plugin.
@@ -194,7 +196,7 @@ func (s *session) dial(ctx context.Context, _, _ string) (net.Conn, error) {
 	if err != nil {
 		return nil, unsent{err}
 	}
-	// The plugin may have restarted since the session was found good.
+	// The plugin may have restarted since the session was last checked.
 	if s.address.network != "unix" && ctx.Value(resumed{}) != nil && !s.connected() {
 		s.lost.Store(true)
 		_ = plain.Close()
@@ -253,10 +255,10 @@ func (s *session) retire() {
 type watchedConn struct {
 	net.Conn
 	session *session
-	closed  atomic.Bool // by us
+	closed  atomic.Bool // set once this side has closed the connection
 }
 
-// Read implements net.Conn.
+// Read implements net.Conn. It marks the session as lost on any error other than a timeout or a local Close.
 func (c *watchedConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	var timeout net.Error
@@ -266,7 +268,7 @@ func (c *watchedConn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// Close implements net.Conn.
+// Close implements net.Conn. It also removes the connection from the session's set of open connections.
 func (c *watchedConn) Close() error {
 	c.closed.Store(true)
 	c.session.mu.Lock()
@@ -275,7 +277,7 @@ func (c *watchedConn) Close() error {
 	return c.Conn.Close()
 }
 
-// typeOf returns the type that a method belongs to.
+// typeOf returns the plugin type in a method name, such as "NetworkDriver" for "NetworkDriver.Join".
 func typeOf(method string) string {
 	before, _, _ := strings.Cut(method, ".")
 	return before

@@ -22,9 +22,9 @@ func untrusted(path, format string, values ...any) error {
 	return cnm.E("", cnm.Forbidden, fmt.Errorf("file %q: %s", path, fmt.Sprintf(format, values...)))
 }
 
-// trusted checks that only trusted users can replace a file of the type want: fs.ModeSocket, or 0 for a regular file.
-// It returns the path with symbolic links resolved, which the caller must open so that it uses what was checked. It
-// returns NotFound if the file does not exist.
+// trusted checks that only trusted users can replace the file at path, and that its type is the one in want:
+// fs.ModeSocket, or 0 for a regular file. It returns the path with symbolic links resolved, which the caller must open
+// so that it uses the file that was checked. It returns NotFound if the file does not exist.
 func trusted(path string, want fs.FileMode) (string, fs.FileInfo, error) {
 	if !filepath.IsAbs(path) {
 		return "", nil, cnm.E("", cnm.Invalid, fmt.Errorf("file %q: is not an absolute path", path))
@@ -91,7 +91,7 @@ func (w *walk) step() error {
 	return nil
 }
 
-// checkFolder checks the current directory's permissions. A sticky directory such as /tmp may be on the way, since
+// checkFolder checks the current directory's permissions. A sticky directory such as /tmp may be an ancestor, since
 // others cannot delete our files there. It may not hold the plugin itself, since any user could take the name first.
 func (w *walk) checkFolder(last bool) error {
 	info, err := lstat(w.at)

@@ -20,7 +20,7 @@ const (
 	writableByOther = 0o002
 )
 
-// notFolder reports whether err means that a path leads through a file.
+// notFolder reports whether err means that a directory component of a path is a file (ENOTDIR).
 func notFolder(err error) bool { return errors.Is(err, syscall.ENOTDIR) }
 
 func checkOwner(path string, info fs.FileInfo) error {

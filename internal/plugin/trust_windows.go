@@ -13,7 +13,8 @@ func notFolder(error) bool { return false }
 
 func checkOwner(path string, info fs.FileInfo) error { return checkWriters(path, info, true) }
 
-// checkWriters reads the owner and the ACL. Users may add files below %ProgramData%, but those are their own and are refused.
+// checkWriters returns an error if an untrusted account owns the file or may change it according to its ACL. Ordinary
+// users may create files below %ProgramData%, but they then own those files, which are therefore refused.
 func checkWriters(path string, info fs.FileInfo, _ bool) error {
 	other, err := fileowner.OtherWriter(path, info.IsDir())
 	switch {

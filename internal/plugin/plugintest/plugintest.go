@@ -24,7 +24,7 @@ type Call struct {
 	Method string
 	// Body is the raw request body, or empty if there was none.
 	Body string
-	// Host and Accept are the headers.
+	// Host and Accept are the values of the request's Host and Accept headers.
 	Host, Accept string
 }
 
@@ -153,7 +153,7 @@ func (p *Plugin) Break(method string) {
 	p.Handle(method, func(http.ResponseWriter, Call) { panic(http.ErrAbortHandler) })
 }
 
-// ServeHTTP implements http.Handler.
+// ServeHTTP implements http.Handler. It records the request and runs the handler configured for its method.
 func (p *Plugin) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, err := io.ReadAll(r.Body)
 	if err != nil {
@@ -185,7 +185,7 @@ func (p *Plugin) Calls() []Call {
 	return calls
 }
 
-// Methods is like Calls, but returns only the methods' names.
+// Methods returns the method names of the recorded requests, except activations, and clears the record.
 func (p *Plugin) Methods() []string {
 	var methods []string
 	for _, c := range p.Calls() {

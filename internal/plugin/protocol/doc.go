@@ -20,7 +20,7 @@ const Activate = "Plugin.Activate"
 
 // Activation is the reply to Activate.
 type Activation struct {
-	// Implements has NetworkDriver, IpamDriver or both.
+	// Implements lists the plugin's types: NetworkDriver, IpamDriver or both.
 	Implements []string
 }
 

@@ -4,7 +4,7 @@ const prefix = "com.docker.network."
 
 // Option keys that are common to all drivers.
 const (
-	// LabelGeneric holds a map of the driver's own options.
+	// LabelGeneric is the key under which the driver's own options are nested, as a map.
 	LabelGeneric = prefix + "generic"
 
 	// Boolean network options.
@@ -14,15 +14,18 @@ const (
 	// LabelInterfacePrefix is the prefix of interface names in containers.
 	LabelInterfacePrefix = prefix + "container_iface_prefix"
 
-	// LabelPorts has a list of PortBinding, and LabelExposedPorts one of TransportPort.
-	LabelPorts        = prefix + "portmap"
+	// LabelPorts is the key for the list of published ports, a []PortBinding.
+	LabelPorts = prefix + "portmap"
+	// LabelExposedPorts is the key for the list of exposed ports, a []TransportPort.
 	LabelExposedPorts = prefix + "endpoint.exposedports"
-	// LabelDNS has a list of name servers.
+	// LabelDNS is the key for the endpoint's list of name servers.
 	LabelDNS = prefix + "endpoint.dnsservers"
-	// LabelEndpointName, LabelInterfaceName and LabelSysctls configure the endpoint and its interface in the container.
-	LabelEndpointName  = prefix + "endpoint.name"
+	// LabelEndpointName is the key for the endpoint's name.
+	LabelEndpointName = prefix + "endpoint.name"
+	// LabelInterfaceName is the key for the name of the endpoint's interface in the container.
 	LabelInterfaceName = prefix + "endpoint.ifname"
-	LabelSysctls       = prefix + "endpoint.sysctls"
+	// LabelSysctls is the key for the sysctls of that interface.
+	LabelSysctls = prefix + "endpoint.sysctls"
 	// Bandwidth limits on what a container receives and sends: rates in bits per second, and bursts in bits.
 	LabelIngress      = prefix + "endpoint.bandwidth.ingress"
 	LabelIngressBurst = LabelIngress + ".burst"

@@ -66,12 +66,12 @@ type AllocateNetworkRequest struct {
 	IPv4Data, IPv6Data []IPAMData
 }
 
-// AllocateNetworkReply has options that go to the driver on each node.
+// AllocateNetworkReply is the reply to AllocateNetwork. Its options are passed to the driver on each node.
 type AllocateNetworkReply struct {
 	Options map[string]string
 }
 
-// FreeNetworkRequest undoes an AllocateNetworkRequest.
+// FreeNetworkRequest releases the cluster-wide resources that AllocateNetwork reserved for a network.
 type FreeNetworkRequest struct {
 	NetworkID string
 }
@@ -116,7 +116,7 @@ type EndpointRequest struct {
 	NetworkID, EndpointID string
 }
 
-// EndpointInfoReply answers EndpointInfo.
+// EndpointInfoReply is the reply to EndpointInfo: the driver's operational data on an endpoint, by label.
 type EndpointInfoReply struct {
 	Value map[string]any
 }
@@ -156,7 +156,7 @@ type StaticRoute struct {
 	NextHop string
 }
 
-// JoinReply answers a JoinRequest.
+// JoinReply is the reply to Join: the link to move into the container, and its gateways and routes.
 type JoinReply struct {
 	// InterfaceName is nil if the endpoint has no link.
 	InterfaceName *InterfaceName
@@ -164,8 +164,8 @@ type JoinReply struct {
 	Gateway      string
 	GatewayIPv6  string
 	StaticRoutes []StaticRoute
-	// DisableGatewayService keeps the container from getting a second interface for its default route, although this
-	// network has no gateway.
+	// DisableGatewayService stops the caller from giving the container a second interface for its default route when
+	// this network has no gateway.
 	DisableGatewayService bool
 }
 
