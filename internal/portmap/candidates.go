@@ -14,14 +14,16 @@ type candidates struct {
 	first, last int
 	from        int // the first port to try
 	tried       int
-	// dynamic is true if any free port will do. The ports in skip are then excluded, and row is the number of
-	// consecutive ports needed.
+	// dynamic is true if any free ephemeral port will do.
 	dynamic bool
-	skip    []netstate.PortRange
-	row     int
+	// skip lists the reserved ports that a dynamic search must avoid.
+	skip []netstate.PortRange
+	// row is the number of consecutive ports that a dynamic search must find.
+	row int
 }
 
-// candidates returns the host ports to try for a group, based on its first binding that has a host address.
+// candidates returns the host ports to try for a group of bindings that must share one port. It looks at the group's
+// first binding that has a host address.
 func (m *Mapper) candidates(ctx context.Context, group []cnm.PortBinding) (*candidates, error) {
 	i := slices.IndexFunc(group, func(b cnm.PortBinding) bool { return b.HostIP.IsValid() })
 	if i < 0 {
@@ -70,7 +72,8 @@ func (m *Mapper) advancePast(c *candidates, port uint16) {
 	m.next = port + 1
 }
 
-// exhausted returns the error when no candidate was free. For a single port, it names the owner.
+// exhausted returns the error for a binding none of whose candidate ports was free. If there was only one candidate,
+// that is the error busy, which says who uses the port.
 func (c *candidates) exhausted(b cnm.PortBinding, busy error) error {
 	if c.first == c.last && busy != nil {
 		return busy

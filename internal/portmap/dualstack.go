@@ -10,9 +10,9 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// DualStack reports whether another program holds an IPv6 binding's first host port with a socket that also holds the
-// IPv4 port. It reports false if the port is free, if one of the mapper's proxies has it, or if it cannot tell. Reserve
-// then takes the port or explains why it cannot.
+// DualStack reports whether another program has bound an IPv6 binding's first host port with a dual-stack socket, which
+// occupies the IPv4 port too. It reports false if the port is free, if one of the mapper's proxies has bound it, or if
+// it cannot tell. Reserve then takes the port or explains why it cannot.
 func (m *Mapper) DualStack(ctx context.Context, b cnm.PortBinding) bool {
 	six := &claim{protocol: netstate.Protocol(b.Protocol), address: b.HostIP, ports: netstate.PortRange{First: b.HostPort, Last: b.HostPort}, proxied: b.Proxy}
 	four := &claim{protocol: six.protocol, address: netip.IPv4Unspecified(), ports: six.ports}
@@ -30,7 +30,7 @@ func (m *Mapper) DualStack(ctx context.Context, b cnm.PortBinding) bool {
 	})
 }
 
-// busy reports whether a socket prevents binding a claim of one port.
+// busy reports whether the first port of c is already bound on this host. It finds out by binding the port briefly.
 func (m *Mapper) busy(ctx context.Context, c *claim) bool {
 	socket, err := m.bindOne(ctx, c, netip.AddrPortFrom(c.address, c.ports.First))
 	if err != nil {

@@ -15,7 +15,8 @@ import (
 // keeps its port while a thread that polls it, or a child between fork and exec, still refers to it.
 const lingerTime, lingerPause = time.Second, 5 * time.Millisecond
 
-// noteClosed remembers that a claim's sockets are being closed. The caller holds mu.
+// noteClosed records the time at which the sockets for c's ports are closed, so that bindOne waits for them to
+// disappear. The caller holds mu.
 func (m *Mapper) noteClosed(c *claim) {
 	now := time.Now()
 	if now.Sub(m.pruned) > lingerTime {
@@ -25,7 +26,8 @@ func (m *Mapper) noteClosed(c *claim) {
 	m.claims.each(c, func(s slot) { m.closed[s] = now })
 }
 
-// bindOne binds a socket, and waits for one that the mapper has just closed on that port.
+// bindOne binds a socket to address. If the port is busy and the mapper has just closed a socket on it, bindOne retries
+// for up to lingerTime.
 func (m *Mapper) bindOne(ctx context.Context, c *claim, address netip.AddrPort) (*os.File, error) {
 	for {
 		socket, err := m.sockets.Bind(ctx, c.protocol, address, c.proxied)

@@ -25,12 +25,14 @@ import (
 
 // Sockets binds host ports. kernel.Ports implements it.
 type Sockets interface {
-	// Do runs fn in the host's namespace, where Bind and InUse are cheap.
+	// Do runs fn in the host's network namespace, so that calls to Bind and InUse in fn need not switch namespaces.
 	Do(fn func() error) error
-	// Bind returns a socket that holds the port. It returns Exists if the port is in use, Invalid if the address is not
-	// the host's, and Unsupported if the kernel lacks the protocol.
+	// Bind returns a socket bound to the port, which accepts no traffic yet. Set admit if the socket will be passed to
+	// Admit. Bind returns Exists if the port is in use, Invalid if the address is not the host's, and Unsupported if
+	// the kernel lacks the protocol.
 	Bind(ctx context.Context, protocol netstate.Protocol, address netip.AddrPort, admit bool) (*os.File, error)
-	// Admit makes a socket that was bound with admit set start accepting connections or datagrams.
+	// Admit makes a socket from Bind start accepting connections or datagrams. Bind's admit argument must have been
+	// true.
 	Admit(protocol netstate.Protocol, socket *os.File) error
 	// InUse returns the sockets bound to one of the ports: listeners, or all sockets of a connectionless protocol. For
 	// a single port it also names their processes.
@@ -39,16 +41,17 @@ type Sockets interface {
 	Ephemeral(ctx context.Context) (first, last uint16, reserved []netstate.PortRange, err error)
 	// Dial connects from the host to an address.
 	Dial(ctx context.Context, network, address string) (net.Conn, error)
-	// DialChecked is like Dial, on behalf of a client that policies already allow.
+	// DialChecked connects from the host to an address, on behalf of a proxy client that has already passed the policy
+	// check, so that the firewall does not check the connection again.
 	DialChecked(ctx context.Context, network, address string) (net.Conn, error)
 }
 
 // Holder is the endpoint or container that ports are reserved for.
 type Holder struct {
-	// ID identifies the holder. A holder may reserve a port that it already holds, to pass it from one Reservation to
-	// the next.
+	// ID identifies the endpoint or container. It may reserve a port that it has already reserved, to carry the port
+	// over from one Reservation to the next.
 	ID string
-	// Name describes the holder in errors, such as `endpoint "web"`.
+	// Name describes the endpoint or container in errors, such as `endpoint "web"`.
 	Name string
 }
 
@@ -64,8 +67,9 @@ type Mapper struct {
 	claims table
 	// next is where the search for a free port continues.
 	next uint16
-	// closed records when each port's socket was closed, and pruned when old entries were last deleted.
+	// closed records when the socket on each port was last closed.
 	closed map[slot]time.Time
+	// pruned is when old entries were last deleted from closed.
 	pruned time.Time
 }
 
@@ -91,7 +95,8 @@ type Reservation struct {
 	quota    *proxy.Quota // shared by the reservation's proxies
 }
 
-// held is a claim, and the container address and first port that it maps to.
+// held is a range of host ports that a Reservation has claimed, and the container address and first port that it maps
+// to.
 type held struct {
 	claim  *claim
 	target netip.AddrPort
@@ -101,15 +106,15 @@ type held struct {
 // and HostPortEnd is zero.
 func (r *Reservation) Bindings() []cnm.PortBinding { return r.bindings }
 
-// Reserve reserves host ports for the bindings. All bindings of a group get the same ports, and one without a host
-// address takes none. It returns Exists, naming the owner, if a port is in use, and Exhausted if the requested range
-// has no free port.
+// Reserve reserves host ports for the bindings. All bindings in one element of groups get the same host ports. A
+// binding without a host address needs no port. Reserve returns Exists, naming the container or process, if a port is
+// in use, and Exhausted if the requested range has no free port.
 func (m *Mapper) Reserve(ctx context.Context, holder Holder, groups [][]cnm.PortBinding) (*Reservation, error) {
 	return m.reserve(ctx, &Reservation{mapper: m, holder: holder}, groups)
 }
 
-// Assume is like Reserve, for ports that were reserved earlier. It keeps other holders of this Mapper from getting
-// them, but binds no sockets.
+// Assume records host ports that were reserved earlier, without binding sockets. It keeps this Mapper from giving them
+// to other containers. The arguments are the same as for [Mapper.Reserve].
 func (m *Mapper) Assume(ctx context.Context, holder Holder, groups [][]cnm.PortBinding) (*Reservation, error) {
 	return m.reserve(ctx, &Reservation{mapper: m, holder: holder, assumed: true}, groups)
 }
@@ -154,7 +159,7 @@ type takenError struct {
 	address  netip.AddrPort
 }
 
-// Error implements error.
+// Error returns a message that names the port.
 func (e *takenError) Error() string {
 	return fmt.Sprintf("port %d is already allocated, in use by another process", e.address.Port())
 }
@@ -210,8 +215,8 @@ func (m *Mapper) reserveGroup(ctx context.Context, r *Reservation, group []cnm.P
 	}
 }
 
-// claimGroup claims a port, or the bindings' range from it, on all of the group's addresses. A binding marked Held is
-// assumed to be available.
+// claimGroup reserves the given host port, or the range that starts at it, on the host address of each binding in the
+// group. No socket is bound for a binding marked Held.
 func (m *Mapper) claimGroup(ctx context.Context, r *Reservation, group []cnm.PortBinding, port uint16) (taken []held, err error) {
 	defer func() {
 		if err != nil {
@@ -235,7 +240,8 @@ func (m *Mapper) claimGroup(ctx context.Context, r *Reservation, group []cnm.Por
 		}
 		target := netip.AddrPortFrom(b.IP, b.Port)
 		taken = append(taken, held{c, target})
-		// A holder may claim its own port again to move it, but not to map it to two targets.
+		// The same container may reserve a port twice, to carry it over to a new Reservation, but may not map it to two
+		// targets.
 		if slices.ContainsFunc(r.held, func(h held) bool { return h.claim == c && h.target != target }) {
 			return taken, wanted.allocated("another port of " + r.holder.Name)
 		}
@@ -243,8 +249,8 @@ func (m *Mapper) claimGroup(ctx context.Context, r *Reservation, group []cnm.Por
 	return taken, nil
 }
 
-// claim claims the ports of one address: first in the mapper's table, and then, unless assumed is set, by binding
-// sockets.
+// claim reserves a port range on one host address: first in the mapper's table, and then, unless assumed is set, by
+// binding sockets.
 func (m *Mapper) claim(ctx context.Context, wanted claim, assumed bool) (*claim, error) {
 	m.mu.Lock()
 	taken, shared, err := m.claims.take(wanted)
@@ -259,12 +265,12 @@ func (m *Mapper) claim(ctx context.Context, wanted claim, assumed bool) (*claim,
 	return taken, nil
 }
 
-// widest is the longest port range that is held by sockets. More would cost too much, since each socket takes a
-// descriptor and about 1 KiB of kernel memory.
+// widest is the longest port range that is reserved by binding a socket to each port. Longer ranges would cost too
+// much, since each socket takes a descriptor and about 1 KiB of kernel memory.
 const widest = 256
 
-// bind binds the sockets of a claim. It needs none if the kernel lacks the protocol, since other programs cannot take
-// the port either.
+// bind binds a socket to each port in c. It binds none if the kernel lacks the protocol, since other programs cannot
+// take the port either.
 func (m *Mapper) bind(ctx context.Context, c *claim) error {
 	if c.wide() {
 		return m.checkFree(ctx, c)
@@ -309,8 +315,8 @@ func (m *Mapper) checkFree(ctx context.Context, c *claim) error {
 	return nil
 }
 
-// Release stops the proxies and releases the ports, except those that another reservation of the same holder shares.
-// Further calls do nothing.
+// Release stops the proxies and releases the ports, except those that another Reservation for the same container also
+// has. Further calls do nothing.
 func (r *Reservation) Release() {
 	for key, p := range r.proxies {
 		if r.mapper.standby.park(key, p) {

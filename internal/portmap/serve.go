@@ -11,11 +11,12 @@ import (
 	"github.com/docker/libnetwork/internal/portmap/proxy"
 )
 
-// ClientCheck applies policies to a client of a proxy. The port has Protocol, IP and Port set. Restricted reports whether any
-// policy applies.
+// ClientCheck reports whether the ingress policies allow a proxy's client to reach a container port, of which only
+// Protocol, IP and Port are set. The result restricted is true if any policy applies to the port.
 type ClientCheck func(port cnm.PortBinding, client netip.Addr) (allowed, restricted bool)
 
-// route returns the proxy's Route for one port of the container.
+// route returns the function for proxy.Options.Route, which applies r.Check to each client of one container port and
+// picks its dialer.
 func (r *Reservation) route(protocol netstate.Protocol, target netip.AddrPort) func(netip.Addr) proxy.Dialer {
 	if r.Check == nil {
 		return func(netip.Addr) proxy.Dialer { return r.mapper.sockets.Dial }
@@ -25,7 +26,7 @@ func (r *Reservation) route(protocol netstate.Protocol, target netip.AddrPort) f
 		switch allowed, restricted := r.Check(port, client.Unmap().WithZone("")); {
 		case !allowed:
 			return nil
-		case restricted, protocol == netstate.UDP: // otherwise a later policy would judge an open flow by the host's address
+		case restricted, protocol == netstate.UDP: // or a later policy would match an open UDP flow by the host's address
 			return r.mapper.sockets.DialChecked
 		}
 		return r.mapper.sockets.Dial

@@ -16,7 +16,8 @@ type Standby struct {
 	mu sync.Mutex // guards the fields below
 	// budget is shared by all mappers, because it covers the proxies that they inherit.
 	budget *proxy.Budget
-	// parked is nil except during Hold.
+	// parked holds the running proxies that an old Mapper has released and a new one has not taken over yet. It is nil
+	// except during Hold.
 	parked map[proxyKey]*proxy.Proxy
 }
 
@@ -27,8 +28,8 @@ type proxyKey struct {
 	address  netip.AddrPort
 }
 
-// UseStandby makes the mapper leave its proxies to s during Hold, and take over those that an earlier mapper has left. Call it before
-// the first reservation.
+// UseStandby makes the mapper hand its proxies to s instead of closing them while [Standby.Hold] is in effect, and take
+// over the proxies that an earlier mapper left there. Call it before the first reservation.
 func (m *Mapper) UseStandby(s *Standby) {
 	if s == nil {
 		return
@@ -39,7 +40,8 @@ func (m *Mapper) UseStandby(s *Standby) {
 	m.standby, m.budget = s, s.budget
 }
 
-// Hold keeps the proxies of released reservations running. Release closes those that no mapper has taken over by then.
+// Hold keeps the proxies of released reservations running until the returned function is called. That function closes
+// the proxies that no mapper has taken over by then.
 func (s *Standby) Hold() (release func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -55,7 +57,8 @@ func (s *Standby) Hold() (release func()) {
 	}
 }
 
-// park reports whether the standby has taken the proxy.
+// park stores a running proxy for the next Mapper to take over, and reports whether it did. It does so only during
+// Hold.
 func (s *Standby) park(key proxyKey, p *proxy.Proxy) bool {
 	if s == nil {
 		return false
@@ -69,7 +72,8 @@ func (s *Standby) park(key proxyKey, p *proxy.Proxy) bool {
 	return true
 }
 
-// socket returns a new descriptor of a parked proxy's socket; nil if there is none.
+// socket returns a duplicate of the listening socket of a proxy that is waiting to be taken over, or nil if there is
+// none.
 func (s *Standby) socket(key proxyKey) *os.File {
 	if s == nil {
 		return nil
@@ -83,7 +87,7 @@ func (s *Standby) socket(key proxyKey) *os.File {
 	return nil
 }
 
-// take removes a parked proxy and returns it; nil if there is none.
+// take removes and returns the proxy that an earlier Mapper left running for key, or nil if there is none.
 func (s *Standby) take(key proxyKey) *proxy.Proxy {
 	if s == nil {
 		return nil

@@ -20,12 +20,13 @@ type claim struct {
 
 	// users counts the reservations that share the claim; the table guards it.
 	users int
-	// sockets hold the ports, in order. There are none for a wide range, and for a
-	// protocol that the kernel has no sockets for.
+	// sockets are bound to the ports, in order. The list is empty for a range that is too long for that (see widest),
+	// or a protocol that the kernel has no sockets for.
 	sockets []*os.File
 }
 
-// wide reports whether the claim is too long to be held by sockets. A proxied claim always needs them.
+// wide reports whether the port range is too long to bind a socket to each port. It is false for a proxied range, which
+// always needs sockets.
 func (c *claim) wide() bool { return !c.proxied && c.count() > widest }
 
 func (c *claim) count() int { return int(c.ports.Last) - int(c.ports.First) + 1 }
@@ -38,17 +39,18 @@ func (c *claim) subject() string {
 	return text
 }
 
-// same reports whether a holder asks for a claim that it has already.
+// same reports whether c and o reserve the same ports, in the same way, for the same endpoint or container.
 func (c *claim) same(o *claim) bool {
 	return c.holder.ID == o.holder.ID && c.protocol == o.protocol && c.address == o.address && c.ports == o.ports && c.proxied == o.proxied
 }
 
-// allocated returns the error that names a port's owner. Docker's clients match on its first words.
+// allocated returns the error for a port that is already in use by the named container. Docker's clients match on the
+// words "port is already allocated".
 func (c *claim) allocated(to string) error {
 	return cnm.E("reserve "+c.subject(), cnm.Exists, fmt.Errorf("port is already allocated, in use by %s", to))
 }
 
-// table indexes claims by port.
+// table indexes the host port reservations by protocol and port.
 type table struct {
 	narrow map[slot][]*claim
 	wide   []*claim
@@ -61,7 +63,8 @@ type slot struct {
 
 func newTable() table { return table{narrow: make(map[slot][]*claim)} }
 
-// take adds a claim, or shares an identical one of the same holder.
+// take adds a port reservation to the table. If the same container already has an identical one, take returns that with
+// shared set. Any other overlap is an error.
 func (t *table) take(wanted claim) (taken *claim, shared bool, err error) {
 	if other := t.meeting(&wanted); other != nil {
 		if other.same(&wanted) {
@@ -80,7 +83,8 @@ func (t *table) take(wanted claim) (taken *claim, shared bool, err error) {
 	return taken, false, nil
 }
 
-// meeting returns a claim that conflicts with c, or nil. If one is identical to c, no other can conflict.
+// meeting returns a reservation in the table whose ports and address overlap c's, or nil. If the table has one that is
+// identical to c, no other can overlap.
 func (t *table) meeting(c *claim) *claim {
 	meets := func(other *claim) bool {
 		return other.protocol == c.protocol && other.ports.First <= c.ports.Last && c.ports.First <= other.ports.Last &&
@@ -98,7 +102,8 @@ func (t *table) meeting(c *claim) *claim {
 	return nil
 }
 
-// drop releases one user of a claim. For the last one, it removes the claim and returns its sockets.
+// drop decrements a port reservation's reference count. At zero, it removes the reservation from the table and returns
+// its sockets for the caller to close.
 func (t *table) drop(c *claim) []*os.File {
 	if c.users--; c.users > 0 {
 		return nil

@@ -35,11 +35,12 @@ type Budget struct {
 type BudgetStatistics struct {
 	// Clients is the current number of connections and UDP flows, and Size the maximum.
 	Clients, Size int
-	// Refused and Displaced are as in [Statistics].
+	// Refused counts the connections that were reset for lack of a slot. Displaced counts the connections and UDP flows
+	// that evicted another.
 	Refused, Displaced int64
 }
 
-// Statistics returns the counts so far.
+// Statistics returns the current number of clients, and the refusals and evictions since NewBudget.
 func (b *Budget) Statistics() BudgetStatistics {
 	return BudgetStatistics{Clients: b.all.Used(), Size: b.size, Refused: b.refused.Load(), Displaced: b.displaced.Load()}
 }
@@ -56,8 +57,8 @@ func NewBudget(descriptors int) *Budget {
 // Size returns the maximum number of concurrent clients.
 func (b *Budget) Size() int { return b.size }
 
-// reserveSlot reserves a connection slot for a client, and counts evictions and refusals. It returns nil if the client is
-// refused. end is called if the slot is later evicted.
+// reserveSlot reserves a connection slot for a client, and counts evictions and refusals. It returns nil if the client
+// is refused. The callback end is called if the slot is later evicted.
 func (p *Proxy) reserveSlot(from netip.Addr, order connlimit.Order, end func()) (place *connlimit.Place, crowded bool) {
 	budget := p.options.Quota.budget
 	place, displaced := p.port.Enter(from, order, end)

@@ -56,14 +56,14 @@ type Dialer func(ctx context.Context, network, address string) (net.Conn, error)
 type Options struct {
 	// Dial connects to the target. Nil means a plain net.Dialer.
 	Dial Dialer
-	// Route, if set, chooses the Dialer for each new client. It returns nil to refuse one, which then takes nothing
-	// from the budget. It is asked again while a UDP flow lasts.
+	// Route, if set, chooses the Dialer for each new client. It returns nil to refuse the client, which then takes no
+	// slot from the budget. It is called again periodically while a UDP flow lasts.
 	Route func(client netip.Addr) Dialer
 	// Log receives failures. If it is nil, nothing is logged.
 	Log *slog.Logger
 	// Quota is the container's share of the budget for all clients. Nil gives the proxy its own budget.
 	Quota *Quota
-	// MaxConnections bounds the TCP connections at a time; 0 leaves that to the budget.
+	// MaxConnections limits the concurrent TCP connections; 0 means that only the shared Budget limits them.
 	MaxConnections int
 	// IdleHalfClosed is the idle timeout of a connection that one side has closed; 0 means 60 seconds. A fully open
 	// connection has no idle timeout.
@@ -74,7 +74,7 @@ type Options struct {
 	// IdleUDP is how long a UDP flow may have no traffic in either direction before it is dropped; 0 means 90 seconds.
 	IdleUDP time.Duration
 	// MaxUDPClients limits the concurrent UDP flows; 0 means 1024. Each client port is one flow, with a socket and a
-	// goroutine. A further flow evicts the longest idle one of the address that has the most.
+	// goroutine. At the limit, a new flow evicts the longest-idle flow of the client address with the most flows.
 	MaxUDPClients int
 	// DialTimeout limits the time to connect to the target; 0 means 10 seconds.
 	DialTimeout time.Duration
@@ -146,7 +146,7 @@ func Start(l Listener, target netip.AddrPort, o Options) *Proxy {
 	return p
 }
 
-// SetRoute replaces Options.Route.
+// SetRoute replaces the function that chooses a Dialer for each client (Options.Route) in a running proxy.
 func (p *Proxy) SetRoute(route func(client netip.Addr) Dialer) { p.route.Store(&route) }
 
 func (p *Proxy) dialerFor(client netip.Addr) Dialer { return (*p.route.Load())(client) }
@@ -173,7 +173,7 @@ func (p *Proxy) Close() error {
 	return nil
 }
 
-// Statistics returns the counts so far.
+// Statistics returns the proxy's counters since Start.
 func (p *Proxy) Statistics() Statistics {
 	return Statistics{
 		Open: p.open.Load(), Total: p.total.Load(),
@@ -201,7 +201,7 @@ func (p *Proxy) pause(err error) bool {
 	if p.options.Quota.budget.mayLog() {
 		p.options.Log.Warn("userland proxy cannot accept clients", "error", err)
 	}
-	// Such errors mean that memory or descriptors have run out, and an immediate retry would spin.
+	// Socket errors here mean that memory or file descriptors have run out, and an immediate retry would spin.
 	const wait = 50 * time.Millisecond
 	select {
 	case <-p.ctx.Done():

@@ -8,7 +8,7 @@ import (
 	"syscall"
 )
 
-// source reads from a connection into pooled buffers. It is for one goroutine.
+// source reads from a connection into pooled buffers. It is not safe for concurrent use.
 type source struct {
 	raw     syscall.RawConn
 	buffers *sync.Pool // of *[]byte

@@ -128,7 +128,7 @@ func (p *Proxy) relay(to, from *net.TCPConn, count *atomic.Int64, halfClosed *at
 				return err
 			}
 			halfClosed.Store(true)
-			return limit(to) // the other direction reads from to
+			return limit(to) // the opposite direction is reading from this connection
 		}
 	}
 }

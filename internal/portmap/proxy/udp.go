@@ -43,7 +43,8 @@ type flow struct {
 	routed time.Time
 }
 
-// routeAgain is how often Route is asked again about a flow, and so how long one outlasts a refusal.
+// routeAgain is how often Options.Route is called again for a UDP flow, and so how long a flow can continue after its
+// client is no longer allowed.
 const routeAgain = 250 * time.Millisecond
 
 func newRelay(p *Proxy, conn *net.UDPConn) *relay {
@@ -81,7 +82,7 @@ func (r *relay) forward(data []byte, from client) {
 	r.proxy.received.Add(int64(len(data)))
 	_, err := f.server.Write(data)
 	if refused(err) {
-		// That error belonged to an earlier datagram, so send this one again.
+		// ECONNREFUSED reports an ICMP error for an earlier datagram, and this datagram was not sent. Send it again.
 		_, err = f.server.Write(data)
 	}
 	if err != nil && !refused(err) {
@@ -185,8 +186,8 @@ func (r *relay) answer(f *flow) {
 	}
 }
 
-// socket reports which of the host's addresses a datagram was sent to, and answers from
-// it.
+// socket is a UDP socket that reports which of the host's addresses each datagram was sent to, and sends replies from
+// that address.
 type socket interface {
 	read(buffer []byte) (int, client, error)
 	write(data []byte, to client) error
