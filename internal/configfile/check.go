@@ -27,7 +27,7 @@ const (
 // Problems is a list of configuration errors that prints on one line.
 type Problems []error
 
-// Error implements error.
+// Error returns the messages of all problems, separated by semicolons.
 func (p Problems) Error() string {
 	texts := make([]string, len(p))
 	for i, err := range p {

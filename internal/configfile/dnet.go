@@ -63,7 +63,8 @@ type Dnet struct {
 	DNS string
 	// ServiceMask selects the connection mark bits that published service ports may use. Empty means "0xff000000".
 	ServiceMask string
-	// DistrustImageLabels prevents labels that a container inherits from its image from granting it anything.
+	// DistrustImageLabels keeps the labels that a container inherits from its image from giving it access under any
+	// policy.
 	DistrustImageLabels bool
 	// DefaultBindingIP is the host address for containers' published ports when neither the
 	// port nor its network names one. Empty means all addresses.

@@ -86,7 +86,7 @@ type Cluster struct {
 	Heartbeat uint64 // seconds
 }
 
-// Orchestration configures dnet as a node of a cluster of its own.
+// Orchestration configures dnet as a node of a cluster that dnet runs itself, without an external cluster manager.
 type Orchestration struct {
 	Agent   bool
 	Manager bool
@@ -143,8 +143,8 @@ func (f *File) SetDataDir(dir string) {
 	f.Daemon.DataDir = dir
 }
 
-// Override replaces settings with the fields of the same name in the struct flags. Zero fields are skipped, so a flag
-// whose zero value is meaningful must be a pointer.
+// Override replaces settings with command-line flags. The argument is a struct whose fields are named like the
+// settings. Zero fields are skipped, so a flag whose zero value is meaningful must be a pointer.
 func (f *File) Override(flags any) {
 	given := reflect.ValueOf(flags)
 	if dir := given.FieldByName("DataDir").String(); dir != "" {

@@ -39,7 +39,7 @@ func checkKeys(text string, meta toml.MetaData) error {
 // keyError is a problem with one key of the file.
 type keyError struct{ key, text string }
 
-// Error implements error.
+// Error returns the problem's description, which names the key.
 func (e keyError) Error() string { return e.text }
 
 func doubleKeys(keys []toml.Key) []keyError {
@@ -109,8 +109,8 @@ func hint(known []string, name string) string {
 }
 
 // locate returns the line on which each key starts, or nil if the text is too long. The decoder does not record
-// positions, so locate decodes ever longer prefixes of the text. A key that first appears in one started on the line
-// after the previous valid prefix.
+// positions, so locate decodes ever longer prefixes of the text. When a key first appears in a valid prefix, it starts
+// on the line after the previous valid prefix.
 func locate(text string) map[string]int {
 	lines := strings.SplitAfter(text, "\n")
 	if len(lines) > maxLines || len(text) > maxBytes {

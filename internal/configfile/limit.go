@@ -5,7 +5,8 @@ import (
 	"strconv"
 )
 
-// Bounds of a ConntrackLimit. A lower one would stop ordinary programs, and no conntrack table is larger.
+// Bounds of a ConntrackLimit. A lower limit would break ordinary programs, and no conntrack table is larger than the
+// maximum.
 const minConntrackLimit, maxConntrackLimit = 100, 1 << 30
 
 // ConntrackLimit is the text of the limit on each container's tracked connections. A file may give it as a number or a string.
@@ -17,7 +18,7 @@ func (l *ConntrackLimit) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// Parse returns the limit as engine.Config takes it: zero for the default, and -1 for none.
+// Parse returns the limit in the form that engine.Config expects: zero for the default, and -1 for no limit.
 func (l ConntrackLimit) Parse() (int, error) {
 	switch l {
 	case "":
