@@ -27,7 +27,8 @@ const (
 	maxSocketPath = 107
 )
 
-// Serve calls set for each request on listener until ctx is done, and then closes the listener.
+// Serve accepts requests on listener and passes each to the callback set, until ctx is done. It then closes the
+// listener.
 func Serve(ctx context.Context, listener *net.UnixListener, set func(context.Context, Request) error, log *slog.Logger) {
 	var group sync.WaitGroup
 	defer group.Wait()
@@ -133,8 +134,8 @@ func Listening(path string) bool {
 	return true
 }
 
-// removeDeadSocket removes a stale socket left by a killed controller. That is safe because this process holds the
-// store, so no other has the same controller ID.
+// removeDeadSocket removes a stale socket left by a killed controller. That is safe because this process has locked the
+// data store, so no other process has the same controller ID.
 func removeDeadSocket(path string) error {
 	info, err := os.Lstat(path)
 	if errors.Is(err, fs.ErrNotExist) {

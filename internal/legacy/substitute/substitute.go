@@ -1,4 +1,4 @@
-// Package substitute lets this module's tests open a controller of the root package on a host and a store of their own.
+// Package substitute lets this module's tests give a legacy API controller their own kernel.Host and data store.
 package substitute
 
 import (

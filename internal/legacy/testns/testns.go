@@ -1,5 +1,5 @@
-// Package testns tells the legacy API which network namespace package testutils has created for a test, so that the test
-// leaves the machine's own alone. Outside such tests it holds nothing.
+// Package testns tells the legacy API which network namespace package testutils has created for a test, so that the
+// test does not change the machine's own namespace. Outside such tests no namespace is registered.
 package testns
 
 import (
@@ -42,7 +42,8 @@ func Add(n *Namespace) (remove func()) {
 	}
 }
 
-// Current returns the calling thread's namespace. Other threads get the newest, or nil if there is none.
+// Current returns the test namespace registered by the calling thread. If that thread registered none, it returns the
+// most recently registered namespace, or nil if there is none.
 func Current() *Namespace {
 	active.Lock()
 	defer active.Unlock()
@@ -58,7 +59,7 @@ func Current() *Namespace {
 	return active.list[len(active.list)-1]
 }
 
-// Path returns the path of Current, or "" if there is none.
+// Path returns a /proc path that opens the test namespace returned by [Current], or "" if there is none.
 func Path() string {
 	if n := Current(); n != nil {
 		return fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), n.File.Fd())
