@@ -31,7 +31,7 @@ var (
 	dhcp       OpenDHCP
 )
 
-// OpenDHCP returns the IPAM driver that leases addresses from DHCP servers.
+// OpenDHCP is a constructor of the IPAM driver that leases addresses from DHCP servers.
 type OpenDHCP func(cnm.ClientSockets) cnm.Lender
 
 // AddStore registers a store provider. The packages under stores call it from init.
@@ -62,29 +62,29 @@ func AddDHCP(open OpenDHCP) {
 	dhcp = open
 }
 
-// DHCP returns the constructor of the DHCP IPAM driver, or nil if the program has not linked it.
+// DHCP returns the constructor of the DHCP IPAM driver, or nil if the program does not import package dhcp.
 func DHCP() OpenDHCP {
 	mu.Lock()
 	defer mu.Unlock()
 	return dhcp
 }
 
-// Encryption returns the WireGuard constructor, or nil if the program has not linked it.
+// Encryption returns the WireGuard constructor, or nil if the program does not import package encryption.
 func Encryption() kernel.OpenWireGuard {
 	mu.Lock()
 	defer mu.Unlock()
 	return encryption
 }
 
-// Store returns the constructor of a store provider, or nil if the program has not linked it. It also returns the names
-// of all registered providers.
+// Store returns the constructor of a store provider, or nil if the program does not import its package. It also returns
+// the names of all registered providers.
 func Store(provider string) (open OpenStore, known []string) {
 	mu.Lock()
 	defer mu.Unlock()
 	return stores[provider], slices.Sorted(maps.Keys(stores))
 }
 
-// Gossip returns the constructor of gossip nodes, or nil if the program has not linked it.
+// Gossip returns the constructor of gossip nodes, or nil if the program does not import package gossip.
 func Gossip() OpenGossip {
 	mu.Lock()
 	defer mu.Unlock()

@@ -20,8 +20,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/spelling"
 )
 
-// Set holds the built-in network and IPAM drivers, and a client for each plugin name that has been requested. Whether a
-// plugin is running shows only when its client is used.
+// Set holds the built-in network and IPAM drivers, and a client for each plugin name that has been requested. A client
+// is created without checking that its plugin is running.
 type Set struct {
 	// Drivers and IPAMs are the built-in drivers, by name.
 	Drivers map[string]cnm.Driver
@@ -62,7 +62,8 @@ func (p *Set) Driver(networkType string) cnm.Driver {
 	return remote.Recorded{}
 }
 
-// PlanOf returns the plan of an existing network. It calls no plugin, and is zero if the driver cannot read the options.
+// PlanOf returns the driver's requirements for an existing network, such as gateways and tunnels. It calls no plugin,
+// and returns the zero Plan if the driver cannot parse the options.
 func (p *Set) PlanOf(n *cnm.Network) cnm.Plan {
 	plan, err := p.Driver(n.Driver).Plan(n)
 	if err != nil {
@@ -168,8 +169,7 @@ func (p *Set) NodesChanged(ctx context.Context, self discovery.Node, change disc
 	}
 }
 
-// notifyNodes notifies one plugin of nodes that joined or left. A plugin that is unreachable now learns the current nodes
-// when it is next used.
+// notifyNodes notifies one plugin of nodes that joined or left the cluster. Failures are only logged.
 func (p *Set) notifyNodes(ctx context.Context, driver *remote.Driver, joined, left []remote.Node) {
 	var errs []error
 	for _, node := range left {
