@@ -28,7 +28,7 @@ type Options struct {
 	// Changed is called, from one goroutine, when endpoints of other nodes on a network
 	// have changed. It must not wait for the agent. Required.
 	Changed func(network string)
-	// Dial connects to other nodes; nil is net.Dialer.
+	// Dial opens TCP connections to other nodes. If it is nil, a net.Dialer is used.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// MTU is the maximum packet size in bytes, including headers. Zero suits a path MTU of 1500.
 	MTU int
@@ -49,10 +49,11 @@ type Agent struct {
 	mu sync.Mutex // guards what follows
 	// keys are the encryption keys in use, the primary one first.
 	keys [][]byte
-	// others holds the endpoints of other nodes, and peers their overlay peer records, by network and endpoint ID.
+	// others holds the endpoints of other nodes, by network and endpoint ID.
 	others map[string]map[string]Endpoint
-	peers  map[string]map[string]Peer
-	heard  uint64
+	// peers holds the overlay peer records of other nodes, by network and endpoint ID.
+	peers map[string]map[string]Peer
+	heard uint64
 	// announced holds the encoded entries that this node has written to the database.
 	announced map[key]string
 }
@@ -95,7 +96,7 @@ func Start(o Options) (*Agent, error) {
 	}
 	events, cancel := db.Watch("", "", "")
 	a.cancel = cancel
-	go a.follow(events) // ends with cancel; Close waits for it
+	go a.follow(events) // runs until a.cancel is called; Close waits for it
 	return a, nil
 }
 
@@ -149,7 +150,8 @@ func (a *Agent) Announce(network string, endpoints map[string]Endpoint) error {
 	return announce(a, EndpointTable, network, endpoints)
 }
 
-// Lead is like Announce, for the peer records of an overlay network.
+// Lead replaces this node's peer records on an overlay network with the given ones, keyed by endpoint ID. They tell
+// other hosts where to tunnel each endpoint's frames. Errors are handled as in [Agent.Announce].
 func (a *Agent) Lead(network string, peers map[string]Peer) error {
 	return announce(a, PeerTable, network, peers)
 }
@@ -262,8 +264,8 @@ func (a *Agent) note(event networkdb.Event) (network string) {
 	return network
 }
 
-// keep decodes value and stores it in all, or deletes the record if value is nil or malformed. It reports whether all
-// may have changed.
+// keep decodes value with the function read, and stores the record in the map under network and id. If value is nil or
+// malformed, it deletes the record instead. It reports whether the map may have changed.
 func keep[R any](all map[string]map[string]R, network, id string, value []byte, read func([]byte) (R, error)) (changed bool, err error) {
 	record, err := read(value)
 	if err != nil || value == nil {

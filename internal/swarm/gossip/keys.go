@@ -31,7 +31,7 @@ func Ring(keys []Key) ([][]byte, error) {
 }
 
 // Rotate replaces the node's keys. It adds the new keys, makes the first one primary, and only then removes the old
-// ones, so that a key that other nodes use is never missing.
+// ones, so that messages from other nodes can be decrypted throughout.
 func (a *Agent) Rotate(keys [][]byte) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()

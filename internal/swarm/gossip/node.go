@@ -29,23 +29,26 @@ type Node struct {
 	wake chan struct{}
 
 	mu sync.Mutex // guards what follows
-	// provider is nil outside a cluster. listening cancels the watch on it.
-	provider  cluster.Provider
+	// provider supplies the cluster's settings. It is nil outside a cluster.
+	provider cluster.Provider
+	// listening cancels the watch on provider.
 	listening context.CancelFunc
-	// keys are the gossip keys, the primary one first. keyed is set once the manager has supplied them, even if there
-	// are none.
-	keys  [][]byte
+	// keys are the gossip keys, the primary one first.
+	keys [][]byte
+	// keyed is set once the cluster manager has supplied the keys, even if there are none.
 	keyed bool
-	// agent is nil while gossip is not running. joined lists the addresses last passed to its Join.
-	agent  *Agent
+	// agent is nil while gossip is not running.
+	agent *Agent
+	// joined lists the addresses last passed to agent.Join, separated by spaces.
 	joined string
 	// address is this node's data path address, where it receives overlay traffic.
 	address netip.Addr
 	// started is closed while the agent runs, and stopped while it does not.
 	started, stopped chan struct{}
-	// attached is the set of networks that the agent has joined, and own holds the endpoints announced on each.
+	// attached is the set of networks that the agent has joined.
 	attached map[string]bool
-	own      map[string]map[string]Endpoint
+	// own holds the local endpoints that were announced, by network and endpoint ID.
+	own map[string]map[string]Endpoint
 	// withdrawn maps a task's endpoint ID to the time until which it must not be announced. Only Run uses it.
 	withdrawn map[string]time.Time
 }
@@ -61,7 +64,8 @@ func NewNode(host *local.Host, mtu int, sockets cluster.Sockets, log *slog.Logge
 	return n
 }
 
-// Look implements cluster.Table.
+// Look implements cluster.Table. It wakes Run to reconcile the gossip state with this host's endpoints and the
+// provider's settings, and does not block.
 func (n *Node) Look() {
 	select {
 	case n.wake <- struct{}{}:
@@ -69,7 +73,8 @@ func (n *Node) Look() {
 	}
 }
 
-// Address implements cluster.Member.
+// Address implements cluster.Member. It returns the address at which this node receives overlay traffic, or the zero
+// Addr if gossip is not running.
 func (n *Node) Address() netip.Addr {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -86,7 +91,7 @@ func (n *Node) Clustered() bool {
 	return n.provider != nil
 }
 
-// Manages implements cluster.Member.
+// Manages implements cluster.Member. It reports whether this node is a manager of the cluster.
 func (n *Node) Manages() bool {
 	n.mu.Lock()
 	provider := n.provider
@@ -175,7 +180,8 @@ func (n *Node) SetKeys(keys []cluster.Key) error {
 // reconcileInterval is the interval of periodic reconciliation.
 const reconcileInterval = 5 * time.Second
 
-// Run implements cluster.Table.
+// Run implements cluster.Table. Until ctx is done, it starts and stops gossip as the provider requires, and announces
+// this host's endpoints to the other nodes.
 func (n *Node) Run(ctx context.Context) {
 	ticker := time.NewTicker(reconcileInterval)
 	defer ticker.Stop()
@@ -276,7 +282,8 @@ func (n *Node) stop() {
 	}
 }
 
-// join joins the provider's remote addresses if they have changed. Once is enough, because the database remembers them.
+// join joins the cluster through the provider's remote addresses, if they have changed since the last join. One
+// successful join is enough, because the gossip database remembers the addresses and retries them.
 func (n *Node) join(ctx context.Context, provider cluster.Provider, running *Agent) error {
 	var remotes []string
 	for _, address := range provider.GetRemoteAddressList() {

@@ -13,8 +13,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Places implements cluster.Table. The result includes the cluster manager's services, which no host announces: they
-// are derived from their tasks' records.
+// Places implements cluster.Table. It returns the endpoints that other nodes have on a network, by ID. The result also
+// includes the cluster manager's services, which no host announces: they are derived from their tasks' records.
 func (n *Node) Places(networkID string) map[string]*cluster.Place {
 	n.mu.Lock()
 	a, own := n.agent, n.own[networkID]
@@ -74,8 +74,8 @@ func (e Endpoint) names() (names []string) {
 	return names
 }
 
-// addService adds the endpoint's service, if any, to the map. The name of a service without a virtual IP resolves to
-// the addresses of its tasks.
+// addService adds an entry for the service that the endpoint is a task of, if any, to the given map. The name of a
+// service without a virtual IP resolves to the addresses of its tasks.
 func (e Endpoint) addService(networkID string, to map[string]*cluster.Place) {
 	task := e.task()
 	if task == nil || e.Unmanaged {
@@ -97,7 +97,8 @@ func (e Endpoint) addService(networkID string, to map[string]*cluster.Place) {
 	}
 }
 
-// publish attaches this node to its networks, and announces the endpoints on them.
+// publish joins the gossip group of each network on this host, and announces the local endpoints to the other nodes. It
+// leaves the networks that are gone.
 func (n *Node) publish(ctx context.Context, running *Agent) error {
 	own := n.local.Endpoints()
 	var errs []error
@@ -135,9 +136,9 @@ func (n *Node) publish(ctx context.Context, running *Agent) error {
 // withdrawTime is how long a task's record stays deleted before it is announced again. It covers several gossip rounds.
 const withdrawTime = time.Second
 
-// holdBack removes from endpoints the tasks that Docker Engines would misread if announced now. An engine sends
-// connections to every new task, even a disabled one, and ignores all updates except disabling. Any other change is
-// therefore sent as a deletion and, after withdrawTime, a new record.
+// holdBack deletes from the map endpoints the tasks that Docker Engine would misread if they were announced now. Docker
+// Engine sends connections to every new task, even a disabled one, and ignores all updates except disabling. Any other
+// change is therefore sent as a deletion and, after withdrawTime, a new record.
 func (n *Node) holdBack(networkID string, endpoints map[string]Endpoint) {
 	n.mu.Lock()
 	announced := n.own[networkID]

@@ -44,7 +44,7 @@ const (
 	fieldAliases     = 7
 	fieldTaskAliases = 8
 	fieldDisabled    = 9
-	// Our extension. Docker Engines ignore it as an unknown field.
+	// fieldUnmanaged is this library's extension. Docker Engine ignores it as an unknown field.
 	fieldUnmanaged = 1000
 )
 
@@ -103,7 +103,7 @@ func addressText(address netip.Addr) string {
 }
 
 // Unmarshal decodes an endpoint record, and returns Invalid if the encoding is malformed. Unusable field values are
-// dropped, so that one of them does not lose another implementation's whole record.
+// dropped, so that one bad field from another implementation does not discard the whole record.
 func Unmarshal(wire []byte) (Endpoint, error) {
 	var e Endpoint
 	err := eachField(wire, func(number protowire.Number, text string, count uint64) {
@@ -136,7 +136,7 @@ func Unmarshal(wire []byte) (Endpoint, error) {
 	return e, nil
 }
 
-// eachField calls take for each length-delimited or varint field of a protobuf message.
+// eachField calls the callback take for each length-delimited or varint field of a protobuf message.
 func eachField(wire []byte, take func(number protowire.Number, text string, count uint64)) error {
 	for len(wire) > 0 {
 		number, kind, n := protowire.ConsumeTag(wire)

@@ -13,11 +13,12 @@ import (
 
 // Config describes a managed cluster, as reported by the external program that joined this host to it.
 type Config struct {
-	// Plugin is that program's plugin name. The plugin looks up the cluster's networks and gets their addresses from
-	// the manager.
+	// Plugin is the plugin name of the external program that joined this host to the cluster. The plugin looks up the
+	// cluster's networks and gets their addresses from the manager.
 	Plugin string
-	// Address is this host's address in the cluster, and Managers are the addresses of the hosts to join through.
-	Address  netip.Addr
+	// Address is this host's address in the cluster.
+	Address netip.Addr
+	// Managers are the addresses of the hosts through which to join.
 	Managers []netip.Addr
 	// Port is the UDP port of the cluster's overlay networks; zero means 4789.
 	Port uint16

@@ -35,7 +35,8 @@ type Cluster struct {
 	Networks Networks
 	Plugins  *plugin.Registry
 
-	// config is nil unless the host has joined. Writers hold changing.
+	// config is the cluster's configuration, or nil if this host has not joined. Writers must hold the mutex
+	// c.changing.
 	config   atomic.Pointer[Config]
 	changing sync.Mutex
 }
@@ -180,8 +181,9 @@ func (c *Cluster) Network(ctx context.Context, name string) (*cnm.Network, error
 	return n, err
 }
 
-// deleteStale deletes this host's copies of networks that the manager has deleted, as its reply for a name shows: they have that name,
-// or a VNI that now belongs to the network found.
+// deleteStale deletes this host's copies of networks that no longer exist in the swarm. A copy is stale if it is not
+// the network that the manager returned in found, but has the requested name, or that network's name or one of its
+// VNIs.
 func (c *Cluster) deleteStale(ctx context.Context, ipam, name string, found *protocol.FindNetworkReply) error {
 	taken, _ := overlay.TunnelIDs(found.Options) // the driver reports an invalid list
 	for _, n := range c.View.Networks() {

@@ -212,8 +212,8 @@ func (d *NetworkDB) bulkSync(ctx context.Context) {
 	}
 }
 
-// toSync returns the nodes to bulk sync with: one for each network that is due, and any node whose entries may have
-// been missed.
+// toSync returns the nodes to bulk sync with: a random peer for each network that has never been synced, and any node
+// whose entries may have been missed. If the flag all is set, networks that were synced before are included too.
 func (d *NetworkDB) toSync(all bool) (names []string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -44,8 +44,8 @@ type Config struct {
 	// Transport, if set, is used instead of sockets, and BindAddr, BindPort and the advertised address are ignored. New
 	// takes ownership of it and shuts it down with the database.
 	Transport memberlist.Transport
-	// Dial connects to other nodes, for a node whose sockets are in another network
-	// namespace than its process; nil is net.Dialer. It is unused if Transport is set.
+	// Dial opens TCP connections to other nodes. Set it if the node's sockets are in a different network namespace from
+	// its process. If it is nil, a net.Dialer is used. It is unused if Transport is set.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// Logger receives log output; nil discards it.
 	Logger *slog.Logger
@@ -55,16 +55,18 @@ type Config struct {
 	// ProbeInterval is the time between probes of other nodes. A silent node is declared failed after about four
 	// intervals. The default is 1 s.
 	ProbeInterval time.Duration
-	// PushPullInterval is the time between full exchanges of network attachments. The default is 30 s.
+	// PushPullInterval is the time between full exchanges of which nodes have joined which networks. The default is 30
+	// s.
 	PushPullInterval time.Duration
 	// BulkSyncInterval is the time between full exchanges of entries with a random node. The default is 30 s.
 	BulkSyncInterval time.Duration
 	// BulkSyncTimeout is how long to wait for the reply to a bulk sync. The default is 30 s.
 	BulkSyncTimeout time.Duration
-	// DigestInterval is the time between digest exchanges with a random node. The default is 1 s.
+	// DigestInterval is the time between checksum comparisons (digest exchanges) with a random node. The default is 1
+	// s.
 	DigestInterval time.Duration
-	// RejoinInterval is the time between attempts to reach failed nodes, and addresses passed to Join that are not
-	// members. The default is 1 s.
+	// RejoinInterval is the time between attempts to reconnect to failed nodes, and to addresses passed to Join that
+	// are not currently cluster members. The default is 1 s.
 	RejoinInterval time.Duration
 	// ReapInterval is the time between removals of expired state. The default is 5 s.
 	ReapInterval time.Duration
@@ -77,8 +79,8 @@ type Config struct {
 	MaxBytes int
 }
 
-// extraNetworkTime is how much longer than TombstoneTime a node's leaving a network is remembered, so that the
-// network's tombstones expire first.
+// extraNetworkTime is added to TombstoneTime for the record that a node left a network, so that the tombstones of that
+// network's entries expire first.
 const extraNetworkTime = 25 * time.Second
 
 func (c Config) withDefaults() Config {

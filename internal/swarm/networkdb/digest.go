@@ -24,7 +24,7 @@ const (
 	answersPerSecond = 50
 )
 
-// tableSum returns the checksum of the network's entries whose owners are active and attached.
+// tableSum returns the checksum of the network's entries whose owning nodes are active and have joined the network.
 func (s *state) tableSum(n *network) (sum uint64) {
 	for owner, h := range n.holdings {
 		if s.compared(n, owner) {
@@ -34,8 +34,8 @@ func (s *state) tableSum(n *network) (sum uint64) {
 	return sum
 }
 
-// compared reports whether an owner's entries are included in digests. A failed node's entries are not: there is no way
-// to tell which copy is right, and nodes expire them at different times.
+// compared reports whether the entries that the named node owns are included in checksum comparisons. A failed node's
+// entries are not: there is no way to tell which copy is right, and nodes expire them at different times.
 func (s *state) compared(n *network, owner string) bool {
 	return n.attached(owner) && s.nodes[owner].condition() == active
 }
@@ -50,7 +50,7 @@ func (s *state) offer(name string) (out []sending) {
 		return nil
 	}
 	var shared []*network
-	for _, n := range s.networks { // random order, so networks that do not fit get a later turn
+	for _, n := range s.networks { // map order is random, so networks that do not fit now are covered by a later exchange
 		if n.joined && n.attached(peer.name) {
 			shared = append(shared, n)
 		}
@@ -160,8 +160,8 @@ func (s *state) repairs(peer *node, events [][]byte) []sending {
 			break
 		}
 	}
-	// A digest that names only its sender marks these events as the result of a
-	// comparison.
+	// Attach a digest with only the sender's name, which tells the receiver that these events are repairs from a digest
+	// exchange.
 	mark := &message.Digest{Node: s.self}
 	if len(events) > 0 && size > roundPackets*s.config.packet() {
 		return []sending{{to: peer.member, data: message.Compound{Messages: events, Digest: mark}.Encode(), reliable: true}}
@@ -210,7 +210,8 @@ func (s *state) answerOwners(n *network, theirs *message.NetworkDigest) *message
 	return next
 }
 
-// summaries returns up to room summaries of an owner's entries, including tombstones, in random order.
+// summaries returns the key hash, time and checksum of each of one node's entries, including tombstones, in random
+// order. The argument room limits their number.
 func summaries(h *holding, room int) []message.Summary {
 	if h == nil {
 		return nil
@@ -354,8 +355,8 @@ func (a *rateLimiter) take(now time.Time) bool {
 	return a.used <= a.perSecond
 }
 
-// callList holds the nodes that are due an immediate digest exchange. It keeps only a few; the rest wait for the
-// periodic exchanges.
+// callList holds the nodes with which a digest exchange should start at once. It keeps at most 16; other nodes wait for
+// the periodic exchanges.
 type callList struct {
 	wake chan struct{} // buffer of one
 

@@ -20,11 +20,12 @@ type entry struct {
 	owner string
 	time  uint64
 	value []byte
-	// deleted marks a tombstone, which is removed at expires. A tombstone keeps the entry's last value, because Docker
-	// Engines before 29.0 need it to know what to remove.
+	// deleted marks a tombstone, which is removed at the time in the expires field. A tombstone keeps the entry's last
+	// value, because Docker Engines before 29.0 need it to know what to remove.
 	deleted bool
 	expires time.Time
-	// keySum and sum are the hashes in message.Summary; sum is zero if deleted.
+	// keySum is the hash of the table and key, and sum the hash of the whole entry, or zero if it is deleted. They are
+	// sent in message.Summary.
 	keySum, sum uint64
 }
 
@@ -52,7 +53,7 @@ func (e *entry) newerThan(other *entry) bool {
 	return bytes.Compare(e.value, other.value) > 0
 }
 
-// is reports whether the entry is the result of the event.
+// is reports whether the entry already has the time and the value or deletion that the event carries.
 func (e *entry) is(event message.TableEvent) bool {
 	return e.time == event.Time && e.deleted == (event.Action == message.Delete) && (e.deleted || bytes.Equal(e.value, event.Value))
 }

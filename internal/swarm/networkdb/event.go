@@ -32,11 +32,11 @@ type DeleteEvent struct {
 	Owner string
 }
 
-// Subject implements Event.
+// Subject returns the network, table and key of the created entry.
 func (e CreateEvent) Subject() (network, table, key string) { return e.NetworkID, e.Table, e.Key }
 
-// Subject implements Event.
+// Subject returns the network, table and key of the updated entry.
 func (e UpdateEvent) Subject() (network, table, key string) { return e.NetworkID, e.Table, e.Key }
 
-// Subject implements Event.
+// Subject returns the network, table and key of the deleted entry.
 func (e DeleteEvent) Subject() (network, table, key string) { return e.NetworkID, e.Table, e.Key }

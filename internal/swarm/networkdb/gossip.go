@@ -17,14 +17,15 @@ const (
 	// retransmitFactor, times the logarithm of the number of nodes, is how many times an
 	// event is sent; memberlist has the same factor for its own broadcasts.
 	retransmitFactor = 4
-	// pulse is how long the first queued event waits, so that others can share its packets. pause is the time between
-	// rounds while events remain.
+	// pulse is how long the first queued event waits before it is sent, so that later events can share its packets.
 	pulse = 10 * time.Millisecond
+	// pause is the time between gossip rounds while events remain queued.
 	pause = 50 * time.Millisecond
-	// roundPackets is the maximum number of packets per round, node and network, so that they fit into socket buffers.
-	// roundTotal is the approximate maximum for a whole round.
+	// roundPackets is the maximum number of packets that one gossip round sends to one node for one network, so that
+	// they fit into socket buffers.
 	roundPackets = 8
-	roundTotal   = 96
+	// roundTotal is the approximate maximum number of packets in a whole round.
+	roundTotal = 96
 	// packetOverhead is the number of bytes that memberlist adds to a packet: its type, a checksum, and the overhead of
 	// the older of its two encryption formats.
 	packetOverhead = 64
@@ -204,7 +205,8 @@ func (d *NetworkDB) sendReliable(to memberlist.Node, data []byte) bool {
 	return true
 }
 
-// sendFitting returns a message that goes as a packet if data fits into one, or else over a stream.
+// sendFitting returns an outgoing message for the node, to be sent as a UDP packet if data fits into one, or else over
+// TCP.
 func (s *state) sendFitting(to *node, data []byte) sending {
 	return sending{to: to.member, data: data, reliable: len(data) > s.config.packet()}
 }

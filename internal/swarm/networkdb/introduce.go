@@ -6,18 +6,20 @@ import (
 	"github.com/docker/libnetwork/internal/swarm/networkdb/message"
 )
 
-// A Docker Engine drops entries from a node that it does not yet know to be attached to the network, and gets them only
-// at the next bulk sync, up to 30 s later. Attachments travel by memberlist's broadcasts, which are slower than
-// entries. So for nodes without digests, entries are sent together with their owners' attachments, and are sent twice.
+// Docker Engine drops entries from a node until it knows that the node has joined the network, and then gets them only
+// at the next bulk sync, up to 30 s later. Join events travel by memberlist's broadcasts, which are slower than
+// entries. So for peers that do not support digests, a node's first entries are sent together with its join event, and
+// are sent twice.
 
 const (
-	// introduceFor is how long after a node joins a network its attachment is sent along with its entries.
+	// introduceFor is how long after a node joins a network its join event is sent along with its entries.
 	introduceFor = 5 * time.Second
 	// repeatAfter is the delay before this node's first entries in a network are sent again.
 	repeatAfter = time.Second
 )
 
-// introductions returns encoded join events for the owners of items that joined the network recently.
+// introductions returns an encoded join event for each node that owns one of the queued items and joined the network
+// recently.
 func (s *state) introductions(n *network, items []*queued, now time.Time) (messages [][]byte) {
 	introduced := make(map[string]bool)
 	for _, item := range items {
@@ -52,8 +54,8 @@ func (d *NetworkDB) scheduleRepeat(n *network) {
 	})
 }
 
-// repeatOwn queues this node's entries in a network again, if any peer there lacks digests and so cannot detect their
-// loss. It reports whether it queued them.
+// repeatOwn queues this node's entries in a network again, if any peer there does not support digest exchanges and so
+// cannot detect their loss. It reports whether it queued them.
 func (s *state) repeatOwn(n *network, now time.Time) bool {
 	own := n.holdings[s.self]
 	if !n.joined || own == nil {

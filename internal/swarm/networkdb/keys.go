@@ -45,7 +45,7 @@ func (d *NetworkDB) RemoveKey(key []byte) error {
 		}
 		// Memberlist removes a key by shifting the later keys within a slice that readers use concurrently, so only the
 		// last key can be removed safely. Move the later keys to the front by making each primary in turn. That is
-		// harmless, because every node that follows a rotation has them.
+		// harmless, because during a key rotation every node already has those keys.
 		keys := slices.Clone(ring.GetKeys())
 		for _, behind := range keys[slices.IndexFunc(keys, func(k []byte) bool { return bytes.Equal(k, key) })+1:] {
 			if err := ring.UseKey(behind); err != nil {

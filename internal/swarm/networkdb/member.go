@@ -15,29 +15,32 @@ type delegate struct {
 	db *NetworkDB
 }
 
-// NodeMeta implements memberlist.Delegate.
+// NodeMeta implements memberlist.Delegate. It advertises that this node supports digest exchanges.
 func (delegate) NodeMeta(int) []byte { return []byte(digestMeta) }
 
-// NotifyMsg implements memberlist.Delegate.
+// NotifyMsg implements memberlist.Delegate. It handles a message from another node, or drops it if startup has not
+// finished.
 func (g delegate) NotifyMsg(data []byte) {
 	if g.db.ready.Load() {
 		g.db.receive(data)
 	}
 }
 
-// GetBroadcasts implements memberlist.Delegate.
+// GetBroadcasts implements memberlist.Delegate. It returns queued join and leave events for memberlist to send.
 func (g delegate) GetBroadcasts(overhead, limit int) [][]byte {
 	return g.db.broadcasts.GetBroadcasts(overhead, limit)
 }
 
-// LocalState implements memberlist.Delegate.
+// LocalState implements memberlist.Delegate. It returns the list of which nodes have joined which networks, for a
+// push-pull exchange.
 func (g delegate) LocalState(bool) []byte {
 	g.db.mu.Lock()
 	defer g.db.mu.Unlock()
 	return g.db.state.attachments().Encode()
 }
 
-// MergeRemoteState implements memberlist.Delegate.
+// MergeRemoteState implements memberlist.Delegate. It merges another node's list of which nodes have joined which
+// networks.
 func (g delegate) MergeRemoteState(data []byte, _ bool) {
 	kind, _, err := message.Decode(data)
 	if err == nil && kind != message.TypePushPull {
@@ -46,7 +49,7 @@ func (g delegate) MergeRemoteState(data []byte, _ bool) {
 	g.NotifyMsg(data)
 }
 
-// NotifyJoin implements memberlist.EventDelegate.
+// NotifyJoin implements memberlist.EventDelegate. It marks the node as alive and schedules a digest exchange with it.
 func (g delegate) NotifyJoin(member *memberlist.Node) {
 	g.db.mu.Lock()
 	g.db.state.nodeAlive(member, time.Now())
@@ -57,7 +60,7 @@ func (g delegate) NotifyJoin(member *memberlist.Node) {
 	}
 }
 
-// NotifyLeave implements memberlist.EventDelegate.
+// NotifyLeave implements memberlist.EventDelegate. It marks the node as unreachable, which hides its entries.
 func (g delegate) NotifyLeave(member *memberlist.Node) {
 	g.db.mu.Lock()
 	defer g.db.mu.Unlock()
@@ -65,7 +68,7 @@ func (g delegate) NotifyLeave(member *memberlist.Node) {
 	g.db.countNodes()
 }
 
-// NotifyUpdate implements memberlist.EventDelegate.
+// NotifyUpdate implements memberlist.EventDelegate. It records whether the node supports digest exchanges.
 func (g delegate) NotifyUpdate(member *memberlist.Node) {
 	g.db.mu.Lock()
 	defer g.db.mu.Unlock()
@@ -90,19 +93,19 @@ type broadcast struct {
 	data []byte
 }
 
-// Name implements memberlist.NamedBroadcast.
+// Name implements memberlist.NamedBroadcast. It identifies the node, and any network, that the event is about.
 func (b *broadcast) Name() string { return b.name }
 
-// Invalidates implements memberlist.Broadcast.
+// Invalidates implements memberlist.Broadcast. A new event replaces a queued one with the same name.
 func (b *broadcast) Invalidates(other memberlist.Broadcast) bool {
 	o, ok := other.(*broadcast)
 	return ok && o.name == b.name
 }
 
-// Message implements memberlist.Broadcast.
+// Message implements memberlist.Broadcast. It returns the encoded event.
 func (b *broadcast) Message() []byte { return b.data }
 
-// Finished implements memberlist.Broadcast.
+// Finished implements memberlist.Broadcast. It does nothing.
 func (*broadcast) Finished() {}
 
 // logLines forwards memberlist's log lines, which start with a level, to slog. Most report conditions that this package
@@ -110,7 +113,7 @@ func (*broadcast) Finished() {}
 // counted, and the last one is kept for Status.
 type logLines struct{ db *NetworkDB }
 
-// Write implements io.Writer.
+// Write logs one line from memberlist: a warning at info level, and anything else at debug level.
 func (l logLines) Write(line []byte) (int, error) {
 	text := strings.TrimSpace(string(line))
 	if rest, ok := strings.CutPrefix(text, "[ERR] memberlist: "); ok {

@@ -24,12 +24,12 @@ type NetworkDB struct {
 	log       *slog.Logger
 	transport *meter
 	members   *memberlist.Memberlist
-	out       sender // members, except in tests
+	out       sender // the same object as the members field, except in tests
 	// broadcasts queues outgoing node and network events.
 	broadcasts *memberlist.TransmitLimitedQueue
 	active     atomic.Int64
 	counters   counters
-	// ready is true once members has been assigned. Memberlist may deliver messages before that.
+	// ready is true once the members field is set. Memberlist may deliver messages before that.
 	ready atomic.Bool
 
 	ringMu sync.Mutex // serialises changes to ring

@@ -15,9 +15,9 @@ const (
 	maxNodes       = 1 << 16
 	maxNetworks    = 1 << 16
 	maxAttachments = 1 << 20
-	// maxUnknown is the maximum number of stored attachments of nodes that memberlist has not reported yet.
+	// maxUnknown is the maximum number of network memberships stored for nodes that memberlist has not reported yet.
 	maxUnknown = 1 << 13
-	// unknownTime is how long an attachment of such an unknown node is kept.
+	// unknownTime is how long a network membership is kept if memberlist does not report its node.
 	unknownTime = 5 * time.Minute
 )
 
@@ -39,7 +39,7 @@ func (s *state) nodeAlive(member *memberlist.Node, now time.Time) {
 	gone := false
 	if own := s.nodes[s.self]; n != own {
 		s.retireSameAddress(member, now)
-		gone = own != nil && sameAddress(member, &own.member) // this node before a restart, which others still think is alive
+		gone = own != nil && sameAddress(member, &own.member) // this node's own earlier run, which other nodes still think is alive
 	}
 	n.member = *member
 	n.member.Addr = bytes.Clone(member.Addr)
@@ -78,7 +78,8 @@ func (s *state) nodeDead(name string, now time.Time) {
 	}
 }
 
-// setCondition sets a node's condition, and shows, hides or drops its entries accordingly.
+// setCondition records whether a node is alive and whether it has left. Its entries become visible if it is active,
+// hidden if it has failed, and are dropped if it has left.
 func (s *state) setCondition(n *node, alive, gone bool, now time.Time) {
 	before := n.condition()
 	n.alive, n.gone = alive, gone
@@ -112,7 +113,7 @@ func (s *state) nodeEvent(e message.NodeEvent, now time.Time) bool {
 		return false
 	}
 	if e.Node == s.self {
-		if e.Presence == message.Leave { // left over from before a restart
+		if e.Presence == message.Leave { // a stale leave event from before this node restarted
 			s.announceNode(message.Join)
 		}
 		return false
@@ -131,8 +132,8 @@ func (s *state) announceNode(p message.Presence) {
 	s.announce("node "+s.self, e.Encode())
 }
 
-// networkEvent applies an event about a node joining or leaving a network, and reports whether it was new. hearsay
-// means that it comes from another node's attachment list, not from a broadcast.
+// networkEvent applies an event about a node joining or leaving a network, and reports whether it was new. The flag
+// hearsay is set if the event comes from another node's push-pull list instead of a broadcast.
 func (s *state) networkEvent(e message.NetworkEvent, hearsay bool, now time.Time) bool {
 	if !s.acceptable(e) {
 		s.refused++
@@ -153,8 +154,8 @@ func (s *state) networkEvent(e message.NetworkEvent, hearsay bool, now time.Time
 	}
 	switch {
 	case old == nil && leaving && hearsay:
-		// Ignore a leave for an unknown attachment, which may already have expired here. If nodes kept relearning it
-		// from other implementations, it would never expire.
+		// Ignore a second-hand leave for a membership that this node has no record of, since the record may already
+		// have expired here. If nodes kept relearning it from other implementations, it would never expire.
 		return false
 	case old == nil && !s.room(known == nil):
 		s.refused++
@@ -182,7 +183,8 @@ func (s *state) acceptable(e message.NetworkEvent) bool {
 		(e.Presence == message.Join || e.Presence == message.Leave) && s.networkClock.witness(e.Time)
 }
 
-// room reports whether the limits allow one more attachment. unknown means that its node is not known yet.
+// room reports whether the limits allow storing one more network membership. The flag unknown is set if memberlist has
+// not reported that node yet.
 func (s *state) room(unknown bool) bool {
 	if unknown && s.unknown >= maxUnknown {
 		return false
@@ -216,7 +218,8 @@ func newAttachment(name, network string, at uint64, leaving bool) *attachment {
 	return a
 }
 
-// correctAttachment announces this node's true attachment if a received event contradicts it.
+// correctAttachment handles a received event that says that this node joined or left a network. If the event is wrong,
+// it broadcasts the true state with a newer time.
 func (s *state) correctAttachment(e message.NetworkEvent) {
 	n := s.networks[e.Network]
 	var mine *attachment
@@ -249,7 +252,7 @@ func (s *state) attach(n *network, p message.Presence) {
 	s.announce(fmt.Sprintf("network %s %s", s.self, n.id), e.Encode())
 }
 
-// attachments returns the attachments of all known nodes.
+// attachments returns a push-pull message that lists the networks that each known node has joined or recently left.
 func (s *state) attachments() message.PushPull {
 	p := message.PushPull{Time: s.networkClock.now, Node: s.self}
 	for _, n := range s.networks {
@@ -262,7 +265,7 @@ func (s *state) attachments() message.PushPull {
 	return p
 }
 
-// mergeAttachments merges the attachments in another node's push-pull message.
+// mergeAttachments merges the network memberships in another node's push-pull message into the state.
 func (s *state) mergeAttachments(p message.PushPull, now time.Time) {
 	if !s.networkClock.witness(p.Time) {
 		s.refused++
@@ -285,7 +288,7 @@ func (s *state) plain(name string) bool {
 	return n != nil && !n.digests
 }
 
-// attachmentSum returns the checksum of the active nodes' attachments.
+// attachmentSum returns the checksum of which networks the active nodes have joined.
 func (s *state) attachmentSum() (sum uint64) {
 	for _, n := range s.networks {
 		for name, a := range n.members {

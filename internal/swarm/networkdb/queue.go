@@ -15,7 +15,7 @@ type queued struct {
 	data  []byte
 	// level counts the nodes that the event was sent to or received from.
 	level int
-	// next is true if the event was sent to the next node of the ring.
+	// next is true once the event has been sent to this node's successor on the hash ring.
 	next bool
 }
 
@@ -76,8 +76,8 @@ func (q *queue) dropOne() {
 	}
 }
 
-// heard records that another node also has this version. That node forwards it too, which saves this one a
-// transmission.
+// heard records that another node also has the queued event with this ID and Lamport time. That node forwards it too,
+// so this node sends it one time fewer.
 func (q *queue) heard(id queueID, time uint64) {
 	at, ok := q.items[id]
 	if !ok {
@@ -99,9 +99,9 @@ const (
 	soleNode                 // the only peer, which counts as both
 )
 
-// take returns the events to send to one node, as many as fit into budget bytes with overhead bytes each, and moves
-// each up one level. An event that has been sent limit times is kept only until it has also been sent to the ring
-// successor.
+// take returns the events to send to one node, as many as fit into budget bytes with overhead bytes each, and counts
+// one more transmission for each. An event that has been sent limit times is kept only until it has also been sent to
+// the ring successor.
 func (q *queue) take(to listener, budget, overhead, limit int) []*queued {
 	var taken []*queued
 	for n := 0; n < len(q.levels) && budget > 0; n++ {

@@ -56,7 +56,8 @@ func listen(address string, port int) (*sockets, error) {
 	return s, nil
 }
 
-// FinalAdvertiseAddr implements memberlist.Transport.
+// FinalAdvertiseAddr implements memberlist.Transport. It returns the given address, or else the bound address, or else
+// a private address of this host.
 func (s *sockets) FinalAdvertiseAddr(address string, port int) (net.IP, int, error) {
 	bound, _ := s.listener.Addr().(*net.TCPAddr)
 	ip := bound.IP
@@ -97,7 +98,7 @@ func privateAddress(addresses []net.Addr, ipv6 bool) net.IP {
 	return found
 }
 
-// WriteTo implements memberlist.Transport.
+// WriteTo implements memberlist.Transport. It sends b as one UDP packet to an IP:port address.
 func (s *sockets) WriteTo(b []byte, address string) (time.Time, error) {
 	to, err := netip.ParseAddrPort(address)
 	if err != nil {
@@ -107,27 +108,27 @@ func (s *sockets) WriteTo(b []byte, address string) (time.Time, error) {
 	return time.Now(), err
 }
 
-// WriteToAddress implements memberlist.NodeAwareTransport.
+// WriteToAddress implements memberlist.NodeAwareTransport. It sends b as one UDP packet, ignoring the node's name.
 func (s *sockets) WriteToAddress(b []byte, to memberlist.Address) (time.Time, error) {
 	return s.WriteTo(b, to.Addr)
 }
 
-// DialTimeout implements memberlist.Transport.
+// DialTimeout implements memberlist.Transport. It opens a TCP connection to address.
 func (s *sockets) DialTimeout(address string, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(s.life, timeout)
 	defer cancel()
 	return (&net.Dialer{}).DialContext(ctx, "tcp", address)
 }
 
-// DialAddressTimeout implements memberlist.NodeAwareTransport.
+// DialAddressTimeout implements memberlist.NodeAwareTransport. It opens a TCP connection, ignoring the node's name.
 func (s *sockets) DialAddressTimeout(to memberlist.Address, timeout time.Duration) (net.Conn, error) {
 	return s.DialTimeout(to.Addr, timeout)
 }
 
-// PacketCh implements memberlist.Transport.
+// PacketCh implements memberlist.Transport. It returns the channel of received UDP packets.
 func (s *sockets) PacketCh() <-chan *memberlist.Packet { return s.incoming }
 
-// StreamCh implements memberlist.Transport.
+// StreamCh implements memberlist.Transport. It returns the channel of accepted TCP connections.
 func (s *sockets) StreamCh() <-chan net.Conn { return s.connections }
 
 // Shutdown implements memberlist.Transport. It waits for the transport's goroutines to exit.

@@ -23,8 +23,8 @@ type state struct {
 	// announce queues a node or network event for memberlist to broadcast. It replaces any queued event of the same
 	// name.
 	announce func(name string, data []byte)
-	// bytes is the size of all entries. attached is the number of attachments, and unknown the number of attachments
-	// whose node is not known.
+	// bytes is the total size of all entries. The field attached counts the stored network memberships, and unknown
+	// those whose node memberlist has not reported.
 	bytes, attached, unknown int
 	// refused counts events that were malformed or exceeded a limit.
 	refused uint64
@@ -46,11 +46,11 @@ type node struct {
 	name string
 	// member is memberlist's record of the node.
 	member memberlist.Node
-	// alive is the liveness that memberlist reports. gone is true if the node has left, and time is the Lamport time of
-	// its last join or leave event.
+	// alive is the liveness that memberlist reports, and gone is true if the node has left the cluster.
 	alive, gone bool
-	time        uint64
-	// since is when the condition last changed.
+	// time is the Lamport time of the node's last join or leave event.
+	time uint64
+	// since is when the node last became active, failed or left.
 	since time.Time
 	// digests is true if the node supports digest exchanges.
 	digests bool
@@ -73,24 +73,25 @@ func (n *node) condition() condition {
 // network is the state of one network: its attached nodes and, if this node has joined it, its entries.
 type network struct {
 	id string
-	// members holds the current and recently ended attachments, by node name.
+	// members records the nodes that have joined or recently left the network, by node name.
 	members map[string]*attachment
 	// joined is true if this node is attached. Otherwise the fields below are empty.
 	joined   bool
 	holdings map[string]*holding // by owner
 	slots    map[entryID]*slot
 	queue    *queue
-	// silent names a node without digests whose attachment was learned only from a push-pull exchange, so that its
-	// entries may have been missed too. It is empty if there is none.
+	// silent names a node that does not support digests, and whose join event was missed and learned only from a
+	// push-pull exchange. Its entries may have been missed too, so it is due a bulk sync. It is empty if there is none.
 	silent string
 	// synced is true if all entries have been exchanged with another node since
 	// joining.
 	synced bool
-	// compared is the time of the last digest exchange, and differs is true if that found a difference. agreed is the
-	// last time that one found none, or the time of joining.
+	// compared is the time of the last digest exchange. The field agreed is the time of the last exchange that found no
+	// difference, or else the time of joining.
 	compared, agreed time.Time
-	differs          bool
-	// repeats is true while the second transmission of this node's first entries is pending.
+	// differs is true if the last digest exchange found a difference.
+	differs bool
+	// repeats is true while a second transmission of this node's entries is scheduled; see scheduleRepeat.
 	repeats bool
 }
 
@@ -98,19 +99,20 @@ type network struct {
 type attachment struct {
 	time    uint64
 	leaving bool
-	// since is when this node learned of the attachment.
+	// since is when this node learned of the join or leave.
 	since time.Time
-	// expires is when the attachment is removed. It is set only if the attachment has ended or its node is unknown.
+	// expires is when this record is removed. It is set only if the node has left the network, or memberlist has not
+	// reported the node.
 	expires time.Time
 	sum     uint64
 }
 
-// holding holds the entries that one node owns in a network.
+// holding is the set of table entries that one node owns in a network.
 type holding struct {
 	entries map[entryID]*entry
 	// sum is the sum of the entries' checksums.
 	sum uint64
-	// orphaned is when the owner was found not to be attached, or zero if it is attached.
+	// orphaned is when the owning node was first found not to be a member of the network, or zero if it is a member.
 	orphaned time.Time
 }
 
@@ -147,7 +149,7 @@ func (s *state) joined(id string) *network {
 	return nil
 }
 
-// attached reports whether a node is attached, even if it is not reachable.
+// attached reports whether the named node has joined the network and not left it, even if the node is unreachable.
 func (n *network) attached(name string) bool {
 	a := n.members[name]
 	return a != nil && !a.leaving
@@ -164,12 +166,13 @@ func (s *state) peers(n *network) []*node {
 	return found
 }
 
-// visible reports whether a version may be visible: it is not deleted, and its owner is active and attached.
+// visible reports whether readers may see an entry: it is not deleted, and the node that owns it is active and has
+// joined the network.
 func (s *state) visible(n *network, e *entry) bool {
 	return !e.deleted && n.attached(e.owner) && s.nodes[e.owner].condition() == active
 }
 
-// refresh recomputes the visible version of a key, and notifies watchers if it changed.
+// refresh chooses which node's version of a key readers see, and notifies watchers if that changed.
 func (s *state) refresh(n *network, id entryID) {
 	place := n.slots[id]
 	if place == nil {
@@ -202,7 +205,7 @@ func (s *state) notify(about subject, from, to *entry) {
 	}
 }
 
-// refreshOwner calls refresh for each of an owner's entries in a network.
+// refreshOwner recomputes the visibility of each entry that the named node owns in a network.
 func (s *state) refreshOwner(n *network, owner string) {
 	if h := n.holdings[owner]; h != nil {
 		for id := range h.entries {
@@ -211,7 +214,7 @@ func (s *state) refreshOwner(n *network, owner string) {
 	}
 }
 
-// put stores a version, replacing its owner's previous one.
+// put stores an entry, replacing the previous version from the same node.
 func (s *state) put(n *network, e *entry) {
 	h := n.holdings[e.owner]
 	if h == nil {
@@ -234,7 +237,7 @@ func (s *state) put(n *network, e *entry) {
 	s.refresh(n, e.entryID)
 }
 
-// drop removes a version without leaving a tombstone.
+// drop removes an entry from this node's state without leaving a tombstone.
 func (s *state) drop(n *network, e *entry) {
 	h := n.holdings[e.owner]
 	delete(h.entries, e.entryID)
@@ -249,7 +252,7 @@ func (s *state) drop(n *network, e *entry) {
 	s.refresh(n, e.entryID)
 }
 
-// dropOwner removes all of an owner's entries in a network.
+// dropOwner removes all entries that the named node owns in a network.
 func (s *state) dropOwner(n *network, owner string) {
 	if h := n.holdings[owner]; h != nil {
 		for e := range maps.Values(maps.Clone(h.entries)) {
@@ -258,7 +261,7 @@ func (s *state) dropOwner(n *network, owner string) {
 	}
 }
 
-// tidy removes a network that has no attachments left.
+// tidy forgets a network once no node is recorded as having joined or left it.
 func (s *state) tidy(n *network) {
 	if !n.joined && len(n.members) == 0 {
 		delete(s.networks, n.id)

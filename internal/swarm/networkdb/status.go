@@ -19,18 +19,19 @@ type Status struct {
 	MaxBytes int             `json:"maxBytes"`
 	Nodes    []NodeStatus    `json:"nodes"`
 	Networks []NetworkStatus `json:"networks"`
-	// ClusterQueue is how many events about nodes and networks wait to be sent, and Work
-	// how many tasks wait for a worker.
+	// ClusterQueue is the number of node and network events waiting to be sent.
 	ClusterQueue int `json:"clusterQueue"`
-	Work         int `json:"work"`
-	// Watchers is the number of watches, and Backlog the number of changed entries that their readers have yet to
-	// receive.
+	// Work is the number of tasks waiting for a worker.
+	Work int `json:"work"`
+	// Watchers is the number of active watches.
 	Watchers int `json:"watchers"`
-	Backlog  int `json:"backlog"`
-	// Refused counts messages and events that were malformed or exceeded a limit. Unsent counts messages that the
-	// transport failed to send, and Dropped tasks that found the worker queue full.
+	// Backlog is the number of changed entries that the watches' readers have yet to receive.
+	Backlog int `json:"backlog"`
+	// Refused counts messages and events that were malformed or exceeded a limit.
 	Refused uint64 `json:"refused"`
-	Unsent  uint64 `json:"unsent"`
+	// Unsent counts messages that the transport failed to send.
+	Unsent uint64 `json:"unsent"`
+	// Dropped counts tasks that were discarded because the worker queue was full.
 	Dropped uint64 `json:"dropped"`
 	// Errors counts memberlist's packet and stream errors, such as nodes that do not reply and messages encrypted with
 	// an unknown key. LastError is the text of the latest one.
@@ -57,7 +58,7 @@ type NodeStatus struct {
 	// Standing is "active", "failed" or "left". Since is when it last changed.
 	Standing string    `json:"standing"`
 	Since    time.Time `json:"since"`
-	// Condition equals Standing: releases have used both names.
+	// Condition has the same value as Standing. Both exist because different releases used different names.
 	Condition string `json:"condition"`
 	// Compares is true if the node supports digest exchanges.
 	Compares bool `json:"compares"`

@@ -60,8 +60,8 @@ func (s *state) tableEvent(e message.TableEvent, from source, now time.Time) {
 	}
 }
 
-// fits reports whether replacing old with version stays within MaxBytes. A tombstone that is larger than old is given
-// old's value, so that a deletion always fits.
+// fits reports whether replacing the entry old with the new version keeps the database within MaxBytes. If a tombstone
+// would be larger than the entry that it replaces, it takes that entry's value, so that a deletion always fits.
 func (s *state) fits(version, old *entry) bool {
 	growth := version.size()
 	if old != nil {
@@ -96,7 +96,7 @@ func (s *state) tableAcceptable(e message.TableEvent) bool {
 		s.tableClock.witness(e.Time)
 }
 
-// versionOf returns the version to store for an event, or nil if the event should be ignored.
+// versionOf returns the entry or tombstone to store for a table event, or nil if the event should be ignored.
 func (s *state) versionOf(id entryID, e message.TableEvent, old *entry, from source, now time.Time) *entry {
 	if e.Action != message.Delete {
 		return newEntry(id, e.Node, e.Time, bytes.Clone(e.Value))
@@ -117,8 +117,8 @@ func (s *state) versionOf(id entryID, e message.TableEvent, old *entry, from sou
 	return newTombstone(id, e.Node, e.Time, bytes.Clone(last), now.Add(remember))
 }
 
-// correctEntry handles a received event in this node's own name. If the event is wrong, such as one from an earlier run
-// under the same name, it announces the entry's true state.
+// correctEntry handles a received table event that names this node as the entry's owner. If the event is wrong, for
+// example because it comes from an earlier run under the same name, correctEntry announces the entry's true state.
 func (s *state) correctEntry(n *network, id entryID, e message.TableEvent, now time.Time) {
 	var mine *entry
 	if h := n.holdings[s.self]; h != nil {

@@ -28,12 +28,13 @@ type meter struct {
 
 var _ memberlist.NodeAwareTransport = (*meter)(nil)
 
-// WriteTo implements memberlist.Transport.
+// WriteTo implements memberlist.Transport. It counts the packet and sends it through the wrapped transport.
 func (m *meter) WriteTo(b []byte, address string) (time.Time, error) {
 	return m.WriteToAddress(b, memberlist.Address{Addr: address})
 }
 
-// WriteToAddress implements memberlist.NodeAwareTransport.
+// WriteToAddress implements memberlist.NodeAwareTransport. It counts the packet and sends it through the wrapped
+// transport.
 func (m *meter) WriteToAddress(b []byte, address memberlist.Address) (time.Time, error) {
 	m.packets.Add(1)
 	m.packetBytes.Add(uint64(len(b)))
@@ -43,12 +44,14 @@ func (m *meter) WriteToAddress(b []byte, address memberlist.Address) (time.Time,
 	return m.Transport.WriteTo(b, address.Addr)
 }
 
-// DialTimeout implements memberlist.Transport.
+// DialTimeout implements memberlist.Transport. It opens a stream whose traffic is counted and whose lifetime is
+// limited.
 func (m *meter) DialTimeout(address string, timeout time.Duration) (net.Conn, error) {
 	return m.DialAddressTimeout(memberlist.Address{Addr: address}, timeout)
 }
 
-// DialAddressTimeout implements memberlist.NodeAwareTransport.
+// DialAddressTimeout implements memberlist.NodeAwareTransport. It opens a stream within dialTimeout, counts the bytes
+// written to it, and sets a deadline of streamTimeout.
 func (m *meter) DialAddressTimeout(address memberlist.Address, timeout time.Duration) (net.Conn, error) {
 	timeout = min(timeout, dialTimeout)
 	var conn net.Conn
@@ -80,7 +83,7 @@ type meteredConn struct {
 	written *atomic.Uint64
 }
 
-// Write implements io.Writer.
+// Write writes to the connection and counts the bytes written.
 func (c *meteredConn) Write(b []byte) (int, error) {
 	n, err := c.Conn.Write(b)
 	c.written.Add(uint64(n)) //nolint:gosec // never negative

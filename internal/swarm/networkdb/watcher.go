@@ -64,7 +64,8 @@ func (w *watcher) offer(s subject, from, to *entry) {
 	}
 }
 
-// sameToReader reports whether two versions look the same to a reader.
+// sameToReader reports whether two versions of an entry have the same owner and value, or are both nil, so that
+// watchers need no event.
 func sameToReader(a, b *entry) bool {
 	if a == nil || b == nil {
 		return a == b

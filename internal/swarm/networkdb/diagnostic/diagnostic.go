@@ -45,7 +45,8 @@ type Peer struct {
 	IP   string `json:"ip"`
 }
 
-// command is the handler of one path: run, whose result is written as JSON, or stream.
+// command is one path of the diagnostic API. It is handled either by run, whose result is written as JSON, or by
+// stream, which writes the response itself.
 type command struct {
 	path, use string
 	// changes is true if the command modifies the database, and so requires POST.

@@ -73,7 +73,7 @@ func (e NetworkEvent) Encode() []byte {
 	return gossip(TypeNetworkEvent, b)
 }
 
-// Encode returns the state as a Gossip message.
+// Encode returns the push-pull state as an encoded Gossip message.
 func (p PushPull) Encode() []byte {
 	var b, entry []byte
 	b = appendUint(b, 1, p.Time)

@@ -14,7 +14,7 @@ const (
 	TypeNodeEvent    Type = 6
 )
 
-// String names the type as in "table event".
+// String returns the type's name, such as "table event".
 func (t Type) String() string {
 	switch t {
 	case TypeNetworkEvent:
@@ -82,10 +82,10 @@ type NetworkEntry struct {
 
 // PushPull lists all network attachments that the sender knows.
 type PushPull struct {
-	// Time is the sender's clock for nodes and networks.
+	// Time is the sender's Lamport clock for node and network events.
 	Time     uint64
 	Networks []NetworkEntry
-	// Node is the sender's name. Nodes of the 2017 library leave it empty.
+	// Node is the sender's name. Nodes running the 2017 version of libnetwork leave it empty.
 	Node string
 }
 
@@ -102,13 +102,13 @@ type TableEvent struct {
 	Key     string
 	Value   []byte
 	// Residual is the remaining lifetime of a deletion's tombstone, in seconds. Zero means the receiver's full
-	// tombstone time. Nodes of the 2017 library omit it.
+	// tombstone time. Nodes running the 2017 version of libnetwork omit it.
 	Residual int32
 }
 
 // BulkSync carries all entries of the networks that two nodes share.
 type BulkSync struct {
-	// Time is the sender's clock for tables.
+	// Time is the sender's Lamport clock for table events.
 	Time uint64
 	// Unsolicited is true in a request, which asks for a reply, and false in the reply.
 	Unsolicited bool
@@ -132,9 +132,9 @@ type Step uint64
 const (
 	// Offer carries a checksum for each network, and checksums of the member list and the attachments.
 	Offer Step = 1
-	// Owners carries a checksum per owner, for each network whose checksum differed.
+	// Owners carries one checksum for each node that owns entries, for each network whose checksum differed.
 	Owners Step = 2
-	// Entries carries a summary per entry, for each owner whose checksum differed.
+	// Entries carries a Summary of each entry, for each owning node whose checksum differed.
 	Entries Step = 3
 	// Want lists the entries that the sender lacks.
 	Want Step = 4
@@ -148,9 +148,10 @@ const (
 type Digest struct {
 	Step Step
 	Node string
-	// Members and Attachments are checksums of the active nodes and of their attachments. They are set in an Offer.
+	// Members is the checksum of the set of active nodes, and Attachments the checksum of which networks they have
+	// joined. Both are set in an Offer.
 	Members, Attachments uint64
-	// SendAttachments asks for a PushPull message.
+	// SendAttachments asks the receiver for a PushPull message, which lists the networks that each node has joined.
 	SendAttachments bool
 	// Confirm, in an Offer, requests an Agreed reply for the networks that match.
 	Confirm  bool
@@ -165,7 +166,7 @@ type NetworkDigest struct {
 	Owners []OwnerDigest
 }
 
-// OwnerDigest is the part of a NetworkDigest about one owner's entries.
+// OwnerDigest is the part of a NetworkDigest about the entries that one node owns.
 type OwnerDigest struct {
 	Node string
 	// Sum is the checksum of the owner's entries. It is set in the Owners step.
