@@ -43,6 +43,8 @@ func TestReleasedAddressRests(t *testing.T) {
 	stopped.start(network, "db", "db")
 	was, remove := here.start(network, "friend", "friend")
 	await(t, "all endpoints", func() bool { return len(here.Places(network)) == 1 && len(third.Places(network)) == 2 })
+	// Those may be mere claims of names. An address is kept for the same labels only if they were published.
+	await(t, "the published address", func() bool { return here.Shared.Holder(network, was.Addr()) != nil })
 	stopped.Close()
 	remove()
 	is, remove := here.start(network, "friend", "stranger")
