@@ -5,6 +5,7 @@
 package ipam
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -282,7 +283,8 @@ func (k *Keeper) ReleaseAddress(_ context.Context, poolID string, address netip.
 	case c.private && !published:
 		c.state, c.endpoint, c.private = spare, "", false
 	default:
-		c.state, c.rights, c.release, c.private = resting, rights, nil, false
+		// The endpoint's deletion may have reached the table already. The claim then has the rights that were last published.
+		c.state, c.rights, c.release, c.private = resting, cmp.Or(rights, c.rights), nil, false
 	}
 	k.mu.Unlock()
 	k.Changed()

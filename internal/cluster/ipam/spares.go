@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"net/netip"
+	"path"
 	"slices"
 
 	"github.com/docker/libnetwork/internal/cluster/store"
@@ -58,20 +59,24 @@ func (k *Keeper) stock(ctx context.Context) error {
 
 // Withdraw must be called before endpoints are published to the store. It removes their addresses from the spares on
 // disk: other hosts will allow those addresses in their policies, so they must not become spares again, even after a
-// crash. During an outage it fails if any endpoint has a spare address.
+// crash. During an outage it fails if any endpoint has a spare address. It also notes each endpoint's rights for
+// ReleaseAddress.
 func (l *Ledger) Withdraw(ctx context.Context, places map[string]*cnm.Remote, outage *store.Outage) error {
 	v := l.Core.View()
-	var keys []key
-	for _, p := range places {
+	records := make(map[key]string) // the store key of each address's endpoint, which ends with its ID
+	for record, p := range places {
 		if n := v.Network(p.NetworkID); n != nil {
 			for _, address := range p.Addresses {
-				keys = append(keys, key{cnm.PoolOf(n, address).ID, address})
+				records[key{cnm.PoolOf(n, address).ID, address}] = record
 			}
 		}
 	}
 	l.mu.Lock()
-	for _, at := range keys {
+	for at, record := range records {
 		c := l.claims[at]
+		if c != nil && c.state == used && c.endpoint == path.Base(record) {
+			c.rights = places[record].Rights
+		}
 		if c == nil || !c.private && c.state != spare {
 			continue
 		}
