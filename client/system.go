@@ -123,7 +123,7 @@ func (c *Client) copy(ctx context.Context, r request, to io.Writer) error {
 	return nil
 }
 
-// reader records read errors, so that they can be told apart from write errors after io.Copy.
+// reader records read errors, to distinguish them from write errors after io.Copy.
 type reader struct {
 	from io.Reader
 	err  error

@@ -43,7 +43,7 @@ type Config struct {
 	// unreachable.
 	Shared Store
 	// Address is the address at which other hosts send overlay traffic to this host. If it is zero, the source address
-	// of the route to the other hosts is used, and those hosts are told when that address changes.
+	// of the route to the other hosts is used, and those hosts are notified when that address changes.
 	Address netip.Addr
 	// Toward returns the address of another host in the cluster. When Address is zero, the source address of the route
 	// to that host is used instead. If Toward is nil, a host from the shared store is chosen. If it returns the zero

@@ -197,7 +197,7 @@ func (e *elector) release(ctx context.Context, reason string) {
 }
 
 // finish cleans up when the election ends. If the daemon is merely stopping, the address stays configured, and the
-// standby hosts are told to probe faster in case the host is shutting down.
+// standby hosts are notified, so that they probe faster in case the host is shutting down.
 func (e *elector) finish(ctx context.Context) {
 	if e.held && errors.Is(context.Cause(ctx), errWithdrawn) {
 		e.release(ctx, errWithdrawn.Error())

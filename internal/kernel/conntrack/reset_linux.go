@@ -37,7 +37,7 @@ type Selector func(*Tracked) bool
 // Reset makes the namespace answer the next segment of the selected TCP connections with RST, however late that segment
 // comes. Each entry is replaced by one with DNAT to port 0 of one of the namespace's own addresses, where no socket can
 // listen. The entry is established, so stateful firewalls pass the segment and the RST. Entries of unfinished
-// handshakes are deleted, so that the next SYN is translated anew.
+// handshakes are deleted, so that the next SYN goes through DNAT again.
 //
 // The own argument lists the namespace's addresses. Only their IP families are searched.
 func (c *Conn) Reset(ctx context.Context, own []netip.Addr, selected Selector) error {

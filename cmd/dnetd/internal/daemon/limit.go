@@ -25,7 +25,7 @@ func mostClients(configured, descriptors int) int {
 
 // limitedListener enforces the connection limit that all listeners share. At the limit, a new connection evicts one
 // from a listener or client that has more connections, so TCP clients cannot lock out the Unix socket. If there is no
-// such listener or client, the new connection is refused: a plain HTTP client is told why, and a TLS connection is just
+// such listener or client, the new connection is refused: a plain HTTP client gets an error, and a TLS connection is just
 // closed.
 type limitedListener struct {
 	net.Listener
