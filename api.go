@@ -127,7 +127,7 @@ type NetworkInfo interface {
 	Services() map[string]ServiceInfo
 }
 
-// Endpoint is a name and addresses on a network, used by at most one sandbox at a time.
+// Endpoint is an attachment point on a network, with its own name and addresses. At most one sandbox uses it at a time.
 type Endpoint interface {
 	ID() string
 	Name() string
@@ -157,7 +157,8 @@ type EndpointInfo interface {
 	StaticRoutes() []*types.StaticRoute
 	// Sandbox returns the sandbox that the endpoint is attached to, or nil.
 	Sandbox() Sandbox
-	// LoadBalancer reports whether the endpoint is a service, whose addresses are load-balanced VIPs.
+	// LoadBalancer reports whether the endpoint represents a load-balanced service instead of a container's interface.
+	// Its addresses are then the service's VIPs.
 	LoadBalancer() bool
 }
 
@@ -176,7 +177,7 @@ type InterfaceInfo interface {
 // Sandbox is a container's network stack.
 type Sandbox interface {
 	ID() string
-	// Key returns the path of the network namespace.
+	// Key returns the path of the sandbox's network namespace.
 	Key() string
 	ContainerID() string
 	// Labels returns the values given with OptionGeneric.

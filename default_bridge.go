@@ -9,8 +9,9 @@ import (
 	"github.com/docker/libnetwork/types"
 )
 
-// checkDefaultBridge rejects Docker's default network if its bridge does not exist, unless that is docker0. Docker's
-// --bridge option names a bridge created by the operator, so a missing one is a typo.
+// checkDefaultBridge returns an error if n is Docker's default network and names a bridge, other than docker0, that
+// does not exist. Such a name comes from Docker's --bridge option, which refers to a bridge that the operator has
+// created, so a missing bridge indicates a typo.
 func checkDefaultBridge(n *cnm.Network) error {
 	isDefault, _ := strconv.ParseBool(n.Options[netlabel.BridgeDefault]) // the driver refuses other values
 	name := n.Options[netlabel.BridgeName]

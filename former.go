@@ -129,8 +129,8 @@ func (c *controller) former(ctx context.Context) (found []*formerNetwork, err er
 	return found, errors.Join(append(errs, err)...)
 }
 
-// adopting reports whether Docker has containers that were already running before this controller started. The legacy
-// library may have set them up, in which case their interfaces need the existing bridges.
+// adopting reports whether Docker passed in containers that were already running before this controller started. The
+// legacy libnetwork may have connected them, in which case their interfaces still need its bridges.
 func (c *controller) adopting() bool { return len(c.Config().ActiveSandboxes) > 0 }
 
 // isDefault reports whether n is Docker's default bridge network.
@@ -204,9 +204,9 @@ func (n *formerNetwork) options() []NetworkOption {
 	if n.Internal {
 		options = append(options, NetworkOptionInternalNetwork())
 	}
-	// A network that takes its configuration from a config-only network cannot have settings of its own. If that
-	// configuration names no subnet, copy the settings instead of referring to it, so that the network keeps the subnet
-	// it was allocated.
+	// Keep the reference to a config-only network only if that network names a subnet. Otherwise copy the settings
+	// below, so that the migrated network keeps the subnet it was allocated: a network with such a reference cannot set
+	// a subnet of its own.
 	if n.ConfigFrom != "" && slices.ContainsFunc(n.IpamV4Config.is, func(conf IpamConf) bool { return conf.PreferredPool != "" }) {
 		return append(options, NetworkOptionConfigFrom(n.ConfigFrom))
 	}
@@ -230,8 +230,8 @@ func formerPools(asked []IpamConf, given []formerSubnet) []*IpamConf {
 		}
 		if i < len(given) {
 			data := given[i].IPAMData.is
-			// The gateway of a requested subnet defaults to its first address, so set it only where that default would
-			// not apply.
+			// Request the old gateway explicitly, unless it is the default anyway: the first address of a subnet that
+			// the user requested without an address range.
 			if gateway := data.Gateway.Addr(); data.Gateway.IsValid() && (conf.PreferredPool == "" || conf.SubPool != "" || gateway != data.Pool.Addr().Next()) {
 				conf.Gateway = gateway.String()
 			}
