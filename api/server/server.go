@@ -18,10 +18,12 @@ import (
 
 // Options configure a Server. Routes whose function or handler is nil return an error.
 type Options struct {
-	// Controller is required, and must come from libnetwork.New. If it is a wrapper around such a controller, set
-	// Inspector to the wrapped controller; requests then bypass the wrapper.
+	// Controller is the controller to serve. It is required, and must be a value returned by libnetwork.New, or your
+	// own wrapper around one.
 	Controller libnetwork.NetworkController
-	Inspector  libnetwork.Inspector
+	// Inspector is needed only if Controller is a wrapper. Set it to the wrapped controller; requests then bypass the
+	// wrapper.
+	Inspector libnetwork.Inspector
 	// Version, Kernel and Started are reported by GET /info.
 	Version, Kernel string
 	Started         time.Time
@@ -32,7 +34,7 @@ type Options struct {
 	Explain        func(ctx context.Context, from, to string, port int, protocol string) (httpapi.Explanation, error)
 	// Dump writes a support bundle.
 	Dump func(context.Context, io.Writer) error
-	// State returns the state to dump as JSON.
+	// State returns a snapshot of the controller's state for debugging, which the server encodes as JSON.
 	State   func() any
 	Metrics http.Handler
 	Health  func(context.Context) httpapi.Health
@@ -40,7 +42,7 @@ type Options struct {
 	Log *slog.Logger
 }
 
-// Labels of a sandbox that is deleted when a given process exits.
+// Keys of the sandbox labels that tie a sandbox to a process, so that the sandbox is deleted when that process exits.
 const (
 	LabelLifetime   = httpserver.LabelLifetime
 	LabelOwnerPID   = httpserver.LabelOwnerPID
