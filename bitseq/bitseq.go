@@ -28,7 +28,7 @@ type Handle struct {
 	app, id string
 	bits    uint64
 	set     spans
-	// next is where SetAny starts searching if serial is true.
+	// next is the number at which SetAny resumes its search when it is asked to allocate serially.
 	next uint64
 
 	store  datastore.DataStore // nil if the allocations are kept only in memory
