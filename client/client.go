@@ -15,12 +15,14 @@ import (
 	"github.com/docker/libnetwork/internal/util/apiconn"
 )
 
-// DefaultAddress is where a daemon listens by default. DefaultHost and DefaultPort complete a partial address such as
-// "tcp://".
+// Defaults for the daemon's address.
 const (
+	// DefaultAddress is where a daemon listens by default.
 	DefaultAddress = apiconn.DefaultAddress
-	DefaultHost    = apiconn.DefaultHost
-	DefaultPort    = apiconn.DefaultPort
+	// DefaultHost is used for a TCP address that names no host, such as "tcp://".
+	DefaultHost = apiconn.DefaultHost
+	// DefaultPort is used for a TCP address that names no port.
+	DefaultPort = apiconn.DefaultPort
 )
 
 // Client talks to one daemon. It is safe for concurrent use, and reuses connections between requests; Close closes

@@ -64,8 +64,8 @@ func (c *Client) BackupCluster(ctx context.Context, to io.Writer) error {
 	return c.copy(ctx, r, to)
 }
 
-// LeaveCluster removes the daemon's host from its cluster. Without force, it fails while the cluster still needs the
-// host.
+// LeaveCluster removes the daemon's host from its cluster. Unless force is true, it fails while the cluster still needs
+// the host, for example because the host runs the only etcd member and other hosts remain.
 func (c *Client) LeaveCluster(ctx context.Context, force bool) (httpapi.ClusterLeft, error) {
 	return ask[httpapi.ClusterLeft](ctx, c, remove("cluster").forced(force))
 }

@@ -40,10 +40,11 @@ type EventOptions struct {
 	Lost func(error)
 }
 
-// Events streams events until ctx is done, which ends the stream without an error. If the connection is lost, it
-// reconnects for as long as it takes and resumes after the last event seen. After a daemon restart it reads all of the
-// new daemon's events, even if it had seen none before. It yields an error and stops only if the first request fails,
-// or if a later one fails in a way that retrying cannot fix.
+// Events streams the daemon's events until ctx is done, which ends the stream without an error.
+//
+// If the connection is lost, Events keeps reconnecting and resumes after the last event seen. If the daemon has
+// restarted meanwhile, it resumes with the new daemon's oldest event. It yields an error and stops only if the first
+// request fails, or if a later request fails in a way that retrying cannot fix.
 func (c *Client) Events(ctx context.Context, options EventOptions) iter.Seq2[httpapi.Event, error] {
 	return func(yield func(httpapi.Event, error) bool) {
 		started, err := c.started(ctx)
@@ -108,8 +109,8 @@ func (c *Client) started(ctx context.Context) (time.Time, error) {
 	return info.Started, err
 }
 
-// stream opens one connection to the event stream and passes each event to yield. The result seen reports whether any
-// event arrived.
+// stream opens one connection to the event stream, passes each event to yield, and advances *after to that event's
+// sequence number. It reports whether any event arrived.
 func (c *Client) stream(ctx context.Context, after *uint64, options EventOptions, yield func(httpapi.Event) bool) (seen bool, err error) {
 	text := strconv.FormatUint(*after, 10)
 	r := get("events").where("after", text, "type", options.Type, "action", options.Action)

@@ -66,8 +66,8 @@ func (c *Client) flowPage(ctx context.Context, f FlowFilter) (httpapi.FlowReport
 	return ask[httpapi.FlowReport](ctx, c, r.local(f.Local))
 }
 
-// RecordFlows starts or renews a recording of containers' connections, on all hosts unless local is set. It returns the
-// status of each host, with Error set for a host that failed to record.
+// RecordFlows starts or renews a recording of containers' connections: on all hosts of the cluster or, if local is
+// true, only on the daemon's host. It returns the status of each host, with Error set for a host that failed to record.
 func (c *Client) RecordFlows(ctx context.Context, recording httpapi.FlowRecording, local bool) ([]httpapi.FlowHost, error) {
 	return ask[[]httpapi.FlowHost](ctx, c, post(recording, "flows", "recordings").local(local))
 }
@@ -88,10 +88,12 @@ const (
 	stopTime = 5 * time.Second
 )
 
-// FollowFlows yields a report of the flows observed so far, and then reports of changes until ctx is done. Meanwhile it
-// records the connections of the containers that the filter selects, unless the filter asks only for drops or audits.
-// An error in the first request ends the stream. Later errors are yielded and polling continues, so it survives a
-// daemon restart.
+// FollowFlows yields a report of the flows observed so far, and then reports of new and changed flows until ctx is
+// done. While it runs, it has the hosts record the connections of the containers that the filter selects, unless the
+// filter asks only for dropped or audited flows.
+//
+// An error in the first request ends the stream. Later errors are yielded and polling continues, so the stream survives
+// a daemon restart.
 func (c *Client) FollowFlows(ctx context.Context, f FlowFilter) iter.Seq2[httpapi.FlowReport, error] {
 	return func(yield func(httpapi.FlowReport, error) bool) {
 		follower := &follower{client: c, filter: f, recording: httpapi.FlowRecording{
@@ -123,11 +125,11 @@ type follower struct {
 	client    *Client
 	filter    FlowFilter
 	recording httpapi.FlowRecording
-	// asked is when the recording was last requested.
+	// asked is when the daemon was last asked to start or renew the flow recording.
 	asked time.Time
 	// refusals maps each host's ID to the error that it returned for the last recording request.
 	refusals map[string]string
-	// lapsed is true if a host has lost the recording, as after a restart.
+	// lapsed is true if a host no longer has the flow recording, for example because its daemon restarted.
 	lapsed bool
 }
 

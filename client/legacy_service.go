@@ -44,7 +44,7 @@ func (c *NetworkCli) findService(text string) (cliObject, error) {
 	return c.find("service", name, endpoints+"?name=", endpoints+"?partial-id=")
 }
 
-// onService runs a command whose last argument is a service.
+// onService parses args, looks up the service named by the last argument, and passes it to the do function.
 func (c *NetworkCli) onService(f cliCommand, args []string, do func(service cliObject) error) error {
 	return f.run(args, func() error {
 		service, err := c.findService(f.Arg(f.NArg() - 1))
@@ -55,7 +55,8 @@ func (c *NetworkCli) onService(f cliCommand, args []string, do func(service cliO
 	})
 }
 
-// onBackend runs a command whose arguments are a container and a service.
+// onBackend parses args, which name a container and a service, and looks up both. It passes the URL path of the
+// service's backend and the ID of the container's sandbox to the do function.
 func (c *NetworkCli) onBackend(f cliCommand, args []string, do func(path, sandboxID string) error) error {
 	return c.onService(f, args, func(service cliObject) error {
 		sandbox, err := c.find("container", f.Arg(0), "/sandboxes?container-id=", "/sandboxes?partial-container-id=")

@@ -36,8 +36,8 @@ type request struct {
 	header map[string]string
 }
 
-// send sends a request. A status of 400 or above is returned as an error, unless the caller lists it as an extra
-// argument. The caller closes the response body.
+// send sends a request, and returns a response whose body the caller must close. It turns an HTTP status of 400 or
+// above into an error, except for the statuses passed after r.
 func (c *Client) send(ctx context.Context, r request, also ...int) (*http.Response, error) {
 	address := c.base
 	escaped := make([]string, len(r.path))

@@ -79,9 +79,9 @@ func (c *Client) Explain(ctx context.Context, from, to string, port uint16, prot
 	return c.ExplainOn(ctx, "", from, to, port, protocol)
 }
 
-// ExplainOn is like Explain, but traces the packet on the cluster host with the given name or ID; empty means the
-// daemon's own host. On another host, the sender must be one of that host's containers on a cluster network, "host" or
-// "outside". The request reaches that host through the cluster store.
+// ExplainOn traces the path of a packet as Explain does, but on the cluster host with the given name or ID; an empty
+// host means the daemon's own. The request reaches another host through the cluster store. There, the sender must be
+// "host", "outside", or one of that host's containers on a cluster network.
 func (c *Client) ExplainOn(ctx context.Context, host, from, to string, port uint16, protocol string) (httpapi.Explanation, error) {
 	return ask[httpapi.Explanation](ctx, c, get("why").where(
 		"host", host, "from", from, "to", to, "port", strconv.Itoa(int(port)), "protocol", protocol))
