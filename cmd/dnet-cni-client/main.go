@@ -32,7 +32,8 @@ func main() {
 	}))
 }
 
-// become execs dnet-cni and passes it the configuration that has already been read.
+// become replaces this process with the full plugin, dnet-cni. It passes on input, the CNI configuration that this
+// process has already read from stdin.
 func become(input []byte) error {
 	self, err := os.Executable()
 	if err != nil {
