@@ -22,7 +22,7 @@ const (
 	checkEach = 500 * time.Millisecond
 	// silentChecks is how many keepalive intervals may pass without any frame before the client reconnects.
 	silentChecks = 5
-	// udpLead is UDP's head start over TLS when connecting.
+	// udpLead is how long a client tries to reach a relay server over UDP before it also tries TLS.
 	udpLead = 700 * time.Millisecond
 	// connectTime is the timeout for connecting, over either UDP or TLS.
 	connectTime = 3 * time.Second
@@ -69,8 +69,9 @@ func (s *session) close() {
 	s.turn.Close()
 }
 
-// connect returns a session through the first address that works, or nil. Addresses are dialled concurrently, but allocations are
-// requested one at a time, because a server keeps one for each host.
+// connect returns a session with the relay server through the first of its addresses that works, or nil. It dials the
+// addresses concurrently, but requests TURN allocations one at a time, because a server keeps only one allocation per
+// host.
 func (c *client) connect(ctx context.Context, withTLS bool) *session {
 	ctx, cancel := context.WithTimeout(ctx, connectTime)
 	server, reached := c.server.Load(), make(chan *session)

@@ -46,7 +46,8 @@ type unfinished struct {
 	packet []byte
 }
 
-// join adds a frame's payload, and returns the packet if it is complete, or else nil.
+// join takes the payload of a frame, which is a whole packet or one fragment. It returns the packet once it is
+// complete, and nil until then.
 func (j *joiner) join(from route, body []byte) []byte {
 	if body[0] != partMark {
 		return body

@@ -93,12 +93,13 @@ func (p *proxy) forward() {
 	}
 }
 
-// wireGuardData is the first byte of a WireGuard data packet. Only data packets are sent in batches, because NAT path
-// discovery reads its probe packets from a raw socket.
+// wireGuardData is the first byte of a WireGuard data packet. Only these packets are batched on their way to the local
+// WireGuard interface. The others include NAT traversal probes, which are read from a raw socket that would see a batch
+// as one packet.
 const wireGuardData = 4
 
-// deliver passes a frame from a relay server to the local WireGuard interface. Its source address is the one that
-// WireGuard uses as the sending peer's endpoint.
+// deliver passes the packet in a frame from a relay server to the local WireGuard interface. It sends the packet from
+// the address that WireGuard has as the endpoint of the sending peer.
 func (p *proxy) deliver(via *client, f frame) {
 	from, to := f.ports()
 	sender := route{via, f.host(), from}
