@@ -24,8 +24,8 @@ import (
 // still valid, and lets hosts with the worker role write only their own records. It checks every request and stream
 // message, because a host can keep a connection open indefinitely.
 type gate struct {
-	// own is this host's certificate. Its key is always accepted, because this host must write the first records that
-	// list the admitted hosts.
+	// own is this host's certificate. A client with the same public key is always accepted, because in a new cluster
+	// this host must first write the records that say which hosts are admitted.
 	own *x509.Certificate
 	// member is the local etcd server; nil until it has started.
 	member atomic.Pointer[etcdserver.EtcdServer]
@@ -56,7 +56,8 @@ func (g *gate) options() []grpc.ServerOption {
 	}
 }
 
-// check returns the host that sent a request, or an error if that host is not admitted.
+// check identifies the host that sent a request by its TLS certificate. It returns an error unless the cluster store
+// lists that host as admitted to the cluster.
 func (g *gate) check(ctx context.Context) (host ca.Host, err error) {
 	from, ok := peer.FromContext(ctx)
 	if !ok {

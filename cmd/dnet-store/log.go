@@ -8,8 +8,8 @@ import (
 	"go.uber.org/zap/zapcore"
 )
 
-// harmless returns the etcd log messages to suppress. The first two warn of deliberate settings; the next two come from a member
-// that has not received its first data yet.
+// harmless returns the etcd log messages to suppress. The first two warn about settings that we chose deliberately. The
+// next two are logged by a new member until it has received the cluster's data.
 func harmless() []string {
 	return []string{
 		"Running http and grpc server on single port. This is not recommended for production.",

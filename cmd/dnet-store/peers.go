@@ -124,9 +124,9 @@ func (d *peerDoor) pass(to, from net.Conn, host netip.Addr) {
 	}
 }
 
-// keeps reports whether a host is in etcd's member list. After an outage the local list may be stale, but it still
-// contains the current leader: while one of three members is down, the others can change the list only by removing that
-// member.
+// keeps reports whether a host is an etcd member, according to the local copy of the member list. That copy may be
+// stale after this member was down, but it still includes the current leader: while one of three members is down, the
+// only change that the other two can make is to remove it.
 func (d *peerDoor) keeps(host netip.Addr) bool {
 	url := at(host, membership.PeerPort)[0].String()
 	for _, m := range d.member.Cluster().Members() {

@@ -47,7 +47,8 @@ func (g *gate) serveWorker(ctx context.Context, w worker.Worker, method string, 
 	if !ok || method != txnMethod {
 		return nil, errWorker
 	}
-	// The failure branch also runs when one of the revision checks added below fails, so it must not write any record.
+	// Reject a transaction whose failure branch writes a record. That branch also runs if one of the revision
+	// comparisons added below fails.
 	writes, plain := recordWrites(w, txn.Success)
 	if onFailure, plainToo := recordWrites(w, txn.Failure); !plain || !plainToo || len(onFailure) > 0 {
 		return nil, errWorker
@@ -63,8 +64,9 @@ func (g *gate) serveWorker(ctx context.Context, w worker.Worker, method string, 
 	if !errors.Is(verdict, cnm.Forbidden) {
 		return nil, status.Error(codes.Unavailable, verdict.Error())
 	}
-	// The write is forbidden, but perhaps only because the worker lost a race, for example for a free address. Evaluate
-	// its own conditions: if they fail, it gets the usual conflict response and tries again.
+	// The write is forbidden, but perhaps only because the worker lost a race, for example for a free address. Run the
+	// transaction without its success branch: if its comparisons fail, the worker gets the usual conflict response and
+	// tries again.
 	answer, err := handle(ctx, &pb.TxnRequest{Compare: txn.Compare, Failure: txn.Failure})
 	if response, ok := answer.(*pb.TxnResponse); err != nil || ok && !response.Succeeded {
 		return answer, err
@@ -107,7 +109,8 @@ func recordWrites(w worker.Worker, operations []*pb.RequestOp) (writes []remotes
 	return writes, true
 }
 
-// snapshot reads the records at one revision, which is the latest when it first reads. It implements remotestore.Reader.
+// snapshot gives a consistent view of the records in etcd: all its reads use the revision that was current at its first
+// read. It implements remotestore.Reader.
 type snapshot struct {
 	ctx      context.Context
 	member   *etcdserver.EtcdServer
@@ -126,8 +129,8 @@ func (s *snapshot) fetch(key string, end []byte) (*pb.RangeResponse, error) {
 	return response, err
 }
 
-// Get implements remotestore.Reader. It reads a key at the snapshot's revision, and remembers the key's modification
-// revision for guards.
+// Get implements remotestore.Reader. It reads a key at the snapshot's revision, and remembers when the key was last
+// modified, so that the guards method can detect a later change.
 func (s *snapshot) Get(key string) ([]byte, bool, error) {
 	response, err := s.fetch(root+key, nil)
 	if s.read[key] = 0; err != nil || len(response.Kvs) == 0 {
