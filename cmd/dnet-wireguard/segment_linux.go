@@ -15,8 +15,8 @@ type segmenter struct {
 }
 
 // newSegmenter returns a segmenter for a packet from the kernel. If the packet is inconsistent with its virtio header,
-// the segmenter yields nothing. Neither can be trusted, because a container with CAP_NET_RAW controls most of their
-// content.
+// the segmenter yields nothing. Both the packet and the header are untrusted, because a container with CAP_NET_RAW
+// controls most of their content.
 func newSegmenter(h header, packet []byte) segmenter {
 	if h.gsoType == 0 {
 		if h.flags&needsChecksum != 0 {
