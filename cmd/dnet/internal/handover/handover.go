@@ -27,8 +27,8 @@ const (
 	Folder = "/usr/libexec/dnet"
 )
 
-// Daemon runs the daemon's commands by exec of dnetd. Run, Check and Serve return only if that fails. The error is then of kind
-// Unavailable, as when no daemon answers.
+// Daemon runs the daemon's commands by replacing this process with dnetd. Run, Check and Serve return only if the exec
+// fails. Their error then has the kind Unavailable, the same kind as for a daemon that cannot be reached.
 type Daemon struct {
 	// Args are this program's arguments, without its name. They are passed on unchanged.
 	Args []string
@@ -46,7 +46,7 @@ func (d Daemon) Serve(context.Context, settings.Plugin) error {
 }
 
 func (d Daemon) become(operation string) error {
-	// If the system cannot tell this binary's path, its directory is not searched.
+	// Ignore the error: without this binary's path, find just skips the directory that contains it.
 	self, _ := os.Executable()
 	path, err := find(Name, self, Folder)
 	if err == nil {
@@ -55,7 +55,8 @@ func (d Daemon) become(operation string) error {
 	return cnm.E(operation, cnm.Unavailable, err)
 }
 
-// find looks for a program beside this binary, in $PATH, and in folder.
+// find returns the path of a program. It searches the directory of this binary (whose path is self), then $PATH, and
+// then the given folder.
 func find(program, self, folder string) (string, error) {
 	places := []struct{ name, path string }{{"$PATH", program}, {folder, filepath.Join(folder, program)}}
 	if self != "" {
