@@ -112,7 +112,8 @@ func storeOptions(c configfile.Client) (engine.StoreOptions, error) {
 	return engine.StoreOptions{Log: slog.Default(), TLS: tls}, nil
 }
 
-// explain replaces err with one that names the process holding the store's lock, if there is one.
+// explain improves an error from opening the store file at path. If another process has the file locked, it returns an
+// error that names that process. Otherwise it returns err.
 func explain(path string, err error) error {
 	if path == "" {
 		return err
