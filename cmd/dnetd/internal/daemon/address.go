@@ -122,8 +122,8 @@ func parseAddresses(hosts []string, guarded protection) ([]address, error) {
 	return all, nil
 }
 
-// protection is the authentication configured for TCP listeners, whose clients have root's rights. Unix sockets rely on their file
-// mode.
+// protection describes how clients of the TCP listeners must authenticate, which matters because an API client has
+// root's rights. Unix sockets rely on their file mode instead.
 type protection struct {
 	certificates, token bool
 	// insecure explicitly allows unauthenticated clients.

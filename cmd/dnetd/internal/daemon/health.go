@@ -13,11 +13,13 @@ import (
 	"github.com/docker/libnetwork/internal/dns/resolver"
 )
 
-// Upstream DNS counts as failing if all queries in an observation window have failed.
+// Thresholds of the DNS health check, which reports a problem if all upstream queries in an observation window have
+// failed.
 const (
-	// fewQuestions is the minimum number of queries in a window for it to count as failing.
+	// fewQuestions is how many upstream DNS queries an observation window must contain before their failure is
+	// reported.
 	fewQuestions = 5
-	// judgedTime is the minimum length of a window.
+	// judgedTime is the minimum length of an observation window of the DNS health check.
 	judgedTime = time.Minute
 )
 
@@ -60,7 +62,8 @@ func (h *health) check(context.Context) httpapi.Health {
 	return httpapi.Health{Healthy: len(problems) == 0, Problems: problems}
 }
 
-// judge returns a problem if all upstream DNS queries of the current window have failed. It starts a new window after judgedTime.
+// judge returns a description of the problem if all upstream DNS queries in the current observation window have failed,
+// and otherwise "". It starts a new window once the current one is judgedTime old.
 func (h *health) judge(now resolver.ForwarderStatistics, at time.Time) (problem string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -23,8 +23,8 @@ const (
 	lastRetry  = time.Minute
 )
 
-// lifetimes deletes sandboxes whose owner process has exited. The owners are stored in the records, so the next daemon resumes
-// watching them.
+// lifetimes watches the processes that sandboxes are tied to (their owners), and deletes a sandbox when its owner
+// exits. Each sandbox's record names its owner, so a restarted daemon resumes watching.
 type lifetimes struct {
 	engine mortality
 	log    *slog.Logger
@@ -33,7 +33,7 @@ type lifetimes struct {
 	group  sync.WaitGroup
 
 	mu sync.Mutex
-	// followed maps a sandbox ID to the function that stops watching its owner.
+	// followed maps a sandbox ID to the function that stops watching the process that the sandbox is tied to.
 	followed map[string]context.CancelFunc
 	stopped  bool
 }
@@ -123,8 +123,8 @@ func (l *lifetimes) Follow(sandboxID string, owner httpserver.Owner) error {
 	ctx, cancel := context.WithCancel(l.ctx)
 	l.followed[sandboxID] = cancel
 	l.group.Go(func() {
-		// Remove the watch here too, because no delete event arrives for a sandbox that was deleted before the watch
-		// began.
+		// Stop watching when this goroutine ends. The sandbox's delete event normally does that, but none arrives if
+		// the sandbox was deleted before the watch began.
 		defer l.end(func(id string) bool { return id == sandboxID })
 		if p != nil {
 			err := p.Wait(ctx)

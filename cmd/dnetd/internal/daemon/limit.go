@@ -34,7 +34,8 @@ type limitedListener struct {
 	plain bool
 }
 
-// Accept implements net.Listener. It returns the next connection that gets a slot, and refuses those that do not.
+// Accept implements net.Listener. It returns the next connection that the connection limit admits, and closes any that
+// exceed the limit.
 func (l limitedListener) Accept() (net.Conn, error) {
 	for {
 		conn, err := l.Listener.Accept()

@@ -60,7 +60,8 @@ func (d *daemon) compareBridge(n *engine.Network) {
 	}
 }
 
-// defaultSubnet returns the subnet of the existing bridge, or else the configured one. If there is neither, IPAM chooses.
+// defaultSubnet returns the subnet for the default network: the subnet of its bridge if that already has an address,
+// and otherwise the configured subnet. If there is neither, the result is empty and the IPAM driver chooses.
 func (d *daemon) defaultSubnet(ctx context.Context) (none engine.PoolConfig, err error) {
 	address, err := d.bridgeAddress(ctx)
 	if err != nil {

@@ -66,7 +66,7 @@ var errHurried = cnm.E("end", cnm.Unavailable, errors.New("interrupted by a seco
 //
 // Errors in the configuration, sockets or data are returned before the first request is served.
 func Run(ctx context.Context, o Options) (err error) {
-	// Subscribe first, so that a signal during startup is queued instead of killing the process.
+	// Register for signals first, so that a signal during startup is queued instead of killing the process.
 	d := &daemon{options: o, signals: make(chan os.Signal, signalBacklog), broken: make(chan error, 1)}
 	signal.Notify(d.signals, handledSignals()...)
 	defer signal.Stop(d.signals)
@@ -172,7 +172,7 @@ func (d *daemon) loadSecrets() error {
 	return err
 }
 
-// listen opens all listeners, or none on error. Files are the sockets passed by systemd.
+// listen opens all the API's listeners, or none on error. The files argument holds the sockets passed by systemd.
 func (d *daemon) listen(ctx context.Context, files []*os.File) (_ []listener, err error) {
 	if err := d.loadSecrets(); err != nil {
 		return nil, err

@@ -14,8 +14,8 @@ import (
 	"github.com/docker/libnetwork/internal/httpserver"
 )
 
-// Limits of an API connection. Headers are small and a body is at most 1 MiB, so a slower client is cut off. Responses have their own
-// limits.
+// Timeouts and the header size limit for API requests. Headers are small and a body is at most 1 MiB, so only a stalled
+// client needs longer. Responses have their own limits.
 const (
 	headTime = 5 * time.Second
 	bodyTime = 30 * time.Second
@@ -114,7 +114,7 @@ func (d *daemon) shutDown(servers []*http.Server) {
 	}
 	group.Wait()
 	if d.config.Dnet.ShutdownClean {
-		// There is no timeout; a second signal interrupts the wait.
+		// Delete all sandboxes and networks. There is no timeout, because a second signal can interrupt the wait.
 		d.clean(context.Background())
 		if err := d.cluster.StopRelay(); err != nil {
 			d.log.Warn("dnet-relay keeps running", "error", err)

@@ -34,7 +34,8 @@ func (d *daemon) Engine() *engine.Engine {
 	return nil
 }
 
-// configure adds the resources that outlive an engine to the next engine's configuration.
+// configure completes the configuration of an engine that is about to be opened. It adds what the daemon keeps from one
+// engine to the next: the containers' DNS sockets, the userland proxies and the cluster settings.
 func (d *daemon) configure(c *engine.Config) error {
 	c.Sockets, c.Proxies = d.sockets, &d.proxies
 	return d.cluster.Configure(c)
@@ -103,11 +104,12 @@ type gate struct {
 // errEnding is returned for requests that arrive during shutdown.
 var errEnding = cnm.E("", cnm.Unavailable, errors.New("the daemon is shutting down; try again after it has restarted"))
 
-// passKey is the context key of the function that releases a request's read lock.
+// passKey is the context key under which an API request carries the function that releases its read lock on
+// gate.requests.
 type passKey struct{}
 
-// ServeHTTP implements http.Handler. It passes the request to the current session, and holds a read lock so that the
-// session is not replaced meanwhile.
+// ServeHTTP implements http.Handler. It passes the request to the handler of the currently open engine, and holds a
+// read lock so that the engine is not replaced meanwhile.
 func (g *gate) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	g.requests.RLock()
 	leave := sync.OnceFunc(g.requests.RUnlock)
