@@ -33,8 +33,8 @@ type Setup struct {
 	Engine *engine.Engine
 	// EngineSocket is the path of Docker's API socket, if the daemon watches containers through it; otherwise empty.
 	EngineSocket string
-	// HasContainer reports whether Docker still has a container, running or not. If it is nil, a restarted container
-	// may get any address.
+	// HasContainer reports whether Docker still has a container, running or not. The plugin uses it to give a restarted
+	// container its old addresses back, and does not do so if HasContainer is nil.
 	HasContainer func(ctx context.Context, id string) bool
 	Log          *slog.Logger
 }
@@ -85,8 +85,8 @@ func (p *Plugin) open(ctx context.Context) error {
 	return err
 }
 
-// pools returns the engine's address pools as the configuration of the plugin's IPAM driver. The two can share the
-// pools, because each network gets its subnet from either the engine or the plugin.
+// pools returns a configuration for the plugin's IPAM driver with the same address pools as the engine. Sharing the
+// pools is safe, because each network gets its subnet from either the engine or the plugin.
 func pools(config engine.Config, id string) builtin.Config {
 	out := builtin.Config{ULA: builtin.ULAFor(id), NeverUse: config.NeverUse}
 	for _, pool := range config.Pools {
@@ -120,8 +120,9 @@ func (p *Plugin) Serve(ctx context.Context, grace time.Duration) error {
 	return server.Serve(ctx, p.listener, p.handler, grace, p.setup.Log)
 }
 
-// RemoveEnded removes the endpoints of an exited container, and reports whether it tried. It does so only if Docker has
-// confirmed the exit or the container's veth pairs are gone; see server.Server.RemoveEnded.
+// RemoveEnded removes the endpoints of a container that seems to have exited, and reports whether it attempted that. It
+// acts only if confirmed is true, meaning that Docker has reported the exit, or if the container's veth pairs are gone;
+// see server.Server.RemoveEnded.
 func (p *Plugin) RemoveEnded(ctx context.Context, sb *cnm.Sandbox, confirmed bool) (bool, error) {
 	return p.handler.RemoveEnded(ctx, sb, confirmed)
 }
