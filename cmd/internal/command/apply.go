@@ -138,9 +138,11 @@ func (a *app) approve(ctx context.Context, c *client.Client, declared httpapi.Ap
 	return nil
 }
 
-// sendDeclaration sends a declaration to the daemon, with a fallback for older daemons that do not record which file an
-// object came from. Such a daemon might remove another file's objects, so it gets the declaration only if the user
-// named the owner explicitly or nothing would be removed.
+// sendDeclaration sends a declaration (the desired networks and services) to the daemon.
+//
+// An older daemon does not record which file each object came from, so it might delete objects that another file
+// declared. Such a daemon gets the declaration only if a dry run deletes nothing, or if the user named the declaration
+// with --owner and it lists no objects to keep.
 func sendDeclaration(ctx context.Context, c *client.Client, declared httpapi.Apply, dryRun bool) (httpapi.ApplyReport, error) {
 	report, err := c.Apply(ctx, declared, dryRun)
 	if !errors.Is(err, cnm.Invalid) || !strings.Contains(err.Error(), "json: unknown field") {
@@ -162,8 +164,8 @@ func sendDeclaration(ctx context.Context, c *client.Client, declared httpapi.App
 	return c.Apply(ctx, declared, dryRun)
 }
 
-// declare sends a declaration, prints the plan's steps, and reports whether there are any. After a dry run it prints the command that
-// would apply them.
+// declare sends a declaration to the daemon, prints the changes that were made or would be made, and reports whether
+// there are any. After a dry run it also prints command, the command line that would make those changes.
 func (a *app) declare(ctx context.Context, c *client.Client, declared httpapi.Apply, dryRun bool, form *formatter, command string) (differs bool, err error) {
 	report, err := sendDeclaration(ctx, c, declared, dryRun)
 	if err != nil {

@@ -57,7 +57,8 @@ send no pings: "ok" means that tunnel packets arrive, and "." that the state is 
 	return cmd
 }
 
-// reachLines prints the measurements in a machine-readable format.
+// reachLines prints the connectivity between the cluster's hosts in a machine-readable format. Unless once is true, it
+// measures and prints again after each interval.
 func (a *app) reachLines(ctx context.Context, c *client.Client, form *formatter, reach httpapi.ClusterReach, interval time.Duration, once bool) error {
 	for {
 		if err := form.print(reach); err != nil || once || a.out.err != nil {
@@ -113,7 +114,7 @@ func (a *app) reachPicture(r httpapi.ClusterReach, width, height int) []string {
 		if len(hosts)+len(matrix)+len(problems) > height {
 			matrix = nil
 		}
-		// Keep room for the heading and some hosts.
+		// Shorten the table of hosts to make room for the problems, but let it keep up to half of the screen.
 		room := max(height-len(problems), min(height/2, len(hosts)))
 		if len(hosts) > room {
 			rest := fmt.Sprintf("... and %d more hosts", len(hosts)-room+1)

@@ -32,9 +32,9 @@ func wantContainers(ctx context.Context, c *client.Client, project declaration.D
 		"start each with: "+shellcmd.New("dnet run -d --network none").Flag("--name", names[0]).String()+" PROGRAM")
 }
 
-// avoidInternal handles ports that a Compose project publishes on an existing network that turns out to be internal,
-// which the Compose file cannot know. It moves them from the network attachment to the container, which then publishes
-// them through the network that provides its default route.
+// avoidInternal fixes up a Compose project that publishes ports on an existing internal network; the Compose file
+// cannot know that the network is internal. It moves those ports from the network attachment to the container itself,
+// so that they are published through the network that provides the container's default route.
 func (a *app) avoidInternal(ctx context.Context, c *client.Client, project httpapi.Declaration) error {
 	existing, err := c.Networks(ctx, client.NetworkFilter{})
 	if err != nil {

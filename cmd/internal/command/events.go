@@ -14,7 +14,7 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 )
 
-// eventFilters returns the matchers for the keys of --filter.
+// eventFilters returns, for each KEY of --filter KEY=VALUE, a function that reports whether an event matches the value.
 func eventFilters() map[string]func(httpapi.Event, string) bool {
 	return map[string]func(httpapi.Event, string) bool{
 		"type":   func(e httpapi.Event, v string) bool { return e.Type == v },

@@ -67,9 +67,9 @@ on the daemon's host.`,
 	return cmd
 }
 
-// programOf validates the arguments of a command that runs a program. The names in before are the positional arguments
-// that must precede the program. It returns args without the optional "--" that follows those arguments. The program's
-// own arguments may be empty strings.
+// programOf validates the arguments of a command that runs a program, such as "dnet exec CONTAINER [--] PROGRAM". Its
+// variadic parameter names the positional arguments that must precede the program. It returns args without the optional
+// "--". The program's own arguments may be empty strings.
 func programOf(args []string, before ...string) ([]string, error) {
 	words := len(before)
 	if len(args) > words && args[words] == "--" {
@@ -150,7 +150,7 @@ func (a *app) inside(sandbox httpapi.Sandbox, p process, args []string, signals 
 		Path:  p.path, Args: args, Env: p.env, Dir: p.dir, Stdin: a.Stdin, Stdout: a.Stdout, Stderr: a.Stderr, Signals: signals,
 	}
 	if sandbox.Host {
-		// This process is already in the daemon's namespace.
+		// The sandbox uses the host's network namespace, which this process is already in, so there is none to enter.
 		command.Namespace = ""
 	}
 	for target, source := range map[string]string{"/etc/resolv.conf": sandbox.ResolvConfPath, "/etc/hosts": sandbox.HostsPath} {

@@ -54,7 +54,7 @@ containers that are in a cluster network.`,
 	return cmd
 }
 
-// selectFlows adds the flags that select containers.
+// selectFlows adds the flags that restrict a flows command to certain containers or to this host.
 func selectFlows(flags *pflag.FlagSet, filter *client.FlowFilter) {
 	flags.StringVar(&filter.Container, "container", "", "only the container with this `name` or ID; it need not exist yet")
 	selectorFlag(flags, &filter.For, "only the containers that match this label `selector`, such as app=build")
@@ -123,8 +123,9 @@ func (a *app) followFlows(ctx context.Context, c *client.Client, filter client.F
 	return nil
 }
 
-// newConnections returns how many of a flow's connections have not been printed yet. The hosts at both ends report the same
-// connections at about the same time, and a restarted daemon counts from zero.
+// newConnections returns how many connections of flow f are new since an earlier report of it, shown, was printed. It
+// normally subtracts the counts, because the hosts at both ends report the same connections at about the same time. If
+// f began after the printed report ended, as when a restarted daemon counts from zero, all of its connections are new.
 func newConnections(shown, f httpapi.Flow) uint64 {
 	switch {
 	case f.First.After(shown.Last.Add(time.Second)):

@@ -111,7 +111,8 @@ func unescape(text string) string {
 	return strings.Join(pieces, "{{")
 }
 
-// headingOf derives a header line from a template: the last field of each action, in upper case.
+// headingOf derives a table's header line from a template. It replaces each action, such as {{.Name}}, with the
+// action's last field name in upper case.
 func headingOf(text string) string {
 	field := regexp.MustCompile(`\{\{[^}]*\.(\w+)[^}]*\}\}`)
 	return strings.ToUpper(field.ReplaceAllString(text, "$1"))

@@ -16,7 +16,8 @@ import (
 // This file lets --format templates use Docker's and podman's field names. Each such alias is a function that takes one
 // of dnet's API types, and returns a value with the nested fields that Docker has.
 
-// dockerFields returns the alias functions, by receiver type and field name.
+// dockerFields returns the functions that compute Docker's and podman's template fields from dnet's API types. They are
+// keyed by API type and then by field name.
 func dockerFields() map[reflect.Type]map[string]any {
 	return map[reflect.Type]map[string]any{
 		reflect.TypeFor[httpapi.Network](): {
@@ -85,8 +86,8 @@ func dockerIPAMOf(n httpapi.Network) dockerIPAM {
 	return out
 }
 
-// dockerContainersOf returns a network's endpoints by ID, in Docker's form. They have addresses only if the network comes from
-// inspect.
+// dockerContainersOf returns a network's endpoints by ID, in Docker's form. Their addresses are empty if n comes from a
+// list of networks, because lists omit the allocated addresses.
 func dockerContainersOf(n httpapi.Network) map[string]dockerContainer {
 	out := make(map[string]dockerContainer, len(n.Endpoints))
 	for _, e := range n.Endpoints {
@@ -163,7 +164,8 @@ func validPrefix(p netip.Prefix) string {
 	return p.String()
 }
 
-// dockerFunctions returns the aliases as template functions, under names that cannot collide with a user's.
+// dockerFunctions returns the functions that compute Docker's template fields, for registering with a template. Their
+// names cannot collide with a user's.
 func dockerFunctions() template.FuncMap {
 	out := template.FuncMap{}
 	for of, fields := range dockerFields() {
@@ -176,9 +178,9 @@ func dockerFunctions() template.FuncMap {
 
 func dockerFunction(of reflect.Type, field string) string { return "docker" + of.Name() + "_" + field }
 
-// otherwise rewrites a template field chain, such as .IPAM.Config, whose first name is a Docker alias. The result is a
-// call of the alias function: (function receiver).Rest, where the receiver is the dot or a variable. It returns a nil
-// node if the first name is not an alias.
+// otherwise translates a template field chain that starts with one of Docker's field names, such as .IPAM.Config, into
+// a call of the function that computes that field: (function receiver).Config. The receiver is the dot or a variable.
+// It returns a nil node if the chain does not start with such a name.
 func otherwise(of reflect.Type, receiver string, names []string) (node parse.Node, rest []string, result reflect.Type) {
 	for of != nil && of.Kind() == reflect.Pointer {
 		of = of.Elem()

@@ -29,7 +29,8 @@ func checkFields(t *template.Template, of reflect.Type) error {
 	return c.err
 }
 
-// fieldChecker walks a template and checks its fields. A nil type means unknown.
+// fieldChecker walks a template and checks that each field it uses exists. In its methods, a nil reflect.Type stands
+// for a value of unknown type.
 type fieldChecker struct {
 	root reflect.Type
 	err  error

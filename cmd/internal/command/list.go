@@ -58,7 +58,8 @@ func (v view[T]) check(f *listFlags) error {
 	return nil
 }
 
-// keep returns the items that match all filter keys. Several values for one key are alternatives.
+// keep returns the items that match the filters, each of the form key=value. An item must match every key, but only one
+// of the values given for a key, except that it must match all "label" values.
 func (v view[T]) keep(items []T, filters []string) []T {
 	wanted := map[string][]string{}
 	for _, text := range filters {

@@ -171,7 +171,8 @@ type pool struct {
 	body   httpapi.IPAMConfig
 }
 
-// pools assigns each range, gateway and auxiliary address to its subnet.
+// pools parses the --subnet flags, and matches each address range, gateway and auxiliary address from the other flags
+// to the subnet that contains it.
 func (f *networkFlags) pools() ([]*pool, error) {
 	var pools []*pool
 	for _, text := range f.subnets {

@@ -14,8 +14,9 @@ const program = "program"
 
 // normalize rewrites arguments in the syntax of moby/libnetwork's dnet into the syntax that cobra expects. In the old
 // syntax, long flags may have one dash (-no-trunc), and -d before any command selects the "daemon" command, which also
-// gets the preceding flags. Flag values and arguments after "--" are unchanged. If args name no command, the default
-// command given as bare is inserted, unless it is empty.
+// gets the preceding flags. Flag values and arguments after "--" are unchanged.
+//
+// The bare argument, if not empty, is the command to insert when args contain none.
 func normalize(root *cobra.Command, args []string, bare string) []string {
 	if len(args) > 0 && strings.HasPrefix(args[0], cobra.ShellCompRequestCmd) {
 		return args
@@ -47,7 +48,8 @@ type normalizer struct {
 	out     []string
 	// daemon is set if the arguments select the "daemon" command.
 	daemon bool
-	// first is the index in out of the first command name, or negative if none has been seen yet.
+	// first is the index of the first command name among the rewritten arguments, or negative if none has been seen
+	// yet.
 	first int
 	// words is set once a positional argument has been seen.
 	words bool

@@ -122,9 +122,9 @@ func parsePairs(what string, texts []string) (map[string]string, error) {
 	return out, nil
 }
 
-// splitOptions splits options at commas, as in a=1,b=2, like the dnet of moby/libnetwork. A piece without "=" is
-// treated as part of the previous value. So is a piece that names a sysctl (net.ipv4...), since no option has such a
-// name.
+// splitOptions splits options at commas, as in a=1,b=2, like the dnet of moby/libnetwork. A comma stays part of the
+// value if the text after it has no "=", or starts with "net.": such text is the next sysctl in a list, because no
+// option has such a name.
 func splitOptions(texts []string) (out []string) {
 	for _, text := range texts {
 		for i, piece := range strings.Split(text, ",") {

@@ -192,7 +192,7 @@ func (a *app) showPruned(reply manage.PruneReply, force bool) {
 	}
 }
 
-// inspection holds the needed fields of one network in the output of `docker network inspect`.
+// inspection is one network in the output of `docker network inspect`, reduced to the fields that dnet reads.
 type inspection struct {
 	ID   string `json:"Id"`
 	IPAM struct {
@@ -207,8 +207,8 @@ type inspection struct {
 // maxInspection is the maximum number of bytes read from the output of `docker network inspect`.
 const maxInspection = 64 << 20
 
-// readInspection reads the output of `docker network inspect`. It refuses anything but a non-empty list of networks,
-// because otherwise all of the plugin's networks would appear to be unknown to Docker, and so leaked.
+// readInspection reads the output of `docker network inspect`. It refuses anything but a non-empty list of networks.
+// Otherwise Docker would seem to know none of the plugin's networks, and all of them would be treated as leaked.
 func (a *app) readInspection(file string) ([]manage.KeptNetwork, error) {
 	var from io.Reader = a.Stdin
 	if file != "-" {

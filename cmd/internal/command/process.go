@@ -70,14 +70,16 @@ func (f *processFlags) process(name string) (p process, err error) {
 	return p, err
 }
 
-// With --detach, dnet starts a copy of itself in the background to supervise the command. The environment variable marks that copy,
-// which reports on a pipe once the command has started.
+// With --detach, dnet starts a copy of itself in the background to supervise the command.
 const (
-	backgroundVariable   = "DNET_BACKGROUND"
+	// backgroundVariable is the environment variable that tells a dnet process that it is the background supervisor.
+	backgroundVariable = "DNET_BACKGROUND"
+	// backgroundDescriptor is the pipe on which the background supervisor reports that the command has started.
 	backgroundDescriptor = 3 // the first of exec.Cmd.ExtraFiles
 )
 
-// backgroundPipe returns the report pipe if this process is the background supervisor, or else nil.
+// backgroundPipe returns the pipe to the foreground dnet process if this process is the background supervisor of a
+// detached command. Otherwise it returns nil.
 func (a *app) backgroundPipe() *os.File {
 	if os.Getenv(backgroundVariable) == "" {
 		return nil
@@ -97,7 +99,8 @@ func (a *app) released(pipe *os.File, name string) {
 	}
 }
 
-// toBackground starts the background supervisor, and returns once its command has started. Errors until then are printed here.
+// toBackground starts a copy of dnet in the background to supervise a detached command, and returns once that command
+// has started. Until then, it copies the supervisor's error messages to stderr.
 func (a *app) toBackground() error {
 	const op = "run in the background"
 	self, err := os.Executable()

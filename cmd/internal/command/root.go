@@ -40,7 +40,7 @@ func (a *app) daemonRoot() *cobra.Command {
 	root.Short, root.Example = "The dnet daemon", ""
 	root.Long = `dnetd implements "dnet daemon", "dnet config" and "dnet plugin serve", and takes the same flags.`
 	group(root, a.daemonCommand(), a.pluginCommand(), a.configCommand())
-	// Hide the global flags, whose help describes the client.
+	// Hide the global flags, because their help texts are written for the client, dnet, and not for dnetd.
 	hide := func(f *pflag.Flag) { f.Hidden = true }
 	root.Flags().VisitAll(hide)
 	root.PersistentFlags().VisitAll(hide)
@@ -80,7 +80,7 @@ prefix, and to a sandbox also by its container ID.`,
 	flags.StringVar(&a.tlsKey, "tlskey", "", "client key `file`")
 	flags.StringVar(&a.tokenFile, "token-file", "", "`file` with the bearer token for TCP connections")
 	flags.BoolVarP(&a.debug, "debug", "D", false, "print the requests sent to the daemon")
-	// These flags are valid only before a subcommand, whose own -l and -c mean something else.
+	// These flags are valid only before a subcommand, because subcommands use -l and -c for other purposes.
 	root.Flags().BoolVarP(&a.asDaemon, "daemon", "d", false, "same as: dnet daemon")
 	root.Flags().StringVarP(&a.logLevel, "log-level", "l", "info", "daemon log level; for other commands, debug implies --debug")
 	root.Flags().StringVarP(&a.configFile, "cfg-file", "c", "", "daemon configuration `file`")
@@ -103,22 +103,24 @@ func group(cmd *cobra.Command, below ...*cobra.Command) *cobra.Command {
 		}
 		return notCommand(cmd, args[0])
 	}
-	// Complete subcommands here, not file names.
+	// Make shell completion offer only the subcommands, and no file names.
 	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	return cmd
 }
 
-// exactly requires one argument for each name, and reports the missing ones by name.
+// exactly returns a validator that requires one positional argument for each of the names. Its error names the missing
+// arguments.
 func exactly(names ...string) cobra.PositionalArgs {
 	return func(_ *cobra.Command, args []string) error { return count(args, len(names), names) }
 }
 
-// atLeast requires one argument for each name, and allows the last to repeat.
+// atLeast returns a validator that requires one positional argument for each of the names, and allows the last to
+// repeat.
 func atLeast(names ...string) cobra.PositionalArgs {
 	return func(_ *cobra.Command, args []string) error { return count(args, -1, names) }
 }
 
-// atMost allows up to one argument for each name.
+// atMost returns a validator that allows at most as many positional arguments as there are names.
 func atMost(names ...string) cobra.PositionalArgs {
 	return func(_ *cobra.Command, args []string) error { return count(args, len(names), nil) }
 }

@@ -36,8 +36,9 @@ func (f *runFlags) none() (bool, error) {
 	return true, nil
 }
 
-// chooseNetworks resolves special network names, such as "host" and "bridge". An existing network with such a name takes precedence.
-// It returns the default network's name if that network is used.
+// chooseNetworks rewrites the sandbox and connect requests of "dnet run" for special network names: "host" selects the
+// host's network namespace, and names such as "bridge" select the daemon's default network. An existing network with
+// such a name takes precedence. It returns the default network's name if that network is used.
 func chooseNetworks(ctx context.Context, c *client.Client, create *httpapi.SandboxCreate, connect map[string]httpapi.NetworkConnect) (byDefault string, err error) {
 	for _, name := range slices.Collect(maps.Keys(connect)) {
 		if name != "" && !strings.EqualFold(name, bridgeNetwork) && httpapi.MeaningOfNetwork(name) == "" {

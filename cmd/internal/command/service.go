@@ -103,7 +103,8 @@ func (a *app) servicePublishCommand() *cobra.Command {
 	return cmd
 }
 
-// findService resolves NAME in the default network, NAME.NETWORK, ID.NETWORK or an ID.
+// findService looks up the service that a command-line argument names: NAME.NETWORK, ID.NETWORK, an ID, or a bare NAME
+// in the default network.
 func findService(ctx context.Context, c *client.Client, argument string) (httpapi.Endpoint, error) {
 	name, network, err := splitService(argument)
 	if err != nil {
@@ -123,7 +124,7 @@ func findService(ctx context.Context, c *client.Client, argument string) (httpap
 	if errors.Is(err, cnm.NotFound) {
 		return found, advise(err, "to list services, run: dnet service ls")
 	}
-	// A bare name must not match in other networks.
+	// A name without a network refers to the default network, so reject a match that the daemon found in another one.
 	if err == nil && network == "" && info.DefaultNetwork != "" && !strings.HasPrefix(found.ID, argument) {
 		err = fmt.Errorf("service %q: not found in network %q; did you mean \"%s.%s\"?", name, info.DefaultNetwork, found.Name, found.Network)
 		return found, cnm.E("", cnm.NotFound, err)

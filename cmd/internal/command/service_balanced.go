@@ -26,8 +26,8 @@ func floatingHolders(addresses []httpapi.FloatingAddress) string {
 	return strings.Join(out, ", ")
 }
 
-// listBalanced lists the endpoints that are load-balanced services. Filters, JSON and templates
-// see the same fields as in the full list; only the table differs.
+// listBalanced prints those of the endpoints that are load-balanced services. It has its own table layout, but --filter
+// and --format work on the same fields as when all endpoints are listed.
 func (a *app) listBalanced(ctx context.Context, c *client.Client, flags *listFlags, network string, endpoints []httpapi.Endpoint) error {
 	services, err := c.BalancedServices(ctx, network)
 	if err != nil {

@@ -16,7 +16,8 @@ import (
 
 const memberArgument = "CONTAINER|ENDPOINT.NETWORK"
 
-// findMembers resolves an argument to endpoints: all those of a container, or one given as NAME.NETWORK.
+// findMembers returns the endpoints that a command-line argument names: all endpoints of a container, or a single
+// endpoint given as NAME.NETWORK.
 func findMembers(ctx context.Context, c *client.Client, argument string) ([]httpapi.Endpoint, error) {
 	sandbox, err := c.Sandbox(ctx, argument)
 	if err == nil {

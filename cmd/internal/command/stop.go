@@ -150,8 +150,8 @@ func stop(ctx context.Context, c *client.Client, name string, wait time.Duration
 	return nil
 }
 
-// runnerOf returns the ID of a container's sandbox, and the dnet run process that supervises its command. That process forwards
-// signals, and the command dies with it.
+// runnerOf returns the ID of a container's sandbox, and the "dnet run" process that supervises the container's command.
+// That process forwards signals to the command, and killing it kills the command too.
 func runnerOf(ctx context.Context, c *client.Client, name string) (id string, runner *os.Process, err error) {
 	s, err := c.Sandbox(ctx, name)
 	if err != nil {
