@@ -52,7 +52,8 @@ func invalid(format string, args ...any) error {
 	return cnm.E("", cnm.Invalid, fmt.Errorf(format, args...))
 }
 
-// unread returns notes on the service keys that dnet ignores, with alternatives for those that affect names and addresses.
+// unread returns notes for the user that list the Compose service keys that dnet ignores. For DNS and hosts file keys,
+// the note says where to set them instead.
 func unread(services types.Services) (notes []string, err error) {
 	const (
 		ofProgram = iota

@@ -26,7 +26,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// sources collects the files and variables of a project, and checks their limits before the Compose loader sees them.
+// sources collects the files and environment variables of a Compose project. It checks the files against the input
+// limits, such as their size, before the Compose loader sees them.
 type sources struct {
 	declaration.ComposeRequest
 	environment types.Mapping
@@ -108,7 +109,8 @@ func commaList(text string) []string {
 	return out
 }
 
-// readEnvironment adds the variables that are not set yet, from the environment files or else from the directory's .env.
+// readEnvironment loads the project's environment files or, if none is named, the directory's .env file. Variables that
+// are already set keep their values.
 func (s *sources) readEnvironment(directory string) error {
 	paths := s.EnvFiles
 	if len(paths) == 0 {
@@ -168,7 +170,7 @@ func (s *sources) inspect(file declaration.File, directory string) ([]*yaml.Node
 	return nodes, err
 }
 
-// references returns the paths in "include" and "extends".
+// references returns the paths of the other files that a Compose file names under "include" and "extends".
 func references(top map[string]*yaml.Node) (out []*yaml.Node) {
 	for _, include := range inputfile.Items(top["include"]) {
 		out = append(out, inputfile.Items(cmp.Or(inputfile.Fields(include)["path"], include))...)
