@@ -17,7 +17,7 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 )
 
-// ExtensionKey is the key under which a Compose file holds declarations.
+// ExtensionKey is the Compose extension key whose sections hold dnet's own settings, such as policies.
 const ExtensionKey = "x-dnet"
 
 // Compose reads Compose files.
@@ -119,8 +119,8 @@ func dropLines(nodes []*yaml.Node) {
 	}
 }
 
-// skip adds a note for each file in the project's directory that was not applied. It lists the policies of those files
-// in p.Keep, so that applying the project does not delete them.
+// skip handles the files in the project's directory that are not part of the project. It adds a note for the user about
+// each. It also lists their policies in p.Keep, so that applying the project does not delete those policies.
 func (p *ComposeProject) skip(others []document) {
 	read := make(map[string]bool)
 	for _, path := range p.Files {
@@ -142,7 +142,7 @@ func (p *ComposeProject) skip(others []document) {
 // networkName returns the actual name of the network with the given Compose key. Any other name is returned unchanged.
 func (p *ComposeProject) networkName(key string) string { return cmp.Or(p.NetworkNames[key], key) }
 
-// merge adds a declaration to the project.
+// merge adds the networks, services and containers of another declaration to the Compose project.
 func (p *ComposeProject) merge(more httpapi.Apply) error {
 	for _, key := range slices.Sorted(maps.Keys(more.Networks)) {
 		if err := p.mergeNetwork(p.networkName(key), more.Networks[key], more.Places["networks/"+key]); err != nil {

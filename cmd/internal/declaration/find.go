@@ -39,12 +39,13 @@ func (d document) top() map[string]*yaml.Node {
 	return inputfile.Fields(d.nodes[0])
 }
 
-// found holds the files that a Source's paths resolve to.
+// found holds the files at the paths that the user gave, sorted into Compose files, dnet declarations and others.
 type found struct {
 	compose, declarations []document
 	// directory is set if the user gave the Compose project's directory instead of its files.
 	directory string
-	// defaults is the number of leading entries in compose that were found there by their default names.
+	// defaults is how many of the leading Compose files were found in the directory by their default names, such as
+	// compose.yaml.
 	defaults int
 	// others are the remaining files in the directories of a project.
 	others []document
@@ -124,7 +125,8 @@ func loadDirectory(path string) (files []document, subdirectories []string, err 
 	return files, subdirectories, err
 }
 
-// setsComposeFile reports whether an environment file names Compose files, which can then have any name.
+// setsComposeFile reports whether the project's environment file may set COMPOSE_FILE, in which case the Compose files
+// can have any name.
 func setsComposeFile(directory string, envFiles []string) bool {
 	if len(envFiles) > 0 {
 		return true // --env-file implies Compose; do not read the file, which may be a pipe
@@ -171,7 +173,9 @@ var (
 	composeChanges = []string{"compose.override.yml", "compose.override.yaml", "docker-compose.override.yml", "docker-compose.override.yaml"}
 )
 
-// projectIn returns a single Compose file, or a directory's default Compose file and its override. It returns nil if there is none.
+// projectIn picks the Compose files from a list of files. A single file is returned if it is a Compose file. From a
+// directory's files, it returns the one with a default name, such as compose.yaml, and its override file. It returns
+// nil if there is no Compose file.
 func projectIn(all []document) (out []document) {
 	if len(all) == 1 {
 		if isCompose(all[0]) {
@@ -227,7 +231,8 @@ func brokenPolicies(d document) error {
 	return err
 }
 
-// onlyNetworkNames reports whether a file names networks without any of their settings, and no services or containers.
+// onlyNetworkNames reports whether a file lists networks without defining them: they have no settings other than
+// "policies" and "external", and the file has no services or containers.
 func onlyNetworkNames(d document) bool {
 	top := d.top()
 	settings := append(keys(reflect.TypeFor[httpapi.DeclaredNetwork]()), "name", ExtensionKey)

@@ -68,8 +68,8 @@ func (r *reader) egressField(p *httpapi.EgressRule, e entry, path string) bool {
 	return true
 }
 
-// checkEach validates each item of a list, and reports errors with the item's own line number. The daemon would reject
-// them too, but knows only the line of the network.
+// checkEach validates each item of a list, and reports an error with the item's own line number. The daemon would
+// reject an invalid item too, but could report only the line of the enclosing network.
 func (r *reader) checkEach(node *yaml.Node, path string, check func(text string) error) {
 	for _, item := range inputfile.Items(node) {
 		if item = inputfile.Resolved(item); item.Kind != yaml.ScalarNode {
@@ -179,8 +179,9 @@ func adjacent(a, b *yaml.Node) bool {
 	return a.Style == 0 && b.Style == 0 && a.Line == b.Line && a.Column+utf8.RuneCountInString(a.Value)+1 == b.Column
 }
 
-// CheckExtensions rejects ambiguous policy lists, such as [app=web,tier=front], in the x-dnet sections of a Compose
-// file. They cannot be detected once the Compose loader has parsed the file.
+// CheckExtensions rejects ambiguous policy lists in the x-dnet sections of a Compose file. An example is
+// [app=web,tier=front], which looks like one selector but which YAML splits into two. The check needs the original
+// YAML, because the Compose loader's result no longer shows how the list was written.
 func CheckExtensions(file string, node *yaml.Node) error {
 	r := reader{file: file}
 	top := inputfile.Fields(node)

@@ -66,7 +66,8 @@ func Read(ctx context.Context, from Source) (out Declared, err error) {
 	return out, err
 }
 
-// OwnerOf returns the owner name that Read would give the declaration; see Source.Owner. The files need not exist.
+// OwnerOf returns the name with which the objects declared in the given files are labelled; see Source.Owner. The files
+// need not exist.
 func OwnerOf(ctx context.Context, from Source) (string, error) {
 	if from.Owner != "" {
 		return from.Owner, nil
