@@ -77,7 +77,8 @@ func (n *network) netavark(text []byte) error {
 	return nil
 }
 
-// link imports the name of the bridge or of the parent interface.
+// link records the network's host interface as a driver option: the bridge's name for a bridge network, and otherwise
+// the parent interface. A bridge name that podman generated is not imported.
 func (n *network) link(name string) {
 	switch {
 	case name == "":
@@ -111,7 +112,7 @@ func (n *network) addressManager(driver string) {
 	}
 }
 
-// plugin holds the imported keys of an entry in a CNI configuration list.
+// plugin is one entry of a CNI configuration list, reduced to the keys that the import reads.
 type plugin struct {
 	Type             string `json:"type"`
 	Bridge           string `json:"bridge"`
@@ -136,7 +137,7 @@ type plugin struct {
 		Nameservers []string `json:"nameservers"`
 	} `json:"dns"`
 	Sysctl map[string]string `json:"sysctl"`
-	// ignored are the keys that are set and have no effect here.
+	// ignored lists the keys that the entry sets but that are not imported.
 	ignored []string
 }
 
@@ -147,7 +148,8 @@ func (p *plugin) UnmarshalJSON(text []byte) error {
 	if err := cmp.Or(json.Unmarshal(text, (*plain)(p)), json.Unmarshal(text, &sections)); err != nil {
 		return err
 	}
-	// Hairpin NAT, the firewall backend and isolation between networks need no setting here.
+	// Some of the keys below are not imported but are not worth reporting either: dnet needs no setting for hairpin
+	// NAT, the firewall backend or isolation between networks.
 	p.ignored = slices.Concat(
 		otherKeys(text, "", "cniVersion name args type capabilities bridge master mode mtu vlan isGateway isDefaultGateway ipMasq ipam "+
 			"portIsolation dns sysctl hairpinMode backend ipMasqBackend ingressPolicy snat"),
@@ -156,7 +158,8 @@ func (p *plugin) UnmarshalJSON(text []byte) error {
 	return nil
 }
 
-// otherKeys returns the keys of a JSON object that are set and not among the known words.
+// otherKeys returns the keys of a JSON object that have a non-zero value and are not in known, a space-separated list
+// of keys. Each is returned with the prefix prepended.
 func otherKeys(text []byte, prefix, known string) (out []string) {
 	var values map[string]json.RawMessage
 	_ = json.Unmarshal(text, &values) // an absent section has no keys

@@ -18,7 +18,7 @@ import (
 	"github.com/docker/libnetwork/internal/util/subnets"
 )
 
-// Our driver options for settings that other programs name differently.
+// Names of the dnet driver options to which imported settings are translated.
 const (
 	optMTU        = "com.docker.network.driver.mtu"
 	optBridge     = "com.docker.network.bridge.name"
@@ -197,7 +197,8 @@ func (n *network) subnet(subnet, gateway, first, last string) error {
 	return nil
 }
 
-// families enables the address families of the subnets. An explicit setting for IPv6 overrides them.
+// families enables IPv4 and IPv6 on the network according to the subnets that it has. If the ipv6 argument is not nil,
+// it decides whether IPv6 is enabled, and false drops the IPv6 subnets.
 func (n *network) families(ipv6 *bool) {
 	n.IPAM.Config = slices.DeleteFunc(n.IPAM.Config, func(s httpapi.DeclaredSubnet) bool {
 		off := ipv6 != nil && !*ipv6 && s.Subnet.Addr().Is6()
