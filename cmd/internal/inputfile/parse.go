@@ -25,7 +25,8 @@ func Parse(name string, text []byte) ([]*yaml.Node, error) {
 	if err := CheckUTF8(name, text); err != nil {
 		return nil, err
 	}
-	// Counting separators is far cheaper than building the nodes.
+	// Reject a file with too many values before parsing it. Counting commas and newlines gives an estimate, and is far
+	// cheaper than building the YAML nodes.
 	if bytes.Count(text, []byte(","))+bytes.Count(text, []byte("\n")) > 2*maxValues {
 		return nil, invalid("%s: has more than the limit of %d values", name, maxValues)
 	}
