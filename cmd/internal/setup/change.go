@@ -107,7 +107,8 @@ func (c Change) write(content string) error {
 	return err
 }
 
-// edit adds a change to the plan if the function alters the file's content.
+// edit passes the content of the file at path to the given function. If the function returns different content, edit
+// adds that change to the plan. It does not write the file.
 func (p *Plan) edit(path string, edit func(was string) (string, error)) error {
 	was, err := os.ReadFile(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

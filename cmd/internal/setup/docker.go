@@ -19,8 +19,8 @@ type Options struct {
 	Undo bool
 	// Config is the path of the daemon's configuration, below Root.
 	Config string
-	// DNS is the address at which all of Docker's containers reach the daemon's DNS server. If it is zero, no address
-	// is configured for Docker 28 or later, and docker0's address is used for older versions.
+	// DNS is the address of the dnet daemon's DNS server, to be configured as the name server of all Docker containers.
+	// If it is zero, Docker 28 or later gets no such setting, and older versions get docker0's address.
 	DNS netip.Addr
 	// NoDNS makes setup do nothing but remove the daemon's DNS server from Docker's settings.
 	NoDNS bool
@@ -31,8 +31,8 @@ type Options struct {
 // live reports whether the files are those of the running system.
 func (o Options) live() bool { return filepath.Clean(cmp.Or(o.Root, "/")) == filepath.Clean("/") }
 
-// usersDNS is a comment line that setup adds to the daemon's configuration if the user had already pointed Docker at
-// the daemon's DNS address. It tells undo to keep the "dns" entry in daemon.json.
+// usersDNS is a comment line that setup adds to dnetd's configuration file if the user had already configured Docker to
+// use dnetd's DNS server. When the setup is undone, this line says to keep the "dns" entry in Docker's daemon.json.
 const usersDNS = "# Docker was set to use this DNS address before " + marker
 
 // dockerSetup builds the plan for dnet setup docker.
@@ -46,7 +46,7 @@ type dockerSetup struct {
 	servers []string
 	// address is the address of the daemon's DNS server, or empty.
 	address string
-	// theirs is true if the user, and not setup, configured Docker to use that address.
+	// theirs is true if the user, and not setup, configured Docker to use the dnet daemon's DNS server.
 	theirs bool
 }
 

@@ -16,7 +16,8 @@ import (
 	"time"
 )
 
-// dockerd describes the host's Docker. The zero value is a version before 28 with default settings.
+// dockerd describes the Docker daemon on this host. The zero value stands for a Docker version before 28 with default
+// settings.
 type dockerd struct {
 	// arguments is the command line of the running process.
 	arguments []string
@@ -145,7 +146,8 @@ func get[T any](ctx context.Context, socket, path string) (out T, _ error) {
 	return out, err
 }
 
-// installedIsCurrent reports whether the installed dockerd has a flag that Docker 28 introduced.
+// installedIsCurrent reports whether the installed dockerd is version 28 or later. It looks in the help text for a flag
+// that version 28 introduced.
 func installedIsCurrent() bool {
 	for _, program := range []string{"dockerd", "/usr/sbin/dockerd"} {
 		if help, err := exec.Command(program, "--help").Output(); err == nil {

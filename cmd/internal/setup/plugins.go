@@ -11,7 +11,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// installed returns the first of the paths that exists below the root; empty if none does.
+// installed returns the first of the paths that exists below o.Root, or "" if none does.
 func (o Options) installed(paths ...string) string {
 	for _, path := range paths {
 		if _, err := os.Stat(filepath.Join(o.Root, path)); err == nil {
@@ -25,8 +25,9 @@ func errNotInstalled(what string) error {
 	return cnm.E("", cnm.NotFound, fmt.Errorf("%s is not installed; install the package, or run make install", what))
 }
 
-// Podman returns the plan for "dnet setup podman". It makes systemd start podman's API socket along with the daemon,
-// which reads container labels and health from it, and start Quadlet units after the daemon.
+// Podman returns the plan for "dnet setup podman", which adds systemd drop-ins. One starts podman's API socket along
+// with the dnet daemon, which reads container labels and health from that socket. The others start Quadlet units after
+// the dnet daemon.
 func Podman(o Options) (*Plan, error) {
 	p := &Plan{Activate: [][]string{{"systemctl", "daemon-reload"}}}
 	if !o.Undo {
