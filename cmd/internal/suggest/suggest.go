@@ -44,15 +44,17 @@ type set = map[string]bool
 
 type builder struct {
 	Input
-	// allow holds the destinations to allow, by network. Every network of a selected container has an entry, even if it
-	// is empty.
+	// allow maps each network to the destinations that its suggested egress policy allows. Every network of a selected
+	// container has an entry, even if that is empty.
 	allow map[string]set
 	// sources holds the clients that have connected, by network and port.
 	sources map[string]map[string]set
-	// audits holds the policies that have audited a flow, as NAME.NETWORK. named holds the DNS names allowed so far,
-	// and notes the notes for the user.
+	// audits is the set of existing policies that decided a flow's verdict, as NAME.NETWORK.
+	// named is the set of DNS names allowed so far.
+	// notes is the set of messages for the user.
 	audits, named, notes set
-	// keepOpen holds, by network, the longest KeepOpen duration among the audit policies that the suggestion includes.
+	// keepOpen maps each network to the longest KeepOpen setting (how long an address from a DNS answer stays allowed)
+	// among the existing audit policies that are merged into the suggestion.
 	keepOpen map[string]time.Duration
 }
 
@@ -204,8 +206,8 @@ func peer(to httpapi.FlowEnd, ports cnm.PolicyPorts) cnm.Destination {
 	return cnm.Destination{Labels: to.Selector, Ports: ports}
 }
 
-// peerIn returns the policy destination for a container in another network than the policy's own. It names that network
-// as well as the container's service or labels.
+// peerIn returns an egress policy destination for a container that is not in the policy's own network. The destination
+// names the container's network as well as its service or labels.
 func peerIn(to httpapi.FlowEnd, ports cnm.PolicyPorts) cnm.Destination {
 	d := peer(to, ports)
 	d.Network = to.Network
@@ -267,7 +269,8 @@ func (b *builder) inbound(f httpapi.Flow) {
 	b.sources[network][portText(f)][source] = true
 }
 
-// ingress returns a policy for each set of sources, with the ports that they have connected to.
+// ingress returns a network's suggested ingress policies, by name. Ports that were reached by the same set of clients
+// share one policy.
 func (b *builder) ingress(network string) map[string]httpapi.DeclaredPolicy {
 	const many = 16 // with more sources than this, the port looks like a public service
 	out, names := make(map[string]httpapi.DeclaredPolicy), make(map[string]string)
@@ -288,7 +291,7 @@ func (b *builder) ingress(network string) map[string]httpapi.DeclaredPolicy {
 	return out
 }
 
-// Name returns a name for the policies of a selector, made of its values.
+// Name derives a policy name from the values of a label selector, such as "web" for app=web.
 func Name(selector map[string]string) string {
 	const longest = 48 // leaves room for the suffixes
 	var words []string
