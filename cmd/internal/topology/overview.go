@@ -92,15 +92,15 @@ func (b *builder) overview(health httpapi.Health, unlisted error) Overview {
 		if i > 0 {
 			host.State = stateOf(h, out.LastView)
 		}
-		// Record when an unresponsive host was last heard. Skip a host that is down but still sends heartbeats, as one
-		// with a blocked tunnel does.
+		// Record when an unresponsive host was last heard from. Skip a host that is down but whose heartbeats still
+		// arrive, which happens if only its overlay traffic is blocked.
 		if host.State == StateSilent || host.State == StateDown && time.Since(h.Seen) > heardTime {
 			host.Silent = h.Seen.Truncate(time.Second)
 		}
 		down[host.Name] = host.State == StateDown
 	}
-	// Show the backends on hosts that are down as failing. The daemon may not, because it keeps using a service's last
-	// backends even then.
+	// Mark the backends on hosts that are down as failing. The daemon may not report them that way, because it keeps
+	// using such backends if a service has no others.
 	for _, s := range out.Services {
 		for i := range s.Members {
 			if m := &s.Members[i]; down[m.Host] {
@@ -115,8 +115,8 @@ func (b *builder) overview(health httpapi.Health, unlisted error) Overview {
 // hostDown is the Reason of a Member whose host is down.
 const hostDown = "its host is down"
 
-// stateOf returns the state of another host. With lastView the cluster store is unreachable, so heartbeats cannot be
-// read and only probe results count.
+// stateOf returns the state of another host, such as StateUp. If lastView is true, the cluster store is unreachable, so
+// heartbeats cannot be read and only probe results count.
 func stateOf(h httpapi.Host, lastView bool) string {
 	switch {
 	case h.Status == httpapi.HostDown:

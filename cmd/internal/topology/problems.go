@@ -22,7 +22,8 @@ type Problem struct {
 	Command string `json:"command,omitempty"`
 }
 
-// problems lists errors before warnings, and causes before their effects.
+// problems returns the cluster's current problems: errors before warnings, and causes before their effects. The
+// unlisted argument is the error from listing the hosts, if any.
 func (o *Overview) problems(health httpapi.Health, unlisted error) []Problem {
 	out := []Problem{}
 	if unlisted != nil {
@@ -56,7 +57,8 @@ func (o *Overview) hostsIn(state string) []Host {
 	return slices.DeleteFunc(slices.Clone(o.Hosts), func(h Host) bool { return h.State != state })
 }
 
-// subject builds a sentence about the hosts, in the singular or plural.
+// subject returns a problem's title that names the affected hosts, such as "rack1 is down". The last two arguments are
+// the verb phrases for one host and for several.
 func (o *Overview) subject(hosts []Host, one, many string) string {
 	if len(hosts) == 1 {
 		return hosts[0].Name + " " + one

@@ -231,7 +231,8 @@ func (b *builder) places() []Host {
 			others = append(others, one)
 		}
 	}
-	// A host that has just been removed may still have containers.
+	// Add the hosts that are known only from their endpoints: a host that has just been removed from the cluster may
+	// still have containers.
 	for _, e := range b.endpoints {
 		if e.Host != "" && !known(e.Host) {
 			others = append(others, Host{Name: e.Host, Networks: []Network{}, Apart: []Container{}})
