@@ -47,7 +47,8 @@ func foreign(r *http.Request, name string) error {
 			return cnm.E("", cnm.Forbidden, fmt.Errorf("origin %q: cross-origin requests are not allowed", origin))
 		}
 	}
-	// Browsers report a request's origin (Fetch Metadata). Links to the page are allowed from any site.
+	// Browsers say in the Sec-Fetch-Site header whether another site made the request. Such requests are refused,
+	// except for following a link to the page itself.
 	switch r.Header.Get("Sec-Fetch-Site") {
 	case "", "none", "same-origin":
 		return nil
