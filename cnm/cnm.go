@@ -85,6 +85,6 @@ func Kinds() []Kind { return cnm.Kinds() }
 // KindOf returns the kind of an error, or Internal if it has none.
 func KindOf(err error) Kind { return cnm.KindOf(err) }
 
-// ParentOwner returns the owner name under which a parent link, such as a VLAN interface, is tracked when several
-// networks share it.
+// ParentOwner returns the tag, "parent/LINK", that marks a host interface which several networks share as their parent,
+// such as a VLAN interface.
 func ParentOwner(link string) string { return cnm.ParentOwner(link) }
