@@ -106,8 +106,9 @@ type DaemonCfg struct {
 	// ConntrackLimit is how many connections one container can have open in the host's conntrack table: a number of at
 	// least 100, or "off" or "0" for no limit. Empty means half of the table.
 	ConntrackLimit string
-	// Transient is for processes that exit after a single operation. New then only loads the records: it repairs and
-	// watches nothing, and the process serves neither DNS nor ports. Repair can still be called.
+	// Transient is for processes that exit after a single operation. libnetwork.New then only loads the stored records:
+	// it does not repair or watch the kernel state, run DNS servers or proxy published ports. A repair can still be
+	// requested explicitly.
 	Transient bool
 	// Plugins configures plugin discovery and timeouts.
 	Plugins PluginsCfg
