@@ -12,8 +12,8 @@ import (
 	"github.com/docker/libnetwork/internal/datastore/remotestore"
 )
 
-// Options holds the settings of engine.StoreOptions that the first release had. It is a separate type so that it stays
-// comparable with ==.
+// Options configures the connection to a remote store. It has the fields that engine.StoreOptions had in the first
+// release, and is a separate type so that it stays comparable with ==.
 type Options struct {
 	// TLS configures TLS for the connection. Nil disables TLS.
 	TLS                *tls.Config
@@ -38,7 +38,7 @@ func (o Options) Complete() (Options, error) {
 // CheckLogin refuses a password without a user name.
 func (o Options) CheckLogin() error { return o.convert().CheckLogin() }
 
-// Share returns the part of Timeout that a single attempt may take.
+// Share returns the timeout for a single attempt of an operation, which is a fraction of Timeout.
 func (o Options) Share() time.Duration { return o.convert().AttemptTimeout() }
 
 // Ask calls request, and retries it while it returns an Unavailable error, until Timeout has passed.
