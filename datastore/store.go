@@ -33,8 +33,8 @@ func NewDataStore(scope string, cfg *ScopeCfg) (DataStore, error) {
 	return &store{scope: scope, kv: kv}, nil
 }
 
-// NewDataStoreFromConfig is like NewDataStore, but takes the store settings that drivers receive. dsc.Config must be a
-// *StoreConfig or nil.
+// NewDataStoreFromConfig opens a store as NewDataStore does, but takes the settings in the form in which drivers
+// receive them. dsc.Config must be a *StoreConfig or nil.
 func NewDataStoreFromConfig(dsc discoverapi.DatastoreConfigData) (DataStore, error) {
 	config, ok := dsc.Config.(*StoreConfig)
 	if !ok && dsc.Config != nil {
@@ -169,7 +169,8 @@ func (s *store) delete(o KVObject, allowed func(entry) error) error {
 // DeleteObject implements DataStore. It deletes the object unconditionally.
 func (s *store) DeleteObject(o KVObject) error { return s.delete(o, always) }
 
-// DeleteObjectAtomic implements DataStore. If there is no such object, the error is ErrKeyNotFound.
+// DeleteObjectAtomic implements DataStore. It deletes the object only if the stored revision has not changed since it
+// was read. If there is no such object, it returns ErrKeyNotFound.
 func (s *store) DeleteObjectAtomic(o KVObject) error {
 	same := unchanged(o)
 	return s.delete(o, func(before entry) error {
@@ -194,7 +195,7 @@ func (s *store) DeleteTree(o KVObject) error {
 	})
 }
 
-// GetObject implements DataStore.
+// GetObject implements DataStore. It reads the object at key into o, or returns ErrKeyNotFound.
 func (s *store) GetObject(key string, o KVObject) error {
 	var found entry
 	err := s.kv.View(context.Background(), func(tx cnm.Tx) (err error) {
