@@ -29,7 +29,8 @@ func RunShared(t *testing.T, f Factory) { storetest.RunShared(t, f) }
 // NoLeaks checks that Close ends the goroutines of a store.
 func NoLeaks(t *testing.T, open func() cnm.Store) { storetest.NoLeaks(t, open) }
 
-// Disturbed checks that no update is lost or repeated while disturb breaks connections.
+// Disturbed runs several writers against a store while the disturb function breaks its connections. It checks that no
+// update is lost or applied twice.
 func Disturbed(t *testing.T, s cnm.Store, rounds int, disturb func(done <-chan struct{})) {
 	storetest.Disturbed(t, s, rounds, disturb)
 }
