@@ -16,11 +16,12 @@ import (
 	"github.com/docker/libnetwork/internal/legacy/unwrap"
 )
 
-// Options select the controller.
+// Options configure the diagnostic functions of this package.
 type Options struct {
-	// Controller or Inspector must come from libnetwork.New.
+	// Controller is the controller to diagnose. It must be a value returned by libnetwork.New, unless Inspector is one.
 	Controller libnetwork.NetworkController
-	Inspector  libnetwork.Inspector
+	// Inspector is used instead of Controller if that does not come from libnetwork.New.
+	Inspector libnetwork.Inspector
 	// Version is the calling program's version. It may be empty.
 	Version string
 	// Bus is the D-Bus address of firewalld. Empty means the system bus.
