@@ -12,7 +12,8 @@ import (
 // JSONOutput is the format that a client asked for. Nil and the zero value mean text.
 type JSONOutput struct{ json, pretty bool }
 
-// ParseHTTPFormOptions reads the parameters "unsafe", which asks for values without base64, and "json" or "json=pretty".
+// ParseHTTPFormOptions reads the output options of a request. The parameter "unsafe" asks for values as they are
+// instead of in base64, and "json" or "json=pretty" asks for JSON instead of text.
 func ParseHTTPFormOptions(r *http.Request) (unsafe bool, format *JSONOutput) {
 	pretty := r.FormValue("json") == "pretty" // also parses the form
 	return r.Form.Has("unsafe"), &JSONOutput{json: r.Form.Has("json"), pretty: pretty}
@@ -99,12 +100,12 @@ type (
 		Value string `json:"value"`
 		Owner string `json:"owner"`
 	}
-	// TablePeersResult is for clients that decode a table of nodes.
+	// TablePeersResult is the type into which a client decodes a response that lists nodes.
 	TablePeersResult struct {
 		TableObj
 		Elements []PeerEntryObj `json:"entries"`
 	}
-	// TableEndpointsResult is for clients that decode a table of entries.
+	// TableEndpointsResult is the type into which a client decodes a response that lists database entries.
 	TableEndpointsResult struct {
 		TableObj
 		Elements []TableEntryObj `json:"entries"`

@@ -69,8 +69,8 @@ func (s *Server) RegisterHandler(ctx any, handlers map[string]HTTPHandlerFunc) {
 	}
 }
 
-// ServeHTTP implements http.Handler. Handlers change state on GET, so it refuses what a web page may have sent:
-// cross-site requests, and host names other than localhost.
+// ServeHTTP implements http.Handler. Handlers can change state on a GET, so it refuses requests that a web page may
+// have sent: cross-site requests, and those whose Host header is neither localhost nor an IP address.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.Lock()
 	handler := s.handlers[r.URL.Path]
