@@ -22,7 +22,8 @@ func BuiltIn(networkType, instead string) error {
 		"make networks with libnetwork.New, and register package drivers/%s for a cluster manager", networkType, instead)
 }
 
-// New returns a driver whose host and cluster operations all return a types.NotImplementedError.
+// New returns a placeholder driver for a network type. Its network and endpoint operations all return a
+// types.NotImplementedError.
 func New(networkType string) driverapi.Driver { return driver(networkType) }
 
 // driver implements driverapi.Driver; its value is the type of network.
