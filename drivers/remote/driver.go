@@ -52,19 +52,19 @@ func (d *driver) NetworkFree(nid string) error {
 	return d.call("FreeNetwork", &api.FreeNetworkRequest{NetworkID: nid}, &api.FreeNetworkResponse{})
 }
 
-// CreateNetwork implements driverapi.Driver.
+// CreateNetwork implements driverapi.Driver. It asks the plugin to create the network with the given subnets.
 func (d *driver) CreateNetwork(nid string, options map[string]interface{}, _ driverapi.NetworkInfo, ipV4Data, ipV6Data []driverapi.IPAMData) error {
 	request := &api.CreateNetworkRequest{NetworkID: nid, Options: options, IPv4Data: ipV4Data, IPv6Data: ipV6Data}
 	return d.call("CreateNetwork", request, &api.CreateNetworkResponse{})
 }
 
-// DeleteNetwork implements driverapi.Driver.
+// DeleteNetwork implements driverapi.Driver. It asks the plugin to delete the network.
 func (d *driver) DeleteNetwork(nid string) error {
 	return d.call("DeleteNetwork", &api.DeleteNetworkRequest{NetworkID: nid}, &api.DeleteNetworkResponse{})
 }
 
-// CreateEndpoint implements driverapi.Driver. If the plugin's choice of addresses cannot be used, the endpoint is
-// deleted again.
+// CreateEndpoint implements driverapi.Driver. It asks the plugin to create the endpoint, and stores the addresses that
+// the plugin chose in ifInfo. If those cannot be used, it deletes the endpoint again.
 func (d *driver) CreateEndpoint(nid, eid string, ifInfo driverapi.InterfaceInfo, options map[string]interface{}) error {
 	if ifInfo == nil {
 		return types.BadRequestErrorf("network plugin %q: CreateEndpoint: there is nothing to take the interface's addresses", d.name)
@@ -121,12 +121,12 @@ func take(to driverapi.InterfaceInfo, from *api.EndpointInterface) error {
 	return err
 }
 
-// DeleteEndpoint implements driverapi.Driver.
+// DeleteEndpoint implements driverapi.Driver. It asks the plugin to delete the endpoint.
 func (d *driver) DeleteEndpoint(nid, eid string) error {
 	return d.call("DeleteEndpoint", &api.DeleteEndpointRequest{NetworkID: nid, EndpointID: eid}, &api.DeleteEndpointResponse{})
 }
 
-// EndpointOperInfo implements driverapi.Driver.
+// EndpointOperInfo implements driverapi.Driver. It returns the plugin's operational data for the endpoint.
 func (d *driver) EndpointOperInfo(nid, eid string) (map[string]interface{}, error) {
 	var answer api.EndpointInfoResponse
 	err := d.call("EndpointOperInfo", &api.EndpointInfoRequest{NetworkID: nid, EndpointID: eid}, &answer)
@@ -185,18 +185,19 @@ func join(jinfo driverapi.JoinInfo, answer api.JoinResponse) error {
 	return nil
 }
 
-// Leave implements driverapi.Driver.
+// Leave implements driverapi.Driver. It tells the plugin that the endpoint has left its sandbox.
 func (d *driver) Leave(nid, eid string) error {
 	return d.call("Leave", &api.LeaveRequest{NetworkID: nid, EndpointID: eid}, &api.LeaveResponse{})
 }
 
-// ProgramExternalConnectivity implements driverapi.Driver.
+// ProgramExternalConnectivity implements driverapi.Driver. It asks the plugin to publish the endpoint's ports on the
+// host.
 func (d *driver) ProgramExternalConnectivity(nid, eid string, options map[string]interface{}) error {
 	request := &api.ProgramExternalConnectivityRequest{NetworkID: nid, EndpointID: eid, Options: options}
 	return d.call("ProgramExternalConnectivity", request, &api.ProgramExternalConnectivityResponse{})
 }
 
-// RevokeExternalConnectivity implements driverapi.Driver.
+// RevokeExternalConnectivity implements driverapi.Driver. It asks the plugin to stop publishing the endpoint's ports.
 func (d *driver) RevokeExternalConnectivity(nid, eid string) error {
 	request := &api.RevokeExternalConnectivityRequest{NetworkID: nid, EndpointID: eid}
 	return d.call("RevokeExternalConnectivity", request, &api.RevokeExternalConnectivityResponse{})
