@@ -160,7 +160,8 @@ func (r *DrvRegistry) RegisterIpamDriver(name string, driver ipamapi.Ipam) error
 	return r.RegisterIpamDriverWithCapabilities(name, driver, &ipamapi.Capability{})
 }
 
-// RegisterIpamDriverWithCapabilities implements ipamapi.Callback.
+// RegisterIpamDriverWithCapabilities implements ipamapi.Callback. It adds an IPAM driver to the registry. The driver
+// may replace a plugin with the same name, but not a built-in driver.
 func (r *DrvRegistry) RegisterIpamDriverWithCapabilities(name string, driver ipamapi.Ipam, caps *ipamapi.Capability) error {
 	if strings.TrimSpace(name) == "" {
 		return errors.New("register address manager: it has no name")
