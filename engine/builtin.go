@@ -109,7 +109,8 @@ func (e opening) setFeatures(ctx context.Context) error {
 	return nil
 }
 
-// defaultServiceMask selects connection mark bits that other software rarely uses.
+// defaultServiceMask is the default of Config.ServiceMask, the conntrack mark bits that published service ports may
+// use. Other software rarely uses these bits.
 const defaultServiceMask = 0xff000000
 
 // setServiceFeatures creates the components that implement services: virtual IPs, ports published on all hosts,
@@ -131,7 +132,8 @@ func (e opening) setServiceFeatures(ctx context.Context) {
 	}
 }
 
-// setAgent creates the built-in IPAM drivers and the cluster agent, which serves the cluster's address space.
+// setAgent creates the built-in IPAM drivers, and the agent that connects this host to a cluster. With a cluster store,
+// it also makes the default IPAM driver allocate the addresses of cluster networks through that agent.
 func (e opening) setAgent(ctx context.Context) error {
 	pools := builtin.Config{ULA: builtin.ULAFor(e.id), NeverUse: e.config.NeverUse}
 	for _, pool := range e.config.Pools {

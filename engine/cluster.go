@@ -88,8 +88,8 @@ func (e Cluster) RemoveHost(ctx context.Context, h ClusterHost, force bool) erro
 // releaseWait is how long to wait for this host to learn that another host has released a name or address.
 const releaseWait = 5 * time.Second
 
-// WhileTaken calls the function do, and retries it for up to five seconds while it returns an Exists error. Use it to
-// claim a name or address that another host has just released.
+// WhileTaken calls the given function, and retries for up to five seconds while that returns an Exists error. Use it to
+// reserve a name or address that another host has just freed, because this host may not have learned of that yet.
 func (Inside) WhileTaken(ctx context.Context, do func() error) error {
 	for end := time.Now().Add(releaseWait); ; time.Sleep(releaseWait / 100) {
 		if err := do(); !errors.Is(err, cnm.Exists) || ctx.Err() != nil || time.Now().After(end) {

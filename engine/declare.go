@@ -35,7 +35,7 @@ func (e Inside) Declare(ctx context.Context, d Declared, dryRun bool) (_ []Decla
 	if err := d.Draft(e.View(), core.NewID, core.Now(), func(n *DeclaredNetwork) error { return e.draftNetwork(ctx, n) }); err != nil {
 		return nil, err
 	}
-	// Most declarations change nothing, so plan without locks first.
+	// Most declarations change nothing, so first compute the changes without taking locks.
 	v := e.View().WithServices()
 	steps, change, err := d.Plan(v)
 	if err == nil && d.Warn != nil {
@@ -51,8 +51,9 @@ func (e Inside) Declare(ctx context.Context, d Declared, dryRun bool) (_ []Decla
 	return e.core.Declare(ctx, &d)
 }
 
-// takeServices makes this host the owner of each service that the plan modifies and that another host owns. It then
-// removes from d the services that other hosts still own.
+// takeServices prepares a declaration for services whose records belong to other hosts, because a host can modify only
+// its own records. It moves the record of each service that is about to be changed or deleted to this host. It then
+// removes the other hosts' remaining services from d.
 func (e Inside) takeServices(ctx context.Context, d *Declared, v *cnm.View, change *cnm.Change) error {
 	for _, p := range change.Endpoints {
 		if p.Was != nil && p.Was.Balanced {
@@ -86,7 +87,8 @@ func (e Inside) draftNetwork(ctx context.Context, n *DeclaredNetwork) error {
 	return nil
 }
 
-// warnOfSelectors reports the declared selectors that match no container once the declaration is applied.
+// warnOfSelectors calls d.Warn for each label selector in the declared policies that will match no container once the
+// declaration is applied.
 func (e Inside) warnOfSelectors(d *Declared, after *cnm.View) {
 	named := make(map[string]*cnm.Network)
 	for _, n := range after.Networks() {

@@ -210,8 +210,8 @@ func (e *Engine) Close() {
 	}
 }
 
-// CloseStore closes the store early so that other processes can open it, because Close may block until the kernel has
-// freed deleted links. Only Close may be called afterwards. It requires Config.Transient.
+// CloseStore closes the store ahead of Close, so that other processes can open it without waiting; Close itself may
+// block until the kernel has freed deleted links. Only Close may be called afterwards. It requires Config.Transient.
 func (e *Engine) CloseStore() error {
 	if !e.config.Transient {
 		return cnm.E("close the store", cnm.Forbidden, errors.New("the engine is not transient"))

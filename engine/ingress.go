@@ -10,7 +10,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// IngressPorts returns the ports that all hosts publish for a service.
+// IngressPorts returns the host ports that are forwarded to a service on every host of the cluster.
 func (e Inside) IngressPorts(networkID, service string) []PortBinding {
 	return e.nodeport.Published(networkID, service)
 }

@@ -56,8 +56,8 @@ type Records struct {
 	parts func(owner string) []Part
 }
 
-// Parts returns the desired kernel state of one network or endpoint. The owner argument identifies it, in the form
-// "network/ID" or "endpoint/ID".
+// Parts returns the desired kernel state (links, addresses, routes and firewall rules) of one network or endpoint. The
+// owner argument identifies that network or endpoint, as "network/ID" or "endpoint/ID".
 func (r Records) Parts(owner string) []Part {
 	if r.parts == nil {
 		return nil
@@ -92,8 +92,8 @@ func (e Inside) Source(ctx context.Context, to netip.Addr) netip.Addr {
 	return e.agent.Underlay.Source(ctx, to)
 }
 
-// Failures returns the background tasks whose last attempt failed. It omits the tasks that publish service ports and
-// restore the firewall, because IngressTrouble and Statistics report those.
+// Failures returns the background tasks whose last attempt failed. It omits two kinds that are reported elsewhere:
+// publishing service ports (see IngressTrouble) and restoring the firewall (see Statistics).
 func (e Inside) Failures() []core.Failure {
 	return slices.DeleteFunc(e.core.Queue.Failures(), func(f core.Failure) bool { return f.Kind == nodeport.Kind || f.Kind == core.KindFirewall })
 }
@@ -118,8 +118,8 @@ func (e Inside) Elsewhere(networkID string) []*cluster.Place {
 // Places returns the endpoints that other hosts have in a network, keyed by endpoint ID.
 func (e Inside) Places(networkID string) map[string]*cluster.Place { return e.agent.Places(networkID) }
 
-// Received returns the bytes received from other hosts over WireGuard, by public key. It returns nil if there are no
-// encrypted networks.
+// Received returns the number of bytes received from each other host over WireGuard, keyed by that host's public key.
+// It returns nil if there are no encrypted networks.
 func (e Inside) Received(ctx context.Context) map[cluster.PublicKey]int64 {
 	return e.overlay.Received(ctx)
 }
@@ -174,8 +174,9 @@ func (e Inside) EndpointInfo(ctx context.Context, ep *Endpoint) (map[string]any,
 	return info, named("driver info of "+subject(core.OfEndpoint(ep)), err)
 }
 
-// Parts returns the desired kernel state of one network, or of one endpoint that is attached to a sandbox. The owner
-// argument identifies it, in the form "network/ID" or "endpoint/ID".
+// Parts returns the desired kernel state (links, addresses, routes and firewall rules) of one network, or of one
+// endpoint that is attached to a sandbox. The owner argument identifies that network or endpoint, as "network/ID" or
+// "endpoint/ID".
 func (e Inside) Parts(owner string) []Part {
 	v, change := e.View(), &cnm.Change{}
 	if n := v.Network(core.OwnerID("network", owner)); n != nil {
@@ -194,8 +195,8 @@ func (e Inside) Parts(owner string) []Part {
 	})
 }
 
-// Filter returns the firewall rules that the records call for (wanted) and those installed in the kernel (held). Each
-// Part lists the rules of one object, such as a network or an endpoint.
+// Filter returns two sets of firewall rules: those that should exist according to the stored records, and those that
+// are installed in the kernel. In both, each Part lists the rules of one object, such as a network or an endpoint.
 func (e Inside) Filter(ctx context.Context) (wanted, held []Part, err error) {
 	v := e.View()
 	all, err := e.core.Parts(v, core.All(v))

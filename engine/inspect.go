@@ -96,7 +96,7 @@ type RepairOptions struct {
 	// Controller, if set, is the first 12 digits of the ID of another controller whose records are lost. Repair then
 	// deletes everything it left on this host, which disconnects its containers.
 	Controller string
-	// Progress, if not nil, is called after each network and sandbox. Calls are never concurrent.
+	// Progress, if not nil, is called each time the repair finishes a network or a sandbox. Calls are never concurrent.
 	Progress func(done, total int, subject string)
 }
 
@@ -121,8 +121,9 @@ func (e *Engine) repair(ctx context.Context, r *core.Repair) error {
 	err := e.core.Repair(ctx, r)
 	if r.Sandbox == "" && e.core.Running() == nil {
 		before := pinned(e.View())
-		// A sandbox that is being created has no record until its operation ends. To avoid a race, check for a running
-		// operation first and read the records last.
+		// Remove the namespaces and container files that belong to no sandbox. A sandbox that is being created has no
+		// record until its operation ends, so to avoid a race, check for a running operation first and for a record
+		// last.
 		err = errors.Join(err,
 			e.attach.Sweep(ctx, func(path string) bool {
 				return before[path] || e.core.UnderWay(strings.TrimPrefix(path, e.paths.Namespace(""))) || pinned(e.View())[path]
@@ -145,8 +146,9 @@ func (e *Engine) noteRepair(details ...string) {
 	}
 }
 
-// pinned returns the set of paths at which sandboxes' namespaces are bind-mounted. It omits sandboxes that still await
-// their namespace: a mount at such a path was left by a process killed before it could record it.
+// pinned returns the set of paths at which sandboxes' namespaces are bind-mounted. It omits sandboxes that are still
+// waiting for their namespace: a mount at such a sandbox's path is a leftover from a process that was killed before it
+// could record the mount.
 func pinned(v *cnm.View) map[string]bool {
 	paths := make(map[string]bool)
 	for _, sb := range v.Sandboxes() {

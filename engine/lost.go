@@ -48,7 +48,8 @@ func (e lost) noteOrigin() (lost []string, err error) {
 		case file == own:
 			written = true
 		default:
-			// A controller that is still running has moved its store, and is not lost.
+			// Another controller used this store path. If it is still running, it has only moved its store, and its
+			// records are not lost.
 			if id := strings.TrimSuffix(filepath.Base(file), originSuffix); !setkey.Listening(setkey.Socket(e.config.ExecRoot, id)) {
 				lost = append(lost, id)
 			}
@@ -60,8 +61,8 @@ func (e lost) noteOrigin() (lost []string, err error) {
 	return lost, atomicfile.Write(own, []byte(e.config.StorePath), 0o600)
 }
 
-// closeLostPorts unpublishes the ports of controllers whose records are lost, so that a port published again does not
-// forward to an old container.
+// closeLostPorts removes the port forwarding left by earlier controllers whose records are lost. Otherwise, a host port
+// that is published again could still forward to one of their containers.
 func (e lost) closeLostPorts(ctx context.Context) {
 	lost, err := e.noteOrigin()
 	if err != nil {

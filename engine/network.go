@@ -74,8 +74,9 @@ func (e *Engine) Network(name string) (*Network, error) {
 	return nil, cnm.E(fmt.Sprintf("network %q", name), NotFound, errors.New("not found; create it with EnsureNetwork"))
 }
 
-// differs compares the existing network n with the requested settings in draft, ignoring settings that still have their
-// default value from usual. It returns the actual and the requested value of the first mismatch, or two empty strings.
+// differs compares the existing network n with the settings requested in draft. It skips settings that the caller did
+// not choose, that is, where draft equals the defaults in the third argument. It returns the actual and the requested
+// value of the first mismatch, or two empty strings.
 func differs(n, draft, usual *Network) (is, wanted string) {
 	for _, field := range []struct{ what, is, wanted, usual string }{
 		{"driver", n.Driver, draft.Driver, usual.Driver},

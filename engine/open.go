@@ -106,8 +106,8 @@ func (e opening) open(ctx context.Context, settings bridge.Config) (err error) {
 	return nil
 }
 
-// assemble creates the core, which commits all changes, and the components that plug into it. It then loads the records
-// from the store.
+// assemble creates the core, which commits every change to networks, endpoints and sandboxes, and the components that
+// it calls, such as drivers and DNS. It then loads the records from the store.
 func (e opening) assemble(ctx context.Context) error {
 	e.paths = newPaths(e.config.ExecRoot, e.id)
 	e.paths.NoNamespaces = e.portable()
@@ -150,7 +150,8 @@ func (e opening) start(ctx context.Context) {
 	}
 	e.dropTemporary(ctx)
 	e.attach.WarnTaken(ctx, e.View())
-	// Remove a previous firewall backend's rules only now that the current one is in place.
+	// Remove any rules left by a different firewall backend. This must wait until now, when the current backend's rules
+	// are in place.
 	if err := e.host.Firewall().Clean(ctx); err != nil && !errors.Is(err, cnm.Unsupported) {
 		e.log.Error("restore: cannot remove the rules of another firewall backend", "error", err)
 	}
@@ -193,7 +194,8 @@ func (e opening) start(ctx context.Context) {
 	}
 }
 
-// dropTemporary deletes the Temporary networks left by an earlier engine, unless containers are still attached.
+// dropTemporary deletes the networks that an earlier engine created as Temporary, that is, not meant to survive a
+// restart. It keeps those to which containers are still attached.
 func (e opening) dropTemporary(ctx context.Context) {
 	v := e.View()
 	for _, n := range v.Networks() {

@@ -15,7 +15,8 @@ import (
 // CheckID returns an error unless id is safe to use as a store key and as a file name.
 func CheckID(id string) error { return cnm.CheckID(id) }
 
-// named prefixes err with the operation, except for the legacy error types, which callers match without unwrapping.
+// named prefixes err with the name of the operation, op. It returns the legacy API's error types unchanged, because
+// callers match those with a type assertion, which wrapping would break.
 func named(op string, err error) error {
 	if err == nil || cnm.IsSubject(err) {
 		return err
@@ -69,8 +70,9 @@ func (e *Engine) createNetwork(ctx context.Context, n *Network) error {
 	return e.providers.NoIPAM(n.IPAM.Driver, e.core.CreateNetwork(ctx, n, false))
 }
 
-// setScope sets the network's scope to its driver's default, unless the user asked for global scope and the driver's
-// networks can span hosts. It returns a NetworkTypeError for a missing plugin.
+// setScope decides whether a network is local to this host or global, and sets n.Scope. The driver's default applies,
+// unless the user asked for global scope and the driver's networks can span hosts. It returns a NetworkTypeError if the
+// driver is a plugin that cannot be found.
 func (e *Engine) setScope(ctx context.Context, n *Network) error {
 	scope, spans, tunnel := cnm.Local, false, false
 	switch _, builtin := e.providers.Drivers[n.Driver]; {
@@ -159,8 +161,9 @@ type Attachment = core.Attachment
 func (e Inside) Join(ctx context.Context, a Attachment) (err error) {
 	defer e.begin("join endpoint")(&err)
 	err = e.core.Join(ctx, a)
-	// A transient engine does not watch the kernel, so more than this network may be missing. Its caller runs a full
-	// repair instead.
+	// If the network's kernel state is missing, restore it and retry. A transient (single-operation) engine skips this:
+	// it does not watch the kernel, so more than this network may be missing, and its caller runs a full repair
+	// instead.
 	if errors.Is(err, cnm.NotFound) && !cnm.IsSubject(err) && !e.config.Transient {
 		if restored, _ := e.core.RestoreOwner(ctx, "network/"+a.Endpoint.NetworkID); restored {
 			err = e.core.Join(ctx, a)

@@ -31,7 +31,8 @@ func (e opening) deliver(ctx context.Context, m *cnm.Message) error {
 // kindReplay names the background task that re-sends the recorded pools and addresses to an IPAM plugin.
 const kindReplay = "the addresses of an IPAM plugin"
 
-// replayPlugins queues a replay of the recorded pools and addresses to each IPAM plugin that requires one.
+// replayPlugins queues a background task for each IPAM plugin in use. If the plugin keeps no state across restarts
+// (RequiresRequestReplay), the task repeats the requests for the pools and addresses that are already allocated.
 func (e opening) replayPlugins() {
 	byName := make(map[string][]*cnm.Network)
 	e.core.Queue.Handle(kindReplay, func(ctx context.Context, name string) error {

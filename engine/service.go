@@ -71,8 +71,8 @@ func (e *Engine) setMember(ctx context.Context, verb string, ep *Endpoint, m cnm
 	return named(verb+" "+subject(core.OfEndpoint(ep)), err)
 }
 
-// OwnService returns the record of a service so that this host can modify it. If the record belongs to another host, it
-// is moved to this host first.
+// OwnService returns the record of a service so that this host can modify it. Only the host that stores a service's
+// record can modify it, so if that is another host, the record is moved to this host first.
 func (e Inside) OwnService(ctx context.Context, n *Network, id string) (*Endpoint, error) {
 	if e.shared != nil && e.shared.Places(n.ID)[id] != nil {
 		if err := e.shared.ForgetTaken(ctx); err != nil { // drop any stale local record of the service
