@@ -88,7 +88,7 @@ type ClusterRotation struct {
 
 // ClusterLeft is the response of DELETE /cluster, which removes the daemon's host from its cluster.
 type ClusterLeft struct {
-	// Ended is true if the cluster no longer exists, because this host ran its store.
+	// Ended is true if the cluster no longer exists, because this host ran its only etcd member.
 	Ended bool `json:"ended"`
 	// Warning lists this host's resources that could not be freed in the cluster, and how to free them.
 	Warning string `json:"warning,omitempty"`

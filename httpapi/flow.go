@@ -30,8 +30,8 @@ type Flow struct {
 	Protocol string `json:"protocol"`
 	Port     uint16 `json:"port,omitempty"`
 	Verdict  string `json:"verdict"`
-	// Policies lists the policies that decided the verdict, as NAME.NETWORK. For a drop, these are the policies that
-	// select the container.
+	// Policies lists the policies that decided the verdict, as NAME.NETWORK. For a dropped flow, these are the policies
+	// that apply to the container, none of which allowed the flow.
 	Policies []string  `json:"policies"`
 	Count    uint64    `json:"count"`
 	First    time.Time `json:"first"`
@@ -59,7 +59,7 @@ type FlowEnd struct {
 	Network string `json:"network,omitempty"`
 	// Service names a service that the destination is a backend of.
 	Service string `json:"service,omitempty"`
-	// Selector holds labels that a policy of Network can use to select the container.
+	// Selector holds labels of the container that a policy in its network can use to select it.
 	Selector map[string]string `json:"selector,omitempty"`
 	// SelectedIn lists the networks in which the container matches the request's label selector.
 	SelectedIn []string `json:"selected_in,omitempty"`
