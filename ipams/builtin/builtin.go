@@ -61,8 +61,8 @@ func Init(ic ipamapi.Callback, l, g interface{}) error {
 	return ic.RegisterIpamDriver(ipamapi.DefaultIPAM, driver{adapter.IPAM{Manager: both}, both})
 }
 
-// supplies converts subnets into pool ranges and merges adjacent ones, because the allocator scans every range for a
-// free subnet.
+// supplies converts a list of subnets into the address ranges from which the allocator takes subnets. It merges
+// adjacent subnets into one range, because the allocator scans every range when it looks for a free subnet.
 func supplies(subnets []*net.IPNet) []builtin.PoolBase {
 	var out []builtin.PoolBase
 	for _, subnet := range subnets {
