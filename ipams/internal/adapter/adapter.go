@@ -18,12 +18,14 @@ import (
 // callers compare them with ==.
 type IPAM struct{ Manager cnm.IPAM }
 
-// GetDefaultAddressSpaces implements ipamapi.Ipam.
+// GetDefaultAddressSpaces implements ipamapi.Ipam. It returns the names of the address spaces for local and for global
+// networks.
 func (a IPAM) GetDefaultAddressSpaces() (local, global string, err error) {
 	return a.Manager.AddressSpaces(context.Background())
 }
 
-// RequestPool implements ipamapi.Ipam.
+// RequestPool implements ipamapi.Ipam. It allocates a subnet, and returns its pool ID, the subnet and the driver's
+// data.
 func (a IPAM) RequestPool(addressSpace, pool, subPool string, options map[string]string, v6 bool) (string, *net.IPNet, map[string]string, error) {
 	request := cnm.PoolRequest{AddressSpace: addressSpace, IPv6: v6, Options: options}
 	var err error
@@ -77,7 +79,7 @@ func (a IPAM) poolError(r cnm.PoolRequest, err error) error {
 	return err
 }
 
-// ReleasePool implements ipamapi.Ipam.
+// ReleasePool implements ipamapi.Ipam. It frees a subnet that RequestPool allocated.
 func (a IPAM) ReleasePool(poolID string) error {
 	return known(a.Manager.ReleasePool(context.Background(), poolID))
 }
@@ -89,7 +91,7 @@ func known(err error) error {
 	return err
 }
 
-// RequestAddress implements ipamapi.Ipam.
+// RequestAddress implements ipamapi.Ipam. It allocates the given address from a pool, or any free one if ip is empty.
 func (a IPAM) RequestAddress(poolID string, ip net.IP, options map[string]string) (*net.IPNet, map[string]string, error) {
 	request := cnm.AddressRequest{
 		PoolID: poolID, Options: options,
@@ -122,7 +124,7 @@ func (a IPAM) RequestAddress(poolID string, ip net.IP, options map[string]string
 	return nil, nil, known(err)
 }
 
-// ReleaseAddress implements ipamapi.Ipam.
+// ReleaseAddress implements ipamapi.Ipam. It returns an address to its pool.
 func (a IPAM) ReleaseAddress(poolID string, ip net.IP) error {
 	address, ok := netip.AddrFromSlice(ip)
 	if !ok {
