@@ -63,7 +63,8 @@ func register(ic ipamapi.Callback, name string, client caller) error {
 	m := &manager{name, client}
 	var answer api.GetCapabilityResponse
 	if err := m.call("GetCapabilities", nil, &answer); err != nil {
-		// GetCapabilities is optional, and plugin clients cannot tell a missing method from other errors.
+		// Register the plugin without capabilities. GetCapabilities is optional, and the plugin client cannot tell a
+		// missing method from other errors.
 		slog.Info("the plugin does not say what it needs, so nothing is assumed", "plugin", name, "error", err)
 		return ic.RegisterIpamDriver(name, m)
 	}
@@ -87,7 +88,7 @@ func (m *manager) call(method string, request interface{}, answer PluginResponse
 	return nil
 }
 
-// GetDefaultAddressSpaces implements ipamapi.Ipam.
+// GetDefaultAddressSpaces implements ipamapi.Ipam. It asks the plugin for its local and global address spaces.
 func (m *manager) GetDefaultAddressSpaces() (local, global string, err error) {
 	var answer api.GetAddressSpacesResponse
 	err = m.call("GetDefaultAddressSpaces", nil, &answer)
@@ -108,7 +109,7 @@ func (m *manager) RequestPool(addressSpace, pool, subPool string, options map[st
 	return answer.PoolID, subnet, answer.Data, nil
 }
 
-// ReleasePool implements ipamapi.Ipam.
+// ReleasePool implements ipamapi.Ipam. It asks the plugin to free a subnet.
 func (m *manager) ReleasePool(poolID string) error {
 	return m.call("ReleasePool", &api.ReleasePoolRequest{PoolID: poolID}, &api.ReleasePoolResponse{})
 }
@@ -134,7 +135,7 @@ func (m *manager) RequestAddress(poolID string, ip net.IP, options map[string]st
 	return address, answer.Data, nil
 }
 
-// ReleaseAddress implements ipamapi.Ipam.
+// ReleaseAddress implements ipamapi.Ipam. It asks the plugin to free an address.
 func (m *manager) ReleaseAddress(poolID string, ip net.IP) error {
 	request := &api.ReleaseAddressRequest{PoolID: poolID}
 	if ip != nil {
