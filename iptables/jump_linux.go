@@ -7,11 +7,12 @@ import (
 	"strings"
 )
 
-// Prerouting adds or deletes a rule in PREROUTING of table Nat.
+// Prerouting adds or deletes a rule in the PREROUTING chain of the nat table.
 //
-// If args name no target, the rule jumps to the chain. The same matches are then also appended as a rule without a
-// target, which changes no packet, so that Exists finds the rule by args. Delete and Remove delete both rules.
-// Rules with a recent or hashlimit match get no such copy, because it would count their packets twice.
+// If args name no target, the rule jumps to c. Prerouting then also appends a copy of the rule without a target. The
+// copy changes no packet; it is there so that Exists, called with the same args, finds a rule. The Delete action and
+// ChainInfo.Remove delete both rules. A rule with a "recent" or "hashlimit" match gets no copy, because the copy would
+// count its packets twice.
 func (c *ChainInfo) Prerouting(action Action, args ...string) error {
 	return c.programJump("PREROUTING", action, args)
 }
@@ -82,7 +83,8 @@ func cutTarget(rule []string) (rest []string, target string) {
 	return rule, ""
 }
 
-// sharesCounters reports whether a rule has a match that counts packets in a table that other rules share.
+// sharesCounters reports whether a rule has a "recent" or "hashlimit" match. These count packets in a table that other
+// rules share.
 func sharesCounters(rule []string) bool {
 	for i := 1; i < len(rule); i++ {
 		if (rule[i-1] == "-m" || rule[i-1] == "--match") && (rule[i] == "recent" || rule[i] == "hashlimit") {
@@ -92,7 +94,8 @@ func sharesCounters(rule []string) bool {
 	return false
 }
 
-// withoutRuleNumber drops the position that may precede the rule of an Insert.
+// withoutRuleNumber removes the leading rule number, if any, from the arguments of an Insert, as in "iptables -I CHAIN
+// 1 ...".
 func withoutRuleNumber(args []string) []string {
 	if len(args) > 0 {
 		if _, err := strconv.Atoi(args[0]); err == nil {
