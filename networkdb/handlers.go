@@ -12,8 +12,9 @@ import (
 	"github.com/docker/libnetwork/diagnostic"
 )
 
-// NetDbPaths2Func has the handlers that read and change a database through a diagnostic.Server. Register them with a
-// *NetworkDB or a *LegacyDB. Values are in base64, unless the request has the parameter "unsafe".
+// NetDbPaths2Func maps URL paths to the HTTP handlers that read and change a database. Pass it to the RegisterHandler
+// method of a diagnostic.Server, together with a *NetworkDB or a *LegacyDB. Entry values are in base64, unless the
+// request has the parameter "unsafe".
 var NetDbPaths2Func = map[string]diagnostic.HTTPHandlerFunc{ //nolint:revive // the name in moby/libnetwork
 	"/join":         action("members", func(c call) error { return c.db.Join(c.ctx, strings.Split(c.Get("members"), ",")) }),
 	"/joinnetwork":  action("nid", func(c call) error { return c.db.JoinNetwork(c.ctx, c.Get("nid")) }),
