@@ -24,7 +24,8 @@ type initial struct {
 	handle    *netlink.Handle
 }
 
-// start returns the namespace of the running test, if package testutils has created one, and otherwise the program's.
+// start returns the network namespace that counts as the initial one. That is the namespace of the running test if
+// package testutils has created one, and otherwise the namespace that the program started in.
 func start() initial {
 	if test := testns.Current(); test != nil {
 		return initial{test.File, test.Handle.(*netlink.Handle)}
