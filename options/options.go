@@ -49,7 +49,7 @@ func setField(target reflect.Value, name string, value any) error {
 	if !ok {
 		return NoSuchFieldError{Field: name, Type: owner}
 	}
-	// This fails for a field of an embedded nil pointer.
+	// FieldByIndexErr fails if the field is promoted from an embedded pointer that is nil.
 	field, err := target.FieldByIndexErr(description.Index)
 	if err != nil || !field.CanSet() {
 		return CannotSetFieldError{Field: name, Type: owner}
