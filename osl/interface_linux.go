@@ -32,7 +32,8 @@ func withLink(name string, fn func(netlink.Link) error) error {
 	return fn(device)
 }
 
-// withAdded calls fn with the added link whose name on the host was srcName.
+// withAdded finds the interface that was added to the sandbox under the host-side name srcName, and calls fn with its
+// netlink.Link.
 func (s *sandbox) withAdded(srcName string, fn func(netlink.Link) error) error {
 	for _, l := range s.links {
 		if l.src == srcName {
@@ -186,7 +187,8 @@ func (s *sandbox) Interfaces() (out []Interface) {
 	return out
 }
 
-// do calls fn with the link, inside the sandbox. It fails for a removed interface, whose name may have been reused.
+// do calls fn with the interface's netlink.Link, inside the sandbox's namespace. It fails if the interface has been
+// removed, because another interface may have its name by now.
 func (l *link) do(operation string, fn func(netlink.Link) error) error {
 	return l.sandbox.inside(operation+" "+l.dst, func() error {
 		if !slices.Contains(l.sandbox.links, l) {

@@ -14,8 +14,11 @@ var basePath atomic.Pointer[string]
 // default is /var/run/docker.
 func SetBasePath(path string) { basePath.Store(&path) }
 
-// GenerateKey returns the sandbox key (the namespace's mount path) for a container, from the first 12 characters of its
-// ID. For an ID that starts with "-", it returns the existing key "N-ID" with the highest N, or "" if there is none.
+// GenerateKey returns the sandbox key (the path at which the namespace is mounted) for a container, made from the first
+// 12 characters of its ID.
+//
+// An ID that starts with "-", such as "-abc", is a lookup among numbered keys: GenerateKey returns the existing key
+// with the highest number, such as ".../2-abc", or "" if there is none.
 func GenerateKey(containerID string) string {
 	const keyLength = 12
 	dir := "/var/run/docker/netns"
