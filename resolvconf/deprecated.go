@@ -21,7 +21,8 @@ func Modified(content []byte) bool { return resolvconf.Modified(content) }
 // Deprecated: Use Build.
 func WriteFile(path string, content []byte) error { return resolvconf.WriteFile(path, content) }
 
-// current returns the parsed file with the caller's changes to the exported fields.
+// current returns the parsed form of the file, updated with any changes that the caller has made to Servers, Search and
+// Options.
 func (f *File) current() *resolvconf.File {
 	p := f.parsed
 	p.Servers, p.Search, p.Options = f.Servers, f.Search, f.Options
