@@ -71,13 +71,14 @@ type Options struct {
 	Log                           *slog.Logger
 }
 
-// NewNames returns the names of one network. Reverse queries within the prefixes are never forwarded.
+// NewNames returns the DNS names of one network, built from its records and services. Reverse queries for addresses
+// within the prefixes are answered locally, and never forwarded.
 func NewNames(records []Record, services []Service, prefixes []netip.Prefix) *Names {
 	return resolver.NewNames(records, services, prefixes)
 }
 
-// NewView combines sets of names in order of precedence, private first. The first set that has a record of the queried
-// name and type answers.
+// NewView combines several sets of DNS names into one view. A query is answered from the first set that has a record of
+// that name and type; the private set is searched first, and then the networks in order.
 func NewView(private *Names, networks ...*Names) *View { return resolver.NewView(private, networks...) }
 
 // NewForwarder returns a forwarder that servers can share. The caller must close it.
