@@ -111,13 +111,15 @@ func RetryErrorf(format string, params ...interface{}) error {
 	return retry{classify(fmt.Errorf(format, params...), cnm.Conflict)}
 }
 
-// classified is the common part of all marked errors.
+// classified wraps an error that has been given a kind, such as cnm.NotFound. The error types that implement the marker
+// interfaces all embed it.
 type classified struct{ error }
 
 // Unwrap returns the wrapped error, which carries the kind and the cause.
 func (c classified) Unwrap() error { return c.error }
 
-// classify assigns err a kind: its existing kind if that is among kinds, and otherwise kinds[0].
+// classify wraps err so that it has one of the given error kinds. It keeps err's own kind if that is in the list, and
+// otherwise uses the first.
 func classify(err error, kinds ...cnm.Kind) classified {
 	kind := kinds[0]
 	if own := cnm.KindOf(err); slices.Contains(kinds, own) {
@@ -126,7 +128,8 @@ func classify(err error, kinds ...cnm.Kind) classified {
 	return classified{cnm.E("", kind, err)}
 }
 
-// Each of these types has only its own marker methods, so that an error matches no other marker interface.
+// These types implement the marker interfaces, such as NotFoundError. They are separate types so that each error
+// matches only its own marker interfaces.
 type (
 	badRequest       struct{ classified }
 	notFound         struct{ classified }
