@@ -14,8 +14,9 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// adoptedFrom separates the two fields in the alias of an adopted link (one that another program created): the ID of
-// the endpoint or other owner, and the link's original name on the host. Neither contains spaces.
+// adoptedFrom is a separator in the alias of an adopted link, which is a link that another program created and that we
+// moved into a container. It stands between the ID of the endpoint or other owner, and the link's original name on the
+// host. Neither field contains spaces.
 const adoptedFrom = " from "
 
 // adopt moves a host link into the target namespace and renames it. It sets our alias on the link before the move, so
@@ -62,8 +63,8 @@ func (a *applier) adopt(link netstate.Link, attributes rtnl.Attributes) error {
 	return nil
 }
 
-// checkAdoptable returns an error if the host or another program is using the link. The driver that named it may be
-// mistaken or malicious.
+// checkAdoptable returns an error if the link must not be moved into a container, because the host or another program
+// is using it. The network driver that supplied the link's name may be mistaken or malicious.
 func (a *applier) checkAdoptable(host *openNamespace, source rtnl.Link, alias string) error {
 	refuse := func(why string) error {
 		return cnm.E("", cnm.Forbidden, fmt.Errorf("link %q: %s; the network's driver must name one that it created for the container", source.Name, why))

@@ -51,8 +51,8 @@ type applier struct {
 	space *openNamespace
 	// steps are the netlink requests queued for the next datagram.
 	steps []step
-	// marksOnly is set if the queued steps only set the alias and attributes of newly created links. Sysctls may then
-	// be written before the steps are sent.
+	// marksOnly is set if the queued steps do nothing but set the alias (our ownership mark) and attributes of newly
+	// created links. In that case sysctls may be written without sending the steps first.
 	marksOnly bool
 	// known caches links by namespace and name, as they will be once the queued steps have run.
 	known map[netstate.Peer]rtnl.Link
@@ -77,7 +77,7 @@ type step struct {
 	explain func(error) error
 }
 
-// stage identifies the mechanism that applies a change.
+// stage says how a change is applied: by writing a sysctl, by a firewall transaction, by rtnetlink and so on.
 type stage int
 
 const (
@@ -287,7 +287,7 @@ func (h *host) writeSysctl(ctx context.Context, s *openNamespace, setting netsta
 	if err != nil || before == setting.Value {
 		return err
 	}
-	// In a user namespace all links serve containers, so no warning is needed.
+	// Skip the warning in a user namespace: all links there serve containers, so the setting affects nothing else.
 	if err := s.sysctls.Write(setting.Key, setting.Value); err != nil || process.InUserNamespace() {
 		return err
 	}
@@ -303,8 +303,8 @@ func (a *applier) filter(run netstate.Changes) error {
 	return nil
 }
 
-// blameOldKernel explains why a kernel without ranges in concatenated sets refuses our rules. The version
-// alone is no reason to fail, because distributions backport that feature.
+// blameOldKernel adds "need Linux 5.6" to err if an older kernel refused our firewall rules, which use ranges in
+// concatenated nftables sets. The version is not checked in advance, because distributions backport that feature.
 func blameOldKernel(err error, release string) error {
 	if atLeast(release, 5, 6) || !errors.Is(err, unix.EOPNOTSUPP) && !errors.Is(err, unix.EINVAL) {
 		return err

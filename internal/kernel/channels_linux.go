@@ -23,9 +23,9 @@ import (
 // inFlightTime is an upper bound on the time between the kernel selecting an SA for a packet and encrypting the packet.
 const inFlightTime = 10 * time.Millisecond
 
-// ipsec returns the namespace's XFRM netlink socket, and opens it on first use. The asked flag means that the caller is
-// about to add SAs. Without it, ipsec returns nil if the namespace has no XFRM socket at all: no SAs can exist then,
-// and opening a socket would load a kernel module.
+// ipsec returns the namespace's XFRM netlink socket, and opens it on first use. A caller that is about to add SAs sets
+// asked. If asked is false and no process has an XFRM socket in the namespace, ipsec returns nil: no SAs can exist
+// then, and opening a socket would load a kernel module.
 func (h *host) ipsec(s *openNamespace, asked bool) (conn *rtnl.Conn, err error) {
 	s.ipsecMu.Lock()
 	defer s.ipsecMu.Unlock()
@@ -106,7 +106,8 @@ func hasSocket(protocol int) bool {
 func (h *host) outboundReqID() uint32 { return h.group }
 func (h *host) inboundReqID() uint32  { return h.group + 1 }
 
-// ipsecTables holds our outbound SAs (sends), inbound SAs (takes) and policies, and the SAs of other programs.
+// ipsecTables holds the IPsec state read from the kernel: our outbound SAs, our inbound SAs, our policies, and the SAs
+// of other programs.
 type ipsecTables struct {
 	sends, takes, others []rtnl.State
 	policies             []rtnl.Policy
@@ -243,8 +244,8 @@ func lacksESP(err error) error {
 type channelPlan struct {
 	there ipsecTables
 	host  *host
-	// comes holds the requests that run first, which install the new SAs and policies. goes holds the deletions that
-	// follow.
+	// comes holds the requests that install the new SAs and policies. They run first.
+	// goes holds the requests that delete the old SAs and policies. They run afterwards.
 	comes, goes []step
 	// replaces is set if the deletions include SAs that packets in flight may still use.
 	replaces bool
@@ -277,8 +278,8 @@ func (p *channelPlan) addStates(change netstate.Change, wanted, there []rtnl.Sta
 		}
 		for _, all := range [][]rtnl.State{p.there.sends, p.there.takes, p.there.others} {
 			if slices.ContainsFunc(all, func(o rtnl.State) bool { return sameState(o, s) }) {
-				// Replace the conflicting SA. The SPI is derived from the key, so the SA can only come from an earlier
-				// engine that this one has taken over from.
+				// Replace the existing SA that has the same destination and SPI. The SPI is derived from our key, so
+				// that SA must have been left by an earlier engine that this one replaces.
 				p.comes = append(p.comes, step{change: change, request: rtnl.RemoveState(s), tolerate: gone})
 			}
 		}
@@ -289,8 +290,8 @@ func (p *channelPlan) addStates(change netstate.Change, wanted, there []rtnl.Sta
 // sameState reports whether two SAs have the same destination and SPI, so that the kernel can hold only one of them.
 func sameState(a, b rtnl.State) bool { return a.To == b.To && a.SPI == b.SPI }
 
-// leave plans the deletion of the unwanted SAs and policies between the channel's two hosts. It keeps the outbound SAs
-// listed in sends, the inbound SAs listed in takes, and the policy for the given port.
+// leave plans the deletion of obsolete SAs and policies between the channel's two hosts. The last three arguments say
+// what to keep: the outbound SAs, the inbound SAs, and the port of the policy.
 func (p *channelPlan) leave(change netstate.Change, c netstate.Channel, sends, takes []rtnl.State, port uint16) {
 	for _, policy := range p.there.policies {
 		if policy.From == c.Local && policy.To == c.Remote && policy.Port != port {

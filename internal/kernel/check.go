@@ -54,7 +54,8 @@ func checkTunnel(t netstate.Tunnel) error {
 
 // Upper bounds on the burst of a bandwidth limit.
 const (
-	// mostBurst is the largest burst in bytes. It leaves the kernel room for the queue as well.
+	// mostBurst is the largest allowed burst in bytes. It is low enough that the burst plus the queue fits the kernel's
+	// 32-bit limit.
 	mostBurst = 1 << 30
 	// longestSeconds is the longest duration of a burst. It fits the kernel's counter of 2^32 ticks of 64 ns.
 	longestSeconds = 270

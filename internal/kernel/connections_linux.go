@@ -14,9 +14,9 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// connections deletes conntrack entries that became stale when published ports changed or a container was deleted. Each
-// deletion scans the whole conntrack table, for up to 10 ms, so a background worker handles them in batches. A
-// container address is not reused while stale entries still point to it.
+// connections is a queue of conntrack cleanups. It deletes the entries that become stale when published ports change or
+// a container is deleted. Each deletion scans the whole conntrack table, for up to 10 ms, so a background worker
+// handles them in batches. A container address is not reused while stale entries still point to it.
 type connections struct {
 	h *host
 
@@ -37,9 +37,9 @@ type connections struct {
 	conn   *conntrack.Conn
 }
 
-// follow queues the conntrack deletions that firewall changes call for. When a published TCP port moves to another
-// container, only new connections go there. Established ones stay with the old container until they end or it leaves
-// its network, so no client is cut off.
+// follow queues the deletion of the conntrack entries that become stale when the changes publish or unpublish ports. A
+// published TCP port that moves to another container is an exception: only new connections go there. Established ones
+// stay with the old container until they end or it leaves its network, so no client is cut off.
 func (c *connections) follow(changes netstate.Changes) {
 	moved := taken(changes)
 	var removed, added []conntrack.Publication
@@ -58,7 +58,8 @@ func (c *connections) follow(changes netstate.Changes) {
 				removed = append(removed, p)
 			}
 		case i.Protocol == netstate.UDP:
-			// Only UDP needs this: with other protocols, a client that gets no answer opens a new connection.
+			// Flows that began before the port was published would never reach the container, so delete them. Only UDP
+			// needs this: with other protocols, a client that gets no answer opens a new connection.
 			added = append(added, p)
 		}
 	}
@@ -94,8 +95,8 @@ func (c *connections) followIngress(before, after *netstate.Ingress) {
 		if p.Protocol != netstate.UDP || !opens && !loses {
 			continue
 		}
-		// Keep flows to the userland proxy on the loopback too. Listing both loopback addresses also ensures that both
-		// IP families are scanned.
+		// The loopback addresses count as valid targets, so that flows to the userland proxy are kept. Listing both of
+		// them also ensures that both IP families are scanned.
 		targets := []netip.AddrPort{netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), p.Port), netip.AddrPortFrom(netip.IPv6Loopback(), p.Port)}
 		for _, b := range p.Backends {
 			if b.Target.IsValid() {
@@ -133,8 +134,9 @@ func (c *connections) release(addresses []netip.Addr) {
 	c.order(addresses, func() { c.released = append(c.released, addresses...) }, len(addresses))
 }
 
-// order queues count deletions by calling the function add with c.mu held, and starts the worker if needed. Until the
-// worker is done, the given addresses are recorded as targets of stale entries.
+// order queues conntrack deletions and starts the worker if needed. The add callback appends the deletions to the
+// queue, with c.mu held; count is their number, and zero makes order do nothing. The addresses stay in c.leading, which
+// delays their reuse, until the worker is done.
 func (c *connections) order(addresses []netip.Addr, add func(), count int) {
 	if count == 0 {
 		return
@@ -169,7 +171,7 @@ func (c *connections) work() {
 		c.mu.Lock()
 		switch {
 		case errors.Is(err, cnm.Unsupported) && c.unable:
-			// Already logged.
+			// The lack of kernel support was logged the first time.
 		case err != nil:
 			c.unable = errors.Is(err, cnm.Unsupported)
 			c.h.log.Error("cannot flush conntrack entries; connections to removed or new container ports and addresses may keep their old destination", "error", err)
@@ -222,9 +224,9 @@ func (c *connections) local(ctx context.Context) (func(netip.Addr) bool, error) 
 	return func(a netip.Addr) bool { return a.IsLoopback() || own[a] }, err
 }
 
-// waitForForgetting waits for pending conntrack deletions if the changes assign an address that those deletions
-// concern, or publish a port to such an address. Otherwise stale entries would send traffic to the container that gets
-// the address, and a late deletion would cut the port's new connections.
+// waitForForgetting blocks until the queued conntrack deletions are done, if the changes reuse a container address that
+// stale entries still point to, by assigning it or by publishing a port to it. Without the wait, stale entries would
+// send traffic to the address's new container, and a late deletion would cut the port's new connections.
 func (c *connections) waitForForgetting(ctx context.Context, changes netstate.Changes) error {
 	c.mu.Lock()
 	idle := c.idle

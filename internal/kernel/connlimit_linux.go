@@ -51,8 +51,8 @@ func (f *firewall) ConnectionLimit(ctx context.Context) (netstate.ConnectionLimi
 	return tables.ConnectionLimit()
 }
 
-// Tracked implements Firewall. It counts conntrack entries by source address, unless the table is smaller than the
-// given minimum.
+// Tracked implements Firewall. It counts conntrack entries by source address. It returns nil if the table has fewer
+// entries than the given minimum.
 func (f *firewall) Tracked(ctx context.Context, least int) (out map[netip.Addr]int, err error) {
 	err = f.inside(func() error {
 		tracker, err := conntrack.Dial()

@@ -101,7 +101,8 @@ func (s *clientSocket) listen(program []bpf.Instruction) (*os.File, error) {
 	return listenPackets(s.link, unix.ETH_P_ALL, program)
 }
 
-// listenPackets returns a packet socket for the frames of one EtherType that pass a filter. It is called on a thread in the link's namespace.
+// listenPackets returns a packet socket for the frames of one EtherType that pass a BPF filter. It must be called on a
+// thread in the link's namespace.
 func listenPackets(link rtnl.Link, etherType uint16, program []bpf.Instruction) (*os.File, error) {
 	raw, err := bpf.Assemble(program)
 	if err != nil {
@@ -190,8 +191,9 @@ func (s *clientSocket) Send(m cnm.ClientMessage) error {
 	return errno.Wrap(fmt.Sprintf("send to DHCP servers by link %q", s.link.Name), err)
 }
 
-// placeholderSource is a placeholder source address in "this network" (RFC 1122 section 3.2.1.3). The IP layer would replace
-// 0.0.0.0 with a host address, and the firewall drops packets that arrive on a bridge with such a source.
+// placeholderSource is the source address of the broadcasts that sendByHost sends. It lies in 0.0.0.0/8, "this network"
+// (RFC 1122 section 3.2.1.3). 0.0.0.0 itself would not work: the IP layer replaces it with a host address, and the
+// firewall drops packets that arrive on a bridge with a host address as their source.
 var placeholderSource = netip.AddrFrom4([4]byte{0, 0, 0, 1})
 
 // sendByHost broadcasts a message on a link through the IP layer, so that the host's own sockets receive it. The

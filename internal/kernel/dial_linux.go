@@ -35,10 +35,12 @@ func (p socketPriority) dialer() *net.Dialer {
 // there for the peer. Thousands of dials may be waiting for a dead peer, and the Go runtime aborts a process with more
 // than 10,000 threads (debug.SetMaxThreads).
 func dial(ctx context.Context, namespace *netns.Namespace, network string, to netip.AddrPort, priority socketPriority) (conn net.Conn, err error) {
-	// Dial inside the namespace: UDP does not wait for the peer, and a zone names a link in that namespace.
+	// Two cases do the whole dial on a thread in the namespace: UDP, which does not wait for the peer, and an IPv6
+	// address with a zone, whose link name must be resolved in that namespace.
 	if network != "tcp" || to.Addr().Zone() != "" {
 		err = namespace.Do(func() (err error) {
-			// For a literal address, the dialer creates its socket on the calling goroutine.
+			// For a literal IP address, the dialer creates its socket on the calling goroutine, and so in the
+			// namespace.
 			conn, err = priority.dialer().DialContext(ctx, network, to.String())
 			return err
 		})

@@ -10,8 +10,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// drift reports how another program has modified one of our host links. It returns the space-separated names of the
-// attributes that should have a fixed value and no longer do.
+// drift returns the space-separated names of the attributes that another program has changed on one of our host links.
+// It covers only attributes that should always have the same value.
 func (h *host) drift(link rtnl.Link) string {
 	names := strings.Fields(link.Drift + " " + link.PortDrift)
 	if h.leftGroup(link) {
@@ -85,7 +85,7 @@ func (t *linkTracker) followHooks(e rtnl.LinkEvent) {
 	}
 }
 
-// yield takes the links that have lost their tc qdisc or eBPF filter off the fast path. If that fails, it requests a
+// yield disables the eBPF fast path for the links that have lost their tc qdisc or filter. If that fails, it requests a
 // repair.
 func (t *linkTracker) yield(ctx context.Context) {
 	if len(t.unhooked) > 0 && t.h.fastPaths.yield(ctx, t.unhooked) != nil {
@@ -107,7 +107,8 @@ func (t *linkTracker) follow(e rtnl.LinkEvent) {
 	} else if e.Port != nil {
 		is.SetPort(e.Port)
 	}
-	// When a bridge port gets a new qdisc, its fast path must be changed to deliver through that qdisc.
+	// A new qdisc needs a repair in two cases: it replaces our bandwidth limit, or it is on a bridge port, whose eBPF
+	// fast path must then deliver packets through the qdisc.
 	isPort := was.Kind == string(netstate.Veth) && was.Master != 0
 	requeued := e.Queue && (was.Queue == bucketKind || isPort)
 	if tracked && (e.Deleted || e.ReversePath || requeued || e.Unpinned && isPort || !sameAttributes(was, is)) {

@@ -28,7 +28,8 @@ func (f *firewall) egressFilter(ctx context.Context) (*nft.Filter, error) {
 	return own, nil
 }
 
-// Grant implements Firewall. It opens or closes, in nftables, the addresses that DNS answers have allowed.
+// Grant implements Firewall. It updates the nftables sets that let containers with egress policies reach addresses from
+// DNS answers.
 func (f *firewall) Grant(ctx context.Context, grants []netstate.Grant) error {
 	own, err := f.egressFilter(ctx)
 	if err != nil {

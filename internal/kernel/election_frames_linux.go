@@ -13,9 +13,10 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// An election message is an ARP probe (RFC 5227 section 2.1.1) or a neighbour solicitation (RFC 4861 section 4.3) with
-// a six-byte tag: electionMagic, the message kind, flags and the election term. The tag is in the probe's target MAC
-// address or in a nonce option (RFC 3971 section 5.3.2), which other machines ignore.
+// Hosts elect which of them holds a floating address by exchanging ARP probes (RFC 5227 section 2.1.1) or neighbour
+// solicitations (RFC 4861 section 4.3). Each carries a six-byte tag: electionMagic, the message kind, flags and the
+// election term. The tag is in the probe's target MAC address or in a nonce option (RFC 3971 section 5.3.2), which
+// other machines ignore.
 const (
 	electionMagic           = "dn"
 	flagWatched, flagCutOff = 1, 2
@@ -84,8 +85,8 @@ func (f electionFrames) encode(m netstate.ElectionMessage) [][]byte {
 	case !m.MAC.IsZero():
 		return [][]byte{f.solicitation(m.MAC, f.address.As16(), tag)}
 	}
-	// Send to both multicast groups: standby hosts have not joined the address's solicited-node group, and other
-	// machines need not answer solicitations sent elsewhere (RFC 4861 section 7.2.2).
+	// Send to both the all-nodes group and the address's solicited-node group. Standby hosts have not joined the
+	// solicited-node group, and other machines need only answer solicitations sent to it (RFC 4861 section 7.2.2).
 	a := f.address.As16()
 	return [][]byte{
 		f.solicitation(netstate.MAC{0x33, 0x33, 0, 0, 0, 1}, netip.IPv6LinkLocalAllNodes().As16(), tag),

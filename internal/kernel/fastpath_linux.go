@@ -149,8 +149,8 @@ func (a *applier) applyFastPath(c netstate.Change, want netstate.FastPath) error
 	if !newPort {
 		return a.addToLink(requests, entries, link, bridge)
 	}
-	// These requests are sent in the datagram that brings the port up. If they fail, the port's traffic goes through
-	// the bridge and firewall as usual until a repair tries again.
+	// Queue the requests in the same netlink datagram that brings the port up, and ignore their errors. If they fail,
+	// the port's traffic goes through the bridge and firewall as usual until a repair tries again.
 	for _, r := range requests {
 		a.add(step{change: c, request: r, tolerate: func(error) bool { return true }}, false)
 	}
@@ -252,7 +252,8 @@ func (a *applier) removeFastPath(c netstate.Change, have netstate.FastPath, link
 	return nil
 }
 
-// isForeign reports whether a link is another program's, such as an adopted bridge, which a Delete leaves in place.
+// isForeign reports whether a link belongs to another program, as a pre-existing bridge does. A netstate.Delete change
+// does not delete such a link.
 func (a *applier) isForeign(link rtnl.Link) bool {
 	_, ours := a.h.owner(link)
 	return !ours

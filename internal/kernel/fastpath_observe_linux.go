@@ -149,8 +149,8 @@ func (f *fastPaths) prune(ctx context.Context, conn *rtnl.Conn, entries map[int]
 	return f.table.Delete(slices.Concat(slices.Collect(maps.Values(stale))...)...)
 }
 
-// fastPath reconstructs a link's fast path from its table entries. It sets Damaged unless the result would produce
-// exactly those entries.
+// fastPath rebuilds a link's netstate.FastPath from its entries in the BPF map. It sets Damaged if the entries are
+// incomplete or inconsistent, that is, if applying the result would write different ones.
 func (p *picture) fastPath(link rtnl.Link, entries []fastpath.Entry) netstate.FastPath {
 	out, bridge := netstate.FastPath{Link: link.Name}, 0
 	there := make(map[fastpath.Entry]bool, len(entries))
@@ -175,24 +175,25 @@ func (p *picture) fastPath(link rtnl.Link, entries []fastpath.Entry) netstate.Fa
 	return out
 }
 
-// switched queues conntrack deletions for links that entered or left the fast path with open connections. With
-// br_netfilter, conntrack has seen only part of those connections, and would treat the rest as invalid or never see
-// them end. The caller holds fastPaths.mu, so that forgetNeighbours finds a link that has just left either in the table
-// or in this queue.
+// switched queues conntrack deletions for links on which the fast path was just enabled or disabled while they had open
+// connections. With br_netfilter, conntrack sees only some packets of those connections, and would treat later ones as
+// invalid or never see the connections end.
+//
+// The caller holds fastPaths.mu, so that forgetNeighbours finds such a link either in the BPF map or in this queue.
 func (c *connections) switched(entries []fastpath.Entry) {
 	c.order(nil, func() { c.changedPath = append(c.changedPath, entries...) }, len(entries))
 }
 
-// pendingSwitches returns the entries of links that have entered or left the fast path since the worker took its
-// current batch.
+// pendingSwitches returns the BPF map entries of the links on which the fast path was enabled or disabled since the
+// conntrack worker began its current batch.
 func (c *connections) pendingSwitches() []fastpath.Entry {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.Clone(c.changedPath)
 }
 
-// forgetNeighbours deletes the conntrack entries of connections between containers on the same bridge. It does so for
-// each bridge on which a link has entered or left the fast path, as listed in switched.
+// forgetNeighbours deletes the conntrack entries of connections between containers on the same bridge. It covers the
+// bridges of the links in switched, on which the fast path was enabled or disabled.
 func (f *fastPaths) forgetNeighbours(ctx context.Context, tracker *conntrack.Conn, switched []fastpath.Entry) error {
 	s, err := f.h.space("")
 	if err != nil {
@@ -203,8 +204,8 @@ func (f *fastPaths) forgetNeighbours(ctx context.Context, tracker *conntrack.Con
 	if f.mu.Lock(); f.table != nil {
 		members, err = f.table.All()
 	}
-	// Include the links that are queued for the next batch. When that batch runs, this batch's links may be in neither
-	// the table nor the queue, and connections between the two would be missed.
+	// Also include the links that are queued for the next batch. Otherwise a connection between a link of this batch
+	// and a link of the next could be missed: by then the first link may be in neither the BPF map nor the queue.
 	pending := f.h.firewall.connections.pendingSwitches()
 	if f.mu.Unlock(); err != nil {
 		return err

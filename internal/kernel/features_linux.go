@@ -100,8 +100,8 @@ func requireESP(ctx context.Context) error {
 	})
 }
 
-// probeESP reports whether the kernel supports ESP, by adding an SA. It also requires Linux 5.0, since which firewall
-// rules can match on a packet's outbound SA.
+// probeESP reports whether the kernel supports ESP, by adding an SA. It returns false before Linux 5.0, where firewall
+// rules cannot match on a packet's outbound SA.
 func probeESP(ctx context.Context) (bool, error) {
 	conn, err := rtnl.DialIPsec()
 	if errors.Is(err, unix.EPROTONOSUPPORT) || !atLeast(Release(), 5, 0) {

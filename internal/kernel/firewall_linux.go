@@ -186,9 +186,9 @@ func channeled(c netstate.Change) bool {
 	return ok && i.Channeled && c.Verb == netstate.Add
 }
 
-// zoneFor returns the firewalld zone to update for the changes. A short-lived process (options.Brief) opens the zone
-// and reads the rules only when a network is added or removed, because only that affects the zone and may create or
-// delete our table.
+// zoneFor returns the firewalld zone to update for the changes, or nil if there is none. To save time, a short-lived
+// process (options.Brief) opens the zone and reads the firewall only if the changes add or remove a network. No other
+// change affects the zone, or creates or deletes our table.
 func (f *firewall) zoneFor(ctx context.Context, filter filter, changes netstate.Changes) (*zone, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -227,8 +227,8 @@ func (f *firewall) Backend(ctx context.Context) (string, error) {
 // Forget implements Host. It queues the deletion of the addresses' conntrack entries.
 func (h *host) Forget(addresses ...netip.Addr) { h.firewall.connections.release(addresses) }
 
-// Clean implements Firewall. It removes our rules from the backends that are not in use, and any leftover transit
-// table.
+// Clean implements Firewall. It removes our rules from the backends that are not in use. It also removes the table that
+// blocks forwarding of non-container traffic ([nft.Transit]), if that is left over.
 func (f *firewall) Clean(ctx context.Context) error {
 	used, err := f.Backend(ctx)
 	if err != nil {

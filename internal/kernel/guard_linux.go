@@ -33,8 +33,9 @@ func (f *firewall) withGuard(opened filter) (filter, error) {
 	return guarded{opened, guard}, nil
 }
 
-// Apply changes the nftables tables first, so that source addresses are checked before anything becomes reachable. It
-// removes the client allow lists of a container's published ports last, once no DNAT rule points to the container.
+// Apply changes the nftables tables first and iptables second, so that source addresses are checked before anything
+// becomes reachable. The exception is removing the allow lists of a container's published ports, which happens last,
+// once no DNAT rule points to the container.
 func (g guarded) Apply(ctx context.Context, changes netstate.Changes) error {
 	sources, rest, last := splitGuarded(changes)
 	if len(sources) > 0 {
@@ -56,7 +57,8 @@ func (g guarded) Apply(ctx context.Context, changes netstate.Changes) error {
 	return g.guard.Apply(ctx, last)
 }
 
-// keepLead keeps Docker's rules from accepting packets that ours would drop.
+// keepLead updates the iptables jumps that we insert ahead of Docker's rules in FORWARD. They keep Docker's rules from
+// accepting packets that ours would drop.
 func (g guarded) keepLead(ctx context.Context) error {
 	if tables, is := g.filter.(*iptables.Filter); is {
 		return tables.KeepLead(ctx)

@@ -31,7 +31,7 @@ type host struct {
 	log          *slog.Logger
 	// wireGuard configures the host's WireGuard links. It is nil in a binary built without encryption.
 	wireGuard WireGuard
-	// openWireGuard does the same for any namespace, and is nil in the same case.
+	// openWireGuard returns a WireGuard for any namespace. It is nil in a binary built without encryption.
 	openWireGuard OpenWireGuard
 	// ctx is cancelled when the host is closed.
 	ctx    context.Context
@@ -39,7 +39,7 @@ type host struct {
 	// watchers counts the background goroutines, which Close waits for.
 	watchers sync.WaitGroup
 	removals removals
-	// precedence is held while routing rules are compared and changed.
+	// precedence is the lock that serialises comparing and changing policy routing rules.
 	precedence sync.Mutex
 
 	mu     sync.Mutex // guards the fields below
@@ -191,8 +191,8 @@ func (h *host) Close() error {
 	for _, s := range open {
 		s.release()
 	}
-	// Wait for running operations and background deletions, each of which holds a reference to its namespace. The
-	// firewall is closed after them; see freeTime.
+	// Wait for running operations and background deletions, each of which holds a reference to its namespace. Close the
+	// firewall only afterwards: closing a netfilter socket can block link deletions (see freeTime).
 	h.spaces.Wait()
 	h.sysctls.Close()
 	h.firewall.close()

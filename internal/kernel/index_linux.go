@@ -41,9 +41,9 @@ func (a *applier) key(name string) netstate.Peer {
 	return netstate.Peer{Namespace: a.space.name, Name: name}
 }
 
-// unknown returns the names of the links that must be looked up before applying the changes in run: masters, links that
-// may belong to another program, and links to be configured. Links that the changes create are left out, because they
-// are cached on creation.
+// unknown returns the names of the links that the changes refer to but that are not in the a.known cache, and so must
+// be looked up first: masters, links that may belong to another program, and links to be configured. Links that the
+// changes create are left out, because they are cached on creation.
 func (a *applier) unknown(run netstate.Changes) []string {
 	var names []string
 	made := make(map[string]bool)
@@ -106,8 +106,8 @@ func neighborOn(link int, ip netip.Addr) onLink {
 // removed.
 type foreign struct{ addrs, neighbors map[onLink]bool }
 
-// foreign returns the other programs' objects that the changes in run could affect: addresses on links that are not
-// ours, and neighbour entries that would be removed.
+// foreign returns the addresses and neighbour entries of other programs that the given changes could affect. It reads
+// addresses only if a change concerns a link that is not ours, and neighbour entries only if a change removes them.
 func (a *applier) foreign(run netstate.Changes) (out foreign, err error) {
 	var addrs bool
 	var neighbors []onLink
@@ -175,8 +175,8 @@ func (a *applier) foreignNeighbors(among []onLink) (map[onLink]bool, error) {
 // lastResort is the metric of our unreachable routes, so high that any other route to the same destination wins.
 const lastResort = 1<<31 - 1
 
-// stopOthers adds or removes an unreachable route to the route's destination. It keeps packets from taking a wider
-// route while the route's link is gone.
+// stopOthers adds or removes a lowest-priority unreachable route with the same destination as the given route. If the
+// route's link goes away, that keeps packets from falling back to a less specific route.
 func (a *applier) stopOthers(c netstate.Change, route netstate.Route) {
 	stop := rtnl.Route{Destination: route.Destination, Metric: lastResort, Unreachable: true}
 	if c.Verb == netstate.Add {

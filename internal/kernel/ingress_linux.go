@@ -73,7 +73,8 @@ func (f *firewall) holdsIngress(want netstate.Ingress, deep bool) (same bool, er
 	return same, err
 }
 
-// applyIngress writes the desired ingress table. The caller holds f.ingress.mu.
+// applyIngress writes the desired nftables table for published service ports. If check is true, it also looks for rules
+// that another program has removed. It reports whether the table was re-created. The caller holds f.ingress.mu.
 func (f *firewall) applyIngress(check bool) (made bool, err error) {
 	f.ingress.table.Table, f.ingress.table.Filter = f.ingressTable(), f.table()
 	err = f.inside(func() error {
@@ -85,7 +86,8 @@ func (f *firewall) applyIngress(check bool) (made bool, err error) {
 	return made, err
 }
 
-// restoreIngress rewrites the ingress table if another program damaged it. It returns 1 if it did, and 0 otherwise.
+// restoreIngress rewrites the nftables table for published service ports if another program has damaged it. It returns
+// 1 if it rewrote the table, and 0 otherwise.
 func (f *firewall) restoreIngress(context.Context) (int, error) {
 	f.ingress.mu.Lock()
 	defer f.ingress.mu.Unlock()
@@ -99,8 +101,8 @@ func (f *firewall) restoreIngress(context.Context) (int, error) {
 	return 1, nil
 }
 
-// watchIngress calls notify when rules are deleted from the table for published service ports or the table for floating
-// addresses. This process triggers it too, when it re-creates one of them.
+// watchIngress calls notify when rules are deleted from our nftables table for published service ports or from our
+// table for floating addresses. It also calls notify when this process re-creates either table.
 func (f *firewall) watchIngress(ctx context.Context, notify func()) error {
 	concerns := func(m nftevents.Message) bool {
 		return (m.Kind == unix.NFT_MSG_DELTABLE || m.Kind == unix.NFT_MSG_DELRULE) &&

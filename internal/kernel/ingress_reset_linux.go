@@ -11,9 +11,9 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// resetDeparted resets TCP connections to published services whose backends are missing from the new table, after. The
-// old table, before, is nil if it is unknown. The caller holds f.ingress.mu, because a later table may have backends
-// that this one lacks.
+// resetDeparted resets TCP connections to published services if their backend has been removed. It compares the old
+// service table (before, nil if unknown) with the new one (after). The caller holds f.ingress.mu, so that connections
+// to the backends of an even newer table are not reset by mistake.
 func (f *firewall) resetDeparted(before *netstate.Ingress, after netstate.Ingress) {
 	defer f.connections.noteBackends(after)
 	mask := cmp.Or(before, &after).Mask
@@ -35,8 +35,8 @@ func (f *firewall) resetDeparted(before *netstate.Ingress, after netstate.Ingres
 	}
 }
 
-// tcpPort returns the published TCP port or port range that contains at's port, or nil. An entry whose floating address
-// is at's address takes precedence over one without a floating address.
+// tcpPort returns the table's published TCP port or port range that serves the given address and port, or nil. A port
+// published on exactly that floating address takes precedence over one published on all addresses.
 func tcpPort(table netstate.Ingress, at netip.AddrPort) (out *netstate.IngressPort) {
 	for i := range table.Ports {
 		switch p := &table.Ports[i]; {
@@ -50,9 +50,9 @@ func tcpPort(table netstate.Ingress, at netip.AddrPort) (out *netstate.IngressPo
 	return out
 }
 
-// departed reports whether table lacks a given backend of the published TCP port in the argument at. The backend is a
-// remote host, identified by its number, or a local address if that number is zero. If the port is no longer published,
-// its backend counts as missing only once it has disconnected.
+// departed reports whether a backend has been removed from the published TCP port at the given address. The backend is
+// the remote host with the number host or, if that is zero, the local container address in backend. If the port is no
+// longer published at all, departed is true only for an address in table.Disconnected.
 func departed(table netstate.Ingress, at netip.AddrPort, host int, backend netip.Addr) bool {
 	p := tcpPort(table, at)
 	if p == nil {

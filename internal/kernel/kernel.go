@@ -23,11 +23,12 @@ type Host interface {
 	// documents, so the caller may apply the list again, or its reverse. When Apply returns, deleted links are no
 	// longer listed, though the kernel may still be freeing them.
 	Apply(context.Context, netstate.Changes) error
-	// Compare checks each [netstate.Table] in the desired state against the kernel, and returns an Add change for each
-	// that is missing. If deep is set, it also returns one for each table whose entries differ.
+	// Compare checks the [netstate.Table] objects of the desired state, such as load-balancing rules and WireGuard
+	// peers, against the kernel. It returns an Add change for each table that is missing. If deep is true, it also
+	// returns one for each table whose entries differ.
 	Compare(ctx context.Context, wanted []netstate.Part, deep bool) (netstate.Changes, error)
-	// Steer calls decide with the session state of each peer of a WireGuard link on the host, and applies the returned
-	// update to that peer. NAT traversal uses it.
+	// Steer updates the peers of a WireGuard link on the host, for NAT traversal. For each peer it calls decide with
+	// the peer's key and session state, and applies the update that decide returns.
 	Steer(ctx context.Context, link string, decide func(netstate.PublicKey, netstate.Session) netstate.Course) error
 	// Watch calls notify, from one goroutine, whenever one of our links, addresses or routes disappears from the host's
 	// namespace, until ctx is done. It returns once the watch is set up. For a link that was deleted, or changed while
@@ -50,23 +51,26 @@ type Firewall interface {
 	// Watch calls notify, from one goroutine, whenever another program changes our rules, until ctx is done. A burst
 	// may be reported once.
 	Watch(ctx context.Context, notify func()) error
-	// Restore resets our rules to the state first observed plus all changes applied since, and returns the number of
-	// changes that this took. It also restores the table for published service ports. It waits only for other firewall
-	// operations, never for a slow Apply or Observe of a container's namespace.
+	// Restore puts back firewall rules that another program has removed or changed, and returns the number of changes
+	// that this took. The desired rules are those found by the first Observe, plus all changes applied since. It also
+	// restores the table for published service ports. It waits only for other firewall operations, never for a slow
+	// Apply or Observe of a container's namespace.
 	Restore(ctx context.Context) (int, error)
 	// Grant adds, renews or revokes grants, in order. A grant lets a container with an egress policy reach an address
 	// from a DNS answer. All grants are lost when the last egress policy is removed, and Restore does not restore them.
 	Grant(ctx context.Context, grants []netstate.Grant) error
-	// Granted returns the grants that are currently in the firewall.
+	// Granted returns the addresses that DNS answers have allowed containers to reach, as the firewall currently has
+	// them.
 	Granted(ctx context.Context) ([]netstate.Grant, error)
-	// GrantsInUse returns the grants whose address was sent a packet within the last netstate.GrantIdleTime. Each
-	// grant's Life is the remainder of that time.
+	// GrantsInUse returns those DNS-allowed addresses that a container has sent a packet to within the last
+	// netstate.GrantIdleTime. In each result, Life is the remainder of that time.
 	GrantsInUse(ctx context.Context) ([]netstate.Grant, error)
 	// Hold drops traffic from new ports of another program's bridge until their containers are identified. The host has
 	// at most one such hold: a call starts or extends it, and a nil want ends it.
 	Hold(ctx context.Context, want *netstate.Hold) error
-	// Track creates the host's conntrack entries for a container that has left the fast path: one for each open TCP connection from
-	// one of its addresses to a neighbour. It does nothing without br_netfilter.
+	// Track creates conntrack entries on the host for a container whose traffic no longer takes the eBPF fast path, so
+	// that the firewall sees its connections as established. It adds one for each open TCP connection from one of the
+	// addresses to a peer that isNeighbour accepts. It does nothing without br_netfilter.
 	Track(ctx context.Context, namespace string, addresses []netip.Addr, isNeighbour func(netip.Addr) bool) error
 	// ConnectionLimit returns the limit on each container's connections (see [netstate.Count]), and how many packets it
 	// has dropped. It returns Unsupported if the kernel cannot enforce the limit.
@@ -161,8 +165,8 @@ type FirewallOptions struct {
 	Bus string
 	// LoopbackProxied turns off DNAT for ports published on the host's loopback, because a userland proxy serves them.
 	LoopbackProxied bool
-	// Brief is set by a process that exits after one operation. It assumes that the rules of earlier processes are
-	// still in place, and does not warn about rules that drop our packets. If our tables are missing, Apply returns
-	// NotFound until Observe is called or a network is added.
+	// Brief is set by a process that exits after one operation, such as the CNI plugin. Such a process assumes that the
+	// rules of earlier processes are still in place, and does not warn about other programs' rules that drop our
+	// packets. If our tables are missing, Apply returns NotFound until Observe is called or a network is added.
 	Brief bool
 }

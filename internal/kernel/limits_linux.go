@@ -48,7 +48,7 @@ func (a *applier) applyLimit(c netstate.Change, limit netstate.Limit, link rtnl.
 	return nil
 }
 
-// refused reports whether the kernel's error means that another qdisc is already attached there.
+// refused reports whether the kernel refused to add a qdisc because the link already has a conflicting one.
 func refused(err error) bool { return errors.Is(err, unix.EINVAL) || errors.Is(err, unix.EEXIST) }
 
 // notThere reports whether the kernel's error says that the object does not exist.

@@ -116,9 +116,9 @@ func (a *applier) setMaster(out *rtnl.Attributes, link netstate.Link) error {
 	return nil
 }
 
-// createLink creates a link, and queues the request that sets its alias (our ownership mark) for the next datagram. In
-// the same datagram, the alias would land on another program's link if the name were taken. The master is looked up
-// along with the creation, and set along with the alias.
+// createLink creates a link. It queues the request that sets the link's alias (our ownership mark) and master for the
+// next netlink datagram. If both requests shared a datagram and the name were taken, the creation would fail and the
+// alias would be set on another program's link. The master's index is looked up along with the creation.
 func (a *applier) createLink(c netstate.Change, link netstate.Link) error {
 	if !a.marksOnly {
 		if err := a.flush(); err != nil {
@@ -208,8 +208,9 @@ func (a *applier) makeLink(link netstate.Link, attributes rtnl.Attributes) error
 func (a *applier) newLink(link netstate.Link, attributes rtnl.Attributes) (request rtnl.Request, release func(), err error) {
 	switch link.Kind {
 	case netstate.Bridge:
-		// A bridge takes the smallest MTU of its ports until its own MTU is changed (br_mtu_auto_adjust in
-		// net/bridge/br_if.c). So create it with a different MTU, which makes the following update such a change.
+		// Pin the bridge's MTU. A bridge takes the smallest MTU of its ports until its MTU is changed explicitly
+		// (br_mtu_auto_adjust in net/bridge/br_if.c). So create it with a slightly wrong MTU, which the following
+		// update then changes to the right one.
 		attributes.MTU ^= 1
 		return rtnl.NewBridge(link.Name, attributes), func() {}, nil
 	case netstate.Veth:
@@ -256,8 +257,8 @@ func (a *applier) checkExisting(owner string, link netstate.Link) (adopted bool,
 	case kindOf(existing) == link.Kind && a.h.mayTake(existing, owner):
 		return false, nil
 	case link.Kind == netstate.WireGuard && existing.Kind == programKind && existing.Alias == "":
-		// The name is derived from this host's key, so the link is ours: an earlier process was killed while it started
-		// the userspace WireGuard.
+		// The link is ours although it has no alias, because its name is derived from this host's WireGuard key. An
+		// earlier process was killed while it started the userspace WireGuard.
 		return false, a.space.conn.Execute(a.ctx, rtnl.SetLinkGroup(existing.Index, a.h.group))
 	case link.Adopt && (link.Kind == netstate.VLAN || existing.Kind == string(link.Kind)) && !ours:
 		return true, nil

@@ -146,8 +146,9 @@ const (
 	serverPorts     = 1<<16 - firstServerPort
 )
 
-// listenBehind opens the sockets that a redirect points to, on the calling thread. The port is derived from the
-// namespace's inode, if it is free, so that the redirect is still correct after a restart.
+// listenBehind opens the UDP and TCP sockets that a redirect rule sends traffic to, in the calling thread's namespace.
+// It derives their port from the namespace's inode number, so that the rule is still correct after a restart. If that
+// port is in use, it lets the kernel choose one.
 func (s *openNamespace) listenBehind(ctx context.Context, address netip.Addr) (net.PacketConn, net.Listener, error) {
 	packets, streams, err := listen(ctx, netip.AddrPortFrom(address, firstServerPort+uint16(s.identity.inode%serverPorts)))
 	if errors.Is(err, unix.EADDRINUSE) {

@@ -107,9 +107,9 @@ func (p *peerFinder) identify(ctx context.Context, spaces []*openNamespace) erro
 	return nil
 }
 
-// of returns the peer of a host veth, if this end is the one that created the pair. That is always the host's end. If
-// both ends are on the host it is the one with the higher index, since the kernel registers the peer first
-// (veth_newlink in drivers/net/veth.c).
+// of returns the peer of a veth link on the host, or the zero Peer unless link is the end that created the pair. The
+// creating end is always on the host. If both ends are, it is the one with the higher index, since the kernel registers
+// the peer first (veth_newlink in drivers/net/veth.c).
 func (p *peerFinder) of(link rtnl.Link) netstate.Peer {
 	namespace := ""
 	if link.HasPeerNamespace {
@@ -147,8 +147,9 @@ func (p *picture) part(owner string) *netstate.Part {
 	return p.parts[owner]
 }
 
-// partOf returns the Part in which to record an address, route or neighbour on a link. An object with our protocol
-// number goes with the link's owner, and any other into the Part for other programs' objects.
+// partOf returns the netstate.Part in which to record an address, route or neighbour found on a link. If the object has
+// our protocol number, that is the Part of the network or endpoint that owns the link. Otherwise it is the Part for
+// other programs' objects.
 func (p *picture) partOf(link int, protocol uint8) *netstate.Part {
 	if protocol != rtnl.Protocol {
 		return p.part("")
@@ -315,8 +316,8 @@ func (p *picture) addForwards(ctx context.Context, conn *rtnl.Conn) error {
 	return nil
 }
 
-// routes returns the routes that Observe reports. On the host, those are all routes. A container may have any number of
-// its own, so there they are only ours, plus any default routes that may have replaced ours.
+// routes returns the routes that Observe reports. For the host, it returns all routes. A container may have added any
+// number, so there it returns only ours, plus other programs' default routes if we have none.
 func (p *picture) routes(ctx context.Context, conn *rtnl.Conn) ([]rtnl.Route, error) {
 	if p.namespace == "" {
 		return conn.Routes(ctx)

@@ -24,7 +24,8 @@ func (a *applier) makeParented(link netstate.Link, attributes rtnl.Attributes) e
 		return err
 	}
 	defer host.release()
-	// Check for an existing link before checking the parent: a link that another program created may have no parent.
+	// Check whether the link already exists before checking its parent. If another program created the link, it may
+	// have no parent, and can still be used.
 	if _, ok := a.known[a.key(link.Name)]; !ok {
 		if err := a.lookUp([]string{link.Name}); err != nil {
 			return err

@@ -29,7 +29,7 @@ type pool struct {
 	size int
 	// taken (capacity 1) wakes the goroutine that refills the pool.
 	taken chan struct{}
-	// start starts that goroutine on first use.
+	// start starts the goroutine that refills the pool, on first use.
 	start sync.Once
 
 	mu    sync.Mutex // guards the fields below

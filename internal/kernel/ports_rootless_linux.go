@@ -20,9 +20,9 @@ type socketCall func(family, kind, protocol int) (int, error)
 // pastaRelease is how long pasta may keep a port bound after its listener has closed. It checks only once a second.
 const pastaRelease = 3 * time.Second
 
-// bindRootless binds a published port of a rootless daemon. pasta forwards TCP listeners from all of the
-// machine's addresses and keeps the client's address, so wildcard TCP ports are left to it, once they are
-// known to be available. All other ports are bound in the machine's namespace.
+// bindRootless binds a published port for a rootless daemon. A TCP port on the wildcard address is bound in the
+// daemon's own namespace, once it is known to be free on the machine: pasta then forwards it from all of the machine's
+// addresses, and keeps the client's address. All other ports are bound directly in the machine's namespace.
 func bindRootless(ctx context.Context, protocol netstate.Protocol, address netip.AddrPort, admit bool) (*os.File, error) {
 	if protocol == netstate.SCTP {
 		return nil, unix.EPROTONOSUPPORT

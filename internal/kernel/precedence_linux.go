@@ -16,10 +16,10 @@ import (
 // mainPriority is the priority of the kernel's routing rule for the main table.
 const mainPriority = 32766
 
-// keepPrecedence keeps our routes in effect if a routing rule, such as a VPN exit node's, consults another table before
-// the main one. Each of our subnets then gets a rule just before that one. Hosts without such a rule get none, because
-// each rule slows down all route lookups. A failure is only logged, since without these rules networks work as well as
-// before.
+// keepPrecedence keeps our routes in effect when another program's routing rule, such as that of a VPN, consults
+// another table before the main one. For each of our subnets, it adds a rule ahead of that rule which looks up the main
+// table. It adds none on other hosts, because each rule slows down all route lookups. A failure is only logged, since
+// networks then work no worse than before.
 func (h *host) keepPrecedence(ctx context.Context) {
 	h.precedence.Lock()
 	defer h.precedence.Unlock()
@@ -34,7 +34,8 @@ func (h *host) updateRules(ctx context.Context) error {
 		return err
 	}
 	defer s.release()
-	// Rules are read before routes, so that no rule is deleted which another instance adds meanwhile.
+	// Read the rules before the routes. Otherwise a rule that another instance adds meanwhile would seem to have no
+	// route, and be deleted.
 	rules, err := s.conn.Rules(ctx)
 	if err != nil || !slices.ContainsFunc(rules, func(r rtnl.Rule) bool { return r.Ours || r.Diverts }) {
 		return err
@@ -87,8 +88,9 @@ func (s *openNamespace) ownSubnets(ctx context.Context) (out []netip.Prefix, err
 	return out, err
 }
 
-// precedingRules returns a rule for each subnet that a wider rule diverts from the main table. A rule for exactly that
-// subnet, or part of it, is left in effect as the operator's choice.
+// precedingRules returns the routing rules that we need: one for each subnet that another program's rule, with a
+// shorter prefix, diverts from the main table. A rule for exactly that subnet, or for part of it, is taken as the
+// operator's choice and not overridden.
 func precedingRules(rules []rtnl.Rule, subnets []netip.Prefix) (out []rtnl.Rule) {
 	covers := func(wide, narrow netip.Prefix) bool {
 		return wide.Bits() < narrow.Bits() && wide.Contains(narrow.Addr())

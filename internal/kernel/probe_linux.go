@@ -63,7 +63,8 @@ func (p ports) Probes(ctx context.Context, link string) (ProbeSocket, error) {
 }
 
 // Send implements ProbeSocket. It sends an ARP probe (RFC 5227 section 2.1.1), which creates no neighbour entry. The
-// target MAC field, which the receiving kernel ignores, carries the synced flag.
+// synced flag, which says that this daemon can reach the cluster store, is carried in the target MAC field, which the
+// receiving kernel ignores.
 func (s *probeSocket) Send(to netstate.MAC, synced bool) error {
 	message := make([]byte, arpLength)
 	copy(message, []byte{0, 1, 0x08, 0x00, 6, 4, 0, arpRequest})
@@ -80,8 +81,8 @@ func (s *probeSocket) Send(to netstate.MAC, synced bool) error {
 	return nil // other errors concern the path, and count as a lost probe
 }
 
-// Receive implements ProbeSocket. It reads the queued ARP frames, and returns the hosts that answered a probe and the
-// hosts that probed us with the synced flag set.
+// Receive implements ProbeSocket. It reads the queued ARP frames. It returns the MAC addresses of the hosts that
+// answered our probes, and of the hosts whose own probes say that they can reach the cluster store (synced).
 func (s *probeSocket) Receive() (answered, synced []netstate.MAC) {
 	message, probe := make([]byte, arpLength), netstate.ProbeAddress().AsSlice()
 	for range mostProbeFrames {

@@ -88,7 +88,8 @@ type deletion struct {
 func (r *reaper) start(ctx context.Context, s *openNamespace, indexes []int) (*deletion, error) {
 	request := rtnl.DeleteLink(indexes[0])
 	if len(indexes) > 1 {
-		// Use a high group number, since other programs count from 0.
+		// Move the links into a temporary interface group, so that one request deletes them all. Use a high group
+		// number, since other programs count from 0.
 		group := rand.Uint32() | 1<<31
 		marks := make([]rtnl.Request, len(indexes))
 		for i, index := range indexes {

@@ -9,8 +9,9 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// resident is a thread that stays in the host's namespace, for frequent, short operations. Entering the namespace takes
-// longer than binding a port, and so does waking this thread. A function that runs on it may call do again at no cost.
+// resident is a thread that stays in the host's network namespace, and runs frequent, short operations there, such as
+// binding a port. Entering the namespace, or even waking this thread, takes longer than such an operation. So callers
+// batch them: a nested call of do runs directly, at no cost.
 type resident struct {
 	h     *host
 	once  sync.Once

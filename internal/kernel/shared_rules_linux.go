@@ -101,11 +101,12 @@ func (f *firewall) syncDockerOrWarn(ctx context.Context) {
 // Polling intervals for two changes that send no event: the IPv6 forwarding sysctl going from 2 to 1, and changes to
 // iptables-legacy rules.
 const (
-	// pollShared is the interval while that sysctl is 2 or iptables-legacy is in use.
+	// pollShared is the polling interval while the IPv6 forwarding sysctl is 2 or iptables-legacy is in use.
 	pollShared = 500 * time.Millisecond
-	// pollBurst is how long to poll at that interval after a new link or a forwarding change, as when Docker starts.
+	// pollBurst is how long to poll every pollShared after a link appears or forwarding changes, as when Docker starts.
 	pollBurst = 10 * time.Second
-	// pollSharedIdle is the interval at other times, when only the first iptables-legacy table needs to be noticed.
+	// pollSharedIdle is the polling interval at all other times, when polling only has to notice that a program has
+	// started using iptables-legacy.
 	pollSharedIdle = 20 * time.Second
 )
 

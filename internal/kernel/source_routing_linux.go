@@ -7,7 +7,8 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/nft"
 )
 
-// followRules adapts our routing rules and the firewall to the host's routing rules.
+// followRules updates our own routing rules and our firewall after the host's policy routing rules may have changed. It
+// logs failures.
 func (h *host) followRules(ctx context.Context) {
 	h.keepPrecedence(ctx)
 	if err := h.followSourceRouting(ctx); err != nil && ctx.Err() == nil {
@@ -16,8 +17,8 @@ func (h *host) followRules(ctx context.Context) {
 }
 
 // followSourceRouting tells the nftables filter whether the host has routing rules that select by source address. If
-// that cannot be read, it assumes so. It does nothing if the firewall is not open yet; the engine opens it first, by
-// watching it.
+// the rules cannot be read, it assumes that there are some. It does nothing if the firewall backend is not open yet;
+// the engine has normally opened it by calling Firewall.Watch.
 func (h *host) followSourceRouting(ctx context.Context) error {
 	h.firewall.mu.Lock()
 	opened := h.firewall.filter

@@ -145,7 +145,8 @@ func (h *host) holds(ctx context.Context, c *netstate.Change, deep bool) (same b
 		}
 		return read(nft.Redirect{Table: redirectTable, UDP: table.UDP, TCP: table.TCP}.Present)
 	case netstate.Gateway:
-		// The link to the client may exist only in this namespace, where no watcher notices its deletion.
+		// Also check that the gateway's link to its client still exists. It may be only in this namespace, where no
+		// watcher would notice its deletion.
 		if links, err := inside.Statistics(ctx, c.Namespace, []string{table.Link}); len(links) == 0 {
 			return false, err
 		}

@@ -26,7 +26,8 @@ func (f *firewall) Track(ctx context.Context, namespace string, addresses []neti
 		return err
 	}
 	f.connections.wait() // wait until the entries left behind by the fast path are deleted
-	// The namespace may be another engine's, so it is not kept open.
+	// Open the namespace directly instead of through the host's cache: it may belong to another container engine, and
+	// must not be kept open.
 	container, err := netns.Open(namespace)
 	if err != nil {
 		return err

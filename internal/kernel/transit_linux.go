@@ -13,9 +13,9 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// transit keeps the host from routing third-party traffic while only container networks need IP forwarding. The sysctl
-// value netstate.ForwardingForContainers is the only record of that state: see
-// docs/internals/decisions/0039-forwarding.md.
+// transit holds the state of the firewall tables that keep the host from routing non-container traffic, when IP
+// forwarding was enabled only for container networks. That fact is recorded nowhere but in the forwarding sysctl, as
+// the value netstate.ForwardingForContainers; see docs/internals/decisions/0039-forwarding.md.
 type transit struct {
 	mu sync.Mutex // held while the sysctls or the tables change
 	// limited records, for IPv4 and IPv6, whether the sysctl was netstate.ForwardingForContainers when last read.
@@ -72,7 +72,8 @@ func (f *firewall) forwardingValue(ctx context.Context, key string) (string, err
 	return "1", err
 }
 
-// enableLimited creates the transit table and then enables forwarding. It returns the warning to log.
+// enableLimited creates the firewall table that limits forwarding to container traffic, and then enables forwarding. It
+// returns the warning to log.
 func (f *firewall) enableLimited(ctx context.Context, s *openNamespace, setting netstate.Sysctl) (warning string, err error) {
 	warning = setting.Warning
 	if _, err = f.applyTransit(ctx, s, setting.Key); err == nil {
@@ -83,8 +84,8 @@ func (f *firewall) enableLimited(ctx context.Context, s *openNamespace, setting 
 	return warning, f.switchForwarding(ctx, s, setting.Key, netstate.ForwardingForContainers)
 }
 
-// applyTransit writes this instance's links into the transit table for one IP family. It returns the number of links
-// that all instances have there.
+// applyTransit writes this instance's links into one IP family's transit table, which drops forwarded packets that
+// involve none of the listed links. It returns the number of links that all instances have there.
 func (f *firewall) applyTransit(ctx context.Context, s *openNamespace, key string) (total int, err error) {
 	inbound, err := f.inbound(ctx)
 	if err != nil {
@@ -145,14 +146,16 @@ func (f *firewall) switchForwarding(ctx context.Context, s *openNamespace, key, 
 	return errors.Join(errs...)
 }
 
-// syncTransit updates the transit tables to match the forwarding sysctls and the networks. If release is true, it also
-// turns forwarding off again once no instance has a network left and no other program has enabled it.
+// syncTransit updates the transit tables, which limit forwarding to container traffic, to match the forwarding sysctls
+// and the networks. If release is true, it also turns forwarding off again once no instance has a network left and no
+// other program has enabled it.
 func (f *firewall) syncTransit(ctx context.Context, release bool) error {
 	return f.eachForwarding(func(s *openNamespace, key string) error { return f.syncTransitFamily(ctx, s, key, release) })
 }
 
-// cleanTransit finishes the work of a process that was killed while it deleted the last network. If there is no transit
-// table, other instances' networks are unknown, so forwarding stays on.
+// cleanTransit removes the transit table and turns forwarding off if no network is left, in case a process was killed
+// while it deleted the last network. If the table is missing, forwarding stays on, because only the table shows whether
+// other instances have networks.
 func (f *firewall) cleanTransit(ctx context.Context) error {
 	return f.eachForwarding(func(s *openNamespace, key string) error {
 		var present bool
@@ -166,8 +169,8 @@ func (f *firewall) cleanTransit(ctx context.Context) error {
 	})
 }
 
-// liftTransit removes the transit table of each family for which another program has enabled forwarding. It is the
-// cheap part of syncTransit.
+// liftTransit stops limiting forwarding to container traffic in each IP family for which another program has enabled
+// forwarding, by removing that family's transit table. It is the cheap part of syncTransit.
 func (f *firewall) liftTransit() error {
 	return f.eachForwarding(func(s *openNamespace, key string) error {
 		if f.limits(s, key) {

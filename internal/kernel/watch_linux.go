@@ -128,16 +128,16 @@ func (h *host) watch(ctx context.Context, socket *os.File, links *linkTracker, n
 	}
 }
 
-// removals tracks the neighbour and FDB entries of remote containers that this host is deleting itself, so that Watch
-// does not report them as lost. That happens whenever a container stops on another host.
+// removals tracks the neighbour and FDB entries that this process is deleting on purpose, as it does whenever a
+// container stops on another host. Watch does not report those entries as lost.
 type removals struct {
 	mu      sync.Mutex // guards entries
 	entries map[rtnl.Entry]time.Time
 }
 
 const (
-	// manyRemovals is the number of tracked entries at which expired ones are dropped. The kernel sends no event for an
-	// entry that did not exist.
+	// manyRemovals is the number of tracked deletions at which the expired ones are dropped. They accumulate because
+	// the kernel sends no event for deleting an entry that did not exist.
 	manyRemovals = 1024
 	// removalEventTimeout is how long to expect the kernel's event for a deleted entry.
 	removalEventTimeout = 10 * time.Second

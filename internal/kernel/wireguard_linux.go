@@ -62,8 +62,8 @@ func (a *applier) startWireGuard(in *openNamespace, name string) (made rtnl.Link
 		}
 		return nil
 	})
-	// Check for the link even after an error: a helper started by a process that was since killed may have created it
-	// first.
+	// Look for the link even if the program failed: another copy of it, started by a process that has since been
+	// killed, may have created the link first.
 	if there := in.conn.Execute(a.ctx, rtnl.GetLink(name, &made)); there != nil || made.Kind != programKind {
 		return made, cnm.E("", cnm.Internal, fmt.Errorf("%s: %w", program, errors.Join(err, there)))
 	}
