@@ -10,9 +10,9 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Between deletes the conntrack entries of TCP connections without NAT whose two addresses map to the same non-zero
-// value in groups. The kernel tracks such a connection again from its next segment, as a new one unless
-// [Conn.Establish] is called first.
+// Between deletes the conntrack entries of TCP connections, without NAT, between two addresses of the same group. The
+// groups argument maps each address to a non-zero group number. The kernel tracks such a connection again from its next
+// segment, and treats it as new unless [Conn.Establish] is called first.
 func (c *Conn) Between(ctx context.Context, groups map[netip.Addr]int) (deleted int, err error) {
 	match := func(e *entry) bool {
 		from, to := e.original.source, e.original.destination

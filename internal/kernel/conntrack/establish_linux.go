@@ -22,7 +22,8 @@ const (
 	statusConfirmed  = 1 << 3
 )
 
-// establishedSeconds is the default of nf_conntrack_tcp_timeout_established. The next segment sets the host's own timeout.
+// establishedSeconds is the initial timeout of the entries that we create: the kernel's default for
+// nf_conntrack_tcp_timeout_established. The connection's next segment replaces it with the host's configured timeout.
 const establishedSeconds = 5 * 24 * 60 * 60
 
 // Establish creates entries for open TCP connections without NAT, so that the next segment from either side is ESTABLISHED. It leaves
@@ -71,7 +72,8 @@ func creationOf(c Connection, original []byte, seconds uint32) []byte {
 	return appendNested(m, attributeProtocol, appendNested(nil, protocolTCP, tcp))
 }
 
-// Translate returns the connections as they are after DNAT in this namespace.
+// Translate looks the connections up in conntrack, and returns them with the addresses and ports that they have after
+// DNAT in this namespace. Connections without DNAT are returned unchanged.
 func (c *Conn) Translate(ctx context.Context, connections []Connection) ([]Connection, error) {
 	translated := make(map[Connection]Connection)
 	for _, ipv6 := range []bool{false, true} {

@@ -48,8 +48,8 @@ func arrival(p Publication) filter {
 	return filter{ipv6: f.ipv6, original: f.original}
 }
 
-// common returns the narrowest filter that covers the filters that the function like returns for each published port.
-// All ports must be of one IP family.
+// common builds a filter for each published port with the like callback, and merges them into the narrowest single
+// filter that matches everything they match. All ports must be of one IP family.
 func common(publications []Publication, like func(Publication) filter) filter {
 	out := like(publications[0])
 	for _, p := range publications[1:] {
@@ -112,10 +112,11 @@ func ends(addresses []netip.Addr, limit int) []filter {
 	return out
 }
 
-// message returns a request of the given kind for the entries that the filter matches.
+// message returns a netlink request of the given kind (dump or delete) for the entries that the filter matches.
 //
-// Kernels before 6.11 read such a deletion as naming one entry, and refuse it because none of our tuples has both
-// addresses. A deletion without any tuple would flush the whole table.
+// A filtered deletion is safe on kernels before 6.11, which do not support it: they expect a complete tuple, and refuse
+// the request because none of our tuples has both addresses. A deletion without any tuple, however, would flush the
+// whole table.
 func (f filter) message(kind uint16) []byte {
 	m := newMessage(kind, f.ipv6)
 	var which []byte

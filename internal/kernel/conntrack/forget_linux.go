@@ -89,14 +89,15 @@ func (c *Conn) Stranded(ctx context.Context, addresses []netip.Addr) (deleted in
 	return deleted, cnm.Wrap("conntrack: forget UDP flows to unreachable backends", err)
 }
 
-// The cost per table entry of a dump, relative to a filtered deletion. In a narrow dump the kernel filters the entries;
-// in a whole dump it sends them all to this process.
+// The time that a dump takes per conntrack entry, as a multiple of the time that a filtered deletion takes. In a narrow
+// dump the kernel filters the entries; in a whole dump it sends them all to this process.
 const (
 	narrowDump = 1
 	wholeDump  = 5
 )
 
-// affordable returns how many filtered deletions cost no more than one dump of a table with count entries. Their fixed
-// costs equal those of 600 and 12,000 entries; see the table in the package comment. Entries of other namespaces cost
-// both the same, and are not counted.
+// affordable returns how many filtered deletions take no longer than one dump, given the number of entries in the table
+// and the dump's relative cost per entry. A deletion also has a fixed cost equal to scanning 600 entries, and a dump
+// 12,000; see the measurements in the package comment. Entries of other namespaces slow both equally, and are not
+// counted.
 func affordable(count, dump int) int { return (12000 + dump*count) / (600 + count) }

@@ -15,8 +15,8 @@ type tuple struct {
 
 // entry holds the fields of a conntrack entry that this package uses.
 type entry struct {
-	// original is the tuple of the first packet, and reply the tuple of the replies, whose source is the destination
-	// after DNAT.
+	// original is the tuple of the connection's first packet.
+	// reply is the tuple of the replies. Its source is the connection's destination after DNAT.
 	original, reply tuple
 	// translated is set if the connection was DNATed.
 	translated bool
@@ -32,8 +32,9 @@ type entry struct {
 	name    name
 }
 
-// fromOtherHost reports whether another host may have forwarded a flow to this one. A flow that arrived while the rules were
-// missing has no mark: it was routed back untranslated, and so has no reply.
+// fromOtherHost reports whether another cluster host may have forwarded this flow to the local host. Such a flow
+// normally has a bit of markMask in its conntrack mark. If it arrived while our rules were missing it has none, and is
+// recognised by having a remote source, no NAT and no reply.
 func (e *entry) fromOtherHost(markMask uint32, isLocal func(netip.Addr) bool) bool {
 	untranslated := e.reply.source == e.original.destination && e.reply.destination == e.original.source
 	return e.mark&markMask != 0 || markMask != 0 && untranslated && !e.replied && !isLocal(e.original.source.Addr())

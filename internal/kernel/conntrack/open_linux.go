@@ -8,7 +8,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Connection is an open connection, which From opened to To.
+// Connection identifies an open connection by its protocol, its client (From) and its server (To).
 type Connection struct {
 	Protocol uint8 // IANA protocol number
 	From, To netip.AddrPort

@@ -13,12 +13,12 @@ import (
 
 // job describes the entries of one family to delete.
 type job struct {
-	// exact holds filters that together match exactly those entries. It is nil if filters cannot express that, or too
-	// many would be needed.
+	// exact holds kernel-side filters that together match the entries to delete and no others. It is nil if filters
+	// cannot express the selection, or if too many would be needed.
 	exact []filter
 	// rough is a dump filter that matches a superset of the entries to delete.
 	rough filter
-	// match selects the entries to delete from that dump.
+	// match selects the entries to delete among those that a dump with the rough filter returns.
 	match func(*entry) bool
 }
 
