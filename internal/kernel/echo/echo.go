@@ -23,8 +23,8 @@ const (
 	Limit = 500 * time.Millisecond
 	// tries is how many times a request is sent, so that one lost packet does not count as a failure.
 	tries = 2
-	// steps is the number of intervals into which the wait after each try is divided. A stall of this process then uses
-	// up one interval, not the whole limit, and replies that arrived meanwhile are still read.
+	// steps is the number of short waits into which the wait for each try is split. If this process stalls, it loses
+	// only one of them instead of the whole timeout, and still reads the replies that arrived meanwhile.
 	steps = 5
 	// The combined size of the IP and ICMP headers in bytes, for IPv4 and IPv6.
 	headers4, headers6 = 28, 48
@@ -71,7 +71,7 @@ func ask(ctx context.Context, namespace string, requests []Request, whole bool) 
 	return out, errors.Join(errs...)
 }
 
-// asking holds the state of an Ask call for one address family.
+// asking holds the socket and the progress of the pings that one call of [Ask] sends in one address family.
 type asking struct {
 	requests []Request
 	is6      bool
