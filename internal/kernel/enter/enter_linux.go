@@ -53,8 +53,8 @@ func Start(at Place, command *exec.Cmd) error {
 		// discards it.
 		runtime.LockOSThread()
 		if unix.Gettid() == unix.Getpid() {
-			// Other programs treat the main thread's namespaces as the process's, so it must not change them. Keep it
-			// locked while Start runs again, which forces that call onto another thread.
+			// This is the main thread, which must not change namespaces: other programs treat its namespaces as the
+			// process's. Keep it locked and call Start recursively, which forces the work onto another thread.
 			err := Start(at, command)
 			runtime.UnlockOSThread()
 			started <- err
