@@ -29,8 +29,8 @@ const (
 // address has two rows: one keyed by its port, for frames that it sends, and one keyed by the bridge, for frames that
 // it receives.
 type Entry struct {
-	// Link is the interface index of the port or bridge, and Bridge is the index of the bridge that it belongs to.
-	// Bridge is zero in the entry of a bridge itself.
+	// Link is the interface index of the port or bridge that the entry describes.
+	// Bridge is the interface index of the bridge that Link is a port of. It is zero if Link is itself a bridge.
 	Link, Bridge int
 	// MAC and Address identify the container. A zero value matches any address.
 	MAC      netstate.MAC
@@ -41,7 +41,8 @@ type Entry struct {
 	Direct bool
 }
 
-// Entries returns the table entries for a link. A tunnel also needs a [Remote] for each MAC address behind it.
+// Entries returns the rows of the fast path's BPF map for a link. A tunnel link also needs one [Remote] row for each
+// remote MAC address that it leads to.
 func Entries(f netstate.FastPath, link, bridge int) (out []Entry) {
 	if len(f.Addresses) == 0 {
 		return []Entry{{Link: link, Bridge: bridge}}

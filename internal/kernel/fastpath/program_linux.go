@@ -58,8 +58,8 @@ const (
 	otherLink = asm.R9
 )
 
-// probe is the tc_index value that asks the learner to record a packet's flow. Forging it gains nothing, since the
-// packet has already been delivered.
+// probe is the tc_index value with which the forwarder program flags a packet, so that the learner program records its
+// flow. Forging it gains nothing, since the learner sees only packets that have already been delivered.
 const probe = 0x6c6e
 
 // Jump labels.
@@ -75,7 +75,8 @@ func label(name string, c code) code {
 	return c
 }
 
-// asLoaded returns the value that a native load of a big-endian 16-bit field yields.
+// asLoaded converts value to network byte order, so that it can be compared with a 16-bit header field that eBPF loads
+// without swapping bytes.
 func asLoaded(value uint16) int32 {
 	return int32(binary.NativeEndian.Uint16(binary.BigEndian.AppendUint16(nil, value)))
 }
@@ -169,8 +170,8 @@ func lookUp(table int, key int32) code {
 	return slices.Concat(code{asm.LoadMapPtr(asm.R1, table)}, stackAddress(asm.R2, key), code{asm.FnMapLookupElem.Call()})
 }
 
-// lookUpPart emits a lookup in the member table with a partial key: the link index, plus length bytes at offset. If
-// there is no such entry, the code jumps to the end, which leaves the frame to the bridge.
+// lookUpPart emits a lookup in the BPF map of fast path members. It uses only part of the key: the link index, and the
+// field given by offset and length. If there is no such entry, the emitted code leaves the frame to the bridge.
 func lookUpPart(members int, key, offset, length int16) code {
 	return slices.Concat(zero(atScratch, keySize), move(asm.RFP, atScratch, asm.RFP, key, 4, asm.Word),
 		move(asm.RFP, atScratch+offset, asm.RFP, key+offset, length, asm.Half),
@@ -236,8 +237,8 @@ func forwarder(members, flows int) code {
 		}, fullPath())
 }
 
-// learner returns the program for the tc egress of ports, which records UDP flows. It refers to the member table only
-// so that a later daemon can find that map through the program.
+// learner returns the eBPF program that runs at the tc egress of bridge ports and records UDP flows. The program holds
+// a reference to the members map only so that a restarted daemon can find the map through it.
 func learner(members, flows int) code {
 	return slices.Concat(
 		code{

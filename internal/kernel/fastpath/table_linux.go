@@ -81,8 +81,9 @@ func identify(fd int, err error) (Program, error) {
 // Learner returns the program that records UDP flows, for the tc egress of bridge ports.
 func (t *Table) Learner() Program { return t.learner }
 
-// Forwarder returns the program that redirects frames, for the tc ingress of bridge ports. It reuses the program whose
-// ID the callback attached returns, if that program uses this table, and otherwise loads a new one.
+// Forwarder returns the program that redirects frames, for the tc ingress of bridge ports. The attached callback must
+// return the ID of the program that is currently attached. Forwarder reuses that program if it uses this table, and
+// otherwise loads a new one.
 func (t *Table) Forwarder(attached func() (id uint32, err error)) (Program, error) {
 	if t.forwarder.ID != 0 {
 		return t.forwarder, nil
