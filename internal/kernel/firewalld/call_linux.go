@@ -63,8 +63,8 @@ func classifyCode(code string) (kind cnm.Kind, hint string) {
 	case code == codePanicMode:
 		return cnm.Unavailable, `end the panic mode with "firewall-cmd --panic-off"`
 	case code == codeCommandFailed:
-		// After being killed, firewalld starts on top of its old rules and then fails to delete some (seen with 1.3.3).
-		// A clean shutdown deletes them.
+		// A firewalld that was killed restarts on top of its old rules, and then fails to delete some of them (seen
+		// with 1.3.3). Restarting it cleanly deletes them.
 		return cnm.Unavailable, `"systemctl restart firewalld" rebuilds its rules`
 	case code == codeAccessDenied, code == codeNotAuthorized:
 		return cnm.Forbidden, `firewalld is locked down: "firewall-cmd --lockdown-off", or put this program on the allow list, then "firewall-cmd --reload"`

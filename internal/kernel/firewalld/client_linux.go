@@ -45,12 +45,12 @@ type Client struct {
 
 	reloaded chan struct{}
 	running  atomic.Bool
-	// echo is set if the next Reloaded signal will be caused by our own reload. Only Open uses it, and after that only
-	// the goroutine that runs [Client.follow].
+	// echo is set if we have asked firewalld to reload, so that its next Reloaded signal is expected. It needs no lock:
+	// Open uses it first, and afterwards only the goroutine that runs [Client.follow].
 	echo bool
 
-	// turn is a lock that can be awaited with a context. It is held during calls about links, and guards the fields
-	// below.
+	// turn is a mutex in the form of a channel, so that a context can cancel the wait. It guards the fields below, and
+	// is held during D-Bus calls that add or remove links.
 	turn  chan struct{}
 	links map[string]struct{}
 	// setupErr is the reason why a running firewalld could not be set up.

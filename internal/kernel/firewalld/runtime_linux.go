@@ -25,7 +25,7 @@ type runtime struct {
 // settings holds the settings of a zone or a policy, by name.
 type settings = map[string]dbus.Variant
 
-// Structures of firewalld.dbus(5).
+// Go forms of the D-Bus structs that firewalld uses in its settings; see firewalld.dbus(5).
 type (
 	portSetting    struct{ Port, Protocol string }
 	forwardSetting struct{ Port, Protocol, ToPort, ToAddress string }
@@ -48,7 +48,8 @@ func (c *Client) readRuntime(ctx context.Context) (r runtime, err error) {
 	if r.policies, err = readEach[settings](ctx, c, policyInterface+".getPolicies", policyInterface+".getPolicySettings"); err != nil {
 		return r, err
 	}
-	// The remaining interfaces may be missing; the direct interface is deprecated.
+	// firewalld may lack the D-Bus interfaces that are read below (its "direct" interface is deprecated), so ignore
+	// Unsupported errors from them.
 	optional := func(err error) error {
 		if err != nil && errors.Is(c.explain("", err), cnm.Unsupported) {
 			return nil

@@ -15,8 +15,8 @@ import (
 // configObject describes a firewalld zone or policy, and the D-Bus methods that list and create it.
 type configObject struct {
 	kind, name string
-	// permanent and current are the D-Bus methods that list the object names in the permanent and in the runtime
-	// configuration.
+	// permanent is the D-Bus method that lists the names of such objects in firewalld's permanent configuration, and
+	// current is the method that lists them in its runtime configuration.
 	permanent, current string
 	create             string
 	settings           map[string]dbus.Variant
