@@ -157,8 +157,8 @@ func (f *Filter) persist(ctx context.Context, try func(context.Context) error) e
 	}
 }
 
-// wants validates the changes, and returns one addition or removal for each entry that they name. The last change of an
-// entry wins.
+// wants validates the changes and reduces them to one addition or removal per firewall rule. If a rule is changed
+// several times, the last change wins.
 func (f *Filter) wants(changes netstate.Changes) ([]want, error) {
 	var out []want
 	index := make(map[entry]int)
@@ -295,7 +295,8 @@ func (s *state) conflict(wants []want) error {
 	return nil
 }
 
-// overlapping returns a published port range that overlaps i, among the ranges that stay or are being added.
+// overlapping returns a published port range that overlaps the range in i, and whether there is one. It searches the
+// installed ranges that are not being removed (going), and the ranges that are being added.
 func (s *state) overlapping(i netstate.Intent, going map[entry]bool, added map[netstate.Intent]netstate.Intent) (netstate.Intent, bool) {
 	for e := range s.present {
 		if !going[e] && ranges(e.intent) && overlap(e.intent, i) {

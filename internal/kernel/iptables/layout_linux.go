@@ -67,7 +67,7 @@ type rule struct {
 	// front inserts the rule at the top of its chain instead of appending it.
 	front bool
 	match string
-	// jump is -j, or -g (goto), which returns to this chain's caller.
+	// jump is the option that precedes the target: "-j", or "-g" for a goto, which does not return to this chain.
 	jump string
 	// target and arguments are the rule's action, such as "DNAT" and its options.
 	target, arguments string
@@ -175,7 +175,8 @@ func (f family) chains(table string) []string {
 	}
 }
 
-// jumps returns our rules in a table's built-in chains, in order. The operators flag adds the jump to DOCKER-USER.
+// jumps returns, in order, the rules that jump from a table's built-in chains to our chains. If operators is true, it
+// includes the jump to DOCKER-USER, the chain for operators' own rules.
 func (f family) jumps(table string, operators bool) []rule {
 	switch table {
 	case tableRaw:
@@ -203,9 +204,9 @@ func (o Options) static(f family) []rule { return slices.Concat(o.filtering(f), 
 func (o Options) translating(f family) []rule {
 	const table, local = tableNAT, "-m addrtype --dst-type LOCAL"
 	var rules []rule
-	// Packets from outside must not reach the host's loopback. Linux never routes a packet from ::1 to another link,
-	// and never forwards one with a link-local source (RFC 4291 section 2.5.6), so the userland proxy serves those
-	// clients.
+	// Skip DNAT for IPv4 packets from outside that are addressed to the host's loopback, which they must not reach.
+	// Also skip it for IPv6 clients at ::1 or a link-local address, whose packets Linux never routes to another link
+	// (RFC 4291 section 2.5.6). The userland proxy serves those clients.
 	if f.six {
 		rules = append(rules, does(table, chainPre, "-s fe80::/10", "RETURN"))
 	} else {

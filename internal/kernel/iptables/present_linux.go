@@ -80,8 +80,9 @@ func presentLegacy(prefix string) (bool, error) {
 	return false, nil
 }
 
-// getEntries is IPT_SO_GET_ENTRIES and IP6T_SO_GET_ENTRIES. The other constants are offsets in its struct
-// ipt_get_entries: the table's name, the size of the entries, and the entries, which are aligned like their counters.
+// getEntries is the socket option IPT_SO_GET_ENTRIES, or IP6T_SO_GET_ENTRIES. The other constants give the layout of
+// its argument, struct ipt_get_entries: the table's name, then the size of the entries, then the entries themselves,
+// which are aligned like a uint64.
 const (
 	getEntries     = 65
 	entriesSizeAt  = unix.IFNAMSIZ * 2

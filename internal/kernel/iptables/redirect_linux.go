@@ -10,8 +10,9 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Redirect DNATs traffic within a namespace from a port of a local IPv4 address to other ports of that address. This
-// makes a server reachable on a port that other processes can still bind on all other addresses.
+// Redirect describes DNAT rules within a namespace that send traffic for Address:Port to the ports UDP and TCP of the
+// same address. A server can thus answer on Port without binding it, so other processes remain free to bind Port on the
+// wildcard address.
 type Redirect struct {
 	// Variant selects the iptables variant, as in [Options].
 	Variant string

@@ -55,8 +55,8 @@ func (f family) rules(i netstate.Intent) []rule {
 	case netstate.Hairpin:
 		return []rule{
 			to(tableNAT, chainPost, fmt.Sprintf("-s %s -o %s", i.Prefix, i.Link), chainHome).asGoto().first(),
-			// The next two rules drop invalid packets that leave the bridge. A late RST, for example, would keep the
-			// container's own address.
+			// The next two rules drop packets that conntrack considers invalid, unless they stay on the bridge. Such a
+			// packet, for example a late RST, gets no SNAT and would leave with the container's own address.
 			does(tableFilter, chainUnknown, fmt.Sprintf("-s %s -o %s", i.Prefix, i.Link), "RETURN").first(),
 			does(tableFilter, chainUnknown, fmt.Sprintf("-s %s -i %s", i.Prefix, i.Link), "DROP"),
 		}

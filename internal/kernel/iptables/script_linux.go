@@ -20,7 +20,8 @@ type script struct {
 	// prefix is the prefix of our chain names, and static is the comment on our static rules.
 	prefix, static string
 	tables         map[string]*strings.Builder
-	// opens is set if the script adds entries. The tables that drop packets are then written first, and otherwise last.
+	// opens is set if the script adds rules. In that case the tables that drop packets are written before the nat
+	// table, which publishes ports. Otherwise they are written after it.
 	opens bool
 }
 
@@ -68,8 +69,8 @@ type want struct {
 	verb netstate.Verb
 }
 
-// plan writes the commands that apply the additions and removals in wants, and updates the cached state st. Entries
-// that lack some of their rules are deleted, and re-created if they are being added.
+// plan writes the commands that apply the additions and removals in wants, and updates the cached state st. If an entry
+// is only partly installed, its remaining iptables rules are deleted, and all are written again if wants adds it.
 func (s *script) plan(st *state, wants []want) {
 	gone, come := slices.SortedFunc(maps.Keys(st.broken), entry.compare), []entry(nil)
 	for _, w := range wants {

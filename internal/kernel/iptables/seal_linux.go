@@ -85,7 +85,8 @@ func (s *eventSeal) broken() int {
 
 func (s *eventSeal) use(family) {}
 
-// ours drains the queued events now, while the subprocess that caused them is still remembered as ours.
+// ours reads the queued events right away, while the PID of our iptables subprocess is still remembered, so that its
+// changes are not mistaken for another program's.
 func (s *eventSeal) ours() { s.broken() }
 
 func (s *eventSeal) close() error { return s.socket.Close() }

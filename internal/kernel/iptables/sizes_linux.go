@@ -35,7 +35,8 @@ func (f *Filter) watchSizes(ctx context.Context, notify, done func()) error {
 			if err != nil {
 				continue
 			}
-			// If we changed the tables too, the sizes cannot reveal another program's change, so read the rules.
+			// Notify if the table sizes show a change by another program. Our own changes can hide such a change, so
+			// after one of ours, compare the actual rules instead.
 			if nowSeen != seen || nowOwn != own && !f.verify(ctx) {
 				notify()
 			}

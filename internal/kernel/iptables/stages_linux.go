@@ -34,20 +34,22 @@ func policyChain(policy netstate.Policy) string {
 	}
 }
 
-// filtering returns the static rules of the filter table. Forwarded packets first pass confinement, which also covers
-// replies, then the inbound policies, then the outbound accept. Packets that involve none of our bridges fall through.
-// Outbound packets are accepted explicitly, because the host's policy for other traffic may be DROP.
+// filtering returns the static rules of the filter table. Forwarded packets, including replies, first pass the rules
+// that block traffic from leaving or re-entering a bridge. Next come the bridges' inbound policies, and then the rules
+// that accept outbound traffic, which are needed because the host's FORWARD policy may be DROP. Packets that involve
+// none of our bridges fall through.
 func (o Options) filtering(f family) []rule {
 	rules := []rule{
 		to(tableFilter, chainForward, "", chainKeep),
 		to(tableFilter, chainForward, matchInvalid, chainUnknown),
 		to(tableFilter, chainForward, "", chainInbound),
 		to(tableFilter, chainForward, "", chainOutbound),
-		// Only service traffic to another program's bridge gets this far.
+		// Accept traffic to a published service whose backend is on another program's bridge. The chains above have
+		// already handled our own bridges.
 		does(tableFilter, chainForward, matchService(), "ACCEPT"),
 		does(tableFilter, chainConfined, "", "DROP"),
-		// An out-of-window segment is not NATed. The host receives it, finds no such connection, and would send a reset
-		// that ends the container's.
+		// Keep the host from resetting containers' connections. An out-of-window segment gets no NAT and so reaches the
+		// host, which has no such connection and would answer with an RST. Conntrack finds that RST invalid.
 		does(tableFilter, chainReset, "-p tcp -m tcp --tcp-flags RST RST "+matchInvalid, "DROP"),
 	}
 	for _, p := range policies() {

@@ -68,8 +68,8 @@ func (s *state) drop(e entry) {
 	}
 }
 
-// confirm marks entries as broken if they are present in this IP family but missing from the other, that is, not in
-// inForce.
+// confirm marks as broken each entry that is installed in this IP family but missing from the other. The inForce
+// argument holds the entries that are installed in all families that they apply to.
 func (s *state) confirm(inForce map[entry]bool, f family, prefix string) {
 	for _, e := range slices.Collect(maps.Keys(s.present)) {
 		if !inForce[e] {
