@@ -18,8 +18,8 @@ type Log struct {
 	file *os.File
 }
 
-// File returns a file for a subprocess to write to, whose contents appear in the log immediately. If the Log itself is
-// used as the output instead, a goroutine copies the text a little later.
+// File returns a file to use as a subprocess's output. Whatever is written to it appears in the log immediately. Using
+// the Log itself as the output also works, but os/exec then copies the text with a short delay.
 func (l *Log) File(t testing.TB) *os.File {
 	t.Helper()
 	l.mu.Lock()

@@ -10,8 +10,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Some programs outlive the daemon on purpose, as dnet-wireguard does. A scratch host has no shutdown that would end them, so the
-// process that waits for the tests adopts them, and kills them at the end.
+// adoptOrphans makes this process a subreaper, so that it inherits the tests' orphaned processes and can kill them at
+// the end. Some programs, such as dnet-wireguard, outlive the daemon on purpose, and a test namespace has no shutdown
+// that would end them.
 
 func adoptOrphans() error { return unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) }
 
@@ -40,7 +41,8 @@ func killOrphans() {
 }
 
 // children returns the PIDs of this process's children. It returns none if /proc belongs to another PID namespace,
-// whose numbers mean other processes. Tests in their own PID namespace end with its first process anyway.
+// where PIDs refer to other processes. That is harmless: when tests run in their own PID namespace, all processes in it
+// end with the first one.
 func children() (pids []int) {
 	if self, _ := os.Readlink("/proc/self"); self != strconv.Itoa(os.Getpid()) {
 		return nil

@@ -300,7 +300,7 @@ func testNamespaceGone(_ *testing.T, w *world) {
 	if err := w.host.Namespaces().Delete(w.Context(), a); err != nil {
 		w.Fatal(err)
 	}
-	// Objects that were not deleted with the namespace are deleted now.
+	// Remove the remaining objects, which must succeed although the namespace is gone.
 	w.lead(wanted, nil)
 	if got := Picture(w.observe(a)); strings.Contains(got, "v1") {
 		w.Errorf("still there:\n%s", got)

@@ -8,7 +8,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// channel returns an IPsec channel to 192.0.2.host with the numbered keys. It sends with the first one.
+// channel returns a test IPsec channel to the address 192.0.2.<host>, with one inbound SA for each number in keys. The
+// outbound SA uses the first number.
 func channel(host byte, keys ...byte) netstate.Channel {
 	association := func(direction, key byte) netstate.Association {
 		return netstate.Association{SPI: uint32(direction)<<16 | uint32(host)<<8 | uint32(key) + 1<<24, Key: netstate.Secret(strings.Repeat(string(rune(key)), 20))}

@@ -53,8 +53,8 @@ func ipvlanOn(parent string, mode, flag netstate.Mode) netstate.Link {
 	return netstate.Link{Kind: netstate.IPvlan, Parent: parent, Mode: mode, Flag: flag}
 }
 
-// attached adds and removes the wanted state one change at a time, applying each change twice. It then adds the state
-// in one Apply, checks the result and removes it.
+// attached tests that the wanted state can be added on top of base and removed again. It first goes one change at a
+// time, applying each twice to test idempotence. It then uses one Apply in each direction, and checks the result.
 func (w *world) attached(base, wanted []netstate.Part, namespaces ...string) {
 	w.Helper()
 	w.lead(nil, base)

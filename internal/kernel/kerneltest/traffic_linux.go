@@ -100,7 +100,7 @@ func converse(conn net.Conn, network string, limit time.Duration) (string, error
 	buffer := make([]byte, 128)
 	for {
 		if network == "udp" {
-			// Ignore the error, which may belong to the previous datagram.
+			// Ignore a write error: it may only report an ICMP error for the previous datagram.
 			_, _ = conn.Write([]byte("?"))
 		}
 		wait := time.Now().Add(min(limit/3, time.Second))
