@@ -110,7 +110,7 @@ func (n *Namespace) enter() (moved bool, err error) {
 	return moved, errors.Join(err, enterErr)
 }
 
-// home is the network namespace of all this process's threads, except those temporarily in another; the runtime
+// home is the process's own network namespace, to which a thread returns after working in another. The Go runtime
 // discards a thread that cannot return. It is opened only once, because opening takes longer than entering.
 var home struct {
 	once          sync.Once
