@@ -22,9 +22,9 @@ type Balance struct {
 	// Targets maps each VIP to its backend addresses, one per slot. A hash of the source address and port picks the
 	// slot. The number of slots must be one of netstate.ServiceSlots.
 	Targets map[netip.Addr][]netip.Addr
-	// Was, if not nil, holds the namespace's current targets for the services that change. Only the differences between
-	// Was and Targets are then written, and other services are left alone. If Was is nil, the table is read and made to
-	// hold exactly Targets.
+	// Was, if not nil, holds the previous Targets of the VIPs that are changing. Apply then writes only the differences
+	// between Was and Targets, and leaves other VIPs alone. If Was is nil, Apply reads the kernel's table and makes it
+	// match Targets exactly.
 	Was map[netip.Addr][]netip.Addr
 }
 
@@ -32,7 +32,8 @@ type Balance struct {
 // recreated.
 const chainBalance = "services"
 
-// chainBalanceForwarded is the chain for forwarded packets. Tables of earlier versions lack it, or its first rule.
+// chainBalanceForwarded is the name of the chain that load-balances forwarded packets. In a table written by an earlier
+// version, the chain or its first rule may be missing.
 const chainBalanceForwarded = "forwarded"
 
 // slotted is the nftables map for the services of one IP family that have a given number of load-balancing slots.
@@ -64,7 +65,7 @@ func (b Balance) Apply() (fresh []netip.Addr, closeSocket func() error, err erro
 	return fresh, conn.CloseLasting, nil
 }
 
-// ErrOtherwise means that a namespace's services do not match Balance.Was.
+// ErrOtherwise means that the VIPs and backends in the kernel's table differ from those in Balance.Was.
 var ErrOtherwise = errors.New("the namespace has other services than it was given")
 
 // change writes the differences between Was and Targets.
@@ -187,8 +188,9 @@ func (b Balance) make(conn *nftables.Conn, table *nftables.Table, maps []slotted
 func addBalanceChain(conn *nftables.Conn, table *nftables.Table, maps []slotted, name string) {
 	hook, rules := nftables.ChainHookOutput, []rule(nil)
 	if name == chainBalanceForwarded {
-		// A container on the VIP's network must not reach a backend through this namespace: its policies were checked
-		// only against the VIP, not the backend.
+		// Do not balance packets from other containers on the VIP's network. They could otherwise reach a backend
+		// through this namespace, although their policies were checked only against the VIP and not against the
+		// backend.
 		hook, rules = nftables.ChainHookPrerouting, []rule{static("neighbours on the VIP's network do their own balancing", routedBack(), accept())}
 	}
 	for _, m := range maps {

@@ -24,8 +24,9 @@ type chain struct {
 type rule struct {
 	comment     string
 	expressions match
-	// when and unless, if set, make the rule conditional; see [rule.onlyFor] and [rule.exceptFor]. Only rules in a
-	// Filter's base chains can be conditional, and their comments must be unique in the chain.
+	// when and unless, if set, are the conditions under which the rule is installed or left out; see [rule.onlyFor] and
+	// [rule.exceptFor]. Only rules in a Filter's base chains can be conditional, and their comments must be unique in
+	// the chain.
 	when, unless needs
 }
 
@@ -153,7 +154,7 @@ func (o Options) policies() []chain {
 }
 
 // antispoof returns the chain that keeps containers from reaching the host's loopback addresses, which route_localnet
-// would allow. Bridges with source checks get the same rule from the guard table.
+// would allow. For bridges with anti-spoofing (netstate.Guard), a separate table has the same rule.
 func antispoof() chain {
 	v4 := families()[0]
 	return base("raw", nftables.ChainHookPrerouting, nftables.ChainPriorityRaw, nftables.ChainTypeFilter,

@@ -7,12 +7,12 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Sets and chain of a client filter, which limits who may connect to one published port of one container. The bridge
-// table cannot do that, because only conntrack knows the host port that the client connected to. The policy table has a
-// client filter, and so does each ingress table.
+// Names of the sets and chain of a client filter, which limits the source addresses that may connect to a container's
+// published port. A table of family bridge cannot do that, because only conntrack knows the host port that the client
+// connected to. The inet policy table and each table for published service ports have their own client filter.
 const (
-	// setFiltered holds the protocol, container address and host ports that are filtered. Earlier releases name it
-	// "filtered"; the name differs for the reason given at setIsolate.
+	// setFiltered holds the published ports that have an allow list, each as protocol, container address and host
+	// ports. Earlier releases name it "filtered"; see setIsolate for why it was renamed.
 	setFiltered  = "limited"
 	setClients   = "clients" // like setFiltered, plus the allowed source addresses
 	chainClients = "clients"

@@ -18,8 +18,9 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// The connection limit is part of the inet guard table. Its base chain is of type nat, so only a connection's first
-// packet traverses it. Within these chains, the packet's priority field holds the sender's account number.
+// The per-container connection limit is enforced in the inet guard (anti-spoofing) table. Its base chain is of type
+// nat, so only a connection's first packet traverses it. Within these chains, the packet's priority field holds the
+// number that identifies the sending container, called its account.
 
 // Sets and chains of the connection limit.
 const (
@@ -34,23 +35,24 @@ const (
 	chainOver      = "over-"
 )
 
-// Names of the two budgets, which are appended to the names above. Conntrack also creates an entry when it picks up a
-// TCP connection in mid-stream, as after a flush. Such entries have their own budget, so that open connections survive
-// at the limit while a flood of ACKs is still bounded.
+// Name suffixes for the sets and chains of a container's two connection budgets. One budget counts new connections. The
+// other counts TCP connections that conntrack picks up in mid-stream, as after a flush. They are separate so that open
+// connections survive when a container is at its limit, while a flood of ACKs is still bounded.
 const (
 	budgetNew     = "new"
 	budgetResumed = "resumed"
 )
 
 const (
-	// fullTime is how long, after a container hits its limit, its new connections are dropped without being counted.
-	// The kernel adds even a dropped connection to its list, and frees only a few in each tick, so a flood would
-	// otherwise grow the list without bound.
+	// fullTime is how long a container's new connections are dropped without being counted, once it has hit its limit.
+	// "ct count" adds even a dropped connection to its list, and frees only a few per tick, so a flood would otherwise
+	// grow the list without bound.
 	fullTime = 100 * time.Millisecond
-	// maxShards is the maximum size of each set. A shard exists only while it has connections.
+	// maxShards is the maximum number of elements in each set that counts connections. An element (a shard) counts a
+	// portion of one container's connections, and exists only while it has any.
 	maxShards = 1 << 22
-	// shardSize is the number of connections per shard of a large limit. It is small because the kernel looks up each
-	// of them before it adds one.
+	// shardSize is the number of connections that one set element (shard) counts when the limit is large. It is small
+	// because the kernel looks up all of a shard's connections before it adds another.
 	shardSize = 32
 	// shardTries is how many shards must be full before a connection is dropped. Connections end unevenly, so a single one may
 	// be full at half of the limit.
@@ -71,8 +73,8 @@ func limitShapes() []setShape {
 	return out
 }
 
-// shards splits a connection limit into equal shards, rounding down. It returns the number of shards and the size of
-// each. The number is prime, because all containers share one round-robin counter.
+// shards splits a container's connection limit across equal counters (shards), rounding down. It returns the number of
+// shards and the size of each. The number is prime, because one round-robin counter picks the shard for all containers.
 func shards(limit int) (count, each int) {
 	count = max(int(math.Sqrt(float64(limit))), limit/shardSize, 1)
 	for count > 1 && !big.NewInt(int64(count)).ProbablyPrime(0) {
@@ -92,7 +94,7 @@ func limitChains(limit int) []chain {
 		static("the container is at its connection limit", drop()),
 	}}}
 	out = append(append(out, budgetChains(budgetNew, limit)...), budgetChains(budgetResumed, limit/2)...)
-	// The nft program adds the test of the link type to any rule that reads an Ethernet header.
+	// Test for an Ethernet link explicitly, as the nft program does in any rule that reads an Ethernet header.
 	isEthernet := all(meta(expr.MetaKeyIIFTYPE, register1), equals(binary.NativeEndian.AppendUint16(nil, unix.ARPHRD_ETHER)...))
 	return append(out,
 		chain{name: chainLimit, rules: []rule{
@@ -164,8 +166,8 @@ func (f *Filter) probeLimit(chains []chain) error {
 	return limitUnsupported(f.conn.Flush())
 }
 
-// limitUnsupported returns Unsupported if err means that the kernel lacks an expression, and nil otherwise. A busy
-// kernel must not turn the limit off.
+// limitUnsupported returns an Unsupported error if err means that the kernel lacks an nftables expression that the
+// connection limit needs. For any other error it returns nil, so that a transient failure does not turn the limit off.
 func limitUnsupported(err error) error {
 	if !errors.Is(err, unix.ENOENT) && !errors.Is(err, unix.EOPNOTSUPP) && !errors.Is(err, unix.EINVAL) {
 		return nil

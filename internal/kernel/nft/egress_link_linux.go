@@ -7,15 +7,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// This file has the rules for link-layer traffic that a container with egress policies needs regardless of them. They
-// are narrow, so that this traffic can carry little other data.
+// This file has the rules that let a container send essential link-layer traffic, such as neighbour discovery, whatever
+// its egress policies say. They match narrowly, so that such packets can smuggle out little other data.
 
 const (
 	// reportPriority is the packet priority that tags multicast listener reports and router solicitations. They may
 	// reach the bridge, the host and uplinks, but no other container.
 	reportPriority = 0xfffa << 16
-	// longestARP is the payload size of a frame padded to 64 bytes, and longestDiscovery is the size of an IPv6 header
-	// plus a neighbour solicitation or advertisement with one option (RFC 4861 section 4.3).
+	// longestARP is the maximum size in bytes of an ARP message: the payload of a frame padded to 64 bytes.
+	// longestDiscovery is the maximum size of an NDP packet: an IPv6 header plus a neighbour solicitation or
+	// advertisement with one option (RFC 4861 section 4.3).
 	longestARP, longestDiscovery = 50, 72
 	// Message types of RFC 2236, RFC 2710, RFC 4861 and RFC 3810.
 	igmpQuery                                     = 0x11

@@ -14,9 +14,9 @@ import (
 )
 
 // Egress policies are evaluated where a frame enters its bridge, the only place that knows the container's port. Not
-// every kernel has conntrack there, so a frame that no policy allows is tagged: its priority is set to the number of
-// the port's first policy. A tagged packet passes only if it belongs to an open connection. Conntrack decides that in
-// the inet table, or the bridge's forward chain for a frame that never gets there.
+// every kernel has conntrack there, so a frame that no policy allows is not dropped but tagged: its priority is set to
+// the number of the port's first policy. A tagged packet is later dropped unless it belongs to an open connection. The
+// inet table checks that with conntrack. For a frame that stays on the bridge, the bridge's forward chain checks it.
 
 // egressSuffix ends the names of the two egress tables, of families bridge and inet.
 const egressSuffix = "-egress"
@@ -74,8 +74,8 @@ const (
 	icmp6LastError, icmp6EchoReply = 127, 129
 )
 
-// reachProtocols returns the protocols that each have their own sets of allowed destinations; the comment on
-// [destinations] says why. Zero means any protocol.
+// reachProtocols returns the protocols that have their own sets of allowed destinations; see [destinations] for why.
+// Zero means any protocol.
 func reachProtocols() []netstate.Protocol {
 	return []netstate.Protocol{0, netstate.TCP, netstate.UDP, netstate.SCTP, netstate.ICMP}
 }
@@ -245,8 +245,8 @@ func isTag(suffix string) match {
 	return all(meta(expr.MetaKeyPRIORITY, register1), inSet(setTags+suffix))
 }
 
-// tagged returns the chain that handles packets with a nonzero priority. The variadic argument adds the rules that
-// differ between the bridge table and the inet table.
+// tagged returns the chain that dispatches on the tag that our egress rules store in a packet's priority. The more
+// argument adds the rules that differ between the bridge table and the inet table.
 func tagged(suffix string, more ...rule) chain {
 	return chain{name: chainTagged, rules: slices.Concat([]rule{
 		static("the tag of a policy", isTag(suffix), goTo(chainReplies)),
@@ -255,8 +255,9 @@ func tagged(suffix string, more ...rule) chain {
 	}, more, []rule{static("an allowed name", priorityIs(namePriority), pass())})}
 }
 
-// sends returns the chain that checks frames from containers with egress policies, and clears the priority tag of
-// allowed ones. That includes mid-stream TCP, so that an allowed connection does not depend on its conntrack entry.
+// sends returns the chain that checks frames sent by containers with egress policies. An allowed frame has its tag (the
+// packet priority) cleared. That applies to every TCP segment, not only the SYN, so that an allowed connection does not
+// depend on its conntrack entry.
 func sends() chain {
 	return chain{name: chainSends, rules: slices.Concat([]rule{
 		static("who has this address?", etherType(unix.ETH_P_ARP), atMost(longestARP), pass()),
@@ -305,7 +306,8 @@ func (f family) grantAddress() match {
 }
 
 // byName returns the chain that accepts frames to an address that a DNS answer has allowed. It tags new connections
-// with namePriority, because the address may since have become the host's, which only the inet table can tell.
+// with namePriority, so that the inet table can drop them if the address now belongs to the host. The bridge table
+// cannot check that.
 func byName() chain {
 	c := chain{name: chainByName}
 	for _, f := range families() {
@@ -359,8 +361,9 @@ func ourPorts(link expr.MetaKey) (out []match) {
 	return out
 }
 
-// replies returns the chain for tagged frames that stay on the bridge. It passes replies to recorded senders, and
-// frames to containers that cannot start a connection.
+// replies returns the chain for frames that no egress policy has allowed and that stay on the bridge. It passes replies
+// to recorded incoming flows, and frames to other containers that cannot open a connection, such as mid-stream TCP and
+// ICMP errors. It denies all others.
 func replies() chain {
 	c := chain{name: chainReplies}
 	harmless := []match{
@@ -387,8 +390,8 @@ func replies() chain {
 	return c
 }
 
-// hears returns the chain that records flows to containers with egress policies, so that those containers may reply. It
-// skips traffic whose replies are passed without any record.
+// hears returns the chain that records incoming flows of containers with egress policies, so that those containers may
+// reply. It skips TCP and ICMP from other containers, whose replies are recognised by their headers.
 func hears() chain {
 	c := chain{name: chainHears}
 	for _, protocol := range []byte{unix.IPPROTO_TCP, unix.IPPROTO_ICMP, unix.IPPROTO_ICMPV6} {
@@ -409,9 +412,9 @@ func hearsPorts() chain {
 	})}
 }
 
-// retire queues the addition of removed, enforced policies to setRetired. A transaction is atomic for each lookup, but
-// not for a packet. A packet tagged with a policy's number before the transaction can be checked after it, and would
-// pass if that number were unknown by then.
+// retire queues the addition of removed policies' numbers to setRetired, unless they were audit-only. This closes a
+// race: a packet tagged with a policy's number just before the transaction can be checked after it, and would pass if
+// the number were unknown by then.
 func (f *Filter) retire(gone []entry) (err error) {
 	var numbers []nftables.SetElement
 	for _, e := range gone {

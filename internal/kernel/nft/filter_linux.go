@@ -39,7 +39,8 @@ type Filter struct {
 	present map[entry]bool
 	// filled counts the entries in each optional table (one that exists only while it has entries).
 	filled map[*nftables.Table]int
-	// remnant is set if an optional table with a count of zero may still exist, left by another version.
+	// remnant is set if another version may have left an optional table in the kernel, although f.filled counts no
+	// entries for it.
 	remnant bool
 	// broken holds the names of the tables that are missing or damaged, which the next batch must create. An example is
 	// the main table after a switch of firewall backend.
@@ -237,8 +238,8 @@ func (l layout) count(entries []entry) (count int) {
 	return count
 }
 
-// send builds and sends one batch that removes the entries in gone, adds those in come, and installs the conditional
-// rules that n calls for. If empty is true, no entry remains and the tables are deleted.
+// send builds and sends one batch that removes the firewall rules in gone and adds those in come. It also installs the
+// optional rules that the conditions n require. If empty is true, no rule remains and the tables are deleted.
 func (f *Filter) send(empty bool, gone, come []entry, n needs) error {
 	left := f.filledAfter(gone, come)
 	for _, l := range f.layouts {

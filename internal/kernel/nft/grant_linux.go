@@ -18,9 +18,9 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// A grant (an address that a DNS answer has allowed) consists of one permanent element per destination port, and an
-// expiring element for the address in setAnswered or setUsed. A packet must match both. Packets refresh only setUsed,
-// so one that races with a revocation cannot bring the grant back.
+// An address that a DNS answer has allowed (a grant) is stored as two kinds of set element: a permanent one for each
+// destination port, and an expiring one for the address, in setAnswered or setUsed. A packet must match both kinds.
+// Traffic refreshes only the element in setUsed, so a packet that races with a revocation cannot bring the grant back.
 
 // portsPerBatch limits the number of DNS-allowed ports written in one batch, and so how long the batch blocks other
 // changes.
@@ -148,8 +148,9 @@ func (f *Filter) readOnNewSocket(sets ...string) (out []netstate.Grant, err erro
 	return f.readGrants(reader, sets...)
 }
 
-// readGrants reads the named sets, and merges their elements into one netstate.Grant per link and address. It also
-// reads the layout of release 52b1347, which has a timeout on each port and lacks the other sets.
+// readGrants reads the named sets of DNS-allowed addresses, and merges their elements into one netstate.Grant per link
+// and address. It also understands the older format of release 52b1347, which has only the port sets, with a timeout on
+// each element.
 func (f *Filter) readGrants(reader socket, sets ...string) (out []netstate.Grant, _ error) {
 	table := f.sets[setConfined].Table
 	if there, err := reader.hasTable(table); !there {

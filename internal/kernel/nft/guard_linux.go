@@ -21,8 +21,8 @@ const (
 	setEncrypting = "encrypting" // WireGuard links
 	setRelay      = "relay"      // ports that may get their own frames back, as input and output link
 	// setIsolate holds the bridge ports that may reach each other only through the host. Earlier releases name it
-	// "isolate". The name differs so that, after a rollback, their daemonless programs cannot fill a set whose rule may
-	// be missing.
+	// "isolate". It was renamed so that, after a downgrade, an old program that runs without a daemon cannot add
+	// elements to it while the rule that enforces them may be missing.
 	setIsolate = "isolated"
 )
 
@@ -46,8 +46,9 @@ const (
 	icmp6Redirect    = 137
 )
 
-// replies returns the layout of the inet guard table, which checks packets that pass from a bridge to the host. All of
-// the host's traffic traverses its base chains, so they do at most one lookup for an unrelated packet.
+// replies returns the layout of the anti-spoofing (guard) table of family inet, which checks packets that pass from a
+// bridge to the host. All of the host's traffic traverses its base chains, so they do at most one lookup for an
+// unrelated packet.
 func (o Options) replies() layout {
 	name, verdict := types(nftables.TypeIFName), types(nftables.TypeVerdict)
 	l := layout{
@@ -86,9 +87,9 @@ func byLink() rule {
 	return static("check packets from bridges, bridge ports and WireGuard links", meta(expr.MetaKeyIIFNAME, register1), verdictMap(setLinks))
 }
 
-// notHandedOver excludes IPv4 packets on their way to an ingress tunnel, whose destination is in the reserved range
-// 240.0.0.0/4. Their original destination is another host's address, and as a source without a route it would fail the
-// reverse path check.
+// notHandedOver matches all packets except IPv4 packets on their way through an ingress tunnel to another host, which
+// have a temporary destination in 240.0.0.0/4. Their source must not be rewritten to the connection's original
+// destination: that is another host's address, and may have no route that passes the reverse path check.
 func (f family) notHandedOver() match {
 	if f.suffix == ipv6 {
 		return nil
@@ -235,7 +236,8 @@ func arpAddress() match {
 }
 
 // ndTarget loads the target address of a neighbour solicitation or advertisement (RFC 4861 sections 4.3 and 4.4). It
-// loads two halves, which every nft version types as integers; only some versions type the whole field as an address.
+// loads the address as two 64-bit halves, which every version of the nft program treats as integers. The type of the
+// whole field differs between versions.
 func ndTarget() match {
 	return match{
 		&expr.Payload{Base: expr.PayloadBaseTransportHeader, Offset: 8, Len: 8, DestRegister: afterEther},
@@ -285,8 +287,9 @@ func (f family) write(offset uint32) match {
 	if f.suffix == ipv4 {
 		return match{write}
 	}
-	// IPv6 has no header checksum, but the library can request a transport checksum update only together with one. So
-	// let the kernel write it over the flow label, and restore the label afterwards.
+	// IPv6 has no header checksum, but the nftables library cannot request a transport checksum update without also
+	// requesting a header checksum update. So let the kernel write the header checksum over the flow label, and restore
+	// the label afterwards.
 	write.CsumOffset = 2
 	label := expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: 2, Len: 2}
 	load, restore := label, label

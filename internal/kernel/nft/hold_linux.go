@@ -19,9 +19,10 @@ const (
 	knownPriority = 0xfffc << 16
 )
 
-// holding returns the two tables that drop traffic from a bridge's unidentified ports. Not every kernel can match a
-// port's bridge, so the bridge table tags frames from known ports, and the inet table drops the others. Their chains
-// run between the chains of the two egress tables.
+// holding returns the two tables that drop traffic from those ports of a bridge whose containers are not identified
+// yet. Not every kernel can match on a port's bridge, so the work is split: the bridge table tags frames from known
+// ports, and the inet table drops the bridge's untagged packets. Both run after the bridge egress table and before the
+// inet one.
 func (o Options) holding(bridge string) (frames, packets layout) {
 	priority := func(value uint32) match { return all(meta(expr.MetaKeyPRIORITY, register1), equals(native(value)...)) }
 	frames = layout{

@@ -23,7 +23,8 @@ type chainID struct {
 
 // hooks is the state of the conditional chains, whose rules are installed only while the host needs them.
 type hooks struct {
-	// causes holds the installed entries that determine which conditional rules are needed; see affectsNeeds.
+	// causes holds the installed firewall rules whose presence decides which conditional rules are needed; see
+	// affectsNeeds.
 	causes map[entry]bool
 	// installed records which rules of each conditional chain are in the kernel. It is meaningless for tables that are
 	// missing or damaged.
@@ -106,9 +107,10 @@ func (f *Filter) selections(n needs) map[chainID]selection {
 	return out
 }
 
-// widenUnseen queues the conditional rules that a change requires, when the tables' contents have not been read. It
-// therefore removes no protective rule; the next change after a read does that. It returns ENOENT, and queues nothing,
-// if a chain is damaged or was written by another version.
+// widenUnseen queues the conditional rules that a change requires, for a Filter that has not read the kernel's set
+// elements. It cannot know what else is installed, so it never removes a protective rule; a later change does that once
+// the tables have been read. It returns ENOENT, and queues nothing, if a chain is damaged or was written by another
+// version.
 func (f *Filter) widenUnseen(gone, come []entry) error {
 	n := needsOf(slices.Values(come))
 	if slices.ContainsFunc(gone, func(e entry) bool { return e.intent.Kind == netstate.Guard }) {
@@ -146,9 +148,9 @@ const (
 	routingBySource
 )
 
-// SetSourceRouting tells the Filter whether any routing rule or route of the host selects by source address. Only then
-// are replies from published ports rewritten before the routing decision. Until the first call, new tables assume
-// source routing, and existing tables stay as they are.
+// SetSourceRouting tells the Filter whether any routing rule or route of the host selects by source address. Only in
+// that case does the Filter restore the host's address as the source of replies from published ports before they are
+// routed. Until the first call, new tables assume source routing, and existing tables stay as they are.
 func (f *Filter) SetSourceRouting(bySource bool) (err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -11,9 +11,9 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// A port at a floating address may belong to a different service than the same port at other addresses. As for a
-// published range, its address and ports map to a tag, and its load-balancing slots are stored under that tag in the
-// maps for ranges.
+// Sets and chains for service ports published on a floating address, where a port may belong to a different service
+// than on the host's other addresses. They work like published port ranges: the address and ports map to a numeric tag,
+// and the backends are looked up by that tag in the same maps that ranges use.
 const (
 	setFloating        = "floating"        // ports at floating addresses
 	setFloatingTags    = "floatingtags"    // maps those ports to their tags
@@ -22,8 +22,8 @@ const (
 	chainFloatingTake = "take-floating"
 	chainFloatingBack = "back-floating"
 
-	// floatingPriority is the upper 16 bits of these tags, which are stored in the packet priority. No qdisc has a
-	// class of that number.
+	// floatingPriority is the upper 16 bits of the tags that identify ports on floating addresses. The tag is stored in
+	// the packet priority, and no qdisc has a class of that number.
 	floatingPriority = 0xfff8 << 16
 )
 

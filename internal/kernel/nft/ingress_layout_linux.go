@@ -13,10 +13,10 @@ import (
 
 // ingressLayout is the static part of one IP family's table for published service ports.
 //
-// A packet for a backend on another host is tunnelled there unchanged. The kernel routes by destination address, and
-// that host's is not in the packet, so the destination is temporarily rewritten to an address that leads there, and
-// restored after routing. Likewise a packet from a tunnel temporarily gets the sending host's address as its source, so
-// that it passes even a strict reverse path check (rp_filter). These addresses never leave the host.
+// A packet for a backend on another host is tunnelled there with its addresses unchanged. To route it into the tunnel,
+// its destination is temporarily rewritten to an address that leads to that host, and restored after routing. Likewise,
+// a packet from a tunnel temporarily gets the sending host's address as its source, so that it passes even a strict
+// reverse path check (rp_filter). These temporary addresses never leave the host.
 type ingressLayout struct {
 	layout
 	family
@@ -65,8 +65,9 @@ func newIngressLayout(f family, name string, want *netstate.Ingress) ingressLayo
 	return l
 }
 
-// noting returns the chains that record in a connection's mark which host it comes from or goes to. Their number is
-// rounded up to a power of two, so that adding a host rarely changes the layout.
+// noting returns two chains for each cluster host number, which record in the conntrack mark that a connection comes
+// from or goes to that host. The number of hosts is rounded up to a power of two, so that adding a host rarely changes
+// the table's layout.
 func (l ingressLayout) noting(hosts []netstate.IngressHost) []chain {
 	last := 7
 	for _, h := range hosts {
@@ -120,8 +121,9 @@ func (l ingressLayout) returning() chain {
 		static("the same for ranges", l.nextHeader(), destinationPort(behindOne), inSet(setRanges), isLocal(&expr.Fib{FlagSADDR: true}), setOriginalZone(returningZone)),
 	}
 	if l.suffix == ipv6 {
-		// The client is the destination of the packet quoted in the ICMPv6 error, but fib looks only at the outer
-		// header. So copy it there for the lookup, and then restore the outer destination from the quoted source.
+		// To check whether an ICMPv6 error concerns a local client, fib must look up the destination of the packet
+		// quoted in the error, but it reads only the outer header. So copy that address into the outer destination for
+		// the lookup, and then restore the outer destination from the quoted source.
 		quoted := func(offset uint32) match {
 			const icmpHeader = 8
 			return match{&expr.Payload{Base: expr.PayloadBaseTransportHeader, Offset: icmpHeader + offset, Len: l.bytes, DestRegister: register1}}
@@ -173,7 +175,7 @@ func (l ingressLayout) deciding() []chain {
 func (l ingressLayout) routing() []chain {
 	const in, out = "marked-in", "marked-out"
 	to := static("route to the host that the connection mark names",
-		// The mark comes first, because the nft program accepts a mask only on the first field of a key in a statement.
+		// The conntrack mark must be the first field of the key: the nft program accepts a mask only there.
 		match{&expr.Ct{Key: expr.CtKeyMARK, Register: register1}, and(register1, l.mark.mask), &expr.Ct{Key: expr.CtKeyDIRECTION, Register: behindOne}},
 		inMap(setTo), l.writeAddress(l.destination), accept())
 	return []chain{
@@ -309,7 +311,8 @@ func (m markFields) is(value, mask uint32) match {
 	return append(match{&expr.Ct{Key: expr.CtKeyMARK, Register: register1}, and(register1, mask)}, equals(native(value)...)...)
 }
 
-// set writes a value into our bits of the connection's mark, and keeps the other bits. See markFields for the values.
+// set writes the value units into our bits of the conntrack mark, and keeps the other bits. The value says where the
+// connection's backend or client is; see markFields.
 func (m markFields) set(units uint32) match {
 	return match{
 		&expr.Ct{Key: expr.CtKeyMARK, Register: register1},

@@ -80,8 +80,8 @@ func (i *Ingress) layout(f family, want *netstate.Ingress) ingressLayout {
 		l.addFloating()
 	}
 	if want.IPv4Only && f.suffix == ipv6 {
-		// Keep one base chain, to drop new connections from a tunnel on which somebody enables IPv6. It sees only first
-		// packets.
+		// Services are IPv4-only, so the IPv6 table keeps just one base chain, which drops new connections from a
+		// tunnel in case somebody enables IPv6 on it. That chain sees only the first packet of each connection.
 		l.chains = slices.DeleteFunc(l.chains, func(c chain) bool { return c.hook != nil && c.name != chainDecideIn })
 	}
 	if slices.ContainsFunc(want.Filters, func(filter netstate.Intent) bool { return filter.Is6() == (f.suffix == ipv6) }) {
@@ -138,7 +138,8 @@ func (i *Ingress) apply(opened socket, f family, state *madeIngress, want *netst
 		*state = madeIngress{mark: mark}
 	}
 	after := l.elements(want)
-	// Client filters are last in the layout, and must not be in a later batch than the DNAT that they protect.
+	// Write the sets in reverse order. The client allow lists are last in the layout, and must be in place no later
+	// than the DNAT entries that they protect.
 	for _, shape := range slices.Backward(l.shapes) {
 		if err := replace(conn, sets[shape.name], state.elements[shape.name], after[shape.name]); err != nil {
 			return false, err
@@ -148,8 +149,9 @@ func (i *Ingress) apply(opened socket, f family, state *madeIngress, want *netst
 	return made, conn.Flush()
 }
 
-// markFields encodes a connection's route in the masked bits of its conntrack mark. 0 means that it is not for a
-// published port, and 1 that its backend is local. 2n means that it came from host n, and 2n+1 that it goes to host n.
+// markFields encodes where a service connection is forwarded from or to, as a number in the masked bits of its
+// conntrack mark. 0 means that the connection is not for a published port, and 1 that its backend is local. 2n means
+// that it came from the cluster host with number n, and 2n+1 that it goes to that host.
 type markFields struct{ mask uint32 }
 
 const hereUnits = 1

@@ -9,9 +9,10 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// A published port range is one interval element, which maps to a numeric tag. Its load-balancing slots are in hash
-// maps keyed by that tag, so a change of backends rewrites no interval. The nft program cannot list a lookup that uses
-// the result of another, so the tag is passed in the priority field of the connection's first packet.
+// Sets and chains for published port ranges. A range is one interval element, which maps to a numeric tag. Its backends
+// are in hash maps keyed by that tag, so a change of backends rewrites no interval. The tag is passed between the two
+// lookups in the priority field of the connection's first packet, because the nft program cannot list a lookup that
+// uses the result of another.
 const (
 	setRanges         = "ranges"         // all ranges, also those that only other hosts publish
 	setRangeTags      = "rangetags"      // maps those ranges to their tags

@@ -11,8 +11,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Intercept is a Redirect for a namespace in which a container engine's DNS server already serves the same address,
-// through its own DNAT rule.
+// Intercept diverts a container's DNS queries to our server when the container engine, such as Docker, already DNATs
+// the same address to its own DNS server. It is a variant of [Redirect].
 type Intercept struct {
 	Redirect
 	Mode netstate.RedirectMode
@@ -43,14 +43,15 @@ func (i Intercept) layouts() [][]baseChain {
 	}, {translate}}
 }
 
-// ownQueries returns the rule that lets dnet's own queries reach the engine's DNS server. A container could forge their
-// priority but gains nothing: in this mode it may query that server anyway.
+// ownQueries returns the rule that lets dnet's own queries, recognised by their packet priority, reach the container
+// engine's DNS server. A container could forge that priority but gains nothing: where this rule is used, the container
+// may query that server anyway.
 func ownQueries() rule {
 	return static("queries that dnet passes to the engine's DNS server", meta(expr.MetaKeyPRIORITY, register1), equals(native(CheckedPriority)...), accept())
 }
 
-// steering returns the rules that hand queries to our sockets after the engine's DNAT. tproxy does nothing without a
-// socket, so the engine's server answers while ours is stopped.
+// steering returns the tproxy rules that divert DNS queries to our sockets after the container engine's DNAT. tproxy
+// does nothing if no socket is listening, so the engine's DNS server answers while ours is stopped.
 func (i Intercept) steering() []rule {
 	v4 := families()[0]
 	out := []rule{static("not for the DNS server", v4.address(v4.destination, register1), differs(i.Address.AsSlice()...), accept()), ownQueries()}
@@ -109,8 +110,8 @@ func (i Intercept) Apply() (closeSocket func() error, err error) {
 func (i Intercept) Present() (there bool, err error) {
 	layouts := i.layouts()
 	if i.Mode == netstate.RedirectOff {
-		// The tproxy rules can stay, since they do nothing once our sockets are closed. Deleting them would delay each
-		// container's stop.
+		// Accept leftover tproxy rules even though the redirect is off: they do nothing once our sockets are closed,
+		// and deleting them would delay each container's stop.
 		if there, err = i.has(layouts[0]); there || err != nil {
 			return there, err
 		}

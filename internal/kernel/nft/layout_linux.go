@@ -27,8 +27,8 @@ type layout struct {
 	table  *nftables.Table
 	shapes []setShape
 	chains []chain
-	// only, if set, makes the table optional: it exists only while this function returns true for some installed rule.
-	// Tables of the same name must use the same function.
+	// only, if set, selects the firewall rules that belong in this table, and makes the table optional: it exists only
+	// while at least one such rule is installed. Tables of the same name must use the same function.
 	only func(netstate.Intent) bool
 	// marked, if set, returns the cached result of [layout.mark], which takes milliseconds to compute.
 	marked func() string

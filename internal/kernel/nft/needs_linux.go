@@ -17,7 +17,8 @@ import (
 type needs uint8
 
 const (
-	// needLoopback is set if a bridge has route_localnet on, and the guard table does not protect it.
+	// needLoopback is set if a bridge has route_localnet on, which lets containers reach the host's loopback addresses,
+	// and the guard (anti-spoofing) table does not already block that.
 	needLoopback needs = 1 << iota
 	needTunnels
 	needIsolation
@@ -27,8 +28,8 @@ const (
 	// that IP family.
 	needStrict4
 	needStrict6
-	// needReplyRouting is set if the host routes by source address. It depends on no netstate.Intent, and its rules
-	// drop nothing.
+	// needReplyRouting is set if the host has routes or routing rules that select by source address. Unlike the other
+	// conditions, it does not follow from any firewall rule, and the rules that it enables drop nothing.
 	needReplyRouting
 )
 
@@ -127,8 +128,9 @@ func (c chain) selectFor(n needs) (out selection) {
 	return out
 }
 
-// widen returns the selection of rules closest to s that is safe under the conditions n. It adds the rules that n
-// requires and removes those that n forbids, but keeps rules that other conditions may require.
+// widen takes the set s of a chain's installed rules, and returns the smallest modification of it that is safe under
+// the conditions n. It adds the rules that n requires and removes those that n forbids, but keeps rules that other
+// conditions may require.
 func (c chain) widen(s selection, n needs) selection {
 	for i, r := range c.rules {
 		switch {

@@ -27,9 +27,9 @@ func (f *Filter) Observe(ctx context.Context) ([]netstate.Part, error) {
 	return f.parts(), nil
 }
 
-// observeUnlocked reads the tables without holding f.mu, because for a thousand containers that takes 50 ms and would
-// block changes. It returns false unless the tables match the cached state, apart from this Filter's concurrent
-// changes.
+// observeUnlocked reads the installed rules without holding f.mu, because for a thousand containers that takes 50 ms
+// and would block changes. It returns false if the result differs from the cached state in anything but the changes
+// that this Filter made during the read.
 func (f *Filter) observeUnlocked() ([]netstate.Part, bool) {
 	f.observing.Lock()
 	defer f.observing.Unlock()
@@ -164,8 +164,8 @@ func (f *Filter) read(s socket, into contents) error {
 	return nil
 }
 
-// breakUnsafe marks a table as broken if its conditional chains are not safe under the conditions n. It reports whether
-// it marked any.
+// breakUnsafe marks as broken each table that lacks a conditional rule required by the conditions n, or has one that
+// they forbid. It reports whether it marked any.
 func (f *Filter) breakUnsafe(there contents, n needs) (found bool) {
 	if there.broken[f.options.Table+guardSuffix] {
 		n &^= needLoopback // it is unknown which bridges the guard table protected

@@ -14,9 +14,9 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Redirect redirects traffic within a namespace from one port of a local IPv4 address to other ports, and rewrites the
-// replies. It makes a server reachable on a port that other programs may bind on all addresses. It rewrites the ports
-// statelessly, without conntrack.
+// Redirect describes nftables rules within a namespace that send traffic for Address:Port to the ports UDP and TCP of
+// the same address, and rewrite the replies. A server can thus answer on Port without binding it, so other programs
+// remain free to bind Port on the wildcard address. The ports are rewritten statelessly, without conntrack.
 type Redirect struct {
 	// Table is the table's name, in family ip.
 	Table   string

@@ -47,8 +47,8 @@ const (
 	// maxFlows is the maximum number of remembered flows per IP family, for all ports together. Each takes about 150
 	// bytes.
 	maxFlows = 1 << 19
-	// The rate per second and the burst of new flows from one port. They limit one port to about an eighth of
-	// maxFlows.
+	// askedEach and askedAtOnce are the rate per second and the burst at which new flows from one bridge port are
+	// remembered. They limit one port to about an eighth of maxFlows.
 	askedEach, askedAtOnce = 1000, 1000
 )
 
@@ -115,18 +115,18 @@ func (o Options) restrictions() layout {
 	return l
 }
 
-// answerPriority is the packet priority that tags replies from published ports between the IP hook, where conntrack
-// identifies them, and the bridge. Its low bits are the same as in ordinary packets, and no qdisc has a class with that
-// number.
+// answerPriority is the packet priority that tags replies from published ports. The inet table, where conntrack can
+// identify them, sets it, and the bridge table reads it. Its low bits are the same as in ordinary packets, and no qdisc
+// has a class with that number.
 const answerPriority = 0xfffe << 16
 
 // CheckedPriority is the socket priority (SO_PRIORITY) that exempts a connection of the host from policies. Setting it takes
 // CAP_NET_ADMIN or CAP_NET_RAW on the host, and a veth resets it.
 const CheckedPriority = 0x7ffd << 16
 
-// published returns the layout of the inet policy table, which holds the client filter and marks replies from a
-// neighbour's published port. With br_netfilter, the bridge forwards such a reply half translated, so it would match no
-// remembered flow.
+// published returns the layout of the inet policy table. It holds the allow lists of published ports, and tags replies
+// from ports that other containers on the bridge publish. The tag is needed because, with br_netfilter, the bridge
+// forwards such a reply before its NAT is fully undone, so it would match no remembered flow.
 func (o Options) published() layout {
 	l := layout{
 		table: &nftables.Table{Name: o.Table + policySuffix, Family: tableFamily}, only: netstate.Intent.Restricts,
@@ -142,9 +142,9 @@ func setPriority(value uint32) match {
 	return match{&expr.Immediate{Register: register1, Data: native(value)}, &expr.Meta{Key: expr.MetaKeyPRIORITY, SourceRegister: true, Register: register1}}
 }
 
-// policyAt loads a set key of two fields: the index of a policy (the place argument) and a link's name. The nft program
-// cannot load a constant into a key, so the packet's mark is loaded and then overwritten with the index in the
-// register. In a statement, that is valid only as the first field.
+// policyAt loads a set key of two fields: a policy's index (place) and a link's name. The nft program cannot load a
+// constant into a key. As a workaround the rule loads the packet mark, masks it to zero and XORs in the index, which
+// nft accepts only for the first field.
 func policyAt(link expr.MetaKey, place int) match {
 	return all(meta(expr.MetaKeyMARK, register1), match{
 		&expr.Bitwise{SourceRegister: register1, DestRegister: register1, Len: 4, Mask: native(0), Xor: native(uint32(place))},
@@ -168,7 +168,8 @@ func (f family) byPolicy(comment, set string) rule {
 }
 
 // destinations returns the name of the set of permitted ports for a protocol. Each protocol has its own set, because an
-// interval key would need trackedProtocol, which bridges lack.
+// interval key that includes the protocol would have to load it from conntrack (see trackedProtocol), which is not
+// available in the bridge family.
 func destinations(protocol netstate.Protocol) string {
 	if protocol == netstate.TCP {
 		return setDestination

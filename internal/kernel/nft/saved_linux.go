@@ -14,8 +14,9 @@ import (
 // Operators save the whole ruleset with "nft list ruleset" and load it at boot. If the nft program rejected a single
 // line of ours, none of their own rules would load.
 
-// sealType is an attribute in the user data of our rules that the nft program neither shows nor keeps. It tells our
-// tables from reloaded copies, which are out of date and need not compile to the same rules.
+// sealType is the type of an attribute that we add to the user data of our rules. The nft program neither shows nor
+// keeps it, so its absence reveals a table that was reloaded from a saved ruleset. Such a table is out of date, and may
+// have compiled to different rules.
 const sealType userdata.Type = 0xd0
 
 // reloaded reports whether the kernel's table was loaded from a saved ruleset, or created by an older version. In both

@@ -29,7 +29,8 @@ func dial(options Options) (s socket, err error) {
 		return s, errno.Wrap("nftables socket", err)
 	}
 	if err = s.prepare(); err == nil {
-		// The library cannot be given a connection. So it gets a placeholder, which is overwritten before its first use.
+		// The nftables library cannot be given an existing netlink connection. So let it create a dummy one, and
+		// overwrite that with ours in the socket options callback, before its first use.
 		s.conn, err = nftables.New(nftables.AsLasting(),
 			nftables.WithTestDial(func([]netlink.Message) ([]netlink.Message, error) { return nil, errors.ErrUnsupported }),
 			nftables.WithSockOptions(func(conn *netlink.Conn) error {
@@ -178,7 +179,8 @@ func (p *passthrough) ReceiveIter() iter.Seq2[netlink.Message, error] {
 	}
 }
 
-// cause removes the operation from an error, because the outer connection adds it again.
+// cause unwraps a netlink.OpError. The library's connection wraps our errors in one again, which would repeat the
+// operation's name.
 func cause(err error) error {
 	if op := (*netlink.OpError)(nil); errors.As(err, &op) {
 		return op.Err

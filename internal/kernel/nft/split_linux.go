@@ -9,8 +9,9 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// onlyAllows reports whether an entry can only let more packets through, never fewer. These are also the kinds that
-// come in thousands. Any other kind is applied in the atomic step of commitInSteps.
+// onlyAllows reports whether a firewall rule can only let more packets through, never fewer. Only such rules come in
+// thousands, and [Filter.commitInSteps] may spread them over several batches. It applies all other rules in one atomic
+// batch.
 func onlyAllows(e entry) bool {
 	switch e.intent.Kind {
 	case netstate.Reach, netstate.Permit, netstate.PermitPorts, netstate.AllowClients, netstate.Sender, netstate.Admit, netstate.Publish, netstate.Open:
@@ -43,8 +44,9 @@ func (f *Filter) commitInSteps(gone, come []entry) error {
 		after[e.intent.PolicyNumber] = true
 	}
 	last, revoked := partition(revoked, func(e entry) bool { return e.intent.PolicyNumber != 0 && !after[e.intent.PolicyNumber] })
-	// The first batch replaces any leftover table, which may still enforce something. In that case nothing may be sent
-	// before the atomic batch.
+	// Add the allow rules of new policies ahead of the atomic batch, unless another version may have left a table
+	// (f.remnant). The first batch replaces such a table, which may still be enforcing a policy, so the atomic batch
+	// must then come first.
 	ahead, granted := partition(granted, func(e entry) bool { return e.intent.PolicyNumber != 0 && !before[e.intent.PolicyNumber] && !f.remnant })
 
 	remove := func(some []entry) error { return f.commitBatch(some, nil) }

@@ -20,11 +20,13 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// The trace table logs the first packet of connections at bridge ports, where conntrack sees nothing without br_netfilter. It belongs to
-// the filter's socket: no other program can change or flush it, and the kernel deletes it when the process ends, however it ends.
+// The trace table logs the first packet of each connection at bridge ports, where conntrack sees nothing without
+// br_netfilter. The Filter's netlink socket owns the table (NFT_TABLE_F_OWNER), so no other program can change or flush
+// it, and the kernel deletes it when this process exits or is killed.
 
 const (
-	// traceInfix is in the table's name, before a random part. A saved ruleset that named a live table could not be reloaded.
+	// traceInfix is the middle of the trace table's name, which ends in a random string. With a fixed name, a saved
+	// ruleset could not be reloaded while our process owns a table of that name.
 	traceInfix = "-flows."
 	// tableOwner is NFT_TABLE_F_OWNER, from Linux 5.12 on.
 	tableOwner = 2

@@ -31,9 +31,9 @@ type Transit struct {
 	Instance string
 }
 
-// layout returns the table, which flags transit packets in the forward hook and drops them only after source NAT. A
-// connection that another program translates is one that it wants forwarded, so that program works even if no daemon
-// runs to remove the table.
+// layout returns the transit table. It flags transit packets in the forward hook, but drops them only after source NAT,
+// and spares those that another program has translated. That program wants them forwarded, and so keeps working even if
+// no daemon is running to remove the table.
 func (t Transit) layout() layout {
 	table := &nftables.Table{Name: TransitTable, Family: nftables.TableFamilyIPv4}
 	if t.IPv6 {
@@ -54,7 +54,8 @@ func (t Transit) layout() layout {
 				static("not flagged", mark(0, transitMark), accept()),
 				static("clear the flag", setMark(0, transitMark)),
 				static("translated by another program", bits(expr.CtKeySTATUS, statusSNAT|statusDNAT), accept()),
-				// Frames that br_netfilter passes to this hook have no input link.
+				// Drop only routed packets. Bridged frames, which br_netfilter also passes to this hook, have no input
+				// link.
 				static("forwarding is enabled for containers only; set the sysctl to 1 to forward everything", routed, drop())),
 		},
 	}
@@ -66,9 +67,9 @@ func (t Transit) Present() (bool, error) {
 	return there, ignoreAbsent(err)
 }
 
-// Apply sets this instance's links in the table, and returns the total number of links of all instances. If there are
-// any, it re-creates a missing or damaged table. It then calls the function routed to get the links whose incoming
-// packets may all be forwarded.
+// Apply replaces this instance's links in the table, and returns the total number of links of all instances. If that
+// number is not zero, it re-creates a missing or damaged table. Only in that case does it call routed, which returns
+// the links whose incoming packets may all be forwarded.
 func (t Transit) Apply(links []string, routed func() ([]string, error)) (total int, err error) {
 	const op = "nftables: limit forwarding to containers"
 	opened, err := dial(Options{})

@@ -73,7 +73,7 @@ func (o Options) tunnelChains() []chain {
 			static("accept VXLAN that carries the host's connections to published services", meta(expr.MetaKeyPRIORITY, register1), equals(native(netstate.TunnelPriority)...),
 				setPriority(0), match{&expr.Notrack{}}, accept()),
 			static("drop VXLAN that a local process sends", ofProcess(), drop()),
-			// The inner frame is tracked separately where needed.
+			// The outer VXLAN packet needs no conntrack entry: the inner packet is tracked separately where needed.
 			static("skip conntrack for VXLAN", match{&expr.Notrack{}}),
 		}},
 		unless(chainOut+byWireGuard, "drop VXLAN that would not leave through WireGuard", inClear(expr.MetaKeyOIFNAME), chainOut+byNothing),

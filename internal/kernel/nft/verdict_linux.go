@@ -18,7 +18,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Prefixes of the chain and sets that a verdictLog adds to a table. Its reason is appended.
+// Name prefixes of the chain and sets that a verdictLog adds to a table. The log's netstate.LogReason is appended to
+// each.
 const (
 	chainLog    = "log-"
 	setCounted  = "counted-"  // counts packets per policy
@@ -47,15 +48,16 @@ func (o Options) LogGroup() uint16 {
 	return uint16(first + hash.Sum32()%count)
 }
 
-// verdictLog builds the rules that count and log packets for one reason, in a table of any family. Without a reader the
-// kernel discards the log at no cost.
+// verdictLog builds the nftables rules that count and log packets for one netstate.LogReason, such as a drop by an
+// egress policy. It works in a table of any family. If no process reads the log, the kernel discards it at no cost.
 type verdictLog struct {
 	reason netstate.LogReason
 	// link selects the container's link: expr.MetaKeyIIFNAME or expr.MetaKeyOIFNAME.
 	link  expr.MetaKey
 	group uint16
 	rate  uint32
-	// suffix distinguishes the names in a second table with the same reason.
+	// suffix is appended to the set and chain names, to tell them from those of another table that logs the same
+	// reason.
 	suffix string
 }
 
@@ -82,8 +84,9 @@ func (v verdictLog) addTo(l *layout) {
 	}}}, l.chains...)
 }
 
-// count counts the packet for the policy whose number is stored in the packet's priority (see choose). If the set is
-// full, the rest of the rule is skipped, so the verdict must be in a separate rule.
+// count returns an expression that increments the counter of the policy whose number is in the packet's priority (see
+// choose). If the set of counters is full, the kernel skips the rest of the rule, so the verdict must be in a separate
+// rule.
 func (v verdictLog) count() match {
 	return all(meta(expr.MetaKeyPRIORITY, register1), updateSet(setCounted+string(v.reason)+v.suffix, counterLife, &expr.Counter{}))
 }

@@ -10,8 +10,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// zoneStandIn is a placeholder for the conntrack zone key, for which the nftables library sends no direction attribute.
-// It does send one for this key, which no valid rule can write, so rewriteZone can safely replace it.
+// zoneStandIn is a conntrack key that we pass to the nftables library in place of the zone key, for which the library
+// omits the direction attribute. It does send the direction for this key. No valid rule can set this key, so
+// rewriteZone can safely replace it in the encoded message.
 const zoneStandIn = expr.CtKeyPROTOSRC
 
 // setOriginalZone returns the expressions for "ct original zone set". The connection's replies stay in the default
