@@ -14,8 +14,8 @@ import (
 )
 
 var (
-	// ErrLost means that a reply is missing. The kernel queues replies during our send and receive calls, so waiting
-	// would not help.
+	// ErrLost means that the kernel's reply to a request was lost. The kernel queues its replies synchronously, during
+	// our send and receive calls, so waiting longer would not help.
 	ErrLost = errors.New("replies were lost: out of buffer space or memory")
 	// ErrInconsistent means that a dump ended, but may have missed or repeated entries.
 	ErrInconsistent = errors.New("the table changed while it was read")
