@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// interfaceAddresses returns the host's addresses with their prefix lengths, by interface name. Package net also asks for routes and
-// gateways, which fails under Wine 10.
+// interfaceAddresses returns the host's addresses with their prefix lengths, by interface name. It calls Windows
+// directly, because package net also queries routes and gateways, which fails under Wine 10.
 func interfaceAddresses() (map[string][]netip.Prefix, error) {
 	const flags = windows.GAA_FLAG_SKIP_ANYCAST | windows.GAA_FLAG_SKIP_MULTICAST | windows.GAA_FLAG_SKIP_DNS_SERVER
 	var first *windows.IpAdapterAddresses

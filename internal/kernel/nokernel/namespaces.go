@@ -23,7 +23,8 @@ func (namespaces) Delete(context.Context, string) error                   { retu
 func (namespaces) List(context.Context, string, string) ([]string, error) { return nil, nil }
 func (namespaces) Alive(context.Context, string) (bool, error)            { return false, nil }
 
-// HostPath returns the key that the original library gives the host's sandbox on these systems.
+// HostPath returns "default", the key that the original libnetwork uses for the host's sandbox on systems other than
+// Linux.
 func (namespaces) HostPath() string { return "default" }
 
 type container struct{}

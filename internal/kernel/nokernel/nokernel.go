@@ -18,8 +18,8 @@ import (
 // Host is a kernel.Host without namespaces, links or a firewall.
 type Host struct{}
 
-// Selected reports whether an engine will use this package's Host. The argument is the host that a test injects, or nil
-// for the system's default.
+// Selected reports whether an engine will run on this package's Host instead of a real Linux kernel. The argument is
+// the Host that a test supplies, or nil for the operating system's default.
 func Selected(injected kernel.Host) bool {
 	_, is := injected.(Host)
 	return is || injected == nil && runtime.GOOS != "linux"
