@@ -74,7 +74,8 @@ func reopen(fd int, path string, flag int) (*os.File, error) {
 	case flag != os.O_RDONLY && stat.Nlink > 1:
 		return nil, &os.PathError{Op: "open", Path: path, Err: ErrNames}
 	}
-	// O_NONBLOCK keeps the open from waiting for a lease. It has no effect on reads and writes.
+	// O_NONBLOCK makes the open fail instead of blocking if another process holds a lease on the file. It has no effect
+	// on reads and writes of a regular file.
 	file, err := os.OpenFile(fmt.Sprintf("/proc/self/fd/%d", fd), flag|unix.O_NONBLOCK, 0)
 	switch {
 	case errors.Is(err, unix.EAGAIN):
