@@ -82,7 +82,9 @@ func Watch(ctx context.Context, lost func()) (stop func(), _ error) {
 	go func() {
 		defer close(done)
 		for signal := range signals { // closed with the connection
-			// The arguments are the name, its old owner and its new one. Signals addressed to us arrive without a match.
+			// The body of NameOwnerChanged is the bus name, its old owner and its new owner; a new owner means that
+			// systemd-resolved has started. Check the sender too, because signals addressed to us arrive even without a
+			// match rule.
 			if signal.Sender == bus && signal.Name == bus+".NameOwnerChanged" && len(signal.Body) == 3 && signal.Body[2] != "" {
 				lost()
 			}
