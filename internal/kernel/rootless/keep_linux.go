@@ -191,9 +191,9 @@ func hold() error {
 // connect starts pasta for the network namespace of a process, and waits until the namespace has a route. ended is
 // closed when pasta exits.
 func connect(pid int) (command *exec.Cmd, ended chan struct{}, err error) {
-	// By default pasta exposes the machine's loopback, at the gateway's address and by forwarding its ports; these
-	// options turn that off. The daemon relays published UDP ports itself, because older versions of pasta look for
-	// them only once.
+	// By default pasta lets containers reach the machine's loopback, both at the gateway's address and by port
+	// forwarding; these options turn that off. UDP ports are not forwarded either: the daemon relays them itself,
+	// because older versions of pasta scan for them only once.
 	command = exec.Command("pasta", "--config-net", "--foreground", "--quiet", "--no-map-gw", "--tcp-ns", loopbackForwarding(), "--udp-ns", "none",
 		"--tcp-ports", "auto", "--udp-ports", "none", strconv.Itoa(pid))
 	ended = make(chan struct{})
@@ -217,10 +217,10 @@ func connect(pid int) (command *exec.Cmd, ended chan struct{}, err error) {
 	return nil, nil, fmt.Errorf("pasta has not connected the namespaces within %s", connectTime)
 }
 
-// loopbackForwarding returns the value for pasta's --tcp-ns option. Old versions of pasta, such as Debian 12's, find no
-// new listeners in either direction unless it is "auto". With that value they listen on the namespace's loopback, which
-// only containers on the host network can reach. They may report no version number, so new versions are recognised by
-// their --map-host-loopback option.
+// loopbackForwarding returns the value for pasta's --tcp-ns option: "none", or "auto" for old versions such as Debian
+// 12's. Without "auto", those detect no new listeners in either direction. With it, they forward the machine's ports to
+// the namespace's loopback, which only containers on the host network can reach. Old versions may report no version
+// number, so they are recognised by their lack of the --map-host-loopback option.
 func loopbackForwarding() string {
 	help, _ := exec.Command("pasta", "--help").CombinedOutput() // old versions exit with an error
 	if strings.Contains(string(help), "--tcp-ns") && !strings.Contains(string(help), "--map-host-loopback") {
