@@ -158,7 +158,8 @@ type turnTaker struct {
 // deletions.
 func (t turnTaker) Send(datagram []byte) error {
 	t.sends.Add(1)
-	// Reads hold the RTNL lock only briefly, if at all. A link deletion returns long after it has released the lock.
+	// Reads and link deletions skip the mutex. Reads hold the kernel's RTNL lock only briefly, if at all, and a link
+	// deletion keeps waiting long after it has released that lock.
 	if kind := nlsocket.FirstType(datagram); kind&kindMask == question || kind == unix.RTM_DELLINK {
 		return t.Transport.Send(datagram)
 	}

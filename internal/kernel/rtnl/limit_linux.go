@@ -58,7 +58,7 @@ func SetLimit(l Limit) Request {
 	options := nl.NewRtAttr(nl.TCA_OPTIONS, nil)
 	parameters := nl.TcTbfQopt{Limit: uint32(min(queue(l.Rate, l.Burst), 1<<32-1)), Buffer: l.Burst}
 	parameters.Rate.Rate = uint32(min(l.Rate, 1<<32-1))
-	// Without a link layer, the kernel requires a table of transmission times by packet size.
+	// Name the link layer, or the kernel would require a table of transmission times by packet size.
 	parameters.Rate.Linklayer = nl.LINKLAYER_ETHERNET
 	options.AddRtAttr(nl.TCA_TBF_PARMS, parameters.Serialize())
 	options.AddRtAttr(nl.TCA_TBF_BURST, nl.Uint32Attr(l.Burst))
@@ -97,7 +97,7 @@ func qdisc(kind, flags, link int, parent, handle uint32, name string) *nl.Netlin
 
 func filter(kind, flags, link int) *nl.NetlinkRequest {
 	r := nl.NewNetlinkRequest(kind, flags)
-	// The protocol is in network order, in the lower half.
+	// The lower 16 bits of tcm_info hold the filter's protocol, in network byte order.
 	all := binary.NativeEndian.Uint16(binary.BigEndian.AppendUint16(nil, unix.ETH_P_ALL))
 	r.AddData(&nl.TcMsg{Ifindex: int32(link), Parent: ingressHook, Info: limitFilter<<16 | uint32(all)})
 	r.AddData(nl.NewRtAttr(nl.TCA_KIND, nl.ZeroTerminated("u32")))
@@ -201,7 +201,8 @@ func (l *Limit) parse(data []byte) bool {
 	}
 	if waiting := queueOf(l.Rate); uint64(parameters.Limit) > waiting {
 		burst := uint64(parameters.Limit) - waiting
-		// The kernel rounds the bucket's time, and stores it in 32 bits.
+		// Check that the reported bucket size, in ticks, matches the burst. Allow 2% for the kernel's rounding, and
+		// skip the check if the size overflows the kernel's 32-bit field.
 		filled := burst * 1_000_000_000 / l.Rate / tick
 		if have := uint64(parameters.Buffer); filled >= 1<<32 || have <= filled+filled/50+2 && filled <= have+have/50+2 {
 			l.Burst = uint32(burst)

@@ -75,7 +75,7 @@ type Attributes struct {
 	// NoIPv6, if true, keeps the kernel from generating an IPv6 address for the link.
 	NoIPv6 *bool
 	Up     bool
-	// Group is the interface group of a new link. Zero means the constant Group.
+	// Group is the interface group of a new link. Zero selects the package-level default, [Group].
 	Group uint32
 }
 

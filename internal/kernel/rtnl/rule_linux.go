@@ -19,15 +19,15 @@ type Rule struct {
 	Destination netip.Prefix
 	// Ours is set for a rule that AddRule added.
 	Ours bool
-	// Diverts is set if the rule sends packets to a table other than the standard ones regardless of their sender: it
-	// is inverted, or matches no source, fwmark, VRF or link other than the loopback.
+	// Diverts is set if the rule sends packets to a table other than main, local or default, whoever sent them. That is
+	// so if the rule is inverted, or if it does not select by source, fwmark, VRF or a link other than the loopback.
 	Diverts bool
 	// BySource is set if the rule selects by source address.
 	BySource bool
 }
 
-// AddRule returns a request that adds a rule to route a destination by the main table, if that has a route at least as
-// specific.
+// AddRule returns a request that adds a routing rule which looks up the destination in the main table. The rule ignores
+// routes there that are less specific than the destination, such as the default route.
 func AddRule(priority uint32, destination netip.Prefix) Request {
 	return Request{message: ruleRequest(unix.RTM_NEWRULE, unix.NLM_F_CREATE|unix.NLM_F_EXCL, priority, destination)}
 }
@@ -93,7 +93,7 @@ func parseRule(body []byte) (rule Rule, ok bool) {
 	if header.Flags&unix.FIB_RULE_INVERT != 0 {
 		rule.Destination, selective = netip.PrefixFrom(all, 0), false
 	}
-	// The header has RT_TABLE_COMPAT for tables above 255.
+	// The header's table field is enough here: for a table above 255 it holds RT_TABLE_COMPAT, which is none of these.
 	usual := slices.Contains([]uint8{unix.RT_TABLE_MAIN, unix.RT_TABLE_LOCAL, unix.RT_TABLE_DEFAULT}, header.Table)
 	rule.Diverts = !selective && header.Type == unix.FR_ACT_TO_TBL && !usual
 	return rule, rule.Destination.IsValid()
