@@ -63,7 +63,7 @@ func (p probe) try() Ability {
 		if err = p.add(conn, table); err == nil {
 			err = conn.Flush()
 		}
-		// The objects stay until the namespace is destroyed, so their names are unique.
+		// Nothing is cleaned up until the namespace is destroyed, so each probe must give its objects unique names.
 	}
 	if a.Present = err == nil; err != nil {
 		a.Reason = err.Error()

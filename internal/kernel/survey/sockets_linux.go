@@ -36,7 +36,8 @@ func (t *surveyor) sockets(ctx context.Context) (err error) {
 			t.report.Free = append(t.report.Free, p)
 			err = socket.Close()
 		}
-		// A port that cannot be bound for another reason is not in use, but does not count as free either.
+		// A port that is in use, has an unsupported protocol or is not on a host address is left out of the free ports,
+		// but is not an error.
 		if err != nil && !errors.Is(err, cnm.Exists) && !errors.Is(err, cnm.Unsupported) && !errors.Is(err, cnm.Invalid) {
 			return err
 		}

@@ -37,7 +37,8 @@ func Bridged(ctx context.Context, host, container string) (out []BridgedLink, er
 			if link.Kind != "veth" || !link.HasPeerNamespace {
 				continue
 			}
-			// The peer may be in a third namespace, where its index means another link or none.
+			// Check that the host link with the peer's index points back to this link. The real peer may be in a third
+			// namespace, and its index on the host would then be an unrelated link or none.
 			if conn.Execute(ctx, rtnl.GetLinkByIndex(link.Peer, &port)) != nil || port.Kind != "veth" || port.Peer != link.Index || port.Master == 0 {
 				continue
 			}

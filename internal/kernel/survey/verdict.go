@@ -68,8 +68,8 @@ func matchIf(ok bool) match {
 // rule is a rule of nftables or iptables.
 type rule struct {
 	conditions []func(Packet) match
-	// verdict is the rule's outcome. If the rule jumps to a chain, it applies once that chain returns. Zero continues
-	// with the next rule.
+	// verdict is the rule's outcome; zero means that evaluation continues with the next rule. If the rule jumps to a
+	// chain, the verdict applies once that chain returns.
 	verdict Verdict
 	jump    string
 	handle  uint64
@@ -163,8 +163,8 @@ func targetVerdict(target string) Verdict {
 // ruleset holds the chains of one table, by name.
 type ruleset map[string][]rule
 
-// Verdict returns what the chain does with traffic like p in general. A rule that drops only selected addresses or
-// ports is assumed not to match.
+// Verdict returns the chain's possible verdicts for typical traffic like p. Unlike [Chain.Trace], it assumes that a
+// rule which drops only particular addresses or ports does not match.
 func (c Chain) Verdict(p Packet) Verdict { return c.evaluation(p).run(c) }
 
 // Trace evaluates the chain for one packet, and returns every possible outcome. The second result names the chain of
@@ -256,7 +256,7 @@ func (e *evaluation) apply(chain string, r rule) (v Verdict, final bool) {
 	return v, final && m == always
 }
 
-// Beside reports whether a chain with the given name is in use in the same table as c.
+// Beside reports whether c's table has a chain with the given name that is in use.
 func (c Chain) Beside(name string) bool {
 	_, has := c.rules[name]
 	return has
