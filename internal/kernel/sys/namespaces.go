@@ -50,9 +50,9 @@ type Container interface {
 	// links. A multipath route has an empty link name.
 	Subnets(ctx context.Context, namespace string) ([]netstate.Route, error)
 	// Listen opens UDP and TCP sockets that receive what the namespace's processes send to an IPv4 loopback address and
-	// port. A firewall redirect leads there, so those processes can still bind the port on other addresses and on the
-	// wildcard; with NoFirewall they cannot. Listening again replaces the earlier redirect. Listen brings the loopback
-	// up.
+	// port. The sockets are bound to other ports, to which a firewall rule redirects the traffic, so those processes
+	// can still bind the given port on other addresses and on the wildcard. With NoFirewall they cannot. Listening
+	// again replaces the earlier redirect. Listen brings the loopback up.
 	Listen(ctx context.Context, namespace string, address netip.AddrPort) (net.PacketConn, net.Listener, error)
 	// Resume restores the redirect to sockets from an earlier Listen, possibly of another process. It returns Invalid
 	// if they belong to another namespace or do not fit the firewall backend.
@@ -80,10 +80,11 @@ type Container interface {
 	// Dial connects to an IP address and port from the namespace; network is "tcp" or
 	// "udp".
 	Dial(ctx context.Context, namespace, network, address string) (net.Conn, error)
-	// Detains reports whether the namespace keeps UDP packets for a destination from leaving through our links: its
-	// firewall drops them, or a route rejects them or uses another link. A missing route does not count. If to has no
-	// address, the destination is the internet, and a route through another container network's link does not count
-	// either. Detains may send an empty datagram with a TTL of 1.
+	// Detains reports whether the namespace keeps UDP packets for a destination from leaving through our links, as a
+	// VPN inside the container would. That is so if its firewall drops them, or if a route rejects them or uses another
+	// link; a missing route does not count. If the destination has no address, it stands for the internet, and a route
+	// through another container network's link does not count either. Detains may send an empty datagram with a TTL of
+	// 1.
 	Detains(ctx context.Context, namespace string, to netip.AddrPort) (bool, error)
 	// HasIPv6 reports whether IPv6 works in the namespace: whether its loopback, once
 	// up, has the address ::1.
@@ -96,8 +97,8 @@ type Statistics struct {
 	TxBytes, TxPackets, TxErrors, TxDropped uint64
 }
 
-// InternetProbes returns the addresses that stand for the internet in Container.Detains. No host has them (RFC 7600 and RFC 5180),
-// and a VPN's routes cover them.
+// InternetProbes returns the addresses that Container.Detains uses to test whether the internet is reachable. They are
+// reserved (RFC 7600 and RFC 5180), so no host has them, but a VPN's routes cover them.
 func InternetProbes() []netip.Addr {
 	return []netip.Addr{netip.AddrFrom4([4]byte{192, 0, 0, 8}), netip.AddrFrom16([16]byte{0x20, 0x01, 0, 2, 15: 1})}
 }
