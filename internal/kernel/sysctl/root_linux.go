@@ -10,11 +10,11 @@ import (
 // path is the root of the sysctls, which shows those of the calling thread's namespace.
 const path = "/proc/sys/"
 
-// lookups is how many sysctl directories are opened in one procfs instance before it is replaced.
+// lookups is how many sysctl directories a Root opens before it replaces its private procfs instance with a new one.
 //
-// The kernel caches each lookup, and /proc/sys/net/ipv4 is a different directory in each network namespace. With 1,000
-// namespaces every lookup compares 1,000 entries of that name (proc_sys_compare in fs/proc/proc_sysctl.c), which takes
-// a millisecond. A private instance has few, and replacing it takes 0.1 ms.
+// A procfs instance caches each lookup, and /proc/sys/net/ipv4 is a different directory in each network namespace. With
+// 1,000 namespaces, every lookup compares 1,000 cached entries of that name (proc_sys_compare in
+// fs/proc/proc_sysctl.c), which takes a millisecond. Replacing the instance keeps the cache small, and takes 0.1 ms.
 const lookups = 32
 
 // Root is a private, unmounted procfs instance in which the sysctls of many namespaces are opened. The zero value is

@@ -16,8 +16,8 @@ import (
 )
 
 // Dir gives access to /proc/sys/net of one namespace. It opens each subdirectory ("area"), such as net/ipv4, on first
-// use. Unlike net itself, an open area stays bound to its namespace on any thread (fs/proc/proc_sysctl.c). It is safe
-// for concurrent use.
+// use. An open subdirectory can be used from any thread and still refers to its namespace, which is not true of
+// /proc/sys/net itself (fs/proc/proc_sysctl.c). A Dir is safe for concurrent use.
 type Dir struct {
 	root  *Root
 	enter func(func() error) error
