@@ -25,8 +25,8 @@ import (
 const (
 	// answerTime is the timeout for a call to a link, which for userspace WireGuard goes to another process.
 	answerTime = 5 * time.Second
-	// greetTime is the keepalive interval of peers with Greet set. WireGuard retries an unanswered handshake no more
-	// often than that.
+	// greetTime is the keepalive interval for peers whose new key is not confirmed yet (netstate.WireGuardPeer.Greet).
+	// It equals the interval at which WireGuard retries an unanswered handshake.
 	greetTime = 5 * time.Second
 	// keepaliveTime is the keepalive interval that holds NAT mappings open while the daemon is stopped. Linux forgets
 	// an unanswered mapping after 30 s.
@@ -43,8 +43,8 @@ type Encrypter struct {
 	// busy holds a semaphore per link that admits one call at a time, so that calls do not pile up in a hung userspace
 	// WireGuard.
 	busy map[string]chan struct{}
-	// sent holds the endpoints last configured for each link's peers. WireGuard replaces an endpoint with the address
-	// that the peer really sends from, which must not be undone.
+	// sent holds the endpoint that we last configured for each peer, by link. WireGuard replaces an endpoint with the
+	// address that the peer really sends from, and sent lets us avoid undoing that.
 	sent map[string]map[netstate.PublicKey]netip.AddrPort
 }
 
@@ -165,7 +165,8 @@ func follow(p *wgtypes.Peer, course netstate.Course) []wgtypes.PeerConfig {
 		}
 		return []wgtypes.PeerConfig{config}
 	}
-	// Turning the keepalive on sends one, which starts the handshake.
+	// Restart the handshake by removing the peer and adding it again with keepalives on. Turning them on sends one at
+	// once, which starts the handshake.
 	config.AllowedIPs, config.PersistentKeepaliveInterval = p.AllowedIPs, new(cmp.Or(p.PersistentKeepaliveInterval, keepaliveTime))
 	changes := []wgtypes.PeerConfig{{PublicKey: p.PublicKey, Remove: true}, config}
 	if !course.Keepalive {
@@ -299,9 +300,9 @@ func difference(there *wgtypes.Device, want netstate.Encryption, sent map[netsta
 	return change, differs || len(change.Peers) > 0
 }
 
-// needsReset reports whether a peer that is down must be removed and added again before a handshake can succeed. That
-// is so if its last handshake lies in the future: if the peer's clock was set back like ours, its new handshakes look
-// like replays until that one is forgotten.
+// needsReset reports whether an unreachable peer must be removed and added again before a handshake can succeed. That
+// is so if its last handshake lies in the future, which means that our clock was set back. If the peer's clock was too,
+// WireGuard rejects its new handshakes as replays until it forgets the last one.
 func needsReset(p netstate.WireGuardPeer, have *wgtypes.Peer) bool {
 	return p.Down && have.LastHandshakeTime.After(time.Now())
 }
@@ -331,8 +332,9 @@ func keepalive(p netstate.WireGuardPeer, have time.Duration) time.Duration {
 	return 0
 }
 
-// outdated reports whether a peer's endpoint must be set again. That is so if it differs from want, and either want has
-// changed since it was last configured or the endpoint is still a relay on the loopback.
+// outdated reports whether a peer's current endpoint (have) must be overwritten with the desired one (want). A
+// difference alone is not enough, because WireGuard learns endpoints by itself. Either want must differ from the
+// endpoint that we last configured (sent), or the current endpoint must still be a relay on the loopback.
 func outdated(have *net.UDPAddr, sent, want netip.AddrPort) bool {
 	return !same(have, want) && (sent != want || have.IP.IsLoopback())
 }
