@@ -11,18 +11,18 @@ type Verb string
 // Verbs, and the objects they apply to. Each is idempotent, so a partially applied list of changes can be reapplied or
 // reversed.
 const (
-	// Create creates a Link with all its settings, leaves it down, and marks it with Change.Owner. A Veth's peer is
-	// created with it, unmarked. An existing link of that name with the same mark is updated instead; any other
-	// existing link is an error, unless Adopt is set.
+	// Create creates a Link with all its settings, leaves it down, and marks it as ours by storing Change.Owner in its
+	// alias. A Veth's peer is created with it, without a mark. If a link of that name exists with the same mark, it is
+	// updated instead. Any other existing link is an error, unless Link.Adopt is set.
 	Create Verb = "create"
-	// Update sets the MAC, MTU and Master of a Link and marks it with the owner; unset fields are left unchanged. For a
-	// FastPath it sets TCPOnly and Direct.
+	// Update sets the MAC, MTU and Master of an existing Link, and marks it as belonging to Change.Owner. Unset fields
+	// are left unchanged. For a FastPath it sets TCPOnly and Direct.
 	Update Verb = "update"
 	// Raise brings a Link up (for a VLAN, also its Parent), after checking that it can support the child links
 	// described by Link.Carries.
 	Raise Verb = "raise"
-	// Delete removes a Link that has the owner's mark. A missing link is not an error, and a link without the mark is
-	// left alone.
+	// Delete removes a Link that is marked as belonging to Change.Owner. A missing link is not an error, and a link
+	// without that mark is left alone.
 	Delete Verb = "delete"
 	// Add installs an Addr, Route, Neighbor, Forward, Channel, Limit, FastPath or Intent, replacing an existing one
 	// that differs.
@@ -58,8 +58,8 @@ type Change struct {
 	// NoWait lets a link's deletion finish in the background. It is set when nothing depends on the link being gone or
 	// needs its name.
 	NoWait bool
-	// Cause describes the drift that made the change necessary: the attributes for an Update, the value for a Write. It
-	// is empty if unknown.
+	// Cause describes the difference in the kernel that made the change necessary. For an Update it names the link
+	// attributes that differ, and for a Write it gives the unwanted value that was found. It is empty if unknown.
 	Cause string
 	// Was is the Table that an Add replaces; nil if that is not known.
 	Was Table

@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// Count is a kind of firewall rule that counts the connections opened by the source MAC through the bridge Link against
-// Account, which identifies a container. The host drops new connections of an account that has reached its
-// [ConnectionLimit].
+// Count is the kind of firewall rule that enforces the per-container [ConnectionLimit]. It counts the connections that
+// arrive on the bridge Intent.Link from the source address Intent.MAC, under the container's number, Intent.Account.
+// Once a container has reached the limit, the host drops its new connections.
 const Count IntentKind = "count"
 
 // AccountOf returns the number under which the firewall counts the connections of all of a sandbox's interfaces. It is

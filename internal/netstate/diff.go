@@ -77,7 +77,7 @@ func (d *differ) classify() {
 		}
 	}
 	d.markChildrenFresh()
-	// The ends of a pair are created and deleted together.
+	// If either end of a veth pair must be created, both must.
 	for born, creator := range d.to.creator {
 		if d.fresh[born] || d.fresh[creator] {
 			d.fresh[born], d.fresh[creator] = true, true
@@ -197,8 +197,8 @@ func (d *differ) removeRoutes(namespace string) {
 		row := d.from.routes.rows[key]
 		link := linkKey{row.namespace, row.object.Link}
 		_, wanted := d.to.routes.get(key)
-		// A route with Only set has a companion entry that blocks other routes. That entry outlives the link, so it
-		// needs an explicit removal.
+		// A route with Route.Only is backed by an unreachable route to the same destination. The kernel does not delete
+		// that one with the link, so always emit a Remove for such a route.
 		stays := row.object.Only && row.owner != "" && row.namespace == namespace
 		if !wanted && (stays || d.removable(row.owner, row.namespace, namespace, link)) {
 			rows = append(rows, row)
@@ -210,8 +210,9 @@ func (d *differ) removeRoutes(namespace string) {
 	}
 }
 
-// removable reports whether an object needs its own Remove change in the pass over namespace: it must be ours and in
-// that namespace. Objects on a deleted link disappear with it, unless the link has Adopt set and so may survive.
+// removable reports whether an unwanted address, route or similar object needs its own Remove change while namespace is
+// being processed. The object must be ours and in that namespace. One on a link that is being deleted needs no Remove,
+// unless the link has Adopt set and so may survive.
 func (d *differ) removable(owner, itsNamespace, namespace string, link linkKey) bool {
 	return owner != "" && itsNamespace == namespace && (!d.gone[link] || d.from.links.rows[link].object.Adopt)
 }

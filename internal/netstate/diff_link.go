@@ -56,7 +56,8 @@ func (d *differ) changedAttributes(from, to owned[Link]) string {
 		}
 	}
 	note("address", !want.MAC.IsZero() && want.MAC != have.MAC)
-	// An observed link never has Adopt set, and has an owner tag only if we created it.
+	// For a link that another program created, compare only the MAC address and an explicitly requested MTU. Note that
+	// have.Adopt is never set in observed state, where a link has an owner only if we created it.
 	if want.Kind == Existing || want.Kind == Adopted || want.Adopt && have.Adopt {
 		note("mtu", want.MTU != 0 && want.MTU != have.MTU)
 		return strings.Join(names, " ")

@@ -9,9 +9,9 @@ import (
 
 // Kinds of firewall rule for egress policies.
 const (
-	// Egress lets the bridge port Link open only the connections that one of its egress policies, or a DNS answer (see
-	// [Grant]), allows. There is one per policy: PolicyNumber identifies the policy, and Place is its index among the
-	// port's policies. The policy at index 0 must have an Enforce or Audit rule, or be PendingPolicy.
+	// Egress attaches an egress policy to the bridge port Link. The port may then open only the connections that one of
+	// its policies, or a DNS answer (see [Grant]), allows. PolicyNumber identifies the policy, and Place is its index
+	// among the port's policies. The policy at index 0 must have an Enforce or Audit rule, or be PendingPolicy.
 	Egress IntentKind = "egress"
 	// Enforce drops disallowed traffic from the bridge ports whose first egress policy (Place 0) is PolicyNumber.
 	Enforce IntentKind = "enforce"
@@ -72,13 +72,14 @@ func (p *intentParser) egress(i *Intent) {
 // Grant.Life has passed.
 const GrantIdleTime = 5 * time.Minute
 
-// Grant is a temporary firewall opening that lets a bridge port under an egress policy reach one address. Grants come
-// from DNS answers instead of records, so they are not in any Part. A grant never opens an address of the host.
+// Grant is a temporary firewall opening that lets a container with an egress policy reach one address, because a DNS
+// answer returned it for an allowed name. Grants are applied directly, and are not part of the desired state ([Part]).
+// A grant never opens an address of the host.
 type Grant struct {
 	Link    string
 	Address netip.Addr
-	// Open lists the destination ports to allow, and Close the ports to stop allowing. Other ports are unchanged, and
-	// their entries remain after the grant has expired.
+	// Open lists the destination ports to allow, and Close the ports to stop allowing. Ports in neither list are
+	// unchanged. A port stays in the firewall until it is closed, even after the grant has expired.
 	Open, Close []GrantPort
 	// Names are the DNS names that resolved to the address. The firewall stores as many as fit with each port in Open.
 	Names []string

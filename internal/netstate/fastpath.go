@@ -8,35 +8,35 @@ import (
 )
 
 // FastPath enables the eBPF fast path on a host link. The fast path hands frames from one bridge port directly to
-// another, bypassing the bridge and the firewall. A frame takes it only if the bridge and both ports have a FastPath,
-// its source address belongs to the sending port, and it is one of these:
+// another, bypassing the bridge and the firewall (the "full path"). A frame takes it only if the bridge and both ports
+// have a FastPath, and its source address belongs to the sending port. It must also be either a TCP segment without
+// SYN, or a UDP datagram of a flow that the full path has delivered within the last second. So the firewall still
+// decides on every connection.
 //
-//   - a TCP segment without SYN;
-//   - a UDP datagram of a flow that the full path has delivered within the last second.
-//
-// So the firewall still decides on every connection. Only [FastPaths] creates a FastPath, from the links and firewall
-// rules of a network or endpoint. It creates none if it does not know one of those rules to be safe.
+// Only [FastPaths] creates a FastPath, from the links and firewall rules of a network or endpoint. It creates none
+// unless all of those rules are known to be safe to bypass.
 type FastPath struct {
 	Link string `json:"link"`
 	// Bridge is the bridge that Link is a port of; empty for the bridge itself.
 	Bridge string `json:"bridge,omitempty"`
-	// MAC and Addresses (sorted) identify the container behind a port. For a bridge, Addresses holds the unspecified
-	// address of each family that may take the fast path. A tunnel has neither; it serves the MAC addresses of its
-	// Forwards.
+	// MAC and Addresses depend on the kind of link. For a container's port, they are the container's MAC address and
+	// its sorted IP addresses. For a bridge, Addresses holds 0.0.0.0 or :: for each IP family that may take the fast
+	// path. For a VXLAN link both are empty, and its FDB entries ([Forward]) supply the MAC addresses.
 	MAC       MAC          `json:"mac,omitzero"`
 	Addresses []netip.Addr `json:"addresses,omitempty"`
-	// TCPOnly leaves UDP to the full path.
+	// TCPOnly keeps UDP off the fast path, so that it goes through the bridge and the firewall.
 	TCPOnly bool `json:"tcpOnly,omitempty"`
 	// Direct lets frames skip the port's transmit queue. Package kernel ignores it for a port that has a qdisc, and
 	// before Linux 6.7, where the container's counters would miss those frames.
 	Direct bool `json:"direct,omitempty"`
 	// Damaged, set only in observed parts, means that some of the link's fast path state is missing or stale.
 	Damaged bool `json:"damaged,omitempty"`
-	// Blocked, set only in observed parts, means that another program's qdisc is in the way. The link then takes the
-	// full path.
+	// Blocked is set in observed state if another program's qdisc keeps us from attaching the eBPF programs. The link's
+	// traffic then goes through the bridge and the firewall.
 	Blocked bool `json:"blocked,omitempty"`
-	// Aging, only in observed parts, says that the bridge has no static FDB entry for MAC. Frames on the fast path do not refresh a
-	// learned entry, and once that expires the bridge floods the container's other frames to all ports.
+	// Aging is set in observed state if the bridge has no static FDB entry for MAC. A learned entry is not enough:
+	// frames on the fast path do not refresh it, and once it expires the bridge floods the container's other frames to
+	// all ports.
 	Aging bool `json:"aging,omitempty"`
 }
 
@@ -70,9 +70,9 @@ const (
 	ClearNothing
 )
 
-// Clearance returns which traffic may take the fast path despite this firewall rule. It is an allow-list: a rule
-// qualifies if it does not affect frames between two bridge ports once a connection has started. Any other rule,
-// including one with a new kind or field, forces its network or endpoint onto the full path.
+// Clearance returns which traffic may bypass this firewall rule by taking the eBPF fast path. It uses an allow-list of
+// the rules that do not affect frames between two bridge ports once a connection has started. Any other rule, including
+// one with a new kind or field, disables the fast path for its network or endpoint.
 func (i Intent) Clearance() Clearance {
 	known := Intent{
 		Kind: i.Kind, Link: i.Link, From: i.From, IPv6: i.IPv6, Policy: i.Policy, Prefix: i.Prefix, Source: i.Source, MAC: i.MAC,
@@ -113,8 +113,9 @@ func Clearances(parts []Part) map[string]Clearance {
 	return out
 }
 
-// FastPaths returns the desired fast path state for the eligible host links in parts. The clearance callback must take
-// all firewall rules of a Part.Owner into account, not only those in parts.
+// FastPaths returns the desired fast path state for the eligible host links in parts. The clearance callback says which
+// traffic of a network or endpoint may take the fast path. It must consider all of that owner's firewall rules, not
+// only those in parts.
 func FastPaths(parts []Part, clearance func(owner string) Clearance) (out []Part) {
 	for _, p := range parts {
 		if p.Namespace != "" || len(p.Links) == 0 {
@@ -137,11 +138,12 @@ func FastPaths(parts []Part, clearance func(owner string) Clearance) (out []Part
 	return out
 }
 
-// bridgeFastPaths returns the fast path entries for a bridge whose containers may talk to each other, and for its
-// tunnel.
+// bridgeFastPaths returns the fast path entries for a bridge whose containers may talk to each other, and for its VXLAN
+// link.
 //
-// With br_netfilter a container can reach a neighbour by DNAT, and the replies must pass conntrack. A family is
-// therefore included only if Hairpin makes such replies go to the host, or nothing is forwarded at all.
+// With br_netfilter, a container can reach another by DNAT, and the replies must then pass conntrack. So an IP family
+// is included only if it has a Hairpin rule, which sends such replies to the host, or a Confine rule, with which
+// nothing is forwarded at all.
 func (p Part) bridgeFastPaths(bridge string) []FastPath {
 	if !slices.Contains(p.Intents, Intent{Kind: Allow, From: bridge, Link: bridge}) || !slices.Contains(p.Intents, Intent{Kind: Guard, Link: bridge}) {
 		return nil

@@ -47,10 +47,11 @@ func SubnetAdmits(subnet netip.Prefix, address netip.Addr) bool {
 // ElectionKind is the meaning of an ElectionMessage.
 type ElectionKind uint8
 
-// Kinds of ElectionMessage. All but ElectionAnswer are ARP probes or neighbour solicitations for the address, so the kernel of any machine
-// that has it answers them.
+// Kinds of ElectionMessage. All but ElectionAnswer are sent as ARP probes or neighbour solicitations for the floating
+// address, so the kernel of any machine that has the address answers them.
 const (
-	// ElectionAnswer is any other ARP message or neighbour advertisement which says that MAC has the address.
+	// ElectionAnswer is an ordinary ARP message or neighbour advertisement, which says that the machine with the
+	// message's MAC has the floating address.
 	ElectionAnswer ElectionKind = iota
 	// ElectionWatch is a unicast probe from a standby host to the host that has the address.
 	ElectionWatch
@@ -69,6 +70,7 @@ type ElectionMessage struct {
 	MAC MAC
 	// Term counts how often the address has moved between hosts. It wraps around.
 	Term uint16
-	// Watched is true if a standby probes the sender. CutOff is true if the sender's tunnels reach no other host.
+	// Watched is true if a standby host is probing the sender, ready to take the address over. CutOff is true if the
+	// sender cannot reach any other host through its tunnels.
 	Watched, CutOff bool
 }

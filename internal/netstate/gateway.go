@@ -17,8 +17,8 @@ type Gateway struct {
 }
 
 // HostGateway returns the next-hop addresses, with their prefix lengths, through which the host's processes reach
-// networks that have host access enabled. The host's own end of the link has each address plus one. The IPv4 address is
-// also the DNS server that users put into their configuration.
+// networks that have host access enabled. The host's own end of that link uses the next higher address in each subnet.
+// The IPv4 next hop is also the DNS server address that users put into their configuration.
 func HostGateway() (four, six netip.Prefix) {
 	return netip.MustParsePrefix("169.254.53.53/30"), netip.MustParsePrefix("fd48:abaf:743a::1/126")
 }

@@ -20,7 +20,7 @@ func (o owned[T]) change(verb Verb) Change {
 type table[K comparable, T Object] struct {
 	keys []K
 	rows map[K]owned[T]
-	// byNamespace is built on demand by near.
+	// byNamespace groups the keys by namespace. [table.near] builds it on first use.
 	byNamespace map[string][]K
 }
 
@@ -34,8 +34,8 @@ func (t *table[K, T]) put(key K, row owned[T]) {
 	t.rows[key], t.byNamespace = row, nil
 }
 
-// near returns, in order, a superset of the keys in a namespace. A small table returns all of its keys, which is
-// cheaper than an index.
+// near returns the keys of the objects in a namespace, in insertion order. The result may include other keys too: a
+// small table returns all of them, which is cheaper than building an index.
 func (t *table[K, T]) near(namespace string) []K {
 	const small = 8
 	if len(t.keys) <= small {

@@ -49,8 +49,8 @@ type IngressHost struct {
 	IPv4, IPv6 netip.Addr
 }
 
-// IngressPort is a service port, or port range, that is published on the hosts. IPv4 and IPv6 each have IngressSlots
-// entries, or none if no backend serves that family.
+// IngressPort is a service port, or port range, that is published on all hosts of the cluster. Its fields IPv4 and IPv6
+// each hold IngressSlots load-balancing slots, or none if no backend serves that family.
 type IngressPort struct {
 	Protocol Protocol
 	Port     uint16
@@ -63,8 +63,8 @@ type IngressPort struct {
 	// Closed is true if another program has bound the port on this host. The host then accepts only connections
 	// forwarded by other hosts.
 	Closed bool
-	// Addresses restricts the port to these host addresses; empty means all. If it includes 127.0.0.1, the host's own
-	// processes reach the port at any address, because the userland proxy is such a process.
+	// Addresses restricts the port to these host addresses; empty means all. If it includes 127.0.0.1, the restriction
+	// does not apply to processes on the host, because the userland proxy that serves 127.0.0.1 is one of them.
 	Addresses  []netip.Addr
 	IPv4, IPv6 []IngressSlot
 	// Backends lists every backend that may keep its existing UDP flows and TCP connections, including draining and

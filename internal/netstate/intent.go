@@ -74,8 +74,9 @@ const (
 	// Separate drops packets forwarded from Link back to Link, even to published ports, which isolates its containers
 	// from each other. Such a link has no Allow to itself.
 	Separate IntentKind = "separate"
-	// Loopback lets the host reach published ports at its IPv4 loopback addresses, by masquerading such packets to the
-	// address of Link. To keep that safe, packets from Link to 127.0.0.0/8 are dropped.
+	// Loopback lets the host reach published ports through 127.0.0.0/8, by masquerading such packets to the address of
+	// the bridge Link. To keep containers from reaching the host's loopback in turn, packets from Link to 127.0.0.0/8
+	// are dropped.
 	Loopback IntentKind = "loopback"
 	// Hairpin lets containers in Prefix behind Link reach a neighbour's published ports, by masquerading such packets
 	// to the address of Link. Other traffic from Prefix that stays on Link is not masqueraded.
@@ -84,21 +85,21 @@ const (
 	Masquerade IntentKind = "masquerade"
 	// Publish forwards host ports to Target with DNAT.
 	Publish IntentKind = "publish"
-	// Open accepts traffic to ports of Target where the Inbound policy is Opened, and after DNAT on other programs'
-	// bridges.
+	// Open accepts traffic to the given ports of the container address Target. It applies on bridges whose Inbound
+	// policy is Opened, and to DNATed traffic on other programs' bridges.
 	Open IntentKind = "open"
-	// Guard drops packets from Link that spoof a host address as their source. It also routes replies from published
-	// ports by the address that the client connected to, as for the host's own servers, so a host with two uplinks
-	// replies on the one that the request arrived on.
+	// Guard drops packets from the bridge Link that spoof a host address as their source. It also makes the host route
+	// replies from published ports by the address that the client connected to, as it does for its own servers. A host
+	// with two uplinks thus replies on the one that the request arrived on.
 	Guard IntentKind = "guard"
-	// Bound is anti-spoofing for the bridge port Link: it drops IPv4, ARP, IPv6 and neighbour discovery packets whose
-	// source matches none of its Senders. It also drops router advertisements, redirects, DHCP server replies and all
-	// other protocols.
+	// Bound is anti-spoofing for the bridge port Link: it drops IPv4, ARP, IPv6 and neighbour discovery packets unless
+	// a Sender rule for the port allows their source. It also drops router advertisements, redirects, DHCP server
+	// replies and all other protocols.
 	Bound IntentKind = "bound"
 	// Sender allows the source address pair MAC and Source on the bridge port Link, as an exception to its Bound
 	// (anti-spoofing) rule.
 	Sender IntentKind = "sender"
-	// Tunneled drops VXLAN packets for the VNI TunnelID on UDP port Port, unless an Admit names the sending host.
+	// Tunneled drops VXLAN packets for the VNI TunnelID on UDP port Port, unless an Admit rule allows the sending host.
 	Tunneled IntentKind = "tunneled"
 	// Admit accepts VXLAN packets for the VNI TunnelID from the host Source.
 	Admit IntentKind = "admit"
@@ -111,14 +112,15 @@ const (
 	// Link.Isolated, it passes frames that were sent to the host and turned back into the bridge by DNAT, which
 	// br_netfilter does without routing.
 	Isolate IntentKind = "isolate"
-	// Restrict lets the bridge port Link receive only what one of its policies permits, and replies to its own traffic.
-	// Without it, the port receives everything that reaches the bridge.
+	// Restrict attaches the ingress policy PolicyNumber to the bridge port Link. The port then receives only what one
+	// of its policies permits, and replies to its own traffic. A port without such a rule receives everything that
+	// reaches the bridge.
 	Restrict IntentKind = "restrict"
-	// Permit allows a source in a policy: the container Source on the same bridge, or any address in Prefix, from any
-	// interface.
+	// Permit adds an allowed source to the ingress policy PolicyNumber: either the container with the address Source on
+	// the same bridge, or any address in Prefix, from any interface.
 	Permit IntentKind = "permit"
-	// PermitPorts allows ports in a policy: Port to PortEnd of Protocol, or all of ICMP. A zero Protocol allows
-	// everything.
+	// PermitPorts adds allowed destination ports to the ingress policy PolicyNumber: Port to PortEnd of Protocol, or
+	// all of ICMP. A zero Protocol allows all protocols and ports.
 	PermitPorts IntentKind = "ports"
 	// FilterClients drops new connections that DNAT forwards to Target from the host ports Port to PortEnd of Protocol,
 	// unless an AllowClients rule matches.

@@ -93,7 +93,8 @@ func (p LinkPatterns) NFTRules(keys ...string) (rules []string) {
 		if strings.Contains(link, `"`) {
 			continue // nft has no way to write such a name
 		}
-		// Logs escape quotes, so quote only the names that could be nft keywords.
+		// Quote only user-chosen link names, which could be nft keywords. Our own name patterns stay unquoted, because
+		// these rules are shown in log messages, which would escape the quotes.
 		if !slices.Contains(FirewallLinks("input"), link) {
 			link = `"` + link + `"`
 		}
@@ -104,7 +105,8 @@ func (p LinkPatterns) NFTRules(keys ...string) (rules []string) {
 	return rules
 }
 
-// ForwardOnly returns a shell command that limits forwarding to the links.
+// ForwardOnly returns an nft command, for the operator to run, that drops all forwarded packets except those from or to
+// the links in p.
 func (p LinkPatterns) ForwardOnly() string {
 	return shellcmd.Line("nft", "table inet operator { chain forward { type filter hook forward priority 0; policy drop; "+
 		strings.Join(p.NFTRules("iifname", "oifname"), "; ")+"; }; }")

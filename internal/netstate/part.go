@@ -24,8 +24,9 @@ type Part struct {
 	Forwards  []Forward  `json:"forwards,omitempty"`
 	// Channels are the IPsec channels. Only ChannelOwner has them.
 	Channels []Channel `json:"channels,omitempty"`
-	// KeepForwards is true while the other hosts' endpoints are not known yet. Diff then keeps this Owner's existing
-	// Forwards, Neighbors and Channels, and its Admit, Permit and Reach rules for remote addresses.
+	// KeepForwards is true while the other hosts' endpoints are not known yet. Diff then does not remove this owner's
+	// existing state for remote containers: FDB entries, neighbours, IPsec channels, and the firewall rules (Admit,
+	// Permit and Reach) for remote addresses.
 	KeepForwards bool     `json:"keepForwards,omitempty"`
 	Limits       []Limit  `json:"limits,omitempty"`
 	Sysctls      []Sysctl `json:"sysctls,omitempty"`
@@ -121,8 +122,8 @@ type Link struct {
 	// Isolated keeps a port of a bridge from the other isolated ports of that bridge: it
 	// reaches only the bridge itself and ports that are not isolated.
 	Isolated bool `json:"isolated,omitempty"`
-	// Hairpin lets a bridge port receive frames that it sent. With br_netfilter, the bridge itself returns a
-	// container's traffic to its own published port.
+	// Hairpin lets the bridge send frames back out of the port that they arrived on. With br_netfilter, a container
+	// needs that to reach its own published port.
 	Hairpin bool `json:"hairpin,omitempty"`
 	// NoIPv6 stops the kernel from giving the link its own IPv6 address, and so from sending IPv6 packets on it. That
 	// matters on large bridges, where each such packet is flooded to all ports. It is ignored for Existing links.
@@ -144,8 +145,8 @@ type Link struct {
 	Tunnel Tunnel `json:"tunnel,omitzero"`
 	// Source is the name that an Adopted link has on the host.
 	Source string `json:"source,omitempty"`
-	// Carries describes the child links that this parent must support. Bringing it up fails if it cannot. It is zero in
-	// observed links.
+	// Carries describes the child links that this link, as their parent, must be able to support. Bringing the link up
+	// fails if it cannot. It is zero in observed links.
 	Carries Load `json:"carries,omitzero"`
 	// Adopt, for a Bridge, uses another program's existing bridge of that name unchanged, and never deletes it; if
 	// there is none, the bridge is created as usual. For a VLAN it accepts any link of that name.
@@ -155,8 +156,8 @@ type Link struct {
 	Handover bool `json:"handover,omitempty"`
 	// Down is true only in observed links.
 	Down bool `json:"down,omitempty"`
-	// Drift, in observed links, names the attributes that differ from the fixed values that we always set, and that
-	// therefore have no field in Link.
+	// Drift is set in observed links that another program has reconfigured. It names the changed attributes, among
+	// those that we always set to a fixed value and that therefore have no field in Link.
 	Drift string `json:"drift,omitempty"`
 }
 
@@ -215,9 +216,9 @@ type Tunnel struct {
 	Channel bool `json:"channel,omitempty"`
 }
 
-// ChannelPorts returns the UDP source ports that identify tunnels with IPsec. No other tunnel uses them by default,
-// because the kernel's range ends at 60999 (ip_local_port_range in Documentation/networking/ip-sysctl.rst). They share
-// their top 4 bits.
+// ChannelPorts returns the UDP source ports of VXLAN links whose packets must be encrypted with IPsec. Other VXLAN
+// links do not use them by default, because the kernel's ephemeral range ends at 60999 (ip_local_port_range in
+// Documentation/networking/ip-sysctl.rst). The ports share their top 4 bits, so a mask can match them.
 func ChannelPorts() PortRange { return PortRange{First: 0xf000, Last: 0xffff} }
 
 // Peer names the other end of a veth pair.
@@ -324,7 +325,7 @@ const (
 // value of 1 shows that another program needs forwarding.
 const ForwardingForContainers = "2"
 
-// ServiceSlots returns the allowed sizes of a service's slot table, in ascending order. The client's port selects a
-// slot, and so a backend. A firewall rule can hash to only one fixed size, so there are few sizes. A single slot is for
-// services where each client uses only one backend.
+// ServiceSlots returns the allowed numbers of load-balancing slots for a service, in ascending order. Each slot holds a
+// backend, and a hash of the client's port selects the slot. Each number needs its own firewall rule, so there are only
+// a few. One slot is used if each client always uses the same backend.
 func ServiceSlots() []int { return []int{1, 16, 128, 2048} }

@@ -23,13 +23,13 @@ type Balancers struct {
 	Groups []*BalancerGroup
 }
 
-// BalancerGroup holds the slot tables of a subset of the services.
+// BalancerGroup holds the VIPs and backends of a subset of the services in a [Balancers] table.
 type BalancerGroup struct {
 	// Slots maps each VIP to the backend address of each of its slots. The number of slots is one of ServiceSlots.
 	Slots map[netip.Addr][]netip.Addr
 }
 
-// Except returns the slots of the services in b that are missing from o or differ there.
+// Except returns the VIPs of b that are missing from o or have different backends there, each with its backends in b.
 func (b Balancers) Except(o Balancers) map[netip.Addr][]netip.Addr {
 	out := slotsOutside(b.Groups, o.Groups)
 	for vip, slots := range slotsOutside(o.Groups, b.Groups) {
@@ -40,8 +40,8 @@ func (b Balancers) Except(o Balancers) map[netip.Addr][]netip.Addr {
 	return out
 }
 
-// slotsOutside returns the slot tables, by VIP, of the elements of groups that are not in others. Groups are compared
-// by pointer.
+// slotsOutside returns the backends, by VIP, of all groups in the first list that are not in the second. Groups are
+// compared by pointer.
 func slotsOutside(groups, others []*BalancerGroup) map[netip.Addr][]netip.Addr {
 	known := make(map[*BalancerGroup]bool, len(others))
 	for _, g := range others {
@@ -122,8 +122,9 @@ func (e Encryption) String() string { return "WireGuard peers of " + e.Link }
 
 type tableKey struct{ namespace, name string }
 
-// changeTables emits the tables that changed. It runs after the links that they refer to exist. An Encryption is always
-// emitted, because WireGuard updates peers by itself and only the kernel layer can compare them.
+// changeTables emits an Add change for each Table that differs from the previous state. It runs after the links that
+// the tables refer to exist. A WireGuard configuration (Encryption) is always emitted, because WireGuard updates peers
+// by itself and only package kernel can compare them.
 func (d *differ) changeTables() {
 	for _, key := range d.to.tables.keys {
 		row, have := d.to.tables.rows[key], d.from.tables.rows[key]
