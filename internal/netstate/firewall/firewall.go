@@ -55,8 +55,8 @@ type Network struct {
 	Internal bool
 	// InterContainer lets the containers of the network talk to each other.
 	InterContainer bool
-	// Hairpin lets containers reach each other's published ports even without InterContainer, if
-	// [Network.IsolatesByRule].
+	// Hairpin lets containers reach each other's published ports even if InterContainer is false. It takes effect only
+	// where [Network.IsolatesByRule] is true.
 	Hairpin bool
 	// Trusted lists host interfaces from which all traffic is accepted.
 	Trusted []string
