@@ -72,8 +72,8 @@ func (m *Mapper) advancePast(c *candidates, port uint16) {
 	m.next = port + 1
 }
 
-// exhausted returns the error for a binding none of whose candidate ports was free. If there was only one candidate,
-// that is the error busy, which says who uses the port.
+// exhausted returns the error to report when none of a binding's candidate host ports was free. If there was only one
+// candidate, it returns the busy argument, which says who is using that port.
 func (c *candidates) exhausted(b cnm.PortBinding, busy error) error {
 	if c.first == c.last && busy != nil {
 		return busy

@@ -48,8 +48,8 @@ type Sockets interface {
 
 // Holder is the endpoint or container that ports are reserved for.
 type Holder struct {
-	// ID identifies the endpoint or container. It may reserve a port that it has already reserved, to carry the port
-	// over from one Reservation to the next.
+	// ID identifies the endpoint or container. Two Reservations with the same ID may contain the same port, so that a
+	// new Reservation can replace an old one without releasing the port in between.
 	ID string
 	// Name describes the endpoint or container in errors, such as `endpoint "web"`.
 	Name string
@@ -216,7 +216,7 @@ func (m *Mapper) reserveGroup(ctx context.Context, r *Reservation, group []cnm.P
 }
 
 // claimGroup reserves the given host port, or the range that starts at it, on the host address of each binding in the
-// group. No socket is bound for a binding marked Held.
+// group. For a binding with cnm.PortBinding.Held set, it only records the port and binds no socket.
 func (m *Mapper) claimGroup(ctx context.Context, r *Reservation, group []cnm.PortBinding, port uint16) (taken []held, err error) {
 	defer func() {
 		if err != nil {

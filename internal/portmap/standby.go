@@ -14,7 +14,8 @@ import (
 // ready for use. A nil one keeps nothing.
 type Standby struct {
 	mu sync.Mutex // guards the fields below
-	// budget is shared by all mappers, because it covers the proxies that they inherit.
+	// budget is the connection limit shared by the old and the new Mapper, since proxies that are handed over keep
+	// using it.
 	budget *proxy.Budget
 	// parked holds the running proxies that an old Mapper has released and a new one has not taken over yet. It is nil
 	// except during Hold.

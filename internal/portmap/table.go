@@ -83,8 +83,8 @@ func (t *table) take(wanted claim) (taken *claim, shared bool, err error) {
 	return taken, false, nil
 }
 
-// meeting returns a reservation in the table whose ports and address overlap c's, or nil. If the table has one that is
-// identical to c, no other can overlap.
+// meeting returns a reservation in the table whose ports and address overlap c's, or nil. Reservations never overlap
+// each other, so if one is identical to c, that is the one returned.
 func (t *table) meeting(c *claim) *claim {
 	meets := func(other *claim) bool {
 		return other.protocol == c.protocol && other.ports.First <= c.ports.Last && c.ports.First <= other.ports.Last &&
