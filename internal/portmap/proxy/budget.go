@@ -8,9 +8,9 @@ import (
 	"github.com/docker/libnetwork/internal/util/connlimit"
 )
 
-// Limits of a [Budget]. Half of the process's descriptors are kept for other work, and a connection takes two of the
-// rest: one to the client and one to the container. A UDP client takes only one, but counts as two. maxClients limits
-// memory, at about 10 KiB per connection.
+// Constants that determine the size of a [Budget]. Proxies may use half of the process's file descriptors. Each client
+// counts as two: a TCP connection needs one socket to the client and one to the container, although a UDP flow needs
+// only one. maxClients limits memory use, at about 10 KiB per connection.
 const (
 	keptBack   = 2
 	perClient  = 2

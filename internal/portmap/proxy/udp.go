@@ -179,7 +179,7 @@ func (r *relay) answer(f *flow) {
 				return
 			}
 		case refused(err):
-			// The container may be restarting.
+			// The container's port is closed. Keep the flow, because the container may be restarting.
 		default:
 			return
 		}
