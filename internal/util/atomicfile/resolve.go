@@ -34,7 +34,8 @@ func Resolve(path string) (string, error) {
 	if err != nil {
 		return "", wrap(op, err)
 	}
-	// The kernel's magic links, such as /proc/PID/root, do not lead to the path that they show.
+	// Check that the resolved directory is really the one that was given. Magic links such as /proc/PID/root do not
+	// lead to the path that readlink shows.
 	given, err := os.Stat(filepath.Dir(absolute))
 	if errors.Is(err, fs.ErrNotExist) {
 		return real, nil
