@@ -66,10 +66,12 @@ type Place struct {
 	end     func()
 }
 
-// Enter takes a connection slot for the client at the address from. Each call with a zero address counts as a different
-// client. If no slot is free, Enter may evict another connection, which it reports in displaced. It then calls the
-// function end that was passed for that connection, which must block until the connection is closed. Enter returns nil
-// if the client is refused.
+// Enter takes a connection slot for the client with the given address, or returns nil if the client is refused. Each
+// call with a zero address counts as a different client. The end callback is called if this slot is later evicted, and
+// must block until its connection is closed.
+//
+// If no slot is free, Enter may evict another connection, by calling that connection's callback. The result displaced
+// reports whether it did.
 func (l *Level) Enter(from netip.Addr, order Order, end func()) (p *Place, displaced bool) {
 	l.lock.Lock()
 	client := l.client(from)
@@ -155,9 +157,9 @@ func (l *Level) full() *Level {
 	return nil
 }
 
-// victim returns the slot below l to evict for the client, or nil if there is none. With NewestFirst, the subtree that
-// loses a slot must be left with at least as many as the client's subtree, so that two clients do not evict each other
-// in turn.
+// victim returns the slot below l to evict in favour of client, or nil if there is none. With NewestFirst, it takes a
+// slot only from a subtree that then still has at least as many as the client's subtree, so that two clients do not
+// keep evicting each other.
 func (l *Level) victim(client *Level, order Order) *Place {
 	ahead := 1
 	if order == SilentFirst {
