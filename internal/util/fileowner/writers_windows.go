@@ -31,7 +31,8 @@ func OtherWriter(path string, isDir bool) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	// S-1-3-4 stands for the object's owner, who is checked first.
+	// Trust this user, SYSTEM, Administrators, TrustedInstaller and OWNER RIGHTS (S-1-3-4). The last stands for the
+	// object's owner, who is checked separately below.
 	trusted := []string{user.User.Sid.String(), "S-1-5-18", "S-1-5-32-544", "S-1-3-4", trustedInstaller}
 	descriptor, err := windows.GetNamedSecurityInfo(path, windows.SE_FILE_OBJECT, windows.OWNER_SECURITY_INFORMATION|windows.DACL_SECURITY_INFORMATION)
 	if err != nil {
