@@ -21,8 +21,9 @@ type Decoder struct {
 	err    error
 }
 
-// NewDecoder returns a Decoder for options. Each element of known lists one option's spellings, of which the first is
-// the name to pass to the methods. Spellings without a dot, the field names of legacy Go callers, are case-insensitive.
+// NewDecoder returns a Decoder for options. Each element of known lists the accepted spellings of one option; the first
+// spelling is the name to pass to the Decoder's methods. Spellings without a dot are struct field names from the legacy
+// Go API, and are case-insensitive.
 func NewDecoder(options map[string]string, known ...[]string) *Decoder {
 	d := &Decoder{values: make(map[string]string)}
 	for _, given := range slices.Sorted(maps.Keys(options)) {
