@@ -58,8 +58,9 @@ func distance(given, known string) (int, bool) {
 	if best <= most {
 		return best, true
 	}
-	// Otherwise fall back to two weaker matches: given is a substring of known or, weaker still, it starts a dotted
-	// part of known once its last byte is dropped.
+	// The edit distance is too large, so try two weaker matches. The first is that the known name contains the given
+	// one. The second, weaker still, is that a dot-separated part of the known name starts with the given one minus its
+	// last byte.
 	if len(given) >= shortestPart && strings.Contains(known, given) {
 		return most + 1, true
 	}
