@@ -44,8 +44,8 @@ func Check(pool netip.Prefix) error {
 	return nil
 }
 
-// Taken returns a route that overlaps the subnet pool, from the host routes in reached. It ignores on-link routes of
-// the link named own, which is the bridge that the subnet is meant for.
+// Taken returns one of the host's routes (reached) that overlaps the subnet pool, and whether there is one. It ignores
+// on-link routes through the bridge that the subnet is meant for, whose name is passed as own.
 func Taken(pool netip.Prefix, own string, reached []netstate.Route) (by netstate.Route, taken bool) {
 	for _, r := range reached {
 		if !r.Destination.Overlaps(pool) || r.Link == own && !r.Gateway.IsValid() {
@@ -59,9 +59,10 @@ func Taken(pool netip.Prefix, own string, reached []netstate.Route) (by netstate
 	return by, taken
 }
 
-// WithoutWider returns the routes in reached, except those with a shorter prefix than pool, such as a VPN's
-// 172.16.0.0/12. A subnet may be carved out of such a route, because the rest of the route keeps working. Routes to the
-// subnets of the host's own addresses are kept, and all routes are kept if pool contains a next hop.
+// WithoutWider returns the host's routes (reached) without those that have a shorter prefix than the subnet pool, such
+// as a VPN's 172.16.0.0/12. Such a route does not conflict with the subnet, because the rest of it keeps working. There
+// are two exceptions: routes to the subnets of the host's own addresses are kept, and all routes are kept if pool
+// contains the next hop of any.
 func WithoutWider(pool netip.Prefix, reached []netstate.Route, host []netstate.Part) []netstate.Route {
 	if slices.ContainsFunc(reached, func(r netstate.Route) bool { return pool.Contains(r.Gateway) }) {
 		return reached
