@@ -16,19 +16,19 @@ import (
 // Versions of the records that hosts share, which are separate from those of local records. A record is written with the lowest
 // version that expresses it.
 const (
-	// FirstVersion is the record version that release 5e3af66 reads.
+	// FirstVersion is the lowest record version, the only one that the release at commit 5e3af66 reads.
 	FirstVersion = 1
-	// RecordVersion is the highest version written while the cluster has hosts of release bd2ecaa, which treat any
-	// record of a higher version as deleted.
+	// RecordVersion is the highest version written while the cluster has hosts that run the release at commit bd2ecaa.
+	// They treat any record of a higher version as deleted.
 	RecordVersion = 3
 	// EgressVersion is the record version of a network with egress policies.
 	EgressVersion = 4
-	// Reads is the highest version of shared records that this release can read. It also numbers the data format of
-	// this release; see [cnm.Requirement].
+	// Reads is the highest version of shared records that this release can read. Each host advertises it, so that new
+	// options are refused until all hosts support them; see [cnm.Requirement].
 	Reads = cnm.EgressOptionsFormat
 )
 
-// Place is the record of an endpoint that its host publishes to the other hosts.
+// Place is the record of an endpoint in the form that its host shares with the other hosts.
 type Place = cnm.Remote
 
 // ShortNode formats a host identifier, such as Place.Node, for display. An ID is cut to 12 characters. An IP address,
@@ -66,7 +66,8 @@ type Host struct {
 	Keys []Peer `json:"keys,omitempty"`
 	// Reach has the host's NAT traversal data. It is nil if the host does no NAT traversal.
 	Reach *Reach `json:"reach,omitempty"`
-	// Rotation is the number of the latest cluster-wide key rotation request that the host has acted on.
+	// Rotation is the sequence number of the latest cluster-wide request to rotate WireGuard keys that the host has
+	// acted on.
 	Rotation int `json:"rotation,omitzero"`
 	// Waits is the reason why the host's key rotation is blocked, or empty if it is not.
 	Waits string `json:"waits,omitempty"`
@@ -74,8 +75,8 @@ type Host struct {
 	Seen time.Time `json:"seen"`
 	// Reads is the highest version of shared records that the host reads; zero means RecordVersion or less.
 	Reads int `json:"reads,omitempty"`
-	// Receipts is true if the host supports acknowledging endpoints in one record per pair of hosts, and allows workers
-	// to write those records.
+	// Receipts is true if the host supports the newer form of endpoint acknowledgements, with one store record per pair
+	// of hosts, and lets hosts with the worker role write them.
 	Receipts bool `json:"receipts,omitempty"`
 	// Quiet is true if the host has stopped writing heartbeats to the store, because the liveness probes that it sends
 	// already show that its daemon is running.
@@ -91,8 +92,8 @@ type Host struct {
 	Restricted bool `json:"-"`
 }
 
-// Current reports whether the host runs release 52b1347 or later. Such hosts answer probes, acknowledge released addresses and policies,
-// and give up names and services that another host has taken.
+// Current reports whether the host runs the release at commit 52b1347 or a later one. Such hosts answer liveness probes,
+// acknowledge address releases and policy changes, and give up names and services that another host has taken over.
 func (h Host) Current() bool { return h.Reads >= EgressVersion }
 
 // Question is a request from one host to others, sent through the cluster store.
@@ -103,8 +104,8 @@ type Question struct {
 	To []string `json:"to,omitempty"`
 	// Text is the request's payload. The table does not interpret it.
 	Text json.RawMessage `json:"text,omitempty"`
-	// Once is true if the request changes state. Such a request must not be carried out after its sender has withdrawn
-	// it.
+	// Once is true if the request changes state on the receiving host, which must then not carry it out after the sender
+	// has withdrawn it.
 	Once bool `json:"once,omitempty"`
 }
 
@@ -148,7 +149,8 @@ type Provider interface {
 	// GetDataPathAddress returns this node's address for overlay traffic. If it is empty, GetAdvertiseAddress is used.
 	GetDataPathAddress() string
 	GetRemoteAddressList() []string
-	// Watch calls changed whenever any of the above may have changed, until ctx is done.
+	// Watch calls the callback whenever the result of another method of the Provider may have changed, until ctx is
+	// done.
 	Watch(ctx context.Context, changed func())
 }
 
@@ -161,8 +163,8 @@ type Key struct {
 
 func (k Key) compare(o Key) int { return cmp.Compare(k.Time, o.Time) }
 
-// Member is a Table that uses gossip instead of a store: the nodes of a provider's cluster send their endpoints to each
-// other.
+// Member is a [Table] that uses gossip instead of a store: the nodes of a cluster run by an external manager
+// ([Provider]) send their endpoints directly to each other.
 type Member interface {
 	Table
 	// SetProvider joins the provider's cluster. The host stays in it while the provider reports it as a member, and

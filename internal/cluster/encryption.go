@@ -81,9 +81,10 @@ type Keys struct {
 	Schema int `json:"schema"`
 	// Own is the key that the host sends with.
 	Own OwnKey `json:"own"`
-	// Next is the key that will replace Own. It is set between the first and second steps of a rotation.
+	// Next is the key that will replace Own. It is set while a rotation waits for all other hosts to learn it.
 	Next *OwnKey `json:"next,omitempty"`
-	// Last is the key that Own has replaced. It is set between the second and third steps, so never with Next.
+	// Last is the key that Own has replaced. It is set while a rotation waits for other hosts to stop using it, and so
+	// never together with Next.
 	Last *OwnKey `json:"last,omitempty"`
 	// Rotation is the number of the latest cluster-wide key rotation request that this host has acted on. On a new host
 	// it is 0 until the host has learned the current number.

@@ -7,19 +7,19 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// defaultMarkBits is the width of the default service mask.
+// defaultMarkBits is the number of connection mark bits that published services use by default.
 const defaultMarkBits = 8
 
-// MostHosts returns the maximum number of hosts in a cluster. The limit exists because a published service encodes a
-// host and a direction in each connection's mark. A service mask that is zero or narrower than the default does not
-// lower it.
+// MostHosts returns the maximum number of hosts in a cluster, given the mask of the connection mark bits that published
+// services may use. Each connection's mark must encode a host and a direction. A mask that is zero or narrower than the
+// default gives the default limit.
 func MostHosts(serviceMask uint32) int {
 	const widest = 30 // fits a 32-bit int
 	return 1 << (min(max(bits.OnesCount32(serviceMask), defaultMarkBits), widest) - 1)
 }
 
-// CheckRoom returns a Forbidden error if a cluster is full, that is, if hosts has reached the limit given by most. A
-// limit of zero means no limit.
+// CheckRoom returns a Forbidden error if a cluster with the given number of hosts has reached the limit in the second
+// argument. A limit of zero means no limit.
 func CheckRoom(hosts, most int) error {
 	if most == 0 || hosts < most {
 		return nil
