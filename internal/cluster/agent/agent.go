@@ -1,6 +1,6 @@
-// Package agent connects this host to a cluster. It opens the tables that track other hosts (see [cluster.Table]),
-// copies their contents into the core's view, and publishes this host's endpoints. As a feature, it also claims the
-// names of cluster networks and their endpoints in the cluster store.
+// Package agent connects this host to a cluster. It opens the local copies of other hosts' state (see [cluster.Table]),
+// feeds them into this host's in-memory records, and sends this host's endpoints to the other hosts. As a stage of the
+// commit pipeline, it also reserves the names of cluster networks and their endpoints in the cluster store.
 package agent
 
 import (
@@ -60,7 +60,8 @@ type Agent struct {
 	Table *store.Table
 	// IPAM allocates from the cluster's address space. It is nil without a cluster store.
 	IPAM cnm.IPAM
-	// Member is the gossip-based table. It is nil if the binary was built without the gossip package.
+	// Member exchanges endpoints with the other nodes of a swarm by gossip. It is nil if the binary was built without
+	// the gossip package.
 	Member cluster.Member
 
 	options Options
@@ -102,8 +103,8 @@ func New(ctx context.Context, o Options) (*Agent, error) {
 	return a, nil
 }
 
-// openStore sets up the table, the liveness monitor and the address claims. A transient engine works only while the
-// store is reachable, and caches nothing on disk.
+// openStore sets up the local copy of the cluster store, the liveness monitor and the tracking of this host's addresses.
+// An engine that exits after one operation caches nothing on disk, and so works only while the store is reachable.
 func (a *Agent) openStore(ctx context.Context) (err error) {
 	o := a.options
 	a.Local.Site, a.monitor = o.Site, liveness.New(a.core.View(), o.Host.Ports(), o.Log)
@@ -157,8 +158,8 @@ func (a *Agent) Load(ctx context.Context, messages []*cnm.Message) {
 	}
 }
 
-// Start notifies the features of the remote endpoints in all networks, then passes each of the agent's background loops
-// to run.
+// Start tells the rest of the engine about the other hosts' endpoints in all networks. It then starts the agent's
+// background loops, each through the given callback.
 func (a *Agent) Start(run func(func(context.Context))) {
 	a.learn(true, a.core.View().Networks())
 	if a.Member != nil {
@@ -180,9 +181,9 @@ func (a *Agent) Start(run func(func(context.Context))) {
 
 // followStore watches the cluster store and probes the other hosts until ctx is done.
 func (a *Agent) followStore(ctx context.Context) {
-	// Enforce the cluster's host limit only if this host is new to the cluster. A host with a Site was already admitted
-	// by another host. A host with a cached view or a cluster network is already a member, even if the store has lost
-	// its record.
+	// Enforce the cluster's host limit only if this host is new to the cluster. It is not new if it has NAT traversal
+	// (Options.Site), which means that another host has admitted it. Nor is it new if it has a cached copy of the store
+	// or a cluster network, even if the store has lost its record.
 	if networks, _ := a.clusterNetworks(); a.options.Site == nil && len(networks) == 0 && a.Table.Others() == nil {
 		a.Table.AwaitRoom(ctx, cluster.MostHosts(a.options.ServiceMask))
 	}

@@ -13,7 +13,7 @@ import (
 // Parts implements cnm.Feature. It returns nothing, because the agent needs no kernel state.
 func (*Agent) Parts(*cnm.View, *cnm.Change) ([]netstate.Part, error) { return nil, nil }
 
-// Follow implements cnm.Feature. After a commit, it publishes changes of this host's record and endpoints to the other
+// Follow implements cnm.Feature. After a commit, it sends changes of this host's record and endpoints to the other
 // hosts, and makes the operation wait for their acknowledgements where needed.
 func (a *Agent) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	if a.Table != nil {
@@ -43,14 +43,15 @@ func (a *Agent) followSelf(p cnm.Pair[cnm.Self]) {
 	}
 }
 
-// selfChanged publishes this host's new address or keys to the cluster store. It also refreshes the records of the
+// selfChanged writes this host's new address or keys to the cluster store. It also recomputes the local records of the
 // other hosts, since the paths to them depend on those values.
 func (a *Agent) selfChanged() {
 	a.Table.Report()
 	a.learnHosts()
 }
 
-// publish tells the tables which local endpoints a commit has affected, so that they send them to the other hosts.
+// publish marks the local endpoints that a commit has affected for sending to the other hosts, through the cluster store
+// or gossip.
 func (a *Agent) publish(v *cnm.View, c *cnm.Change) {
 	if slices.ContainsFunc(c.Networks, func(p cnm.Pair[cnm.Network]) bool { return isGlobal(p.Is) || isGlobal(p.Was) }) {
 		for _, table := range a.tables {
@@ -62,8 +63,8 @@ func (a *Agent) publish(v *cnm.View, c *cnm.Change) {
 	for _, p := range c.Endpoints {
 		concerned = append(concerned, p.Was, p.Is)
 	}
-	// An endpoint's record also has its container's labels and reachable IP families, which depend on the container's
-	// other networks.
+	// Also resend all endpoints of each affected container. An endpoint's shared record includes the container's labels
+	// and reachable IP families, which depend on its other networks.
 	for _, id := range c.SandboxIDs() {
 		concerned = append(concerned, v.Members(id)...)
 	}

@@ -9,8 +9,8 @@ import (
 
 var errNoGossip = errors.New("the program has not linked gossip; import github.com/docker/libnetwork/gossip")
 
-// SetProvider joins the provider's cluster, for as long as the provider reports this host as a member. A nil provider
-// leaves it.
+// SetProvider makes this host join the gossip cluster of an external cluster manager, such as swarm mode, and stay in it
+// while the manager reports it as a member. A nil provider makes it leave.
 func (a *Agent) SetProvider(provider cluster.Provider) {
 	switch {
 	case a.Member != nil:
@@ -20,7 +20,7 @@ func (a *Agent) SetProvider(provider cluster.Provider) {
 	}
 }
 
-// WaitStopped blocks until this host has left the provider's cluster.
+// WaitStopped blocks until this host has left the gossip cluster that it joined through SetProvider.
 func (a *Agent) WaitStopped() {
 	if a.Member != nil {
 		a.Member.WaitStopped(a.options.Running)

@@ -60,7 +60,8 @@ func rotating(v *cnm.View) bool {
 		v.Cluster() != nil && slices.ContainsFunc(v.Cluster().Nodes, func(n cnm.Node) bool { return len(n.Peers) > 1 && !n.Peers[0].Down })
 }
 
-// ping pings the hosts that cannot be probed and whose heartbeats are overdue, until ctx is done.
+// ping sends ICMP pings, until ctx is done, to the hosts whose heartbeats are overdue and that do not support our
+// liveness probes.
 func (a *Agent) ping(ctx context.Context) {
 	for {
 		select {
@@ -92,8 +93,8 @@ func (a *Agent) lost(n *cnm.Network, node string) bool {
 	return a.monitor.Lost(liveness.Path{Node: node, Encrypted: a.options.Drivers.PlanOf(n).Encrypted})
 }
 
-// Fences reports whether this host blocks the given host from a network. It does so after reusing an address whose
-// release that host has not acknowledged.
+// Fences reports whether this host blocks the given host's traffic in a network. It does so after reusing an address
+// although that host has not yet acknowledged that the address's previous endpoint is gone.
 func (a *Agent) Fences(networkID, node string) bool { return a.claims.Fences(networkID, node) }
 
 // Peer is another host's record, with its reachability from this host.

@@ -7,15 +7,18 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// This file copies the contents of the tables, and probe results, into the core's records. No other code does.
+// This file is the only place where other hosts' state, from the cluster store, gossip and liveness probes, is copied
+// into this host's in-memory records.
 
-// learnQueued handles local.KindLearn: it copies the remote endpoints of the given networks into the core's view. An
-// empty ID also refreshes the hosts. It blocks only on concurrent calls of learn.
+// learnQueued copies the remote endpoints of the given networks into this host's in-memory records. If one of the IDs is
+// empty, it also refreshes the list of hosts. It is the queue handler for local.KindLearn, and blocks only on concurrent
+// calls of learn.
 func (a *Agent) learnQueued(_ context.Context, ids []string) map[string]error {
 	hosts, v := slices.Contains(ids, ""), a.core.View()
 	var networks []*cnm.Network
 	for _, id := range ids {
-		// Another host's endpoints may arrive before their network.
+		// learnHosts covers only the cluster networks that this host knows. Add the others explicitly, because another
+		// host's endpoints may arrive before their network.
 		if id != "" && (!hosts || !isGlobal(v.Network(id))) {
 			networks = append(networks, &cnm.Network{ID: id})
 		}
@@ -55,8 +58,8 @@ func (a *Agent) learn(hosts bool, networks []*cnm.Network) {
 	a.core.Learn(change)
 }
 
-// remote returns the record of a network's remote endpoints. It returns nil if they are not known yet, or if there are
-// none and n, the local copy of the network, is nil.
+// remote returns the record of the other hosts' endpoints in a network; n is this host's copy of the network, or nil. It
+// returns nil if the endpoints are not known yet, or if there are none and n is nil.
 func (a *Agent) remote(id string, n *cnm.Network) *cnm.Elsewhere {
 	out := &cnm.Elsewhere{NetworkID: id, Down: make(map[string]bool), Fenced: make(map[string]bool), Lost: make(map[string]bool)}
 	clustered := n != nil && a.Table != nil
@@ -80,8 +83,9 @@ func (a *Agent) remote(id string, n *cnm.Network) *cnm.Elsewhere {
 	return out
 }
 
-// Places returns the endpoints of other hosts in a network directly from the tables, including records that only
-// reserve a name. It returns nil until a table knows them. If two tables have the same endpoint, the first wins.
+// Places returns the other hosts' endpoints in a network, read directly from the copies of the cluster store and of the
+// gossip state. It includes records that only reserve a name, and returns nil until the endpoints are known. If both
+// sources have an endpoint, the first wins.
 func (a *Agent) Places(networkID string) (all map[string]*cnm.Remote) {
 	for _, table := range a.tables {
 		there := table.Places(networkID)

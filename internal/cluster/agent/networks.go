@@ -83,8 +83,9 @@ func unlessDeleted(id string, err error) error {
 	return err
 }
 
-// missing handles a local network that the store lacks. An unused one is deleted. A network in use is written to the
-// store again, since its absence means the store was restored from a backup or a container started without quorum.
+// missing handles a cluster network that this host has but the cluster store does not. If it is unused, the local copy
+// is deleted. If it is in use, it is written to the store again: either the store was restored from an older backup, or
+// a container started on it without quorum.
 func (a *Agent) missing(ctx context.Context, id string) error {
 	if a.core.View().InUse(id) {
 		if err := a.Table.ForgetTaken(ctx); err != nil { // another host may have deleted its services
@@ -136,8 +137,8 @@ func (a *Agent) reclaim(ctx context.Context, n *cnm.Network) error {
 	return nil
 }
 
-// eachPool calls do for each of a network's subnets in the cluster's address space, after claiming the subnet's pool if
-// the network does not hold it yet. It fails if another network holds a pool.
+// eachPool calls the callback for each of a network's subnets in the cluster's address space. It first allocates the
+// subnet to the network in the cluster store, if necessary, and fails if another network has it.
 func (a *Agent) eachPool(ctx context.Context, n *cnm.Network, do func(cnm.Subnet) error) error {
 	_, space, err := a.pools.AddressSpaces(ctx)
 	if err != nil || n.IPAM.Driver != "default" || n.IPAM.AddressSpace != space {
@@ -154,8 +155,9 @@ func (a *Agent) eachPool(ctx context.Context, n *cnm.Network, do func(cnm.Subnet
 	return nil
 }
 
-// Deliver handles an outbox message for a network change that may have reached only one of the local and cluster
-// stores. It completes or rolls back the change to match the local records.
+// Deliver resolves an interrupted network change, described by an outbox message, that may have reached only the local
+// store or only the cluster store. It completes or rolls back the change in the cluster store to match the local
+// records.
 func (a *Agent) Deliver(ctx context.Context, m *cnm.Message) error {
 	if a.Table == nil {
 		return nil // this host has left that cluster

@@ -84,8 +84,8 @@ func (a *Agent) catchUp(ctx context.Context, u *undo.Stack, after *cnm.View, c *
 	return nil
 }
 
-// heldElsewhere reports whether the local copy of the cluster store shows another host's endpoint at one of ep's
-// addresses. That happens if the store allocated the address to ep just before or after an outage.
+// heldElsewhere reports whether the local copy of the cluster store still shows another host's endpoint at one of ep's
+// addresses. That copy can be stale in this way if the address was reallocated to ep just before or after an outage.
 func (a *Agent) heldElsewhere(ep *cnm.Endpoint) bool {
 	return slices.ContainsFunc(cnm.Addresses(ep), func(address netip.Addr) bool {
 		p := a.Table.Holder(ep.NetworkID, address)
@@ -111,8 +111,8 @@ func (a *Agent) checkUnencrypted(after *cnm.View, c *cnm.Change) (err error) {
 	return err
 }
 
-// changePolicies schedules the write of a network's policies to the store. The write runs last, because other features
-// still number the policies and may reject some.
+// changePolicies schedules the write of a network's policies to the cluster store. The write runs at the end of the
+// commit, because later stages still assign numbers to the policies and may reject them.
 func (a *Agent) changePolicies(u *undo.Stack, c *cnm.Change, p cnm.Pair[cnm.Network]) {
 	m := &cnm.Message{Claim: cnm.ClaimPolicies, Network: &cnm.Network{ID: p.Is.ID, Name: p.Is.Name, PolicyRevision: p.Is.PolicyRevision}}
 	c.Messages = append(c.Messages, cnm.Pair[cnm.Message]{Is: m})

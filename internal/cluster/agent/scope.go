@@ -27,7 +27,8 @@ func (a *Agent) MayCreate(ctx context.Context, network *cnm.Network, tunnel bool
 	return nil
 }
 
-// clusterTime is how long an operation waits for this host to join a provider's cluster.
+// clusterTime is how long an operation waits for this host to join the cluster of an external manager, such as swarm
+// mode.
 const clusterTime = 10 * time.Second
 
 // awaitManaged waits until this host has joined the cluster whose manager created the network.

@@ -37,7 +37,7 @@ func (a *Agent) takeService(ctx context.Context, n *cnm.Network, id string, remo
 func (a *Agent) handOver(ctx context.Context, n *cnm.Network, id, to string, removed bool) error {
 	return a.Table.HandOver(ctx, n.ID, id, to, removed, func(tx cnm.Tx, p *cluster.Place) error {
 		for _, address := range p.Addresses {
-			// Pools of IPAM plugins are not in the store.
+			// Ignore NotFound: an address from an IPAM plugin has no pool in the cluster store.
 			if err := shared.Transfer(tx, cnm.PoolOf(n, address).ID, address, to); err != nil && !errors.Is(err, cnm.NotFound) {
 				return err
 			}
@@ -46,7 +46,8 @@ func (a *Agent) handOver(ctx context.Context, n *cnm.Network, id, to string, rem
 	})
 }
 
-// adoptQueued handles local.KindAdopt: it calls adopt for the service that scope names as "NETWORK-ID/SERVICE-ID".
+// adoptQueued takes over a service that another host has transferred to this one. The argument names it as
+// "NETWORK-ID/SERVICE-ID". It is the queue handler for local.KindAdopt.
 func (a *Agent) adoptQueued(ctx context.Context, scope string) error {
 	networkID, id, _ := strings.Cut(scope, "/")
 	err := a.adopt(ctx, networkID, id)
@@ -94,8 +95,8 @@ func (a *Agent) heir() string {
 	return slices.MaxFunc(peers, func(p, q Peer) int { return cmp.Compare(p.Seen.UnixNano(), q.Seen.UnixNano()) }).ID
 }
 
-// transferServices transfers this host's services to the host that heir selects. Without quorum it does nothing, and the
-// services are deleted with the other endpoints.
+// transferServices transfers this host's services to one other host before this host leaves the cluster. Without quorum
+// it does nothing, and the services are deleted with the other endpoints.
 func (a *Agent) transferServices(ctx context.Context) error {
 	heir := a.heir()
 	_, endpoints := a.clusterNetworks()
