@@ -24,8 +24,8 @@ func (k *Keeper) ReleaseHost(ctx context.Context, node string) error {
 	return k.ReleaseNode(ctx, node)
 }
 
-// inherit transfers a removed host's address claims in a pool to this host. It skips spare addresses, which other hosts
-// have never seen in use.
+// inherit transfers a removed host's allocated addresses in a pool to this host. It skips the addresses that the host
+// only kept in reserve, which other hosts have never seen in use.
 func (k *Keeper) inherit(ctx context.Context, n *cnm.Network, poolID, node string) error {
 	claims, err := k.Claims(ctx, poolID)
 	if err != nil {
@@ -41,7 +41,8 @@ func (k *Keeper) inherit(ctx context.Context, n *cnm.Network, poolID, node strin
 			if err != nil {
 				return err
 			}
-			// No host waits for the releasing host's own acknowledgement, so apply and save the deletions here first.
+			// A host never waits for its own acknowledgement of a release. So first apply the deletion of the removed
+			// host's endpoints to this host's kernel, and save it to disk.
 			if err := errors.Join(k.applyFences(ctx, n.ID), k.Table.Save(ctx)); err != nil {
 				return err
 			}
@@ -61,8 +62,9 @@ func (k *Keeper) inherit(ctx context.Context, n *cnm.Network, poolID, node strin
 	return nil
 }
 
-// inheritFence handles a fence that waits for the acknowledgement of a release by a host that has left the cluster. It
-// makes the fence wait for a new release by this host instead, and reports whether it did.
+// inheritFence handles a blocked host that could never be unblocked, because the address release that it must
+// acknowledge was made by a host that has since left the cluster. It makes the block depend on a new release by this
+// host instead, and reports whether it did.
 func (k *Keeper) inheritFence(ctx context.Context, f fence) (bool, error) {
 	if f.Node == k.Node || k.Core.View().Network(f.NetworkID) == nil {
 		return false, nil

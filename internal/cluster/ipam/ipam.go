@@ -42,12 +42,13 @@ type Keeper struct {
 	Node string
 }
 
-// Ledger tracks this host's address claims, and the hosts that it blocks from networks (fences). It persists the spare
-// addresses and the fences on disk. It never queries the cluster store.
+// Ledger tracks the addresses that this host has claimed in the cluster's pools. It also tracks fences: other hosts that
+// it blocks from a network until they acknowledge an address release. It saves the spare addresses and the fences to
+// disk, and never queries the cluster store.
 type Ledger struct {
 	Core *core.Core
 	Disk cnm.Store
-	// saving is held from building the record until it is written to disk.
+	// saving is held while the spare addresses and blocked hosts are encoded and written to disk.
 	saving sync.Mutex
 	saved  string
 
@@ -56,9 +57,11 @@ type Ledger struct {
 	fences []fence
 	// requests is the number of address requests ever started, and pending the number still running.
 	requests, pending int
-	// verified is true once the claims have been compared with the store, and swept once SweepPools has run.
+	// verified is true once this host's address claims have been compared with the cluster store. swept is true once
+	// SweepPools has run.
 	verified, swept bool
-	// exposed is true if the record on disk may still list as spare an address that is about to be published.
+	// exposed is true if the list of spare addresses on disk is out of date: it may include an address that other hosts
+	// are about to see in use.
 	exposed bool
 }
 
@@ -78,8 +81,8 @@ const (
 // claim is an address that this host holds, or is about to hold, in the cluster store.
 type claim struct {
 	state
-	// endpoint is the ID of the endpoint that has or had the address. rights is that endpoint's cnm.Remote.Rights, a
-	// digest of its names and labels. Either is empty if unknown.
+	// endpoint is the ID of the endpoint that has or had the address. rights is a hash of that endpoint's names and
+	// labels (cnm.Remote.Rights). Either is empty if unknown.
 	endpoint, rights string
 	// release identifies the release that other hosts must acknowledge. It is set once the endpoint's record has been
 	// deleted from the cluster store.
@@ -90,8 +93,8 @@ type claim struct {
 	busy bool
 	// lost is true if the store assigns the address to another host.
 	lost bool
-	// private is true if an endpoint got the address from the spares and was never published. The address becomes a
-	// spare again on release.
+	// private is true if the address was a spare, and the endpoint that got it has not been written to the cluster
+	// store. No other host has seen the address in use, so it becomes a spare again on release.
 	private bool
 }
 
@@ -163,8 +166,8 @@ type record struct {
 	Fences []fence `json:"fences,omitempty"`
 }
 
-// Load restores the claims after a restart, from the local records and the cached cluster view. It covers the networks
-// for which shared returns true.
+// Load restores this host's address claims after a restart, from the local records and the cached copy of the cluster
+// store. The callback reports whether a network takes its addresses from the cluster's pools.
 func (k *Keeper) Load(ctx context.Context, shared func(*cnm.Network) bool) error {
 	var r record
 	err := k.Disk.View(ctx, func(tx cnm.Tx) error {
@@ -283,7 +286,8 @@ func (k *Keeper) ReleaseAddress(_ context.Context, poolID string, address netip.
 	case c.private && !published:
 		c.state, c.endpoint, c.private = spare, "", false
 	default:
-		// The endpoint's deletion may have reached the table already. The claim then has the rights that were last published.
+		// The endpoint may already be gone from the local copy of the cluster store. In that case, keep the hash of its
+		// names and labels (rights) that was noted when it was last written to the store.
 		c.state, c.rights, c.release, c.private = resting, cmp.Or(rights, c.rights), nil, false
 	}
 	k.mu.Unlock()

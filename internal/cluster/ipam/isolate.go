@@ -9,8 +9,9 @@ import (
 )
 
 // Isolate blocks all other hosts from a network on this host, until the local copy of the cluster store has caught up.
-// Call it when a container starts without quorum. It acts only if this is the host's first container in the network,
-// since other hosts may then have reused addresses without waiting for this host.
+// Call it when a container starts without quorum. It acts only for this host's first container in the network: until
+// then, other hosts did not wait for this host before reusing addresses, so its copy may map an address to the wrong
+// container.
 func (k *Keeper) Isolate(ctx context.Context, networkID string) error {
 	if k.Table.Listed(networkID) {
 		return nil

@@ -13,8 +13,8 @@ import (
 	"github.com/docker/libnetwork/internal/ipams/shared"
 )
 
-// settle writes this host's claims to the store, and releases resting addresses that all hosts have acknowledged. It
-// returns core.ErrPending while it waits for other hosts.
+// settle writes this host's address claims to the cluster store, and frees the released addresses whose release all
+// hosts have acknowledged. It returns core.ErrPending while it waits for other hosts.
 func (k *Keeper) settle(ctx context.Context) error {
 	if k.Table.Away() || !k.Table.Live() {
 		return nil // Verify is called when the store answers
@@ -52,8 +52,8 @@ func (k *Keeper) sharedPools(ctx context.Context) map[string]*cnm.Network {
 	return out
 }
 
-// verify compares this host's claims with the store. Stored claims that the ledger lacks are left over from a crash,
-// and become resting or spare.
+// verify compares this host's address claims in memory with the cluster store. Claims that only the store has are left
+// over from a crash, and are treated as released or spare addresses.
 func (k *Keeper) verify(ctx context.Context) (err error) {
 	k.mu.Lock()
 	verified, swept := k.verified, k.swept
@@ -127,7 +127,8 @@ func isAuxiliary(n *cnm.Network, address netip.Addr) bool {
 	return false
 }
 
-// settleClaims updates each claim whose stored state is out of date, and tries to release the resting ones.
+// settleClaims rewrites each address claim that is out of date in the cluster store, and tries to free the released
+// addresses that were waiting for other hosts' acknowledgements.
 func (k *Keeper) settleClaims(ctx context.Context) error {
 	k.mu.Lock()
 	due := make(map[key]claim)
@@ -166,12 +167,12 @@ func (k *Keeper) settleClaims(ctx context.Context) error {
 	return core.ErrPending
 }
 
-// acknowledged caches, by network ID, the lowest release number (store.Release.Count) that some host has not
-// acknowledged. It lasts for one call of settleClaims.
+// acknowledged caches, by network ID, the sequence number (store.Release.Count) of the earliest address release that
+// some host has not acknowledged yet. It is valid for one call of settleClaims.
 type acknowledged map[string]int64
 
-// rest releases a resting address once all hosts have acknowledged that its endpoint is gone. Until then it marks the
-// claim as resting in the store, for hosts that may need the address.
+// rest frees a released address once all hosts have acknowledged that its endpoint is gone. Until then it marks the
+// address in the cluster store as resting (unused, but not yet reusable), for hosts that may need it.
 func (k *Keeper) rest(ctx context.Context, n *cnm.Network, at key, c claim, acks acknowledged) error {
 	if c.release == nil {
 		release, done, err := k.Table.Acks.Released(ctx, n.ID, c.endpoint, at.Address)
@@ -208,8 +209,8 @@ func (k *Keeper) rest(ctx context.Context, n *cnm.Network, at key, c claim, acks
 	return core.ErrPending
 }
 
-// update writes a claim's idle state to the store, or releases the claim if idle is nil. It does nothing if the claim
-// no longer matches seen.
+// update marks an address as spare or resting (released, but not yet reusable) in the cluster store, or frees it if idle
+// is nil. It does nothing if the in-memory claim has changed since the caller took the copy that it passes.
 func (k *Keeper) update(ctx context.Context, at key, seen claim, idle *shared.Idle) error {
 	k.mu.Lock()
 	c := k.claims[at]
@@ -252,8 +253,8 @@ func (k *Keeper) update(ctx context.Context, at key, seen claim, idle *shared.Id
 	return nil
 }
 
-// rewrite sets the idle state of a stored claim, or releases the claim if idle is nil. It returns false if another host
-// holds it.
+// rewrite marks a stored address claim as spare or resting (released, but not yet reusable), or frees the address if
+// idle is nil. It returns false if another host has claimed the address.
 func (k *Keeper) rewrite(stored *shared.Claim, idle *shared.Idle) bool {
 	if idle != nil {
 		return k.write(stored, *idle)

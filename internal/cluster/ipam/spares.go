@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	// baseSpares is how many spare addresses a host keeps per network, so that this number of new containers can start
-	// without quorum. Each Docker, Podman or CNI container adds one more, since it may not be recognised when it
-	// restarts.
+	// baseSpares is how many addresses a host claims in advance per network, so that this many new containers can start
+	// without quorum. It claims one more for each Docker, Podman or CNI container, which may look like a new container
+	// when it restarts.
 	baseSpares = 4
 	// Spares are taken from the end of a range, skipping the top topGap addresses, which people like to assign by hand.
 	// Only the first 2^mostBits addresses of a range count, and a range with fewer than 2^leastBits gets no spares.
@@ -24,9 +24,10 @@ const (
 	mostBits, leastBits = 16, 6
 )
 
-// stock maintains spare addresses in the first pool of each network and IP family. All hosts together take at most a
-// quarter of a pool, and none once it is half full. No spares are kept while the cluster has hosts of earlier releases,
-// which could not get a spare address by requesting it.
+// stock keeps spare addresses claimed in the first pool of each network and IP family, so that containers can start
+// without quorum. All hosts together take at most a quarter of a pool, and none once it is half full. No spares are kept
+// while the cluster has hosts of earlier releases, because those could not take over a spare address that a user
+// requests.
 func (k *Keeper) stock(ctx context.Context) error {
 	hosts := len(k.Table.Others()) + 1
 	wanted := hosts > 1 && len(k.Table.Legacy()) == 0
@@ -57,10 +58,10 @@ func (k *Keeper) stock(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// Withdraw must be called before endpoints are published to the store. It removes their addresses from the spares on
-// disk: other hosts will allow those addresses in their policies, so they must not become spares again, even after a
-// crash. During an outage it fails if any endpoint has a spare address. It also notes each endpoint's rights for
-// ReleaseAddress.
+// Withdraw removes the given endpoints' addresses from the list of spare addresses on disk. Call it before the endpoints
+// are written to the cluster store: other hosts will then allow those addresses in their policies, so they must not
+// become spares again, even after a crash. During a store outage it fails if any endpoint has a spare address. It also
+// notes the hash of each endpoint's names and labels, which ReleaseAddress needs.
 func (l *Ledger) Withdraw(ctx context.Context, places map[string]*cnm.Remote, outage *store.Outage) error {
 	v := l.Core.View()
 	records := make(map[key]string) // the store key of each address's endpoint, which ends with its ID
