@@ -20,9 +20,9 @@ const (
 	restartFirst, restartSecond = time.Second, 2500 * time.Millisecond
 )
 
-// Handshakes restarts WireGuard handshakes that have crossed. When two peers initiate within one trip of each other, each answers the
-// other and so discards its own attempt. Both retry exactly 5 s later if they have packets to send, and cross again. A restart at one
-// end takes them out of step. Handshakes is not safe for concurrent use.
+// Handshakes restarts WireGuard handshakes that have collided. When two peers send their initiations at about the same
+// time, each answers the other's and so discards its own. Both retry exactly 5 s later if they have packets to send, and
+// collide again. Restarting the handshake at one end breaks that lockstep. Handshakes is not safe for concurrent use.
 type Handshakes struct {
 	WireGuard sys.WireGuard
 	// Steer calls decide for each peer of a WireGuard link, and applies the result; see kernel.Host.Steer.

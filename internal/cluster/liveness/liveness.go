@@ -19,11 +19,12 @@ import (
 const (
 	// idleTicks is the pause between answered probes to a host that has no service backends.
 	idleTicks = 12
-	// A new path is first probed after firstTicks, or firstIdleTicks if the host has no service backends, so that
-	// containers' packets start the WireGuard handshake. The host with the higher ID waits staggerTicks longer: two
-	// handshakes that cross both fail, for 5 s.
+	// These delay the first probe on a new path, so that containers' packets, not probes, start the WireGuard handshake.
+	// The delay is firstTicks, or firstIdleTicks if the host has no service backends. The host with the higher ID waits
+	// staggerTicks longer, because simultaneous handshakes both fail and are retried only after 5 s.
 	firstTicks, firstIdleTicks, staggerTicks = 4, 25, 2
-	// downTicks is the interval at which Tick sets Result.Unanswered for a path that is down.
+	// downTicks is the interval at which the caller is asked, through Result.Unanswered, to check the WireGuard
+	// handshake of a path that is down.
 	downTicks = 2
 )
 
@@ -44,7 +45,8 @@ const (
 	Down
 )
 
-// path is the probe state of a Path. Only Tick writes it, and holds the monitor's lock to write State.
+// path is the probe state of one tunnel to one host. Only Monitor.Tick writes it. Writing the State field also requires
+// the monitor's lock.
 type path struct {
 	Path
 	State
@@ -122,7 +124,7 @@ func (m *Monitor) close(encrypted bool) {
 type Result struct {
 	// Changed has the hosts with a path that has gone down or come up.
 	Changed []string
-	// Heard has the hosts whose own probes say that their daemons reach the cluster store.
+	// Heard lists the hosts from which a probe arrived that says that their daemon can reach the cluster store.
 	Heard []string
 	// Unanswered is true if an encrypted path is down or has not answered yet. The caller should then check the
 	// WireGuard handshakes.

@@ -15,10 +15,12 @@ const LostAfter = 30 * time.Second
 // lostPings is LostAfter expressed in calls of Ping, including the call that first finds the host down.
 const lostPings = 1 + int(LostAfter/PingInterval)
 
-// lostMisses returns the number of unanswered probes that corresponds to being down for LostAfter.
+// lostMisses returns the number of consecutive unanswered probes after which a path has been down for the duration
+// LostAfter.
 func lostMisses() int { return intervals.Get().Misses + 1 + int(LostAfter/intervals.Get().Probe) }
 
-// Lost reports whether a path has been down for LostAfter.
+// Lost reports whether a path has been down for at least [LostAfter], so that connections to the host's backends are
+// reset.
 func (m *Monitor) Lost(p Path) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -26,7 +28,7 @@ func (m *Monitor) Lost(p Path) bool {
 	return m.unanswered[p.Node] >= lostPings || known != nil && known.misses >= lostMisses()
 }
 
-// noteLost logs a path and adds its host to out.Changed, in the tick in which the path has been down for LostAfter.
+// noteLost logs a path and adds its host to out.Changed, once, at the moment when the path has been down for LostAfter.
 func (m *Monitor) noteLost(p *path, out *Result) {
 	if p.misses == lostMisses() {
 		m.log.Warn("a host is still down; connections to its backends are reset", "host", cluster.ShortNode(p.Node), "encrypted", p.Encrypted, "after", LostAfter)

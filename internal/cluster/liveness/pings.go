@@ -13,9 +13,9 @@ import (
 // PingInterval is the pause between two calls of Ping.
 const PingInterval = 2 * time.Second
 
-// Ping checks the hosts that cannot be probed: those of release bd2ecaa, and all hosts in a cluster without tunnels.
-// Such a host is down if its heartbeat is overdue and it does not answer a ping sent from namespace. Ping reports
-// whether any host has gone down or come up.
+// Ping checks the hosts that do not support liveness probes: those that run the release at commit bd2ecaa, and all hosts
+// in a cluster without tunnels. Such a host is down if its heartbeat is overdue and it does not answer a ping sent from
+// the given network namespace. Ping reports whether any host has gone down or come up.
 func (m *Monitor) Ping(ctx context.Context, namespace string, overdue []cluster.Host) (changed bool) {
 	hosts := slices.DeleteFunc(overdue, func(h cluster.Host) bool { return !h.Address.IsValid() })
 	var requests []echo.Request
