@@ -1,6 +1,6 @@
-// Package local connects this host to the tables through which hosts share their records (see [cluster.Table]). It
-// builds the records that this host publishes from the core's view, and queues work for the cluster agent when a table
-// has changed. The tables therefore need no reference to the agent.
+// Package local sits between this host's records and the mechanisms that share records with other hosts: the cluster
+// store and gossip (see [cluster.Table]). It builds the records that this host sends to the others, and queues work for
+// the cluster agent when theirs have changed. Those mechanisms therefore need no reference to the agent.
 package local
 
 import (
@@ -14,10 +14,10 @@ import (
 	"github.com/docker/libnetwork/internal/registry/providers"
 )
 
-// Kinds of work that the tables add to the core's queue and the agent handles.
+// Kinds of background work that are queued when the cluster's state changes, and that package agent handles.
 const (
-	// KindLearn copies the tables' contents into the core's records. Its ID is a network ID, or empty if hosts or their
-	// liveness have changed.
+	// KindLearn copies other hosts' state into this host's in-memory records. It is queued with a network ID, or with an
+	// empty ID if hosts or their liveness have changed.
 	KindLearn = "the records of other hosts"
 	// KindNetworks makes this host's copies of networks match the store.
 	KindNetworks = "the cluster's networks"
@@ -47,7 +47,8 @@ func (h *Host) EndpointsChanged(networkID string) { h.Core.Queue.Add(KindLearn, 
 // cluster networks.
 func (h *Host) HostsChanged() { h.Core.Queue.Add(KindLearn, "") }
 
-// AwaitLearned waits until the core's view has caught up with the tables for a network's remote endpoints.
+// AwaitLearned waits until this host's in-memory records include the remote endpoints of a network that have arrived so
+// far.
 func (h *Host) AwaitLearned(ctx context.Context, networkID string) error {
 	if h.Core.Queue.Wait(ctx, KindLearn, networkID); ctx.Err() != nil {
 		return cnm.E("", cnm.Timeout, context.Cause(ctx))
