@@ -82,14 +82,14 @@ func Admissions(ctx context.Context, store cnm.Store) (map[string]Admission, err
 }
 
 // Admit stores the admission record of the host that a certificate was issued to, under the given name. It refuses a
-// host whose ID or address collides with another's. If begins is true, the host is starting a new store, so the
-// colliding record comes from a backup and is replaced.
+// host whose ID or address collides with another's. If the last argument is true, the host is starting a new store, so a
+// colliding record must come from a backup and is replaced instead.
 func Admit(ctx context.Context, store cnm.Store, certificate []byte, name string, begins bool) error {
 	return admitAmong(ctx, store, certificate, name, begins, 0)
 }
 
-// admitAmong is like Admit, but refuses a new host if the cluster is full. The most argument is the maximum number of
-// hosts, or zero for no limit.
+// admitAmong stores the admission record of the host that a certificate was issued to, like [Admit], but refuses a new
+// host if the cluster is full. The last argument is the maximum number of hosts, or zero for no limit.
 func admitAmong(ctx context.Context, store cnm.Store, certificate []byte, name string, begins bool, most int) error {
 	parsed, err := ca.ParseCertificate(certificate)
 	if err != nil {
@@ -115,9 +115,9 @@ func Move(ctx context.Context, store cnm.Store, certificate *x509.Certificate, n
 	})
 }
 
-// writeAdmission stores the admission record of the host that a certificate was issued to. It calls meet for each
-// existing record, and deletes those for which meet returns true. The most argument limits the number of hosts, but
-// only if this host has no record yet.
+// writeAdmission stores the admission record of the host that a certificate was issued to. The callback compares the new
+// record with each existing one, and returns true to have the existing one deleted. The limit on the number of hosts
+// (most) applies only if this host has no record yet.
 func writeAdmission(ctx context.Context, store cnm.Store, certificate *x509.Certificate, name string, most int, meet func(own, other *Admission) (replaced bool, err error)) error {
 	own, err := admissionOf(certificate, name)
 	if err != nil {
@@ -170,8 +170,8 @@ func collision(own, other *Admission) error {
 }
 
 // admitted returns the host that a certificate was issued to, with its stored role, and the address in its admission
-// record. It returns a Forbidden error if the host is no longer in the cluster. With any other error, owner is taken
-// from the certificate.
+// record. It returns a Forbidden error if the host is no longer in the cluster. If the store cannot be read, it returns
+// the error together with the identity in the certificate.
 func (d *JoinServer) admitted(ctx context.Context, certificate *x509.Certificate) (owner ca.Host, at netip.Addr, err error) {
 	if owner, err = ca.Owner(certificate); err != nil {
 		return owner, at, cnm.E("", cnm.Forbidden, err)

@@ -21,7 +21,8 @@ import (
 // identityName is the TLS server name for which every host presents its own certificate at JoinPort. Older releases do not.
 const identityName = "host.dnet.invalid"
 
-// probeTime bounds the search for another instance of a host.
+// probeTime is the timeout of the search for another running machine with a host's identity, such as the original of a
+// clone.
 const probeTime = 30 * time.Second
 
 // probeReply is the answer to a host that asks whether another instance of it is running.
@@ -89,7 +90,8 @@ func (c Client) FindOriginal(ctx context.Context, host *Host) (netip.Addr, error
 		return netip.Addr{}, nil
 	case c.Answers(ctx, ca.Host{ID: host.ID, Address: host.Address}):
 		return host.Address, nil
-	// A peer of an older release answered, so this host's network works and the original is really silent.
+	// A peer answered, but runs an older release that cannot do this check. Its answer shows that our network works, so
+	// the failed direct check above means that no other instance is running.
 	case errors.Is(err, cnm.Unsupported):
 		return netip.Addr{}, ctx.Err()
 	}

@@ -79,7 +79,8 @@ type Host struct {
 	JoinServer netip.AddrPort `json:"door"`
 	// Stores are the client endpoints of the voting etcd members.
 	Stores []netip.AddrPort `json:"stores"`
-	// StoreToken distinguishes an etcd cluster that this host created from earlier ones at the same addresses.
+	// StoreToken is a unique token for an etcd cluster that this host created. It distinguishes that cluster from
+	// earlier ones at the same addresses.
 	StoreToken string `json:"store_token,omitempty"`
 	// Member is true if the daemon runs an etcd member.
 	Member bool `json:"member"`

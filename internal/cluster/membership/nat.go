@@ -15,8 +15,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// blockedFile is an empty marker file. It exists while UDP from this host does not reach the other hosts' published
-// endpoints.
+// blockedFile is the name of an empty marker file. It exists while UDP from this host does not reach the addresses and
+// ports that the other hosts advertise.
 const blockedFile = "udp-blocked"
 
 // Translated reports whether the host is behind 1:1 NAT: other hosts reach it at an address that none of its interfaces

@@ -108,11 +108,11 @@ type JoinServer struct {
 	// Enforced returns an error unless all etcd members enforce the worker role. If it is nil, workers are refused. Set
 	// it before using the server.
 	Enforced func(context.Context) error
-	// Traverses returns an error unless all hosts support NAT traversal. If it is nil, hosts that accept no inbound
-	// connections are refused.
+	// Traverses returns an error unless all hosts support NAT traversal. If the function is nil, hosts that accept no
+	// inbound connections are refused.
 	Traverses func() error
-	// AdmitsOlder returns an error if the cluster uses a feature that a host of the given older format would mishandle.
-	// If it is nil, such hosts are admitted.
+	// AdmitsOlder returns an error if the cluster uses an option that a joining host would mishandle, given the older
+	// record format version that it supports. If the function is nil, such hosts are admitted.
 	AdmitsOlder func(format int) error
 	// MostHosts is the maximum number of hosts in the cluster. Zero means no limit.
 	MostHosts int
@@ -223,8 +223,8 @@ func reply(w http.ResponseWriter, answer any) {
 }
 
 // certified reports whether a request has a usable client certificate; the TLS handshake has already verified its
-// signature. A certificate outside its validity period is accepted only for a renewal, where the host's admission
-// decides.
+// signature. A certificate outside its validity period is accepted only for a renewal, which is checked against the
+// host's admission record instead.
 func certified(r *http.Request) bool {
 	return len(r.TLS.PeerCertificates) > 0 && (r.URL.Path == renewPath && r.Method == http.MethodPost || ca.Current(r.TLS.PeerCertificates[0], time.Now()))
 }
@@ -334,7 +334,7 @@ func (d *JoinServer) checkWorker(ctx context.Context, k *joinRequest) error {
 	if !k.Roles {
 		return cnm.E("", cnm.Forbidden, errors.New("the token is for workers, which the release of the joining host cannot be; upgrade it"))
 	}
-	// A worker's write permissions are granted by key prefixes that end with its ID.
+	// Reject a slash in the ID: a worker may write the store keys under prefixes that end with its ID.
 	if strings.Contains(k.ID, "/") {
 		return cnm.E("", cnm.Invalid, errors.New("id of the host: must not contain a slash"))
 	}
