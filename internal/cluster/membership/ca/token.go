@@ -10,8 +10,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// partSize is the size in bytes of each part of a token. 160 bits cannot be guessed, and fill whole base32 characters,
-// so each token has exactly one spelling.
+// partSize is the size in bytes of each of a join token's two parts, the CA fingerprint and the secret. 160 bits cannot
+// be guessed, and encode to base32 without spare bits, so each token has exactly one spelling.
 const partSize = 20
 
 // Fingerprint is the first 160 bits of the SHA-256 hash of a CA certificate.
