@@ -39,9 +39,9 @@ func (m *Manager) recordBoot() {
 	}
 }
 
-// displaced reports whether this host may be a clone: it has just booted, and either lacks its cluster address or was
-// replaced by a copy at the address successor. A replacement is noticed only if the store answers quickly, since a boot
-// must not wait for it.
+// displaced reports whether this host may be a clone. That is so if it has just booted, and either lacks its cluster
+// address or has been replaced by a copy of itself at another address, which is then the second result. A replacement is
+// noticed only if the store answers quickly, since a boot must not wait for it.
 func (m *Manager) displaced(host *membership.Host) (displaced bool, successor netip.Addr) {
 	if _, err := os.Stat(filepath.Join(m.ExecRoot, bootFile)); err == nil {
 		return false, successor
@@ -118,7 +118,8 @@ func (m *Manager) whyHeld() error {
 	return errChanging
 }
 
-// seekOriginal asks peers for another instance of this host until none is found, and then closes the cleared channel.
+// seekOriginal repeatedly asks peers whether another machine with this host's identity is running. Once none is, this
+// host is not a clone, and it closes the given channel.
 func (m *Manager) seekOriginal(ctx context.Context, host *membership.Host, cleared chan<- struct{}) {
 	var seen time.Time
 	for {

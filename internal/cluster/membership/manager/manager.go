@@ -67,8 +67,8 @@ type Options struct {
 type Manager struct {
 	Options
 	dir membership.Client
-	// changing is held during a membership change. Only Start blocks on it; others use TryLock, because a change waits
-	// for all other requests to finish.
+	// changing is held during a membership change. Only Start blocks on it. Request handlers must use TryLock to avoid a
+	// deadlock, because a change waits for all other requests to finish.
 	changing sync.Mutex
 	// joining is true while Join starts the host's services. It is guarded by changing.
 	joining bool

@@ -178,7 +178,8 @@ func (m *Manager) syncMember(all []members.Member) (*membership.Host, error) {
 	}
 	slices.SortFunc(is.Stores, netip.AddrPort.Compare)
 	slices.SortFunc(peers, netip.Addr.Compare)
-	// A member must know all its peers at its first start. The cluster's first member only learns its ID here.
+	// Replace the local etcd member if its membership or ID has changed, or if its peers changed before its first start,
+	// when it must know all of them. An old ID of zero is no change: the cluster's first member learns its ID only here.
 	replace := is.Member != was.Member || was.MemberID != 0 && is.MemberID != was.MemberID ||
 		is.Member && !started && was.Peers != nil && !slices.Equal(peers, was.Peers)
 	if !replace && is.MemberID == was.MemberID && slices.Equal(is.Stores, was.Stores) {
@@ -248,8 +249,9 @@ func (r *reconciler) candidates(ctx context.Context) (out []members.Host, err er
 			continue
 		}
 		alive := !silent[h.ID]
-		// A host that proves its identity counts as alive even without heartbeats. Hosts of older releases cannot prove
-		// it, and must not become members if there are workers, since they would give workers full access.
+		// When choosing new members, check a candidate directly by its TLS identity. A host that passes counts as alive
+		// even without heartbeats. Hosts of older releases cannot pass, which keeps them from becoming members in a
+		// cluster with workers, to which they would give full access.
 		if choosing && (!alive || workers > 0) && !slices.Contains(voters, h.Address) {
 			alive = r.dir.Answers(ctx, ca.Host{ID: h.ID, Address: h.Address})
 		}

@@ -91,8 +91,9 @@ func (m *Manager) newJoinServer() (*membership.JoinServer, error) {
 	return server, err
 }
 
-// checkRolesEnforced returns an error unless all voting etcd members enforce roles. Learners serve no writes, and the leader removes
-// those of an older release once there is a worker.
+// checkRolesEnforced returns an error unless all voting etcd members enforce the restrictions of the worker role.
+// Learners need no check: they serve no writes, and once there is a worker, the leader removes any that run an older
+// release.
 func (m *Manager) checkRolesEnforced(ctx context.Context) error {
 	host, access := m.credentials()
 	if host == nil {
@@ -128,7 +129,8 @@ func (m *Manager) checkNATSupported() error {
 	return nil
 }
 
-// checkFormat returns an error if the cluster uses options that a host of that record format would misread.
+// checkFormat returns an error if the cluster uses options that a joining host would misread, given the highest record
+// format version that it supports.
 func (m *Manager) checkFormat(format int) error {
 	t, err := m.table()
 	if err != nil {
