@@ -28,8 +28,9 @@ type Space struct {
 	earlier int64
 }
 
-// Check compacts and defragments the database if half of the space left free by the last run is used up, or if the
-// NOSPACE alarm is raised. It reports whether it cleared the alarm. It writes nothing if there is nothing to do.
+// Check compacts and defragments the database if it has grown by half of the quota that was free after the last
+// compaction, or if the NOSPACE alarm is raised. It reports whether it cleared the alarm. It writes nothing if there is
+// nothing to do.
 func (s *Space) Check(ctx context.Context) (cleared bool, err error) {
 	now, err := s.Client.Status(ctx, s.Endpoint)
 	if err != nil {
