@@ -84,8 +84,8 @@ func (c *commit) check(w remotestore.Write) error {
 	return errShared
 }
 
-// readAfter returns the value that a key has after the commit; nil if there is none. A key that is written twice may end with either
-// value, as the writes can be in different branches, and counts as missing.
+// readAfter returns the value that a key will have after the commit; nil if there is none. A key that is written twice
+// counts as missing, because the writes may be in different branches of the transaction and its final value is unknown.
 func (c *commit) readAfter(key string) []byte {
 	var written [][]byte
 	for _, w := range c.writes {
@@ -159,8 +159,8 @@ func (c *commit) host(id string, w remotestore.Write) error {
 // It is limited because all hosts permanently adopt the highest number, so a huge one would prevent further rotations.
 const rotationLead = 1 << 16
 
-// amongHosts checks that the worker's host record copies no other host's address or key, and has a plausible rotation
-// number.
+// amongHosts checks that the worker's host record does not copy another host's address or WireGuard key, and that its
+// key rotation number is plausible.
 func (c *commit) amongHosts(is *cluster.Host) error {
 	rotation := 0
 	for id, other := range listed[cluster.Host](c, hosts) {
@@ -224,8 +224,8 @@ func (c *commit) endpoint(_ string, w remotestore.Write) error {
 	if is.Node != c.ID {
 		return errForeign
 	}
-	// A worker may manage a service that a leaving administrator transferred to it. Aliases are not reserved in the
-	// store, so the worker may not add any.
+	// A worker may not create a service explicitly, but may update one that a leaving administrator transferred to it.
+	// It may not add aliases to that service, because aliases are not reserved in the store.
 	if is.Service && !is.Implied {
 		aliases := is.Names[min(1, len(is.Names)):]
 		if !was.Service || was.Implied || slices.ContainsFunc(aliases, func(alias string) bool { return !slices.Contains(was.Names, alias) }) {
