@@ -38,11 +38,11 @@ func unconfirmed(format string, args ...any) error {
 	return &UnconfirmedError{fmt.Sprintf(format, args...)}
 }
 
-// CheckEndpoint validates the endpoint record p at key. The was argument is the last version of the record that passed,
-// or nil. Names and addresses in that version stay valid even if their claim records are missing, as after a restore,
-// until another endpoint has them too.
+// CheckEndpoint validates the endpoint record p, stored at key. The last argument is the previous valid version of the
+// record, or nil. The names and addresses in that version stay valid even if the records that reserve them (claims) are
+// missing, as after a restore, unless another endpoint has them too.
 //
-// An administrator can write any claim, so only a worker's records are compared with the claims.
+// Only a worker's records are compared with the claims, because an administrator could write any claim.
 func CheckEndpoint(state State, key string, p, was *cluster.Place) error {
 	networkID, id, _ := strings.Cut(strings.TrimPrefix(key, Endpoints), "/")
 	if p.NetworkID != networkID || cnm.CheckID(networkID) != nil || cnm.CheckID(id) != nil {
@@ -154,8 +154,8 @@ func hasTunnelAddress(state State, node string, address netip.Addr) bool {
 	return err == nil && (h.Address == address || slices.ContainsFunc(h.Keys, func(p cluster.Peer) bool { return p.Key.Address() == address }))
 }
 
-// checkName rejects a name that the endpoint has not claimed. A container that lost its name has a generated one, which
-// needs no claim.
+// checkName rejects a name that is not reserved for the endpoint in the cluster store. A container whose name was taken
+// over by another host gets a generated name, which needs no reservation.
 func checkName(state State, id string, p, was *cluster.Place) error {
 	kept := was.Node != "" && was.Name == p.Name
 	if !p.Service && (kept || strings.HasSuffix(p.Name, cnm.YieldedName("", id))) {
