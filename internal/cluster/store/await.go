@@ -59,8 +59,8 @@ func (a *Acks) Await(ctx context.Context, networkID, id string) {
 	}
 }
 
-// awaitPublished waits up to awaitTime until the store has an endpoint that other hosts must acknowledge. No host can
-// acknowledge it sooner, and a slow store must not count against their timeout.
+// awaitPublished waits, for at most awaitTime, until a local endpoint has been written to the cluster store. Other hosts
+// cannot acknowledge it before that, and a slow store must not use up the time that they are given.
 func (a *Acks) awaitPublished(networkID, id string) {
 	for end := time.Now().Add(awaitTime); a.publishedAs(networkID, id) == 0 && time.Now().Before(end); time.Sleep(time.Millisecond) {
 		if a.table.Away() || len(a.withContainers(networkID, a.table.Node)) == 0 {
@@ -80,8 +80,8 @@ func (a *Acks) publishedAs(networkID, id string) int64 {
 	return 0
 }
 
-// stillUnaware drops hosts from the front of nodes until one has containers in the network and has not acknowledged the
-// endpoint. It returns the rest, or nil on error.
+// stillUnaware checks the given hosts in order, and stops at the first that has containers in the network and has not
+// acknowledged the endpoint. It returns that host and the unchecked ones after it, or nil on error.
 func (a *Acks) stillUnaware(ctx context.Context, networkID, id string, nodes []string) []string {
 	if len(nodes) == 0 {
 		return nil
@@ -134,8 +134,8 @@ func (a *Acks) unaware(ctx context.Context, networkID, id string) (known, error)
 	return left, err
 }
 
-// Behind returns the IDs of the hosts that may still send this host's tunnel traffic to its former address. It includes
-// this host until it has republished its endpoints with another address.
+// Behind returns the IDs of the hosts that may still send tunnel traffic to the given address, which this host no longer
+// uses. The result includes this host itself until its endpoints in the cluster store have the new address.
 func (a *Acks) Behind(ctx context.Context, address netip.Addr) (map[string]bool, error) {
 	out, newest := make(map[string]bool), make(map[string]int64)
 	a.table.mu.Lock()

@@ -13,21 +13,22 @@ import (
 	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
-// An address is reused once the hosts with containers in its network have acknowledged its release. A host that starts
-// its first container was not among them, and its copy of the store may still show the endpoint that last had the
-// address. So it first marks the endpoint as starting, which makes later releases wait for it, and then catches up with
-// the earlier ones.
+// A freed address is reused once all hosts with containers in its network have acknowledged the release. A host that is
+// starting its first container there was not waited for, so its copy of the store may still show the address's previous
+// endpoint. It therefore first marks its endpoint as starting, so that later releases wait for it, and then catches up
+// with the earlier releases.
 
-// catchUpTime is how long an operation waits for the table to catch up with the store.
+// catchUpTime is how long an operation waits for the local copy of the cluster store to become current.
 const catchUpTime = 10 * time.Second
 
-// startingMAC returns the MAC address in the record of a container that is starting. Hosts of all releases count a record with a MAC
-// address as a container. Without a tunnel address it gets no forwarding entry.
+// startingMAC returns the placeholder MAC address that marks an endpoint in the cluster store as a starting container.
+// Hosts of every software version count a record with a MAC address as a container, but add no forwarding entry for it,
+// because it has no tunnel address.
 func startingMAC() netstate.MAC { return netstate.MAC{0x02} }
 
-// Awaited reports whether the table shows a running container of this host in a network. If so, other hosts wait for
-// this host's acknowledgement before they reuse an address, and the table has all address releases from before they
-// began to wait.
+// Awaited reports whether the local copy of the cluster store shows a running container of this host in a network. If
+// so, other hosts wait for this host's acknowledgement before they reuse an address there, and the copy already includes
+// all earlier address releases.
 func (t *Table) Awaited(networkID string) bool {
 	v := t.local.Core.View()
 	return t.hasOwn(networkID, func(id string, p *cluster.Place) bool {
@@ -36,7 +37,8 @@ func (t *Table) Awaited(networkID string) bool {
 	})
 }
 
-// Listed reports whether the table, even if out of date, has a container of this host in a network, running or not.
+// Listed reports whether the local copy of the cluster store, even if out of date, has a container of this host in a
+// network, running or not.
 func (t *Table) Listed(networkID string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -94,15 +96,16 @@ func (t *Table) MarkStarting(ctx context.Context, ep *cnm.Endpoint) (release fun
 	return release, err
 }
 
-// CatchUp waits until the table has all address releases in a network that happened before other hosts began waiting
-// for this one. It fails with cnm.Unavailable without quorum, and with cnm.Timeout if the store answers but its changes
-// do not arrive.
+// CatchUp waits until the local copy of the cluster store includes all of a network's address releases from before other
+// hosts began waiting for this host's acknowledgements. It fails with cnm.Unavailable without quorum, and with
+// cnm.Timeout if the store answers but its changes do not arrive.
 func (t *Table) CatchUp(ctx context.Context, networkID string) error {
 	starting := func(id string, p *cluster.Place) bool {
 		return p.MAC == startingMAC() && t.claimed[placeKey(networkID, id)] > 0
 	}
 	return t.awaitView(ctx, func() (bool, error) {
-		// Check this first: the release counters may never match while containers keep stopping.
+		// If our own "starting" record has come back through the watch, so have all earlier releases. Check that first,
+		// because the release counters compared below may never match while containers keep stopping.
 		if t.hasOwn(networkID, starting) {
 			return true, nil
 		}
@@ -119,8 +122,9 @@ func (t *Table) CatchUp(ctx context.Context, networkID string) error {
 	})
 }
 
-// CountRelease increments this host's counter of address releases in a network, and waits until the table has the new
-// value. A host that acknowledges this release knows all earlier ones too, including those of a host that was removed.
+// CountRelease increments this host's counter of address releases in a network, and waits until the local copy of the
+// cluster store has the new value. A host that acknowledges that value has seen all earlier releases too, including
+// those of a host that was removed.
 func (t *Table) CountRelease(ctx context.Context, networkID string) (Release, error) {
 	r := Release{NetworkID: networkID, Node: t.Node, At: time.Now()}
 	err := t.store.Update(ctx, func(tx cnm.Tx) (err error) {
@@ -158,7 +162,8 @@ func (t *Table) countRelease(tx cnm.Tx, networkID string) (int64, error) {
 	return next, put(tx, releasedKey(networkID, t.Node), count{Schema: cluster.FirstVersion, Count: next})
 }
 
-// awaitView polls done until it returns true or an error. It fails if the store is offline, or after catchUpTime.
+// awaitView polls the callback until it returns true or an error. It fails if the cluster store is offline, or after
+// catchUpTime.
 func (t *Table) awaitView(ctx context.Context, done func() (bool, error)) error {
 	pause := backoff.Backoff{First: firstPause, Max: maxPoll}
 	for end := time.Now().Add(catchUpTime); ; {

@@ -25,7 +25,8 @@ func networkOf(key string) string {
 	return id
 }
 
-// hold stops Compare from writing or deleting the endpoint record at key, until the returned function is called.
+// hold stops the background sync with the cluster store from writing or deleting the endpoint record at key, until the
+// returned function is called.
 func (t *Table) hold(key string) (release func()) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -81,8 +82,8 @@ func nameOwner(tx cnm.Tx, networkID, name string) (id string, err error) {
 	return id, err
 }
 
-// rival returns the endpoint that holds a name claim, or nil if the claim is stale. Claims by this host's endpoints
-// count as stale, since the local records already keep their names unique.
+// rival returns the other host's endpoint for which a name is reserved, or nil if the reservation is stale. A
+// reservation by one of this host's endpoints counts as stale, since the local records already keep their names unique.
 func (t *Table) rival(tx cnm.Tx, networkID, name, owner string) (*storedPlace, error) {
 	if owner == "" {
 		return nil, nil
@@ -118,8 +119,8 @@ func (t *Table) claimName(tx cnm.Tx, networkID, name, id string) error {
 	return put(tx, record.NameKey(networkID, name), id)
 }
 
-// yield gives an endpoint record a generated name (cnm.YieldedName), as the endpoint's host will do once it learns that
-// the name was taken.
+// yield renames an endpoint record that is losing its name to a generated one (cnm.YieldedName). The endpoint's own host
+// will choose the same name once it learns of the loss.
 func yield(p *cluster.Place, id string) {
 	name := p.Name
 	p.Name = cnm.YieldedName(name, id)
@@ -133,8 +134,8 @@ func errNameTaken() error {
 }
 
 // ClaimEndpoint reserves an endpoint's name across the cluster, and checks that its network still exists. Without
-// quorum, a container may take any name that is free in the cached view, and Compare claims it later. The caller must
-// call release once the endpoint is stored locally or its creation has failed.
+// quorum, a container may take any name that is free in the local copy of the store, and the name is reserved later. The
+// caller must call the returned function once the endpoint is stored locally or its creation has failed.
 func (t *Table) ClaimEndpoint(ctx context.Context, u *undo.Stack, n *cnm.Network, ep *cnm.Endpoint) (release func(), err error) {
 	key := placeKey(n.ID, ep.ID)
 	release = t.hold(key)

@@ -22,10 +22,10 @@ import (
 
 const (
 	keyHost = record.Hosts
-	// quietAfter is how long a host counts as alive after its last heartbeat. Hosts send one every compareEach.
+	// quietAfter is how long a host counts as alive after its last heartbeat: three heartbeat intervals.
 	quietAfter = 3 * compareEach
-	// offAfter is how long a host must neither answer probes nor write its host record to count as switched off. It
-	// outlasts the first heartbeat of a host whose tunnel has failed.
+	// offAfter is how long a host must have neither answered probes nor written its host record to count as switched
+	// off. It is long enough for a running host whose tunnel has failed to send its first heartbeat.
 	offAfter = 30 * time.Second
 )
 
@@ -63,10 +63,10 @@ func (t *Table) report(ctx context.Context) error {
 	return nil
 }
 
-// quiet reports whether this host can stop sending heartbeats. It can if every other host either gets its probes, which
-// show that its daemon runs, or is switched off. Heartbeats would then only add history to the store. A host that comes
-// back writes its record, and heartbeats resume. The unreached result has the sorted IDs of the hosts that answer no
-// probes.
+// quiet reports whether this host can stop writing heartbeats, which only add history to the store. It can if every
+// other host either receives its liveness probes, which show that its daemon is running, or is switched off. When such a
+// host comes back and writes its record, heartbeats resume. The second result has the sorted IDs of the hosts that
+// answer no probes.
 func (t *Table) quiet() (quiet bool, unreached []string) {
 	quiet = t.Live() && len(t.Legacy()) == 0
 	for _, h := range t.Others() {
@@ -108,8 +108,8 @@ func (t *Table) SubnetsOfOthers() (out []netip.Prefix) {
 func (t *Table) needsHeartbeat() bool {
 	last := t.reported.Load()
 	quiet, unreached := t.quiet()
-	// Two hosts that lose contact must not each assume that the other is switched off, so each sends one more
-	// heartbeat.
+	// Send one more heartbeat whenever the set of unreachable hosts changes. Otherwise two hosts that lose contact would
+	// each assume that the other is switched off.
 	return last == nil || !last.final || !quiet || !slices.Equal(unreached, last.unreached)
 }
 
@@ -383,7 +383,8 @@ func (t *Table) complete(out []cluster.Host, places []*cluster.Place) []cluster.
 		case is:
 			h.Seen = heard
 		case t.listening.IsZero():
-		// A quiet host's first probes may not have arrived yet.
+		// Count the host as seen when we began watching if its timestamp is later than that, or if it has stopped
+		// writing heartbeats and its first liveness probes may not have arrived yet.
 		case h.Seen.After(t.listening), h.Quiet && time.Since(t.listening) < intervals.Get().Overdue:
 			h.Seen = t.listening
 		}

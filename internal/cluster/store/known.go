@@ -13,16 +13,16 @@ import (
 )
 
 const (
-	// keyKnown is the key prefix of the record in which a host acknowledges a network's policies. Unless all hosts
-	// support per-pair records (see keyReceipt), it acknowledges endpoints there too. The network ID and host ID
-	// follow.
+	// keyKnown is the key prefix of the record in which a host acknowledges the policies that it has applied in a
+	// network. The network ID and host ID follow. The record also acknowledges other hosts' endpoints, unless all hosts
+	// support separate records for that (see keyReceipt).
 	keyKnown = "global/known/"
 	// knownVersion is the entry that holds the format version of a keyKnown record. The first format, 0, omits it.
 	knownVersion = "version"
 )
 
-// known is a host's acknowledgements in one network. It maps another host's ID to the latest publication sequence
-// number (cluster.Place.Published) acknowledged for that host's endpoints.
+// known holds one host's acknowledgements in one network. For each other host's ID, it has the sequence number
+// (cluster.Place.Published) of that host's latest endpoint record that has been applied.
 type known map[string]int64
 
 // advances reports whether k acknowledges anything that before does not. A decrease of an address release counter or a
@@ -43,15 +43,16 @@ type Acks struct {
 	// applied has the acknowledgements for the state that this host has applied to its kernel, by network ID. The
 	// table's lock guards it.
 	applied map[string]known
-	// silent has the last acknowledgement of each host that timed out. The table's lock guards it.
+	// silent holds, for each host that timed out while we waited for its acknowledgement, the last sequence number that
+	// it acknowledged. The table's lock guards it.
 	silent known
-	// acknowledged is the subset of applied that has been written to the store, or nil until it has been read back.
-	// Only Table.Run uses it.
+	// acknowledged holds the acknowledgements that this host has written to the cluster store, by network ID. It is nil
+	// until they have been read back from the store. Only Table.Run uses it.
 	acknowledged map[string]known
-	// receipts has the per-pair acknowledgements that this host wrote, by store key. A zero value means that the write
-	// may or may not have succeeded. Only Table.Run uses it.
+	// receipts holds the acknowledgements that this host has written as one record per pair of hosts, by store key. A
+	// zero value means that the write may or may not have succeeded. Only Table.Run uses it.
 	receipts map[string]receipt
-	// reread makes the next pass read acknowledged from the store again.
+	// reread makes the next pass reload this host's own acknowledgements from the cluster store.
 	reread atomic.Bool
 }
 
@@ -59,9 +60,9 @@ func newAcks(t *Table) *Acks {
 	return &Acks{table: t, applied: make(map[string]known), silent: make(known), receipts: make(map[string]receipt)}
 }
 
-// Cursor returns the table's position in a network's changes: each other host's latest publication sequence number and
-// counter of address releases. Pass it to Applied once that state is in the kernel. It returns nil until the store has
-// been read.
+// Cursor returns how far the local copy of the cluster store has got in a network's changes: for each other host, the
+// sequence number of its latest endpoint record, and its counter of address releases. Pass it to Applied once that state
+// is in the kernel. It returns nil until the store has been read.
 func (a *Acks) Cursor(networkID string) map[string]int64 {
 	a.table.mu.Lock()
 	defer a.table.mu.Unlock()
@@ -154,8 +155,8 @@ func (a *Acks) acknowledge(ctx context.Context) error {
 		}
 	}
 	for id, newest := range wanted {
-		// When per-pair records are in use, remove the per-host entries that are no longer updated. Their counters
-		// would be wrong after a host leaves and rejoins.
+		// Once endpoints are acknowledged in separate records per pair of hosts, rewrite this record to drop its old
+		// entries for individual hosts. They are no longer updated, and would be wrong after a host leaves and rejoins.
 		outdated := receipts && newest != nil && len(a.acknowledged[id]) > len(newest)
 		if outdated || newest.advances(a.acknowledged[id]) {
 			changes[id] = newest

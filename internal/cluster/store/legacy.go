@@ -11,10 +11,11 @@ import (
 	"github.com/docker/libnetwork/internal/util/intervals"
 )
 
-// This file supports clusters that still have hosts of releases bd2ecaa and 5e3af66. Those hosts answer no probes,
-// acknowledge no releases or policies, and need heartbeats. Hosts of 5e3af66 have no host record.
+// This file supports clusters that still have hosts of the old releases at commits bd2ecaa and 5e3af66. Those hosts
+// answer no liveness probes, acknowledge no address releases or policies, and need heartbeats. Hosts of 5e3af66 also
+// write no host record.
 
-// Legacy returns the names of the hosts that run a release before 52b1347, sorted.
+// Legacy returns the sorted names of the hosts that run an old release, from before commit 52b1347.
 func (t *Table) Legacy() (names []string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -32,9 +33,9 @@ func (t *Table) Legacy() (names []string) {
 	return slices.Compact(names)
 }
 
-// AdmitsLegacy returns an error if the cluster uses something that a joining legacy host would mishandle: a host behind
-// NAT, a network with host access or egress policies, or a service published on one address, which it would open on all
-// addresses.
+// AdmitsLegacy returns an error if the cluster uses something that a joining host of an old release (see [Table.Legacy])
+// would mishandle: a host behind NAT, a network with host access or egress policies, or a service published on one
+// address, which it would publish on all addresses.
 func (t *Table) AdmitsLegacy() error {
 	refuse := func(format, name string) error {
 		return cnm.E("", cnm.Forbidden, fmt.Errorf(format+", which this host's release does not support; upgrade it before it joins", name))
@@ -70,8 +71,8 @@ func (t *Table) isLegacy(node string) bool {
 	return node != t.Node && !t.others[keyHost+node].Current()
 }
 
-// needsCurrent returns an Unsupported error if node is a legacy host. The what argument names the action that such a
-// host cannot do.
+// needsCurrent returns an Unsupported error if the given host runs an old release (see [Table.Legacy]). The last
+// argument names the action that it cannot do, for the error message.
 func (t *Table) needsCurrent(node, what string) error {
 	if !t.isLegacy(node) {
 		return nil
@@ -79,8 +80,9 @@ func (t *Table) needsCurrent(node, what string) error {
 	return cnm.E("", cnm.Unsupported, fmt.Errorf("host %q runs an earlier release, which cannot %s; upgrade or remove it", t.NameOf(node), what))
 }
 
-// legacyKnows guesses whether a legacy host has seen a change: true if it has sent a heartbeat since. If urgent is set,
-// it is also true one second after the change, unless the host's heartbeat is overdue.
+// legacyKnows guesses whether a host of an old release, which sends no acknowledgements, has seen a change made at the
+// given time. It returns true if the host has sent a heartbeat since. If urgent is true, it also returns true from one
+// second after the change, unless the host's heartbeat is overdue.
 func (t *Table) legacyKnows(node string, changed time.Time, urgent bool) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -41,7 +41,7 @@ func (t *Table) ClaimNetwork(ctx context.Context, n *cnm.Network) error {
 }
 
 // ReleaseNetwork deletes a network and this host's endpoints in it from the cluster store. It fails if other hosts have
-// endpoints there. If it fails halfway, Compare republishes the endpoints.
+// endpoints there. If it fails halfway, the background sync writes the deleted endpoints again.
 func (t *Table) ReleaseNetwork(ctx context.Context, n *cnm.Network) error {
 	unlock, err := t.lockPublishing(ctx)
 	if err != nil {

@@ -19,11 +19,11 @@ type Outage struct {
 // Outage returns the current outage, or nil while the store is reachable.
 func (t *Table) Outage() *Outage { return t.outage.Load() }
 
-// Away reports whether the last request to the store failed with an outage.
+// Away reports whether the last request to the cluster store failed because the store was unavailable.
 func (t *Table) Away() bool { return t.Outage() != nil }
 
-// Offline reports whether the store is unreachable or has no quorum, so that this host works from cached records. A
-// host that the store refuses is not offline.
+// Offline reports whether the cluster store is unreachable or has no quorum, so that this host works from cached
+// records. It is false if the store answers but denies this host access.
 func (t *Table) Offline() bool {
 	o := t.Outage()
 	return o != nil && (errors.Is(o.Err, cnm.Unavailable) || errors.Is(o.Err, cnm.Timeout))

@@ -16,12 +16,12 @@ import (
 // findings are the conflicts that Compare found between the local records and the cluster store. This host must resolve
 // them in its own records.
 type findings struct {
-	// nameConflicts has this host's endpoints whose names another host holds. handed has the services transferred to this
-	// host. Both are by key.
+	// nameConflicts holds this host's endpoints whose names are reserved by another host. handed holds the services that
+	// other hosts have transferred to this one. Both are indexed by store key.
 	nameConflicts, handed map[string]*cluster.Place
 	// taken is true if another host has taken over one of this host's services.
 	taken bool
-	// lacking is true if the store had no name claim for one of this host's endpoints.
+	// lacking is true if the name of one of this host's endpoints was not reserved in the cluster store.
 	lacking bool
 }
 
@@ -32,8 +32,8 @@ func (t *Table) Compare(ctx context.Context) error {
 	return t.compareStale(ctx)
 }
 
-// compareStale writes the endpoints marked as stale to the store, and resolves the conflicts that it finds in the local
-// records.
+// compareStale writes to the cluster store the local endpoints that are marked as possibly out of date there. It
+// resolves any conflicts that it finds by changing the local records.
 func (t *Table) compareStale(ctx context.Context) error {
 	found, err := t.compare(ctx)
 	if found.lacking {
@@ -77,8 +77,8 @@ func (t *Table) Flush(ctx context.Context) error {
 	return err
 }
 
-// compare writes the stale endpoints that differ from the store. They stay marked as stale until a later pass finds
-// them equal.
+// compare checks the local endpoints that are marked as possibly out of date in the cluster store, and writes those that
+// differ. They stay marked until a later pass finds them equal.
 func (t *Table) compare(ctx context.Context) (found findings, err error) {
 	unlock, err := t.lockPublishing(ctx)
 	if err != nil {
@@ -95,11 +95,13 @@ func (t *Table) compare(ctx context.Context) (found findings, err error) {
 	for key, p := range t.own(stale) {
 		stored := there[key]
 		if delete(there, key); !held[key] && (stored == nil || !stored.Equal(p)) {
-			// If the clock was set back, other hosts appear to have acknowledged this already, and Await does not wait.
+			// Derive the sequence number from the clock, so that it keeps growing across restarts. If the clock was set
+			// back, other hosts seem to have acknowledged the record already, and Await merely does not wait for them.
 			t.published = max(t.published+1, time.Now().UnixNano())
 			p.Schema, p.Published, changed[key] = placeVersion(p), t.published, p
 		}
-		// Withheld can change without a notification, so such records are checked again.
+		// Check a written record again in the next pass. Do the same for a backend that gets no new connections
+		// (Withheld), because that state can change without a notification.
 		if changed[key] != nil || len(p.Withheld) > 0 {
 			again = append(again, key)
 		}
@@ -149,8 +151,9 @@ func (t *Table) writeAll(ctx context.Context, changed map[string]*cluster.Place,
 	return nil
 }
 
-// snapshot returns and resets the set of endpoint keys that are marked as stale; a nil set means all keys. It also
-// returns the table's copies of this host's records at those keys, and the keys that running operations are changing.
+// snapshot returns the inputs for one sync with the cluster store: the cached store records of this host's endpoints
+// that may be out of date, the keys that running operations are changing, and the keys marked as stale (nil means all).
+// It clears those marks.
 func (t *Table) snapshot() (there map[string]*cluster.Place, held, stale map[string]bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

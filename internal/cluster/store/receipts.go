@@ -12,15 +12,15 @@ import (
 )
 
 // keyReceipt is the key prefix of the records in which one host acknowledges another's endpoints. The IDs of the
-// network, the acknowledged host and the writer follow. With one record per pair, a new container causes each host the
-// same traffic in a cluster of any size.
+// network, the acknowledged host and the writer follow. There is one record per pair of hosts, so the traffic that a new
+// container causes on each host does not grow with the size of the cluster.
 const keyReceipt = "global/receipt/"
 
 // receipt is one host's acknowledgement of another's endpoints in a network.
 type receipt struct {
 	Schema int `json:"schema"`
-	// Published is the latest publication sequence number (cluster.Place.Published) among the endpoints that the
-	// acknowledging host has applied.
+	// Published is the sequence number (cluster.Place.Published) of the latest endpoint record that the acknowledging
+	// host has applied.
 	Published int64 `json:"published,omitempty"`
 	// Released is the value of the other host's address release counter that the acknowledging host has applied and
 	// saved to disk.
@@ -56,7 +56,8 @@ func (a *Acks) toReceipts(networks map[string]known) map[string]receipt {
 func (a *Acks) writeReceipts(ctx context.Context, wanted map[string]receipt) error {
 	var due []string
 	for key, r := range wanted {
-		// The address release counter can also decrease, after a restore.
+		// Write any change of the address release counter, not only an increase: it can decrease when the store is
+		// restored from a backup.
 		if was := a.receipts[key]; r.Schema != was.Schema || r.Published > was.Published || r.Released != was.Released {
 			due = append(due, key)
 		}
@@ -93,8 +94,9 @@ func (a *Acks) writeReceipts(ctx context.Context, wanted map[string]receipt) err
 }
 
 // usesReceipts reports whether all hosts support receipts, the acknowledgement records with one key per pair of hosts.
-// Until then, each host acknowledges all others in its keyKnown record and writes no receipts, because an administrator
-// host without support would reject a worker's. While hosts disagree on the form, acknowledgements are only delayed.
+// Until they do, each host writes all its acknowledgements to one record (keyKnown) instead, because an etcd member of
+// an older release would reject a worker's receipts. If hosts briefly disagree on which form to use, acknowledgements
+// are only delayed.
 func (a *Acks) usesReceipts() bool {
 	a.table.mu.Lock()
 	defer a.table.mu.Unlock()
@@ -106,7 +108,7 @@ func (a *Acks) usesReceipts() bool {
 	return true
 }
 
-// receiptFor returns the entries of k for one host as a receipt.
+// receiptFor extracts from k the acknowledgements that concern the given host, as the record for that pair of hosts.
 func (k known) receiptFor(node string) receipt {
 	return receipt{Schema: cluster.FirstVersion, Published: k[node], Released: k[knownReleased+node]}
 }
@@ -163,7 +165,8 @@ func (a *Acks) forgetReceipts(ctx context.Context, node string) error {
 	return err
 }
 
-// doubtReceipts marks all receipts for rewriting, since the store may have lost some.
+// doubtReceipts makes this host write all its per-host acknowledgement records again, since the cluster store may have
+// lost some.
 func (a *Acks) doubtReceipts() {
 	for key := range a.receipts {
 		a.receipts[key] = receipt{}

@@ -14,8 +14,8 @@ import (
 
 // Special keys in an acknowledgement map (type known), whose other keys are host IDs.
 const (
-	// knownReleased, followed by a host ID, is the key for that host's counter of address releases. A value is
-	// acknowledged only once it is saved to disk.
+	// knownReleased, followed by a host ID, is the key that acknowledges that host's counter of address releases. A host
+	// acknowledges a value only once it has saved the corresponding deletions to disk.
 	knownReleased = "released/"
 	// knownPolicies is the key for the revision of the network's policies.
 	knownPolicies = "policies/"
@@ -34,9 +34,9 @@ type Release struct {
 	At time.Time `json:"at"`
 }
 
-// Released returns the Release that other hosts must acknowledge before one of this host's addresses is reused. The
-// done result is false while the store still has an endpoint with the address. The id argument is the ID of the
-// address's last endpoint, or empty if unknown.
+// Released returns the [Release] that other hosts must acknowledge before one of this host's addresses is reused. The
+// second result is false while the cluster store still has an endpoint with the address. The id argument is the ID of
+// the address's last endpoint, or empty if unknown.
 func (a *Acks) Released(ctx context.Context, networkID, id string, address netip.Addr) (r Release, done bool, err error) {
 	if p := a.table.Holder(networkID, address); !a.table.Live() || p != nil && p.Node == a.table.Node {
 		return r, false, nil
@@ -67,8 +67,8 @@ func (a *Acks) withContainers(networkID, except string) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(a.table.containers[networkID])), func(node string) bool { return node == except })
 }
 
-// Unaware returns the hosts that have not acknowledged the release of an address, and so may still treat the address as
-// its last endpoint in their policies. Set urgent if a request is waiting for the address.
+// Unaware returns the hosts that have not acknowledged the release of an address, and whose policies may therefore still
+// attribute it to its previous endpoint. Set urgent if a request is waiting for the address.
 func (a *Acks) Unaware(ctx context.Context, r Release, urgent bool) ([]string, error) {
 	nodes := a.withContainers(r.NetworkID, r.Node)
 	if len(nodes) == 0 {

@@ -32,7 +32,7 @@ func (t *Table) Revoke(ctx context.Context, h cluster.Host, force bool) error {
 	if err := t.MayRemove(h, force); err != nil {
 		return err
 	}
-	// Without its public keys, the other hosts remove it as a WireGuard peer.
+	// Rewrite the host's record without its public keys, so that the other hosts remove it as a WireGuard peer.
 	h.Schema, h.Keys, h.Questions = cluster.RecordVersion, nil, nil
 	if h.Restricted { // keep its record from looking like that of an earlier release
 		h.Reads, h.Receipts = max(h.Reads, cluster.Reads), true
@@ -42,8 +42,8 @@ func (t *Table) Revoke(ctx context.Context, h cluster.Host, force bool) error {
 	})
 }
 
-// ForgetHost deletes the endpoints, names and other records of a host that leaves or was revoked. It calls free to
-// release the host's remaining claims.
+// ForgetHost deletes the endpoints, names and other records of a host that leaves or was revoked. The callback releases
+// the addresses that the host still has allocated.
 func (t *Table) ForgetHost(ctx context.Context, id string, free func(ctx context.Context, id string) error) error {
 	places, err := t.list(ctx, keyPlace)
 	if err != nil {

@@ -17,7 +17,8 @@ import (
 )
 
 const (
-	// keyAnswer starts the keys of answers. The IDs of the asking and of the answering host follow.
+	// keyAnswer is the key prefix of the answers to requests between hosts. The IDs of the asking and the answering host
+	// follow.
 	keyAnswer = "global/answer/"
 	// answersAtOnce is how many requests a host answers at a time. It leaves the others unanswered.
 	answersAtOnce = 64
@@ -44,8 +45,8 @@ type Requests struct {
 	mu     sync.Mutex // guards what follows
 	own    []cluster.Question
 	serial int64
-	// silent has the serial of the request that each unresponsive host failed to answer. Such a host is not waited for
-	// until it answers that request or a later one.
+	// silent maps the ID of each unresponsive host to the serial number of the request that it failed to answer. Such a
+	// host is not waited for until it answers that request or a later one.
 	silent map[string]int64
 	// handlers is keyed by the top-level JSON field that selects the handler.
 	handlers map[string]handler
@@ -55,8 +56,8 @@ type Requests struct {
 	answered map[string]int64
 	// busy is a semaphore that limits how many requests are answered at a time.
 	busy chan struct{}
-	// swept is the value that serial had when the answers to this host were last deleted, or -1 if they never were.
-	// Only Table.Run uses it.
+	// swept is the serial number that this host's latest request had when the answers to it were last deleted from the
+	// store, or -1 if they never were. Only Table.Run uses it.
 	swept int64
 }
 
@@ -109,9 +110,9 @@ func (q *Requests) pending() []cluster.Question {
 // readTime bounds one read of the answers. It outlasts an election in the store.
 const readTime = 5 * time.Second
 
-// Ask sends a request to the hosts in to, or to all hosts if to is empty. It returns the answers by host ID once all
-// expected hosts have answered or ctx is done. A host that failed to answer an earlier request is not waited for until
-// it answers one.
+// Ask sends a request to the hosts whose IDs are listed first, or to all hosts if that list is empty. It returns the
+// answers by host ID once all the expected hosts have answered or ctx is done. A host that failed to answer an earlier
+// request is not waited for until it answers again.
 func (q *Requests) Ask(ctx context.Context, to []string, text any, expected []string) (map[string]json.RawMessage, error) {
 	return q.ask(ctx, &cluster.Question{To: to}, text, expected)
 }
@@ -203,8 +204,8 @@ func (q *Requests) accept(ctx context.Context, asker string, serial int64) (aske
 	return asked && err == nil, err
 }
 
-// awaits reports whether an expected host that is not marked as silent has yet to answer. If end is true, it marks such
-// hosts as silent.
+// awaits reports whether any of the expected hosts has yet to answer, ignoring those already marked as unresponsive. If
+// the last argument is true, the wait is over, and the hosts that have not answered are marked as unresponsive.
 func (q *Requests) awaits(serial int64, answers map[string]json.RawMessage, expected []string, end bool) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()

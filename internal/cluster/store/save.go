@@ -43,8 +43,9 @@ func (t *Table) Save(ctx context.Context) error {
 	return nil
 }
 
-// writeView writes the changed entries to disk. If the copy on disk was deleted for lack of space, dirty has all
-// entries; the write is then tried only periodically, and a full disk is not an error. The caller holds saving.
+// writeView writes the changed entries of the cluster store's local copy to disk. If the copy on disk was deleted for
+// lack of space, the map holds all entries; the write is then tried only periodically, and a full disk is not an error.
+// The caller holds t.saving.
 func (t *Table) writeView(ctx context.Context, dirty map[string][]byte, whole bool) error {
 	dropped := !t.dropped.IsZero()
 	if dropped {
@@ -60,7 +61,7 @@ func (t *Table) writeView(ctx context.Context, dirty map[string][]byte, whole bo
 	case errors.Is(err, cnm.Exhausted):
 		t.dropped = time.Now()
 		return nil
-	// After any other error, it is unknown whether the disk has the entries.
+	// After success or any other error, the disk may have the entries again, so stop treating the saved copy as deleted.
 	default:
 		if t.dropped = (time.Time{}); err == nil {
 			t.log.Info("the view of the cluster is on disk again")
@@ -69,8 +70,9 @@ func (t *Table) writeView(ctx context.Context, dirty map[string][]byte, whole bo
 	return err
 }
 
-// drop frees disk space by deleting the saved copy of the table, and moves its entries into dirty. If that fails too,
-// it returns full, the original error. The caller holds saving.
+// drop frees disk space by deleting the saved copy of the cluster store, and adds its entries to the given map of
+// unsaved entries. If that fails too, it returns the last argument, the original disk-full error. The caller holds
+// t.saving.
 func (t *Table) drop(ctx context.Context, dirty map[string][]byte, full error) error {
 	entries, err := deleteView(ctx, t.disk)
 	for _, entry := range entries { // even on error: the commit may have been applied

@@ -13,8 +13,8 @@ import (
 // A service belongs to its network, not to a host. One host manages it and writes its record to the cluster store, and
 // any host can take it over in one commit, even if the managing host is down.
 
-// keyServices is a key that never exists and that workers may not delete. Deleting it in a transaction therefore
-// rejects a worker before anything changes.
+// keyServices is a key that never exists and that hosts with the worker role may not delete. A transaction deletes it as
+// a permission check: on a worker, the whole transaction is then rejected.
 const keyServices = "global/services"
 
 // MayDeclare returns an error if this host is not allowed to create services explicitly. A worker may only have the
@@ -33,9 +33,9 @@ func dropExecCheck(p *cluster.Place) {
 	}
 }
 
-// HandOver transfers a service to the host whose ID is given as to; that host adopts it on seeing the change. It calls
-// move to transfer the VIPs in the same commit. The release of the service's current host must support transfers,
-// unless removed is true, meaning that host is being removed.
+// HandOver transfers a service to another host, which adopts it on seeing the change. The callback transfers the VIPs in
+// the same commit. The service's current host must run a release that supports transfers, unless it is being removed
+// from the cluster (removed is true).
 func (t *Table) HandOver(ctx context.Context, networkID, id, to string, removed bool, move func(cnm.Tx, *cluster.Place) error) error {
 	return t.store.Update(ctx, func(tx cnm.Tx) error {
 		p, err := getPlace(tx, placeKey(networkID, id))
@@ -94,8 +94,8 @@ func (t *Table) ForgetTaken(ctx context.Context) error {
 		if err := t.forgetService(ctx, idOf(entry.Key)); err != nil {
 			return fmt.Errorf("service %q, which another host has taken over: %w", idOf(entry.Key), err)
 		}
-		// Wait for a running Compare. It may still have the deleted service's record, and must find this key so that it
-		// does not write the record again.
+		// Wait for any running sync with the cluster store before deleting the takeover notice. That sync may still have
+		// the deleted service's record, and the notice keeps it from writing the record again.
 		unlock, err := t.lockPublishing(ctx)
 		if err != nil {
 			return err

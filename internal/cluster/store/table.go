@@ -80,13 +80,14 @@ type Table struct {
 	log  *slog.Logger
 	// outage is set while the store does not answer.
 	outage atomic.Pointer[Outage]
-	// trouble points to the error of the last attempt to write this host's records to the store.
+	// trouble holds the error, if any, of the last attempt to write this host's records to the cluster store.
 	trouble atomic.Pointer[error]
 	// refusal is set while the cluster has no room for this host.
 	refusal atomic.Pointer[error]
 	// These channels wake the loops that publish, check for quorum, and save to disk. Each has a buffer of one.
 	wake, recheck, unsaved chan struct{}
-	// due requests that the host record be written at once. outdated requests it at the next heartbeat.
+	// due is set to have this host's record written to the cluster store at once. outdated is set to have it written at
+	// the next heartbeat.
 	due, outdated atomic.Bool
 	allStale      atomic.Bool // makes the next comparison cover all endpoints
 	// reporting is held while this host's record is written.
@@ -100,7 +101,8 @@ type Table struct {
 	mu sync.Mutex // guards what follows
 	view
 	vetting
-	// claimed counts, by key, the running operations that have claimed an endpoint but not yet stored it locally.
+	// claimed counts, by endpoint key, the running operations that are changing that endpoint in the cluster store and
+	// have not yet stored it locally.
 	claimed map[string]int
 	// stale has the keys of this host's endpoints that may differ from the store.
 	stale map[string]bool
@@ -119,8 +121,8 @@ type Table struct {
 	// decoded is nil.
 	networks map[string]*cnm.Network
 
-	// published is the last publication sequence number (cluster.Place.Published) assigned to an endpoint. The
-	// publishing lock guards it.
+	// published is the last sequence number (cluster.Place.Published) that this host gave to an endpoint record written
+	// to the cluster store. The publishing lock guards it.
 	published int64
 }
 
@@ -177,7 +179,7 @@ func get(tx cnm.Tx, key string) ([]byte, error) {
 	return value, err
 }
 
-// absent checks that key does not exist. If it does, absent returns the error passed as taken.
+// absent returns nil if key does not exist in the store, and the given error if it does.
 func absent(tx cnm.Tx, key string, taken error) error {
 	value, err := get(tx, key)
 	if value != nil {

@@ -21,9 +21,8 @@ func fieldsOf[R cnm.Network | cluster.Place](record *R) (out fields, err error) 
 	return out, err
 }
 
-// rewrite updates the stored JSON of a network. It applies the differences between the old record (was), which was
-// decoded from that JSON, and the new one (is). Unchanged fields and policies keep their stored form, including
-// anything that a newer release added.
+// rewrite applies the differences between a network's old and new record to the stored JSON from which the old one was
+// decoded. Unchanged fields and policies keep their stored form, including anything that a newer release added.
 func rewrite(stored []byte, was, is *cnm.Network) (out fields, err error) {
 	const policiesField = "policies"
 	before, beforeErr := fieldsOf(was)

@@ -144,13 +144,13 @@ func (t *Table) vettedHosts() []cluster.Host {
 	return out
 }
 
-// inquiry implements record.State over the table, and notes the keys that a check reads. The caller holds the table's
-// mu.
+// inquiry gives the validation of an endpoint record access to the local copy of the cluster store, and notes which keys
+// it reads. It implements record.State. The caller holds the table's mu.
 type inquiry struct {
 	t    *Table
 	keys []string
-	// claims is true if the check read a name or address claim, or a host record. Only then can the result for a valid
-	// record change later.
+	// claims is true if the validation read a name or address reservation, or a host record. Only then can a valid
+	// endpoint record become invalid later.
 	claims bool
 }
 
@@ -183,8 +183,8 @@ func (q *inquiry) Contested(networkID string, address netip.Addr, node string) b
 	return slices.ContainsFunc(q.t.holders[located{networkID, address}], func(p *cluster.Place) bool { return p.Node != node })
 }
 
-// offer checks a new version of an endpoint record, and applies it if it passes. A version that cannot be decoded
-// leaves the previous one in effect. The caller holds mu.
+// offer validates a new version of an endpoint record from the cluster store, and puts it into effect if it is valid. A
+// version that cannot be decoded leaves the previous one in effect. The caller holds mu.
 func (t *Table) offer(key string, value []byte, u *update) {
 	p, err := record.Decode[cluster.Place](value)
 	was := t.placeAt(key)
@@ -199,9 +199,9 @@ func (t *Table) offer(key string, value []byte, u *update) {
 	}
 }
 
-// judge validates the endpoint at key. It checks waiting, a newer version of the record that is not in effect yet, if
-// there is one, and otherwise rechecks the version in effect. The version in effect is kept while the newer one only
-// lacks a supporting name or address claim. The caller holds mu.
+// judge validates the endpoint record at key. If a newer version is waiting to take effect, it checks that one;
+// otherwise it rechecks the version in effect. If the newer version fails only because its name or address reservation
+// has not arrived, the version in effect is kept. The caller holds mu.
 func (t *Table) judge(key string, waiting *refusal, u *update) {
 	q, was := &inquiry{t: t}, t.placeAt(key)
 	check := func(p *cluster.Place) error {
@@ -238,8 +238,9 @@ func (t *Table) judge(key string, waiting *refusal, u *update) {
 	t.dependOn(key, q.keys)
 }
 
-// judgeHolders rechecks an endpoint that has just taken effect, together with other hosts' endpoints that share one of
-// its addresses. The address claim decides between them, as the name claim does for a service. The caller holds mu.
+// judgeHolders revalidates an endpoint that has just taken effect, together with other hosts' endpoints that share one
+// of its addresses. The address's reservation in the cluster store decides which is valid, just as the name's
+// reservation does for a service. The caller holds mu.
 func (t *Table) judgeHolders(p *cluster.Place, u *update) {
 	keys := []string{t.keys[p]}
 	for _, address := range p.Addresses {
@@ -363,8 +364,8 @@ func (t *Table) followEndpoints(ctx context.Context) {
 	t.watch(ctx, keyEndpoints, t.note)
 }
 
-// checkHandOver refuses to transfer a worker's invalid service to another host, whose records would be trusted. It
-// reads from tx, since the table may lag behind the store.
+// checkHandOver returns an error if a worker's service record is invalid. Transferring it would make it another host's
+// record, which may be trusted without validation. It reads from tx, since the local copy may lag behind the store.
 func (t *Table) checkHandOver(tx cnm.Tx, p *storedPlace) (err error) {
 	t.mu.Lock()
 	worker := p.Node != t.Node && !t.administrators[p.Node] && restricted(t.admissions, p.Node)

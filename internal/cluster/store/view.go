@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// keyView is the local store's key for the version of the cached cluster view. The view's entries are stored under
-	// it, with the same keys and values as in the cluster store.
+	// keyView is the local store's key for the format version of the saved copy of the cluster store. It is also the
+	// prefix of the copy's entries, which otherwise have the same keys and values as in the cluster store.
 	keyView     = "view"
 	viewVersion = 1
 	// saveTime is how long changes are batched before they are written to disk in one commit.
@@ -30,8 +30,8 @@ type view struct {
 	// places has the endpoints by network ID, then endpoint ID. It is nil until they are read from the store or from
 	// disk.
 	places map[string]map[string]*cluster.Place
-	// sides has the same endpoints, split into this host's and the others'. Copying one subset is cheaper than
-	// filtering all endpoints.
+	// sides holds all endpoints again, split by network into this host's and the other hosts'. Copying one subset is
+	// cheaper than filtering all endpoints.
 	sides map[side]map[string]*cluster.Place
 	// holders indexes the endpoints by network and address. Two endpoints can share an address while it moves between
 	// them.
@@ -40,8 +40,8 @@ type view struct {
 	keys map[*cluster.Place]string
 	// containers counts the endpoints that have a MAC address, by network ID, then host ID.
 	containers map[string]map[string]int
-	// backends counts each host's service backends, and ofFirstVersion its endpoint records of version
-	// cluster.FirstVersion. Both are by host ID.
+	// backends counts each host's service backends. ofFirstVersion counts its endpoint records in the oldest format,
+	// cluster.FirstVersion. Both are indexed by host ID.
 	backends, ofFirstVersion map[string]int
 	// released has each host's counter of address releases (see keyReleased), by "NETWORK/HOST". savedReleased has the
 	// values that are saved on disk.
@@ -50,8 +50,8 @@ type view struct {
 	placesLive, hostsLive bool
 	// savedWhole is true once the view on disk is complete and has its version key. Table.saving guards it.
 	savedWhole bool
-	// dropped is nonzero while the saved copy is deleted because the disk is full; dirty then has all entries. It is
-	// the time at which saving last failed. Table.saving guards it.
+	// dropped is the time at which saving last failed because the disk was full. It is nonzero only while the saved copy
+	// is deleted for that reason, and the field dirty then has all entries. Table.saving guards it.
 	dropped time.Time
 	// dirty has the entries that are not saved to disk yet, by key. A nil value means a deletion.
 	dirty map[string][]byte
@@ -74,7 +74,8 @@ func newView() view {
 	}
 }
 
-// count is the JSON value of a keyReleased counter. keyView and keyTaken records use it too, with Count omitted.
+// count is the JSON form of a counter of address releases (keyReleased). The records at keyView and keyTaken, which need
+// only a version, use it without Count.
 type count struct {
 	Schema int   `json:"schema"`
 	Count  int64 `json:"count,omitempty"`
@@ -156,7 +157,8 @@ func (t *Table) Known() (total int) {
 	return total
 }
 
-// remember extends the first batch of a watch with deletions for the keys that are only on disk. The caller holds mu.
+// remember appends to a watch's first batch a deletion for each key that was loaded from disk but is no longer in the
+// cluster store. It returns later batches unchanged. The caller holds mu.
 func (t *Table) remember(prefix string, first bool, changes []cnm.StoreChange) []cnm.StoreChange {
 	if first {
 		for _, c := range changes {
@@ -210,8 +212,8 @@ func (t *Table) announce(u *update) {
 	notify(t.wake)
 }
 
-// notePlaces applies changes of endpoint records and release counters to the table. It adds those that take effect to
-// dirty, the entries to save to disk. The caller holds mu.
+// notePlaces applies changes of endpoint records and address release counters to the local copy of the cluster store. It
+// adds those that take effect to the given map of entries to save to disk. The caller holds mu.
 func (t *Table) notePlaces(changes []cnm.StoreChange, dirty map[string][]byte) *update {
 	u := newUpdate(dirty)
 	if t.places == nil {
@@ -271,9 +273,9 @@ func (t *Table) admit(key string, is *cluster.Place, value []byte, u *update) {
 	}
 }
 
-// concernsFeatures reports whether a change to p must be passed on to the core's features, such as DNS and overlay
-// forwarding. It is false for a record that only reserves a name, and for local containers that are not backends, which
-// the core knows from its own records.
+// concernsFeatures reports whether a change to the endpoint p must be passed on to the rest of the engine, such as DNS
+// and overlay forwarding. It is false for a record that only reserves a name, and for local containers that are not
+// backends, which the engine knows from its own records.
 func (t *Table) concernsFeatures(p *cluster.Place) bool {
 	if p.Service || p.HandedOver || p.Backend || len(p.IngressPorts) > 0 {
 		return true

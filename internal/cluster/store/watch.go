@@ -27,8 +27,9 @@ func (t *Table) Look() {
 	notify(t.wake)
 }
 
-// LookAt makes Run compare only the given endpoints with the store; they may have been deleted. Unlike with Look, the
-// cost does not depend on the number of other endpoints.
+// LookAt makes the background sync compare only the given local endpoints with the cluster store, and write the
+// differences. The endpoints may have been deleted. Unlike with [Table.Look], the cost does not depend on the number of
+// other endpoints.
 func (t *Table) LookAt(endpoints []*cnm.Endpoint) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
