@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	// remeasure is the pause between two measurements of a path. The kernel forgets a path MTU after as long (RFC 1191 section 6.3).
+	// remeasure is the pause between two measurements of a path's MTU. It equals the time for which the kernel caches a
+	// path MTU (RFC 1191 section 6.3).
 	remeasure = 10 * time.Minute
 	// retryTime is the first pause after a measurement without a result. It doubles up to remeasure.
 	retryTime = 10 * time.Second
@@ -27,7 +28,7 @@ const (
 type destination struct {
 	// address is zero for a relayed host, for which the path to the relay is measured instead.
 	address netip.Addr
-	// published is the MTU that the host has published, an upper bound for the path.
+	// published is the MTU that the host advertises in its record, an upper bound for the path.
 	published int
 }
 
@@ -49,14 +50,15 @@ type paths struct {
 	to map[string]measured
 	// from has this host's addresses and NAT mappings at the time all paths were last invalidated.
 	from []netip.AddrPort
-	// complete is true once every path has been measured since this process started, or once patience has passed.
+	// complete is true once every path has been measured since this process started, or the deadline for that has
+	// passed.
 	complete bool
 	// patience is the deadline for the first measurement of all paths.
 	patience time.Time
 }
 
-// narrowest returns the smallest path MTU that is below this host's link MTU, or zero if there is none. Until all paths
-// are measured, the result is no greater than before, the previous value, unless that is zero.
+// narrowest returns the smallest path MTU that is below this host's link MTU, or zero if there is none. The argument is
+// the previous result. Until all paths have been measured, a nonzero previous result is never exceeded.
 func (p *paths) narrowest(before int) (mtu int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -86,8 +88,8 @@ func position(h cluster.Host) []netip.AddrPort {
 	return slices.Compact(out)
 }
 
-// startAt marks all paths for measurement if this host has moved. The other hosts cannot measure on its behalf, since a
-// NAT may not answer pings.
+// startAt marks all paths for a new measurement if this host's addresses or NAT mappings have changed. The other hosts
+// cannot measure the paths from their end, since a NAT in front of this host may not answer pings.
 func (p *paths) startAt(self cluster.Host) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

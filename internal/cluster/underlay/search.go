@@ -19,8 +19,8 @@ type search struct {
 	passes, limit int
 	// ceiling is the upper bound that does not rely on lost pings: this host's own MTU, or one reported by ICMP.
 	ceiling int
-	// unconfirmed is true if a smaller ping was answered after lost pings had lowered limit. The path MTU may have
-	// grown meanwhile, so limit must be tested again.
+	// unconfirmed is true if lost pings lowered the field limit, and a smaller ping was answered afterwards. The path
+	// MTU may have grown in between, so the limit must be tested again.
 	unconfirmed bool
 	// reported is the MTU in an ICMP error; zero without one.
 	reported int

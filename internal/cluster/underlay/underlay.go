@@ -172,7 +172,8 @@ func hasAddress(link net.Interface, address netip.Addr) bool {
 	})
 }
 
-// find returns this host's current underlay address and MTUs. Values that cannot be determined are kept from was.
+// find returns this host's current underlay address and MTUs. Values that cannot be determined are copied from the
+// previous result, which is passed as argument.
 func (u *Underlay) find(ctx context.Context, was cnm.Underlay) cnm.Underlay {
 	out := was
 	if u.Address.IsValid() {
@@ -202,8 +203,8 @@ func (u *Underlay) find(ctx context.Context, was cnm.Underlay) cnm.Underlay {
 	return out
 }
 
-// Open loads this host's address and MTUs into Self. Until the store has answered, the cluster's MTU is the stored one, so that
-// containers do not send longer packets for a moment.
+// Open loads this host's address and MTUs into its own record (cnm.Self). Until the cluster store has answered, it uses
+// the cluster-wide MTU that was saved on disk, so that containers do not briefly send oversized packets after a restart.
 func (u *Underlay) Open(ctx context.Context, shared *store.Table, disk cnm.Store) {
 	u.shared, u.wake = shared, make(chan struct{}, 1)
 	found := u.find(ctx, cnm.Underlay{LinkMTU: netstate.DefaultMTU})
