@@ -5,12 +5,12 @@ import (
 	"slices"
 )
 
-// Access marks a sandbox that is a gateway instead of a container: it forwards one client's connections (the host's, or
-// a WireGuard peer's) into its networks with SNAT. Policies, services and DNS then treat the client like any container.
-// The zero value means an ordinary container.
+// Access marks a sandbox that holds no container, but acts as a router for one outside client: the host's own processes,
+// or a WireGuard peer. It forwards that client's connections into its networks with SNAT, so that policies, services and
+// DNS treat the client like any container. The zero value means an ordinary container.
 type Access struct {
 	Kind AccessKind `json:"kind,omitempty"`
-	// Number determines the tunnel addresses of a WireGuard peer.
+	// Number selects the subnet from which a WireGuard peer and its sandbox take their tunnel addresses.
 	Number uint16 `json:"number,omitempty"`
 }
 
@@ -25,7 +25,7 @@ const (
 	AccessPeer AccessKind = "peer"
 )
 
-// Labels by which policies select the endpoints of access sandboxes.
+// Labels on the endpoints of access sandboxes (see [Access]), with which policies can select a host or a WireGuard peer.
 const (
 	LabelAccess = "dnet.access"
 	// LabelHost holds the name of the host on a host-access endpoint.

@@ -26,15 +26,15 @@ type Change struct {
 	Networks  []Pair[Network]
 	Endpoints []Pair[Endpoint]
 	Sandboxes []Pair[Sandbox]
-	// Self changes this host's own record; the zero Pair leaves it alone. Self is not stored as a whole: the package
-	// responsible for a field persists it through Entries.
+	// Self changes the record that describes this host's tunnels; the zero Pair leaves it alone. The commit does not
+	// store that record. A package that needs one of its fields to survive a restart writes the value through Entries.
 	Self Pair[Self]
 	// Entries are raw key-value pairs that are written to, or deleted from, the local store with the change.
 	Entries []Pair[KeyValue]
 	// Forwarding changes the overlay forwarding records. They are committed with the rest but not persisted.
 	Forwarding []Pair[Forwarding]
-	// Cluster, if not nil, replaces the record of the other hosts. It and the next four fields carry observed state,
-	// which is never rolled back.
+	// Cluster, if not nil, replaces the record of the other hosts. Like Elsewhere, RoutingMeshes, Health and Drained, it
+	// reports something that has already happened, and is never rolled back.
 	Cluster *Cluster
 	// Elsewhere updates the lists of other hosts' endpoints, per network.
 	Elsewhere []Pair[Elsewhere]
@@ -46,10 +46,10 @@ type Change struct {
 	Drained []*Endpoint
 	// Messages are the outbox messages that the change adds, or removes because they no longer need delivery.
 	Messages []Pair[Message]
-	// Source is the path of the network namespace that the change binds a sandbox to.
+	// Source is the path of a runtime's network namespace, which the change bind-mounts as the namespace of a sandbox.
 	Source string
-	// Here limits the change to this host's copies of global-scope networks and their services. Other hosts keep
-	// theirs.
+	// Here is true if the change applies only to this host's copies of multi-host networks and their services. The
+	// copies on other hosts are not affected.
 	Here bool
 	// Repair marks a change that leaves the records as they are and reconciles the kernel with them, as after a
 	// restart. A failed step is logged and retried at the next repair; the other steps continue.
@@ -61,10 +61,10 @@ type Change struct {
 	Keep []netstate.Part
 	// Gone lists the paths of namespaces that are gone, in which no kernel change may be attempted.
 	Gone []string
-	// Subjects maps record IDs to the prefix of their error messages. It is set when a user declares several records at
-	// once.
+	// Subjects maps a record's ID to the text that prefixes error messages about that record. It is set when a user
+	// declares several records at once, as with "dnet apply".
 	Subjects map[string]string
-	// Applied is set by the commit to the kernel changes that it made.
+	// Applied lists the kernel changes that the commit made. The commit fills it in.
 	Applied netstate.Changes
 
 	backends []*Endpoint
@@ -162,7 +162,8 @@ func (c *Change) SandboxIDs() []string {
 	return slices.Compact(ids)
 }
 
-// Owners returns the owner names (such as "network/ID") that mark the kernel state of the change's records.
+// Owners returns the owner tag, such as "network/ID", of each record in the change. The tag marks the kernel objects
+// that belong to that record.
 func (c *Change) Owners() []string {
 	var out []string
 	for _, p := range c.Networks {
@@ -180,7 +181,8 @@ func (c *Change) Owners() []string {
 	return out
 }
 
-// DropUnchanged finds pairs whose new record equals the old one, and makes both sides point to the old record.
+// DropUnchanged replaces each new record that equals its old version with that old version, so that Was == Is for every
+// unchanged record. No pair is removed.
 func (c *Change) DropUnchanged() {
 	dropUnchanged(c.Networks)
 	dropUnchanged(c.Endpoints)
@@ -201,7 +203,8 @@ func (c *Change) Since(networks, endpoints int) *Change {
 	return &Change{Networks: slices.Clip(c.Networks[networks:]), Endpoints: slices.Clip(c.Endpoints[endpoints:]), Repair: c.Repair}
 }
 
-// Take merges part, a change returned by Since, back into c: its callbacks, messages, health records and Keep list.
+// Take copies into c the callbacks, outbox messages, health records and Keep entries that were added to part, a
+// sub-change returned by [Change.Since].
 func (c *Change) Take(part *Change) {
 	c.Messages = append(c.Messages, part.Messages...)
 	c.Health = append(c.Health, part.Health...)

@@ -123,7 +123,8 @@ func checkServers(servers []string) error {
 	return nil
 }
 
-// checkHost validates a hosts file entry. The keyword word, such as HostGateway, is accepted instead of an IP address.
+// checkHost validates the name and IP address of a hosts file entry. Instead of an address, ip may be the keyword passed
+// as the last argument, such as HostGateway.
 func checkHost(name, ip, word string) error {
 	if err := CheckHostName(name); err != nil {
 		return err
@@ -266,14 +267,16 @@ func (b PortBinding) checkIngressAddress() error {
 	return nil
 }
 
-// mostIngressPorts limits a service's published ports and ranges, each of which takes some hundred map elements on every host.
+// mostIngressPorts is the maximum number of ports and port ranges that a service may publish. Each one needs a few
+// hundred nftables map elements on every host.
 const mostIngressPorts = 64
 
-// MostProxiedPorts is the length of the longest range that a service publishes on the loopback. The proxy needs a socket for each port.
+// MostProxiedPorts is the maximum number of ports in a service's published range that is also served on the host's
+// loopback address. The userland proxy that serves that address needs a socket for each port.
 const MostProxiedPorts = 256
 
-// follows reports whether b continues the preceding binding, before, in both container and host ports, so that the two
-// can be merged.
+// follows reports whether b's container and host ports directly follow those of the binding passed as argument, so that
+// the two can be merged into one range.
 func (b PortBinding) follows(before PortBinding) bool {
 	count := uint16(before.Count())
 	return b.HostPort != 0 && b.HostPortEnd == 0 && before.HostPortEnd == 0 &&

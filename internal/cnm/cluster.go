@@ -16,8 +16,8 @@ type Cluster struct {
 	Nodes []Node
 	// Live is true if the records come from the cluster store, and false if they come from the snapshot saved on disk.
 	Live bool
-	// Moved is true if the host had a different address when it saved its snapshot of the cluster. The host may be a
-	// clone, which must not take over the original's tunnels.
+	// Moved is true if this host's address has changed since it saved its snapshot of the cluster to disk. It may then
+	// be a clone of another machine, and must not take over that machine's tunnels.
 	Moved bool
 	// Legacy lists the names of the hosts that run an earlier version of this software.
 	Legacy []string
@@ -30,10 +30,11 @@ type Cluster struct {
 // Node describes another host in the cluster.
 type Node struct {
 	ID string
-	// Address is the host's VTEP for unencrypted networks; zero if no such tunnel reaches it.
+	// Address is the host's VXLAN tunnel endpoint (VTEP) for unencrypted networks; zero if it cannot be reached without
+	// encryption.
 	Address netip.Addr
-	// Peers are the host's WireGuard peer entries, starting with the key that it sends with. There are two during a key
-	// rotation.
+	// Peers has one WireGuard peer entry for each of the host's keys. The first is for the key that the host currently
+	// sends with. There are two entries during a key rotation.
 	Peers []netstate.WireGuardPeer
 	// Name is the node's host name or, if it has none, its shortened ID.
 	Name string
@@ -41,7 +42,7 @@ type Node struct {
 	Down bool
 	// Segments are the subnets of the host's Ethernet links, in which it can hold floating addresses.
 	Segments []netip.Prefix
-	// Candidacies are the host's status for each floating address that it competes for.
+	// Candidacies holds the host's election status for each floating address that it could take over.
 	Candidacies []Candidacy
 }
 
@@ -58,19 +59,20 @@ type Elsewhere struct {
 	NetworkID string
 	// Endpoints holds the other hosts' containers and services, by endpoint ID.
 	Endpoints map[string]*Remote
-	// Down holds the IDs of unreachable hosts. Fenced holds the IDs of hosts that this host has cut off from the
-	// network, because they still use an outdated endpoint list whose addresses have since been reused.
+	// Down is the set of IDs of the unreachable hosts. Fenced is the set of IDs of the hosts that this host has cut off
+	// from the network, because they have missed endpoint deletions and the freed addresses have since been reused.
 	Down, Fenced map[string]bool
 	// Lost holds the IDs of the hosts that have been down for so long that TCP connections to their backends are reset.
 	Lost map[string]bool
-	// Cursor is the position in the cluster store up to which Endpoints is current. It is acknowledged to the other
-	// hosts once the kernel is programmed for those endpoints. It is nil while the endpoints come from the snapshot on
-	// disk or from gossip.
+	// Cursor marks the latest update from the cluster store that Endpoints includes. Once the kernel is programmed for
+	// those endpoints, this host reports the cursor to the other hosts as an acknowledgement. It is nil while the
+	// endpoints come from the snapshot on disk or from gossip.
 	Cursor map[string]int64
 }
 
-// Forwarding records the remote endpoints for which the kernel has forwarding entries in a network. It catches up with
-// Elsewhere in a separate commit, so that a concurrent policy change starts from the actual kernel state.
+// Forwarding records the remote endpoints for which this host's kernel has FDB and neighbour entries in a network. It
+// lags behind [Elsewhere], the latest known endpoints, and is updated in a separate commit, so that a concurrent policy
+// change is computed against the entries that the kernel really has.
 type Forwarding struct {
 	NetworkID string
 	Endpoints map[string]*Remote
@@ -78,12 +80,12 @@ type Forwarding struct {
 	Altered []string
 	// Hosts is the set of VTEP addresses of the hosts that Endpoints are on.
 	Hosts map[netip.Addr]bool
-	// Admitted holds the VTEP addresses from which frames are accepted. The value is when that host lost its last
-	// endpoint; zero while it has one.
+	// Admitted holds the VTEP addresses of the hosts from which frames are accepted. Each maps to the time at which that
+	// host's last endpoint left the network, or to zero if it still has an endpoint.
 	Admitted map[netip.Addr]time.Time
 }
 
-// putLearned applies the records of c that describe other hosts. The caller holds mu.
+// putLearned updates r with the change's records about other hosts. The caller holds mu.
 func (r *Records) putLearned(c *Change, changes backendChanges) {
 	if c.Cluster != nil {
 		r.cluster = c.Cluster

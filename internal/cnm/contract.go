@@ -22,8 +22,8 @@ type Driver interface {
 	Network(*Self, *Network) ([]netstate.Part, error)
 	// Endpoint validates a new endpoint and fills in its MAC address.
 	Endpoint(*Self, *Network, *Endpoint) error
-	// Attach returns the endpoint's kernel state on the host and in the sandbox, and fills in Interface, Gateway4 and
-	// Gateway6.
+	// Attach returns the desired kernel state, on the host and in the sandbox, for an endpoint that joins that sandbox.
+	// It fills in the endpoint's Interface, Gateway4 and Gateway6.
 	Attach(*Self, *Network, *Endpoint, *Sandbox) ([]netstate.Part, error)
 	// PortBindings expands a requested binding into one binding per host address, all with the same port. It returns
 	// none if the driver does not publish ports.
@@ -43,9 +43,9 @@ type Feature interface {
 	// Parts returns the desired kernel state of the networks and sandboxes affected by the change. It is a pure
 	// function of the records in the view.
 	Parts(*View, *Change) ([]netstate.Part, error)
-	// Follow runs after the commit, in reverse feature order, and cannot fail. It frees the old records' resources and
-	// updates whatever depends on the new records, such as DNS names. It must not wait for anything that a container
-	// can delay; use Change.Later for that. The view shows the state after the change.
+	// Follow reacts to a committed change: it frees the old records' resources and updates whatever depends on the new
+	// records, such as DNS names. It is called in reverse feature order, and cannot fail. It must not wait for anything
+	// that a container can delay; use Change.Later for that. The view shows the state after the change.
 	Follow(context.Context, *View, *Change)
 }
 
@@ -77,8 +77,8 @@ type PoolRequest struct {
 	Avoid []netip.Prefix
 	// Holder names the requester, for error messages: `network "web"`.
 	Holder string
-	// Creating is true if the requesting network does not exist yet. A pool that another host has claimed under the
-	// same Holder name then belongs to a different network.
+	// Creating is true if the requesting network is being created. If another host has already allocated a pool under
+	// the same Holder name, that pool then belongs to a different network and is not reused.
 	Creating bool
 	// Segment is the LAN segment that the network's endpoints will be attached to.
 	Segment Segment
@@ -120,8 +120,8 @@ type AddressRequest struct {
 	Serial  bool
 	MAC     netstate.MAC
 	Options map[string]string
-	// Endpoint is the ID of the endpoint that the address is for, if any. Rights is a digest of the names and labels by
-	// which policies match that endpoint; see [RightsOf].
+	// Endpoint is the ID of the endpoint that the address is for, if any. Rights is a hash of the names and labels that
+	// determine what policies allow that endpoint; see [RightsOf].
 	Endpoint, Rights string
 }
 
@@ -143,10 +143,10 @@ type Store interface {
 
 type optimisticKey struct{}
 
-// Optimistic returns a context that lets a distributed store save round trips. With it, Store.View takes its snapshot
-// at the first read, and Store.Update may first run its callback on stale or guessed values. The writes of such a run
-// are committed only if the values were right. Otherwise the callback runs again, and must discard any other effects of
-// the earlier run.
+// Optimistic returns a context that lets a distributed store save round trips. Store.View then takes its snapshot at the
+// first read, and Store.Update may first run its callback against stale or guessed values. The callback's writes are
+// committed only if those values turn out to be current. Otherwise the callback is run again, and must then discard any
+// side effects of its earlier run.
 func Optimistic(ctx context.Context) context.Context {
 	return context.WithValue(ctx, optimisticKey{}, true)
 }
@@ -167,7 +167,8 @@ type Tx interface {
 	List(prefix string) ([]KeyValue, error)
 }
 
-// CheckWrite returns the error of Tx.Put and Tx.Delete for a read-only transaction or an empty key.
+// CheckWrite returns the error that Tx.Put and Tx.Delete must return if the transaction is read-only or the key is
+// empty. Otherwise it returns nil.
 func CheckWrite(key string, writable bool) error {
 	switch {
 	case !writable:

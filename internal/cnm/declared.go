@@ -17,8 +17,8 @@ type Addition struct {
 // longestName is the maximum length of a DNS name, in bytes.
 const longestName = 253
 
-// CheckNewName validates a name or alias that a command or declaration creates. Do not use it for look-ups: the legacy
-// API and earlier releases accept more names.
+// CheckNewName validates a name or alias that a command or declaration is about to create. Do not use it when looking up
+// an existing object, whose name may come from the legacy API or an earlier release, which have looser rules.
 func CheckNewName(what, name string) error {
 	switch {
 	case strings.TrimSpace(name) == "":

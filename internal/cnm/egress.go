@@ -12,17 +12,18 @@ import (
 // Egress turns a Policy into an egress policy, which restricts the outbound connections of the selected containers on
 // all their networks.
 type Egress struct {
-	// Allow are the destinations; an empty list allows none.
+	// Allow lists the destinations that the selected containers may connect to. An empty list allows none.
 	Allow []Destination `json:"allow,omitempty"`
-	// Audit logs what the policy would drop, and drops nothing.
+	// Audit makes the policy log the traffic that it does not allow, instead of dropping it.
 	Audit bool `json:"audit,omitempty"`
-	// KeepOpen is how long the address of an allowed name stays open after the last DNS answer or packet, from 5 minutes to 30 days.
-	// Zero is 5 minutes. A longer TTL also keeps it open, for up to a day.
+	// KeepOpen is how long the firewall keeps allowing an IP address that an allowed DNS name resolved to, counted from
+	// the last DNS answer or packet. It ranges from 5 minutes to 30 days; zero means 5 minutes. An answer with a longer
+	// TTL keeps the address allowed for that TTL, up to a day.
 	KeepOpen time.Duration `json:"keepOpen,omitempty"`
 }
 
-// Destination is one target that an egress policy allows. Exactly one of the fields before Ports is set. It is encoded
-// in JSON as its String form.
+// Destination is one target that an egress policy allows. Exactly one of Everything, Prefix, Name, Labels and Service is
+// set. It is encoded in JSON as its String form.
 type Destination struct {
 	// Everything matches every address and every DNS name.
 	Everything bool

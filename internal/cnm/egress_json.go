@@ -6,8 +6,9 @@ import (
 	"time"
 )
 
-// storedEgress is the JSON form of Egress. Release 52b1347 cannot parse the newer kinds of destination, and would then enforce none of
-// the network's policies. It reads only Allow and Audit, so it enforces the policy and allows less.
+// storedEgress is the JSON form of Egress. It keeps the newer kinds of destination out of Allow, because the release at
+// commit 52b1347 would fail to parse them and then enforce none of the network's policies. That release reads only Allow
+// and Audit, so it still enforces the policy, with fewer allowed destinations.
 type storedEgress struct {
 	// Allow holds the destinations that every release can parse.
 	Allow []Destination `json:"allow,omitempty"`

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// EgressSchemaVersion is the stored version of a network with egress policies. Earlier releases refuse such a record,
-// because they would otherwise mistake the policies for ingress policies.
+// EgressSchemaVersion is the schema version with which a network that has egress policies is stored. It makes earlier
+// releases refuse the record; they would otherwise mistake the policies for ingress policies.
 const EgressSchemaVersion = 4
 
 // HasEgress reports whether the network has an egress policy. The network may be nil.
@@ -49,7 +49,8 @@ type Confinement struct {
 // Selected reports whether egress policies apply to the container, or might apply once its labels are known.
 func (c Confinement) Selected() bool { return c.Pending || len(c.Policies) > 0 }
 
-// EgressOf returns the egress policies of a container, from all its networks. Host access and WireGuard peers have none.
+// EgressOf returns the egress policies that apply to a container, from all its networks. The sandboxes that serve the
+// host itself and WireGuard peers (see [Access]) have none.
 func EgressOf(v *View, sb *Sandbox) (out Confinement) {
 	if sb == nil || sb.Access.Kind != "" {
 		return out
@@ -65,7 +66,8 @@ func EgressOf(v *View, sb *Sandbox) (out Confinement) {
 			switch p := &n.Policies[i]; {
 			case p.Egress == nil:
 			case !Selected(p.To, withImageLabels(labels)):
-				// A runtime reports labels together with the container's name, and aliases later.
+				// Labels that have not arrived yet might still match. A runtime reports them together with the
+				// container's name, but reports aliases later, so a selector by name stays undecided for longer.
 				_, byName := p.To[LabelName]
 				out.Pending = out.Pending || !p.Egress.Audit && labels[LabelRuntimeLabels] == LabelsPending && (byName || sb.Runtime.Name == "")
 			case p.Egress.Audit:
@@ -77,7 +79,8 @@ func EgressOf(v *View, sb *Sandbox) (out Confinement) {
 			}
 		}
 	}
-	// A policy that matches only through a distrusted image label may restrict the container, but never allow it more.
+	// A policy that matches only through an untrusted label of the container's image applies only if no other policy
+	// does. It can then restrict the container, but never add to what other policies allow.
 	if !out.Selected() {
 		out.Policies = byImage
 	}
@@ -213,8 +216,8 @@ func (n *Network) egressWarnings(p *Policy, containers []map[string]string) (out
 	return out
 }
 
-// PublicAddress reports whether address is a public Internet address, the only kind that a DNS answer may open in the
-// firewall. It returns the address, or the embedded IPv4 address for NAT64.
+// PublicAddress reports whether address is a public Internet address. Allowing a DNS name in an egress policy allows
+// connections only to such addresses. The first result is the address itself or, for NAT64, the embedded IPv4 address.
 func PublicAddress(address netip.Addr) (netip.Addr, bool) {
 	bytes := address.AsSlice()
 	switch {

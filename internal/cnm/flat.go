@@ -1,12 +1,12 @@
 package cnm
 
-// FlatNamespace mirrors Sandbox.Namespace in the fields that the first release exposed. It is a read-only copy: only
-// libnetwork.Inspector.Records fills it in, and it is neither stored nor read.
+// FlatNamespace repeats the information in Sandbox.Namespace as the separate fields that the first release exposed, for
+// callers that still read them. Only libnetwork.Inspector.Records fills it in; the engine neither stores nor uses it.
 type FlatNamespace struct {
 	// Key and Identity are Namespace.Path and Namespace.Identity.
 	Key, Identity string
-	// Host, Handover and Foreign are true for the namespace kinds HostNamespace, Handover and Given respectively.
-	// External is true for the kinds Awaited and Bound. Ready is true for every kind except Awaited.
+	// Each of these flags is derived from Namespace.Kind. Host is true for HostNamespace, Handover for Handover, Foreign
+	// for Given, External for Awaited and Bound, and Ready for every kind except Awaited.
 	Host, Handover, Foreign, External, Ready bool
 }
 

@@ -85,8 +85,9 @@ func (v *View) HostsBelow(format int) []string {
 	return slices.Compact(names)
 }
 
-// Require returns an Unsupported error that names the hosts too old for any of the wanted requirements. It skips
-// requirements listed in existing, so that a downgraded host does not block unrelated changes.
+// Require returns an Unsupported error, naming the outdated hosts, if any host is too old for one of the requirements in
+// the first list. Requirements that are also in the second list are already in use and are skipped, so that a downgraded
+// host does not block unrelated changes.
 func (v *View) Require(wanted, existing []Requirement) error {
 	for _, r := range wanted {
 		if hosts := v.HostsBelow(r.Format); len(hosts) > 0 && !slices.Contains(existing, r) {

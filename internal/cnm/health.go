@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// This file has the health of this host's backends, and an index of services and backends by name.
+// This file tracks the health of this host's service backends, and indexes services and backends by name.
 
 // Health is the record of a backend that fails a service's health check, or has not passed it yet. A ready backend has none.
 // It is not stored, so after a restart all backends are ready until they fail.
@@ -52,8 +52,9 @@ func ServiceCheck(v *View, networkID, name string) (check string, exists bool) {
 	return v.records.serviceCheck(nameKey{networkID, name})
 }
 
-// serviceCheck returns the health check of the services with the given name. If there are several it takes the
-// lexically greatest, so that an implied service named like another service's alias does not disable the check.
+// serviceCheck returns the health check of the service with the given name. If several services have that name, it
+// returns the check that sorts last, so any check wins over none. Otherwise an automatically created service, named like
+// another service's alias, could disable that service's check.
 func (r *Records) serviceCheck(key nameKey) (check string, exists bool) {
 	for _, service := range r.services[key] {
 		check, exists = max(check, service.HealthCheck), true
@@ -74,8 +75,8 @@ func HealthOf(v *View, endpointID, service string) *Health {
 	return v.records.health[healthKey{endpointID, service}]
 }
 
-// drainEnded reports whether a backend's drain is over and its connections are reset. Clients must not forget the connections
-// earlier: without the NAT entry they would not recognize the RST.
+// drainEnded reports whether a backend's drain is over and its connections have been reset. Clients must not delete
+// their conntrack entries earlier: without the NAT mapping they would not recognize the RST.
 func (v *View) drainEnded(ep *Endpoint) bool {
 	v.records.mu.RLock()
 	defer v.records.mu.RUnlock()
@@ -83,9 +84,9 @@ func (v *View) drainEnded(ep *Endpoint) bool {
 	return is && until.Equal(ep.DrainUntil)
 }
 
-// Backends returns the local endpoints whose readiness the committed change may have altered without changing their
-// records: through a health check, a runtime report, the end of a drain, or a service being created, deleted or given
-// another check.
+// Backends returns the local endpoints whose records are unchanged, but which may have become ready or unready as
+// backends. The cause can be a health check, a runtime's report, the end of a drain, or a service that was created,
+// deleted or given another health check. The list is set when the change is committed.
 func (c *Change) Backends() []*Endpoint { return c.backends }
 
 // backendChanges collects, during Records.Put, the service names and endpoint IDs whose readiness may have changed.
@@ -119,7 +120,8 @@ func (r *Records) indexEndpoint(was, is *Endpoint, changes backendChanges) {
 	}
 }
 
-// eachName calls do with the index and key of each entry that ep has in the service index.
+// eachName calls the callback once for each name under which ep is indexed, passing the index (r.services or r.backends)
+// and the key.
 func (r *Records) eachName(ep *Endpoint, do func(map[nameKey]map[string]*Endpoint, nameKey)) {
 	switch {
 	case ep == nil:

@@ -17,8 +17,8 @@ type ImageLabels struct {
 	Distrusted bool `json:"distrusted,omitempty"`
 }
 
-// distrustedPrefix is prepended to the keys of distrusted labels, so that no host matches them as a policy's source or
-// destination. No runtime can report a label with this prefix.
+// distrustedPrefix is prepended to the keys of labels that come from an untrusted image, so that such labels never make
+// a container an allowed source or destination of a policy, on any host. No runtime can report a label with this prefix.
 const distrustedPrefix = "dnet.image."
 
 // key returns the key under which policies see a label: with distrustedPrefix if the label is distrusted.
@@ -29,8 +29,8 @@ func (i ImageLabels) key(label string) string {
 	return label
 }
 
-// withImageLabels returns labels with each distrusted label also present under its original key, unless that key is
-// already set.
+// withImageLabels returns the labels with each untrusted image label (one with distrustedPrefix) also added under its
+// original key, unless that key is already set.
 func withImageLabels(labels map[string]string) map[string]string {
 	var out map[string]string
 	for key, value := range labels {
@@ -49,9 +49,9 @@ func withImageLabels(labels map[string]string) map[string]string {
 	return out
 }
 
-// AppliesTo reports whether policy p of network n selects a container with these labels. A distrusted image label
-// counts only if no other policy of the same direction selects the container without it. That way it can restrict a
-// container, but never grant more access.
+// AppliesTo reports whether policy p of network n selects a container with these labels. If p matches only through a
+// label from an untrusted image, it applies only if no other policy of the same direction (ingress or egress) matches
+// the trusted labels. An image can thus restrict its container, but never give it more access.
 func AppliesTo(n *Network, p *Policy, labels map[string]string) bool {
 	if Selected(p.To, labels) {
 		return true
@@ -61,7 +61,8 @@ func AppliesTo(n *Network, p *Policy, labels map[string]string) bool {
 	})
 }
 
-// selectsNone reports whether a policy's target matches no container, even by distrusted labels.
+// selectsNone reports whether a policy's selector matches none of the containers, even counting the labels that come
+// from untrusted images.
 func selectsNone(to map[string]string, containers []map[string]string) bool {
 	return !slices.ContainsFunc(containers, func(has map[string]string) bool { return Selected(to, withImageLabels(has)) })
 }

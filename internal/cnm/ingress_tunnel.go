@@ -11,9 +11,9 @@ import (
 // LastNetworkTunnelID is the highest VNI of a network. The two above it belong to the ingress tunnels.
 const LastNetworkTunnelID = netstate.LastTunnelID - 2
 
-// IngressTunnel is the VXLAN link that carries connections to a published service from the host that accepted them to a host with
-// a backend, and liveness probes. There is one for encrypted networks and one for the others, so that a client's traffic is as
-// well protected as the backends' own.
+// IngressTunnel is a VXLAN link between hosts. It carries connections to a published service, from the host that
+// accepted them to a host with a backend, and also liveness probes. Encrypted and unencrypted networks have separate
+// tunnels, so that clients' traffic is encrypted whenever the backends' network is.
 type IngressTunnel struct {
 	Encrypted bool `json:"encrypted,omitempty"`
 	// Idle is true if no published service uses the tunnel, so that it carries only probes.
@@ -60,7 +60,8 @@ func (t IngressTunnel) Prefixes() (four, six netip.Prefix) {
 	return netip.MustParsePrefix("247.88.0.0/16"), netip.MustParsePrefix("fd48:abaf:7438::/64")
 }
 
-// Addresses returns the addresses within Prefixes that are routed to a peer.
+// Addresses returns the IPv4 and IPv6 addresses, within [IngressTunnel.Prefixes], that stand for the given peer host in
+// this host's routes to the tunnel.
 func (t IngressTunnel) Addresses(peer IngressPeer) (four, six netip.Addr) {
 	prefix4, prefix6 := t.Prefixes()
 	bytes4, bytes6 := prefix4.Addr().As4(), prefix6.Addr().As16()

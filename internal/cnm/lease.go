@@ -63,10 +63,10 @@ func (l *Lease) Ended(now time.Time) bool { return !l.End.IsZero() && !now.Befor
 // only gateway requests.
 type Lender interface {
 	IPAM
-	// Lease acquires or renews a lease and returns it as granted. If Server is unset it requests a new lease, for
-	// Address if that is valid. Otherwise it renews; after Rebind it may return a different address if no server knows
-	// the lease any more. Forbidden means that the client must not use the address, and Timeout that no server
-	// answered.
+	// Lease acquires or renews a DHCP lease, and returns it as the server granted it. If the argument's Server is unset,
+	// it requests a new lease, asking for its Address if that is valid. Otherwise it renews the lease; once the Rebind
+	// time has passed, it may return a different address if no server knows the lease any more. A Forbidden error means
+	// that the client must not use the address, and a Timeout error that no server answered.
 	Lease(context.Context, Lease) (Lease, error)
 	// Return releases the lease (DHCPRELEASE). There is no reply; if the message is lost, the lease simply expires.
 	Return(context.Context, Lease) error

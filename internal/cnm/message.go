@@ -16,7 +16,7 @@ type Message struct {
 	Driver   string    `json:"driver,omitempty"`
 	Network  *Network  `json:"network,omitempty"`
 	Endpoint *Endpoint `json:"endpoint,omitempty"`
-	// Left says that the endpoint has left its sandbox.
+	// Left is true if the plugin must be told that Endpoint has left its sandbox.
 	Left bool `json:"left,omitempty"`
 	// Ended is true if Endpoint was deleted or, if Endpoint is nil, Network was.
 	Ended bool `json:"ended,omitempty"`
@@ -24,11 +24,12 @@ type Message struct {
 	// Claim is set in messages to the cluster store. It names the operation on Network that may be half done: written
 	// only to the cluster store, or only to this host's records.
 	Claim Claim `json:"claim,omitempty"`
-	// NotBefore is the earliest time at which a ClaimMove is rolled back.
+	// NotBefore is the earliest time at which an unfinished move of an endpoint to another host (ClaimMove) is rolled
+	// back.
 	NotBefore time.Time `json:"notBefore,omitzero"`
 
-	// IPAM names the IPAM driver to which Address of Pool is released. If Address is invalid, the pool itself is
-	// released.
+	// IPAM names the IPAM driver that must release Address from Pool. If Address is zero, the driver must release the
+	// pool itself.
 	IPAM    string     `json:"ipam,omitempty"`
 	Pool    string     `json:"pool,omitempty"`
 	Address netip.Addr `json:"address,omitzero"`
@@ -37,8 +38,9 @@ type Message struct {
 // Claim identifies the kind of a pending change to a network in the cluster store.
 type Claim string
 
-// Kinds of Claim. This host's records decide the outcome: a creation or deletion that they do not reflect is rolled
-// back in the cluster store, and the policies in them are written to the cluster store.
+// Kinds of Claim. An interrupted operation is resolved in favour of this host's local records. If they do not show the
+// network's creation or deletion, it is undone in the cluster store. For ClaimPolicies, the local policies are written
+// to the cluster store.
 const (
 	ClaimCreate   Claim = "create"
 	ClaimDelete   Claim = "delete"

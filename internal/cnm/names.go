@@ -21,7 +21,8 @@ const (
 	BackendUnchecked = "it is not checked yet"
 )
 
-// Named is a connected endpoint or a service, with its DNS names. A service's backends are the endpoints that share one of its names.
+// Named describes, for DNS and load balancing, a service or an endpoint that is in a sandbox, on any host. A service's
+// backends are the endpoints that share one of its names.
 type Named struct {
 	// ID is the endpoint ID. Host is the engine ID of the endpoint's host, and empty for this host.
 	ID, Host string
@@ -33,7 +34,7 @@ type Named struct {
 	// Withheld holds, by service name, the reason why that service currently sends this endpoint no new connections.
 	// These service names are omitted from Names.
 	Withheld map[string]string
-	// Ended is true once a drain is over, so clients must forget their connections to the endpoint.
+	// Ended is true once the endpoint has been drained, so clients must delete their conntrack entries for it.
 	Ended bool
 	// Down is true if the endpoint's host is unreachable. Bypassed is true if the endpoint was removed from services
 	// for that reason.
@@ -48,7 +49,8 @@ func (n Named) Equal(o Named) bool {
 		slices.Equal(n.Names, o.Names) && slices.Equal(n.Addresses, o.Addresses) && n.ServiceOptions.Equal(o.ServiceOptions) && maps.Equal(n.Withheld, o.Withheld)
 }
 
-// ServedBy reports whether member is a backend of the service n and, if it gets no new connections, the reason.
+// ServedBy reports whether the given endpoint is a backend of the service n. If it is, but gets no new connections, the
+// second result is the reason.
 func (n Named) ServedBy(member Named) (is bool, withheld string) {
 	for _, name := range n.Names {
 		if !member.Service && slices.Contains(member.Names, name) {
@@ -129,9 +131,9 @@ func (v *View) Names(networkID string) (out Names) {
 	return out
 }
 
-// bypassDownHosts removes endpoints on unreachable hosts from their aliases and services. It keeps a name that no
-// reachable endpoint has: probes that would remove every backend are more likely wrong than right, and removing it
-// gains nothing.
+// bypassDownHosts removes the aliases and service names from endpoints on unreachable hosts, so that they get no
+// traffic. A name is left in place if no reachable endpoint has it: probes that report every backend as down are
+// probably wrong, and there would be no other backend to use anyway.
 func (all Names) bypassDownHosts() {
 	if !slices.ContainsFunc(all, func(one Named) bool { return one.Down }) {
 		return

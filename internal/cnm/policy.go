@@ -216,8 +216,8 @@ func (p *Policy) Check() error {
 	return nil
 }
 
-// longestPolicyName is the maximum length of a policy name, the same as for a DNS label (RFC 1035 section 2.3.4).
-// Nobody types a longer one.
+// longestPolicyName is the maximum length of a policy name in bytes, the same as for a DNS label (RFC 1035 section
+// 2.3.4).
 const longestPolicyName = 63
 
 func checkPolicyName(name string) error {
@@ -335,8 +335,8 @@ func LabelsOf(ep *Endpoint, sb *Sandbox) map[string]string {
 	return out
 }
 
-// SharedNetworks returns the names of a container's networks that policies of n can refer to. If n is a cluster
-// network, only cluster networks count, because local networks differ between hosts.
+// SharedNetworks returns the names of those networks of a container that a policy of network n can name as a source. If
+// n spans several hosts, only other multi-host networks are included, because local networks differ between hosts.
 func SharedNetworks(v *View, sandboxID string, n *Network) (names []string) {
 	for _, ep := range v.Members(sandboxID) {
 		if other := v.Network(ep.NetworkID); other != nil && (n.Scope != Global || other.Scope == Global) {
@@ -355,7 +355,7 @@ func (p *Policy) Names(labels map[string]string, networks []string) bool {
 	})
 }
 
-// Selected reports whether a container's labels (has) match every label of a selector (by).
+// Selected reports whether a selector matches a container: whether every label in the first map is also in the second.
 func Selected(by, has map[string]string) bool {
 	for key, value := range by {
 		there, is := has[key]

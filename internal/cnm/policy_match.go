@@ -11,8 +11,9 @@ import (
 	"slices"
 )
 
-// Selecting returns the network's ingress policies that select a container with these labels. While the labels are
-// pending, any policy might select the container, so if none does yet it returns a deny-all policy with Number zero.
+// Selecting returns the network's ingress policies that select a container with these labels. Until the runtime has
+// reported the container's labels, any ingress policy might select it. If none does so far, the result is therefore a
+// placeholder policy, with Number zero, that denies everything.
 func Selecting(n *Network, labels map[string]string) (out []*Policy) {
 	ingress := false
 	for i := range n.Policies {
@@ -52,9 +53,9 @@ func MergePorts(ports []PolicyPorts) (out []PolicyPorts) {
 	return out
 }
 
-// InheritedFrom returns the other endpoints of a container whose ingress policies also apply to published-port traffic
-// that arrives through the endpoint entry. Among members, these are the first endpoint with external access and the
-// endpoints on overlay networks. This ensures that connecting another network never opens a port.
+// InheritedFrom returns the other endpoints of a container whose ingress policies also apply when published-port traffic
+// arrives through the given entry endpoint. These are the earliest-joined endpoint with external access, and the
+// endpoints on overlay networks. This ensures that connecting the container to another network never opens a port.
 func InheritedFrom(members []*Endpoint, entry *Endpoint) (out []*Endpoint) {
 	first := true
 	for _, ep := range slices.SortedStableFunc(slices.Values(members), func(a, b *Endpoint) int { return cmp.Compare(a.Order, b.Order) }) {
@@ -69,15 +70,16 @@ func InheritedFrom(members []*Endpoint, entry *Endpoint) (out []*Endpoint) {
 	return out
 }
 
-// RightsOf returns a digest of the names and labels by which policies and services match an endpoint. An address can
-// safely be reused by an endpoint with the same digest. The result is empty if sb is nil.
+// RightsOf returns a hash of the names and labels by which policies and services match an endpoint. Endpoints with the
+// same hash get the same access, so one can safely reuse the other's address. The result is empty if sb is nil.
 func RightsOf(ep *Endpoint, sb *Sandbox) string {
 	if sb == nil {
 		return ""
 	}
 	labels, sum := LabelsOf(ep, sb), sha256.New()
 	if id := ep.Labels[LabelCNIContainer]; id != "" && ep.Labels[LabelPodmanName] != "" {
-		// podman's labels arrive after the address, and never change for one container.
+		// podman reports labels only after the address is allocated. They never change for one container, so hash its ID
+		// and name instead.
 		labels = map[string]string{LabelCNIContainer: id, LabelPodmanName: ep.Labels[LabelPodmanName]}
 	}
 	for _, key := range slices.Sorted(maps.Keys(labels)) {

@@ -73,7 +73,7 @@ type Network struct {
 
 	// Policies are the network's ingress and egress policies, sorted by name.
 	Policies []Policy `json:"policies,omitempty"`
-	// PolicyRevision is incremented whenever Policies, Source or HostAccess changes.
+	// PolicyRevision is incremented whenever the field Policies, Source or HostAccess changes.
 	PolicyRevision int `json:"policyRevision,omitempty"`
 	// Source is the absolute path of the file that declared the object, if there is one.
 	Source string `json:"source,omitempty"`
@@ -116,9 +116,9 @@ type Subnet struct {
 // Plan describes what a driver requires for a network before addresses are allocated. The zero value is a local network
 // whose subnets each have a gateway, chosen by the IPAM driver unless the user specified one.
 type Plan struct {
-	// NoAddresses says that networks of the driver have no subnets.
+	// NoAddresses is true if the driver's networks have no subnets.
 	NoAddresses bool
-	// NoGateway4 and NoGateway6 allocate a gateway for that address family only if the user specifies one.
+	// NoGateway4 and NoGateway6 are true if the IPv4 or IPv6 subnets get a gateway only when the user specifies one.
 	NoGateway4, NoGateway6 bool
 	// Host requests an address for the host itself, stored in Subnet.Host.
 	Host bool
@@ -134,7 +134,8 @@ type Plan struct {
 	TunnelID int
 	// Encrypted is true if traffic between hosts is encrypted and authenticated with WireGuard.
 	Encrypted bool
-	// Channeled is true for an encrypted swarm network, whose hosts use IPsec with keys from the swarm manager.
+	// Channeled is true for an encrypted Docker Swarm network, which uses IPsec with keys from the swarm manager instead
+	// of WireGuard.
 	Channeled bool
 	// Segment is the LAN segment that the endpoints share with external machines, where a DHCP server may lease them
 	// addresses; zero if there is none.
@@ -195,14 +196,16 @@ type Endpoint struct {
 	Service string `json:"service,omitempty"`
 	// Task identifies the swarm service of an endpoint in a Dynamic network; nil if the endpoint is not a task.
 	Task *Task `json:"task,omitempty"`
-	// Balanced marks the endpoint as a service. It is never in a sandbox, and its addresses are VIPs that balance over
-	// its backends: the endpoints that have its name as Service or in MyAliases.
+	// Balanced is true if this record is a load-balanced service instead of a container's endpoint. It is never in a
+	// sandbox, and its addresses are VIPs. Its backends are the endpoints that have its name as their Service or in
+	// MyAliases.
 	Balanced bool `json:"balanced,omitempty"`
 	// Implied marks a service that was created automatically with its first backend, and is deleted with its last.
 	Implied bool `json:"implied,omitempty"`
-	// IngressPorts are the ports published on all hosts for this service or, on a backend, for its service.
+	// IngressPorts are the ports that all hosts publish for a service. They may be set on the service itself, or on one
+	// of its backends.
 	IngressPorts []PortBinding `json:"ingressPorts,omitempty"`
-	// ServiceOptions applies to services, and Membership to their backends.
+	// ServiceOptions is used only if the endpoint is a service. The embedded Membership is used only if it is a backend.
 	ServiceOptions
 	Membership
 	DNS          []string      `json:"dns,omitempty"`
@@ -211,8 +214,8 @@ type Endpoint struct {
 
 	// The fields below are set when the endpoint joins a sandbox, and cleared when it leaves.
 
-	// Interface is the interface's name in the sandbox; empty if there is none. The
-	// core proposes one before the driver's Attach, which may change it.
+	// Interface is the interface's name in the sandbox; empty if there is none. A name is proposed before
+	// [Driver.Attach] is called, and the driver may change it.
 	Interface string `json:"interface,omitempty"`
 	// Gateway4 and Gateway6 are the next hops that this endpoint offers for the sandbox's default routes. The driver's
 	// Attach sets them. The unspecified address means an on-link default route.
@@ -271,9 +274,11 @@ type PortBinding struct {
 	// two is chosen for a single container port.
 	HostPort    uint16 `json:"hostPort,omitempty"`
 	HostPortEnd uint16 `json:"hostPortEnd,omitempty"`
-	// Sandbox is true, in Endpoint.Published, if the sandbox requested the port instead of the endpoint.
+	// Sandbox is true if the binding was requested for the whole sandbox, and false if it was requested for one
+	// endpoint. It is set only in Endpoint.Published.
 	Sandbox bool `json:"sandbox,omitempty"`
-	// Proxy is true, in Endpoint.Published, if a userland proxy relays the traffic that DNAT cannot.
+	// Proxy is true if a userland proxy relays the traffic that DNAT cannot forward. It is set only in
+	// Endpoint.Published.
 	Proxy bool `json:"proxy,omitempty"`
 	// Held is true if the caller binds the host port itself, so the engine must not reserve it with a socket.
 	Held bool `json:"held,omitempty"`
@@ -315,7 +320,8 @@ type Sandbox struct {
 	FlatNamespace `json:"-"`
 	// Ingress is true if the sandbox is this host's load balancer in a swarm's ingress network.
 	Ingress bool `json:"ingress,omitempty"`
-	// Access is set by the engine on the sandboxes that implement host access and WireGuard peers.
+	// Access is set, by the engine, only on sandboxes that route for the host's own processes or for a WireGuard peer
+	// instead of holding a container.
 	Access Access `json:"access,omitzero"`
 
 	Hostname   string `json:"hostname,omitempty"`
@@ -335,7 +341,7 @@ type Sandbox struct {
 	PortBindings         []PortBinding  `json:"portBindings,omitempty"`
 	// Labels are arbitrary caller data. Values must be JSON types.
 	Labels map[string]any `json:"labels,omitempty"`
-	// Additions records which Labels and PortBindings were added by declarations.
+	// Additions records which Labels and PortBindings were added by declarations, such as files given to "dnet apply".
 	Additions []Addition `json:"additions,omitempty"`
 	// Runtime is what Docker or podman reports about the container.
 	Runtime Runtime `json:"runtime,omitzero"`
@@ -344,10 +350,10 @@ type Sandbox struct {
 // Namespace describes the network namespace of a sandbox. The zero value asks the engine to create one.
 type Namespace struct {
 	Kind NamespaceKind `json:"kind,omitempty"`
-	// Path is the namespace file; empty for the host's namespace. For the kind Handover it is only a name, not a file.
+	// Path is the namespace file; empty for the host's namespace. If Kind is Handover, Path is only a name, not a file.
 	Path string `json:"path,omitempty"`
-	// Identity distinguishes a Given namespace from a later one at the same path, as after a reboot or PID reuse. It is
-	// empty if unknown.
+	// Identity distinguishes a caller-provided namespace (Kind is Given) from a later one at the same path, as after a
+	// reboot or PID reuse. It is empty if unknown.
 	Identity string `json:"identity,omitempty"`
 }
 
@@ -360,7 +366,8 @@ const (
 	Own NamespaceKind = ""
 	// Awaited is a namespace that a runtime will create and report later. Nothing is configured until then.
 	Awaited NamespaceKind = "awaited"
-	// Bound is a formerly Awaited namespace, bind-mounted at a path that the engine removes with the sandbox.
+	// Bound is a namespace that a runtime has created and reported (it was Awaited until then). The engine bind-mounts
+	// it at a path of its own, which it removes with the sandbox.
 	Bound NamespaceKind = "bound"
 	// Given is an existing namespace at a path chosen by its creator, who also removes it and the container's files.
 	Given NamespaceKind = "given"

@@ -15,30 +15,32 @@ type Remote struct {
 	Node      string `json:"node"`
 	NetworkID string `json:"networkID"`
 	Name      string `json:"name"`
-	// Container is the ID of the endpoint's container. Gossip does not carry it.
+	// Container is the ID of the endpoint's container. It is empty for endpoints learned through Swarm gossip.
 	Container string `json:"container,omitempty"`
-	// Names are the DNS names of Addresses; reverse lookups return the first. This and the following fields are empty
-	// while the endpoint is in no sandbox.
+	// Names are the DNS names that resolve to Addresses; reverse lookups return the first. This field and the following
+	// ones are empty while the endpoint is in no sandbox.
 	Names     []string     `json:"names,omitempty"`
 	Addresses []netip.Addr `json:"addresses,omitempty"`
 	// MAC is the endpoint's MAC address. Its frames are tunnelled to Host, the VTEP address of its host.
 	MAC netstate.MAC `json:"mac,omitzero"`
-	// Bits is the prefix length of the first address. Only gossip carries it.
+	// Bits is the prefix length of the first address. It is set only for endpoints learned through Swarm gossip.
 	Bits int `json:"-"`
-	// Task identifies the endpoint's swarm service. Only gossip carries it.
+	// Task identifies the endpoint's swarm service. It is set only for endpoints learned through Swarm gossip.
 	Task *Task      `json:"-"`
 	Host netip.Addr `json:"host,omitzero"`
-	// Labels are the container's labels for policy matching. Gossip does not carry them.
+	// Labels are the container's labels for policy matching. Endpoints learned through Swarm gossip have none.
 	Labels map[string]string `json:"labels,omitempty"`
-	// Networks lists the names of the cluster networks that the container is attached to. Gossip does not carry them.
+	// Networks lists the names of the cluster networks that the container is attached to. It is empty for endpoints
+	// learned through Swarm gossip.
 	Networks []string `json:"networks,omitempty"`
-	// Published is a per-host sequence number, so that other hosts can acknowledge which endpoints they have seen. It
-	// is zero with gossip.
+	// Published is a sequence number that the endpoint's host assigns when it writes this record to the cluster store.
+	// Other hosts use it to acknowledge the records that they have seen. It is zero for endpoints learned through
+	// gossip.
 	Published int64 `json:"published,omitzero"`
 	// Service is true if the endpoint is a service. Its backends are the endpoints that have its name in Names.
 	Service bool `json:"service,omitempty"`
-	// IngressPorts are the ports published on all hosts for this service or, on a backend, for the service named by
-	// MemberOf.
+	// IngressPorts are the ports that all hosts publish for a service: this endpoint if it is a service, and otherwise
+	// the service named by MemberOf.
 	IngressPorts []PortBinding `json:"ingressPorts,omitempty"`
 	MemberOf     string        `json:"memberOf,omitempty"`
 	// Reached4 and Reached6 are true if the endpoint's host can forward external IPv4 or IPv6 traffic to it.
@@ -55,13 +57,14 @@ type Remote struct {
 	// Backend is true if the endpoint has aliases or a service, so other hosts must detect a failure of its host
 	// quickly.
 	Backend bool `json:"backend,omitempty"`
-	// Rights is a digest of the names and labels by which policies and services match the endpoint; see [RightsOf].
+	// Rights is a hash of the names and labels by which policies and services match the endpoint; see [RightsOf].
 	Rights string `json:"rights,omitempty"`
 	// Declared holds a service's creation time, labels and source file, which another host needs to take it over.
 	Declared Declaration `json:"declared,omitzero"`
-	// HostAccess is true for a host's own endpoint in the network, which is deleted with the network.
+	// HostAccess is true if the endpoint connects a host's own processes to the network. It is deleted with the network.
 	HostAccess bool `json:"hostAccess,omitempty"`
-	// HandedOver is true if the service was transferred to Node, which may not have a local record of it yet.
+	// HandedOver is true if another host has transferred this service to the host Node, which may not have created its
+	// local record yet.
 	HandedOver bool `json:"handedOver,omitempty"`
 }
 

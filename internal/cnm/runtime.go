@@ -25,7 +25,8 @@ type Runtime struct {
 	// Namespace is the path of the running container's network namespace. It is set for sandboxes whose interfaces the
 	// runtime moves and configures itself (kind Handover).
 	Namespace string `json:"namespace,omitempty"`
-	// Uplink is the interface that the runtime gave a Handover sandbox for its default route.
+	// Uplink is the extra interface that the runtime itself gave the container for its default route. It is set only for
+	// sandboxes of the kind Handover.
 	Uplink Uplink `json:"uplink,omitzero"`
 	// Published are the ports that Docker publishes on its own bridges.
 	Published []PortBinding `json:"published,omitempty"`
@@ -35,7 +36,8 @@ type Runtime struct {
 
 // Uplink is a container's interface on a bridge of its runtime.
 type Uplink struct {
-	// Gateway is the host's end of the veth pair, if the bridge only provides external access. Policies are enforced there.
+	// Gateway is the name of the host's end of the veth pair, on which policies are enforced. It is set only if the
+	// bridge serves solely for external access, like Docker's gateway bridge.
 	Gateway string `json:"gateway,omitempty"`
 	// MAC is the address of the container's end of the veth pair, if Gateway is set.
 	MAC netstate.MAC `json:"mac,omitzero"`
@@ -62,8 +64,8 @@ const (
 	LabelsUnavailable = "unavailable"
 )
 
-// LabelFullPath excludes an endpoint or container from the fast path, so that no qdisc is added to its bridge ports. An
-// empty value or "false" has no effect. Users may set it although it has the daemon's prefix.
+// LabelFullPath excludes an endpoint or container from the eBPF fast path, so that no qdisc is added to its bridge
+// ports. An empty value or "false" has no effect. Unlike most labels that start with "dnet.", users may set it.
 const LabelFullPath = "dnet.fullpath"
 
 // WantsFullPath reports whether an endpoint or its sandbox, which may be nil, has LabelFullPath. The endpoint's value comes first.
@@ -85,15 +87,17 @@ const (
 	LabelPodmanName = "podman.name"
 )
 
-// LabelEngineNamespace holds, for a Handover sandbox, the path of the namespace into which Docker moves the interfaces.
+// LabelEngineNamespace is the label that holds the path of a Docker container's network namespace, into which Docker
+// moves the interfaces.
 const LabelEngineNamespace = "dnet.plugin.key"
 
-// LabelLocalNames lists, separated by spaces, the names that Docker's DNS server has for an endpoint on a local
-// network. They are needed by containers under an egress policy, which cannot reach that server. Unlike aliases, they
-// mean nothing to policies and services.
+// LabelLocalNames is the label that lists, separated by spaces, the names that Docker's DNS server has for an endpoint
+// on a single-host network. Our DNS server answers them for containers under an egress policy, which cannot reach
+// Docker's server. Unlike aliases, these names are not matched by policies or services.
 const LabelLocalNames = "dnet.plugin.names"
 
-// LabelIgnored describes, on a Docker container's endpoint, an option of Docker's network that has no effect.
+// LabelIgnored is a label on a Docker container's endpoint. It describes an option that was set on the network in Docker
+// but has no effect, so that "dnet doctor" can warn about it.
 const LabelIgnored = "dnet.plugin.ignored"
 
 // PodmanSocket is where podman.socket listens.

@@ -16,16 +16,17 @@ type Self struct {
 	Subnets []netip.Prefix
 	// Segments are the subnets of the host's Ethernet links, in which it can hold floating addresses.
 	Segments []netip.Prefix
-	// Candidacies are the host's status for each floating address that it competes for, sorted by address.
+	// Candidacies holds the host's election status for each floating address that it could take over, sorted by address.
 	Candidacies []Candidacy
 
-	// WireGuard has one link for each of the host's keys, the sending one first. There are two during a key rotation.
+	// WireGuard has one link for each of the host's keys. The host sends through the first. There are two during a key
+	// rotation.
 	WireGuard []WireGuardLink
 	// NoWireGuard is the reason why the host cannot use encrypted networks; nil if it can.
 	NoWireGuard error
-	// Rotation is the number of the last WireGuard key rotation that the host started.
+	// Rotation is the sequence number of the last WireGuard key rotation that the host started.
 	Rotation int
-	// RotationWaits says why that rotation is blocked; empty if it is not.
+	// RotationWaits says what the current key rotation is waiting for; empty if it is not waiting.
 	RotationWaits string
 
 	IngressTunnels []IngressTunnel
@@ -45,8 +46,8 @@ type Underlay struct {
 	LinkMTU, PathMTU int
 	// MTU is the lowest underlay MTU among all hosts. Zero means netstate.DefaultMTU.
 	MTU int
-	// AlignedMTU rounds the MTU of encrypted networks down to WireGuard's padding. All hosts must agree on it, and earlier releases
-	// do not round.
+	// AlignedMTU is true if the MTU of encrypted networks is rounded down to a multiple of WireGuard's padding size. All
+	// hosts must use the same MTU, so it is false while any host runs an earlier release, which does not round.
 	AlignedMTU bool
 }
 
@@ -61,8 +62,8 @@ type WireGuardLink struct {
 	Port uint16
 }
 
-// SelfOwner is the placeholder that Change.Owners returns for a change of Self. Unlike the other owner tags, it marks
-// no kernel object.
+// SelfOwner is the owner tag that [Change.Owners] returns for a change of this host's own record. Unlike tags such as
+// "network/ID", it is only a placeholder and marks no kernel object.
 const SelfOwner = "host"
 
 // VTEP returns the address at which this host receives a network's VXLAN frames; the zero Addr if it receives none.

@@ -13,8 +13,8 @@ type Records struct {
 	networks  map[string]*Network
 	endpoints map[string]*Endpoint
 	sandboxes map[string]*Sandbox
-	// of holds each network's endpoints by network ID, sorted by name. It and byContainer are kept sorted because most
-	// operations read them and change only one entry.
+	// of holds each network's endpoints by network ID, sorted by name. These lists, like byContainer, are kept sorted
+	// because most operations read a whole list but change only one entry.
 	of map[string][]*Endpoint
 	// in holds each sandbox's endpoints, by sandbox ID and then endpoint ID.
 	in map[string]map[string]*Endpoint
@@ -247,8 +247,8 @@ func (v *View) Endpoints() []*Endpoint {
 	return v.endpoints(func(r *Records) []*Endpoint { return slices.Collect(maps.Values(r.endpoints)) }, func(*Endpoint) bool { return true })
 }
 
-// endpoints calls index under the read lock to copy a list of endpoints, then applies the uncommitted changes, keeping
-// the endpoints for which belongs is true.
+// endpoints returns a list of endpoints with the view's uncommitted changes applied. The first callback copies the
+// committed list, under the read lock. The second reports whether a new or changed endpoint belongs in the list.
 func (v *View) endpoints(index func(*Records) []*Endpoint, belongs func(*Endpoint) bool) []*Endpoint {
 	v.records.mu.RLock()
 	out := index(v.records)
