@@ -1,8 +1,9 @@
-// Package core commits changes to a host's records. An operation says which records change; Commit reserves resources
-// for the new ones, stores them, applies them to the kernel and publishes them. If a step fails, the earlier steps are
-// rolled back. Restart and repair use the same path, with the observed kernel state in place of the old records.
+// Package core commits changes to a host's records of networks, endpoints and sandboxes. An operation says which records
+// change; Commit reserves resources for the new ones, stores them, applies them to the kernel and makes them visible to
+// readers. If a step fails, the earlier steps are rolled back. Restart and repair use the same path, with the observed
+// kernel state in place of the old records.
 //
-// The networking itself is implemented by features, which Commit calls in order.
+// The networking itself is implemented by plug-in stages ([cnm.Feature]), which Commit calls in order.
 package core
 
 import (
@@ -41,7 +42,7 @@ type Core struct {
 	// RecordFirst makes every commit write the store before it changes the kernel. It is for processes that exit after
 	// one operation: if one is killed, no restart follows to clean up objects without a record.
 	RecordFirst bool
-	// NoFastPath disables the fast path.
+	// NoFastPath disables the eBPF fast path for container traffic.
 	NoFastPath bool
 	// Queue runs the background work caused by events other than this host's operations, such as other hosts' changes.
 	Queue *Queue
@@ -58,7 +59,7 @@ func New(host kernel.Host, store cnm.Store, log *slog.Logger) *Core {
 	return c
 }
 
-// Use sets the features, in the order in which they see changes.
+// Use sets the stages of the commit pipeline. Each change is passed to them in the given order.
 func (c *Core) Use(features ...cnm.Feature) { c.features = features }
 
 // View returns a live view of the current records.
@@ -169,8 +170,9 @@ func (c *Core) Commit(ctx context.Context, change *cnm.Change) (err error) {
 	return nil
 }
 
-// Learn makes observed state, such as other hosts' records or health check results, visible in View. It is never rolled
-// back. Each feature's Follow method then queues the resulting work; Learn does not wait for the kernel.
+// Learn makes observed state, such as other hosts' records or health check results, visible in View. Such a change is
+// never rolled back. Learn then notifies every [cnm.Feature], which queues any resulting kernel updates; it does not
+// wait for those.
 func (c *Core) Learn(change *cnm.Change) {
 	c.records.Put(change)
 	c.follow(context.Background(), change)
@@ -229,9 +231,10 @@ func (c *Core) featureParts(v *cnm.View, change *cnm.Change) ([]netstate.Part, e
 	return out, nil
 }
 
-// storeAndApply stores a change and applies the kernel changes that turn the state "from" into the state "to". If
-// nothing is removed, both run concurrently. A process killed meanwhile leaves either a record that a restart
-// completes, or marked objects that a restart removes. Both are rolled back if this or a later step fails.
+// storeAndApply writes a change to the store, and updates the kernel from the old desired state to the new one. If
+// nothing is removed, the two run concurrently: a crash in between leaves either a record whose kernel objects the
+// restart creates, or kernel objects without a record, which the restart deletes. Both steps are rolled back if this or
+// a later step fails.
 func (c *Core) storeAndApply(ctx context.Context, u *undo.Stack, change *cnm.Change, from, to []netstate.Part) error {
 	gone := func(p netstate.Part) bool { return slices.Contains(change.Gone, p.Namespace) }
 	from, to = slices.DeleteFunc(from, gone), slices.DeleteFunc(to, gone)
@@ -273,10 +276,10 @@ func markNoWait(change *cnm.Change) {
 	}
 }
 
-// recordFirst reports whether the store must be written before the kernel is changed. That is so if the change removes
-// something, because a full disk must not disrupt a container, or if it creates something that a restart could not find
-// without its record. Only host links are marked; objects in a container are found through the veth pair that leads
-// there.
+// recordFirst reports whether the store must be written before the kernel is changed. There are two reasons. If the
+// change removes something, a store write that fails on a full disk must not disrupt a container first. And if it
+// creates something in a container that no new veth pair leads to, a restart could not find that object without the
+// record, because only links on the host are marked as ours.
 func recordFirst(change *cnm.Change) bool {
 	pairs := make(map[netstate.Peer]bool)
 	for _, c := range change.Applied {

@@ -16,7 +16,8 @@ type Declared struct {
 	// Owner is the value of the label cnm.LabelOwner on the declared objects. Only objects with this label are changed
 	// or deleted.
 	Owner string
-	// Add keeps objects labelled with Owner that are no longer declared, instead of deleting them.
+	// Add makes the declaration purely additive: objects that carry its Owner label but are no longer declared are kept
+	// instead of deleted.
 	Add       bool
 	Networks  []DeclaredNetwork
 	Endpoints []DeclaredEndpoint
@@ -24,13 +25,14 @@ type Declared struct {
 	Containers map[string]DeclaredContainer
 	// Source is the absolute path of the declaration's file; empty if there is none.
 	Source string
-	// DefaultOwner is true if Owner was derived from a name instead of being given explicitly. Only objects with the
-	// same Source are then removed.
+	// DefaultOwner is true if the user gave no Owner, so that it was derived from a name that unrelated files may share.
+	// An object is then deleted only if it came from the same Source file.
 	DefaultOwner bool
 	// Keep lists objects that must not be deleted although the declaration omits them, in the form "networks/web",
 	// "networks/web/policies/db", "services/db" or "containers/www".
 	Keep []string
-	// Rollback marks a declaration that restores an earlier state, which need not meet the rules for new input.
+	// Rollback is true if the declaration restores an earlier state. The stricter validation of new input is then
+	// skipped.
 	Rollback bool
 	// Warn, if set, receives warnings about a declaration that is accepted.
 	Warn func(text string)
@@ -41,7 +43,7 @@ type DeclaredNetwork struct {
 	cnm.Network // a draft, with the ID to use if the network must be created
 	// Where is the declaration's source position for errors, such as "shop.yaml:3". It may be empty.
 	Where string
-	// External declares only the policies of a network that already exists.
+	// External is true if the network must already exist. The declaration then manages only its policies.
 	External bool
 	// Shared allows policies to be declared for a network that this declaration did not create.
 	Shared bool
@@ -59,7 +61,7 @@ type DeclaredEndpoint struct {
 	Priority int
 }
 
-// Verb says what a step does.
+// Verb is the action that a [Step] takes on its object.
 type Verb string
 
 // Verbs of steps.
@@ -74,7 +76,7 @@ type Step struct {
 	Verb Verb
 	// Kind is "network", "service" or "container". For a service or container, Network names its network.
 	Kind, Name, Network string
-	// Details say what is changed, as "publish: 8080:80/tcp, now 8081:80/tcp".
+	// Details describe each changed property, such as "publish: 8080:80/tcp, now 8081:80/tcp".
 	Details []string
 	// Disruptive says that the step disconnects a container or removes a policy.
 	Disruptive bool
@@ -285,8 +287,8 @@ func (p *planner) editNetwork(d *DeclaredNetwork, was *cnm.Network) {
 	}
 }
 
-// refuseOthers reports a problem if the declaration would change an object that it does not own. Such an object may be
-// used if it already matches.
+// refuseOthers records an error if an object that this declaration did not create differs from how it is declared. Such
+// an object may be used as it is, but never changed.
 func (p *planner) refuseOthers(where string, step Step, labels map[string]string, differences []difference) {
 	if len(differences) == 0 {
 		return
@@ -307,7 +309,7 @@ type foundEndpoint struct {
 	was     *cnm.Endpoint
 }
 
-// find looks for the declared endpoints among the records.
+// find looks up the existing network, sandbox and endpoint records for each declared endpoint.
 func (p *planner) find() []foundEndpoint {
 	out := make([]foundEndpoint, 0, len(p.Endpoints))
 	for i := range p.Endpoints {
@@ -326,7 +328,8 @@ func (p *planner) find() []foundEndpoint {
 			p.refuse(f.Where, cnm.NotFound, f.step, "no such container; start it first, or omit it")
 			continue
 		} else if f.was = p.attached[inNetwork{f.network.ID, f.sandbox.ID}]; f.was == nil {
-			// The endpoint may have been detached from its container meanwhile.
+			// An earlier apply may have created the endpoint, which has since been detached from its container. Reuse
+			// it.
 			if ep := p.named[inNetwork{f.network.ID, f.endpointName()}]; ep != nil && ep.SandboxID == "" && !ep.Balanced && p.owns(ep.Labels) {
 				f.was = ep
 			}

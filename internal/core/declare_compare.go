@@ -140,7 +140,8 @@ func (p *planner) policies(d *DeclaredNetwork, step *Step, was *cnm.Network) (al
 	return all, changed
 }
 
-// subnets compares the allocated subnets (has) and their original requests (asked) with the newly declared ones (now).
+// subnets compares a network's allocated subnets, and the configuration originally requested for them, with the newly
+// declared configuration.
 func (d *differences) subnets(has []cnm.Subnet, asked, now []cnm.PoolConfig) {
 	if len(now) > 0 && len(now) != len(has) {
 		var was, is []string

@@ -22,7 +22,8 @@ func (p *planner) containers(attachments []foundEndpoint) {
 	declared := make(map[string]DeclaredContainer)
 	maps.Copy(declared, p.Containers)
 	for _, f := range attachments {
-		// An overlay network publishes nothing itself: the container's ports use its gateway network.
+		// Ports cannot be published on an overlay network, so treat them as ports of the whole container, which are
+		// published through its gateway network.
 		if f.sandbox != nil && f.network.Driver == "overlay" && (f.was == nil || p.owns(f.was.Labels)) {
 			c := declared[f.Container]
 			c.Ports = slices.Concat(c.Ports, f.PortBindings)
@@ -106,8 +107,8 @@ func (p *planner) container(step Step, sb *cnm.Sandbox, was cnm.Addition, c Decl
 	}
 }
 
-// missingPorts returns the wanted bindings that publish at least one new port: one that neither the existing bindings
-// (has) nor an earlier wanted binding covers.
+// missingPorts returns those wanted bindings that publish at least one port that is not covered yet, either by the
+// existing bindings or by an earlier entry of the wanted list.
 func missingPorts(has, wanted []cnm.PortBinding) (out []cnm.PortBinding) {
 	seen := make(map[cnm.PortBinding]bool)
 	for i, b := range slices.Concat(has, wanted) {

@@ -17,13 +17,15 @@ func (p *planner) warn(format string, args ...any) {
 	}
 }
 
-// controls reports whether the declaration may remove objects that carry its Owner label and came from the file source.
+// controls reports whether the declaration may delete an object that carries its Owner label, given the path of the file
+// that the object came from.
 func (p *planner) controls(source string) bool {
 	return !p.DefaultOwner || source != "" && source == p.Source
 }
 
 // removes reports whether to delete an object that carries the declaration's Owner label but is no longer declared. It
-// warns if the object is kept because of its source file. The path argument has the form used in Declared.Keep.
+// warns if the object is kept because it came from a different or unknown file. The path argument identifies the object
+// as in Declared.Keep, such as "networks/web".
 func (p *planner) removes(subject, path, source string) bool {
 	switch {
 	case p.Add || p.keep[path]:

@@ -81,9 +81,9 @@ func sortPolicies(all []cnm.Policy) {
 	slices.SortFunc(all, func(a, b cnm.Policy) int { return strings.Compare(a.Name, b.Name) })
 }
 
-// TakePolicies copies the policies and related settings of the record returned by the read callback into this host's
-// copy of a network. If read returns nil, nothing changes. It calls read with the network locked, so that the record
-// cannot be older than a change made by this host.
+// TakePolicies updates this host's copy of a network with the policies, Source and HostAccess of the cluster's record,
+// which the callback fetches. If the callback returns nil, nothing changes. It runs with the network locked, so that the
+// fetched record cannot be older than a change made by this host.
 func (c *Core) TakePolicies(ctx context.Context, id string, read func(own *cnm.Network) (*cnm.Network, error)) error {
 	return c.setPolicies(ctx, id, true, func(draft *cnm.Network) error {
 		there, err := read(draft)
@@ -141,7 +141,8 @@ func (c *Core) CreateEndpoint(ctx context.Context, draft *cnm.Endpoint) error {
 type Attachment struct {
 	Endpoint *cnm.Endpoint
 	Sandbox  *cnm.Sandbox
-	// NewEndpoint and NewSandbox are true if Endpoint or Sandbox is a draft, to be created in the same commit.
+	// NewEndpoint is true if Endpoint does not exist yet and is created in the same commit. NewSandbox says the same of
+	// Sandbox.
 	NewEndpoint, NewSandbox bool
 	// Edit, if not nil, modifies the endpoint's record as part of the join.
 	Edit func(*cnm.Endpoint)
@@ -217,7 +218,8 @@ func join(v *cnm.View, draft *cnm.Endpoint, sb *cnm.Sandbox, priorities map[stri
 }
 
 // FreeInterface proposes a name for an endpoint's interface: the network's interface prefix plus the lowest number
-// unused in the sandbox. In a Handover sandbox it returns the interface's temporary name on the host.
+// unused in the sandbox. If another engine such as Docker moves the interface into the container (cnm.Handover), it
+// returns the interface's temporary name on the host instead.
 func FreeInterface(v *cnm.View, ep *cnm.Endpoint, sb *cnm.Sandbox, members []*cnm.Endpoint) string {
 	if sb.Namespace.Kind == cnm.Handover {
 		return WaitingInterface(ep)
@@ -390,8 +392,9 @@ func (c *Core) WithEndpoint(ctx context.Context, ep *cnm.Endpoint, do func() err
 // on a healthy machine.
 const deletionTime = 5 * time.Second
 
-// AfterDeletion waits for any running deletion of sb, and returns NotFound instead of err if the sandbox is then gone.
-// A deletion removes the namespace first, which makes concurrent readers fail.
+// AfterDeletion checks whether err was caused by a concurrent deletion of sb, which removes the namespace first and so
+// makes readers fail. It waits for any such deletion to finish, and returns NotFound if the sandbox is then gone.
+// Otherwise it returns err.
 func (c *Core) AfterDeletion(ctx context.Context, sb *cnm.Sandbox, err error) error {
 	ctx, cancel := context.WithTimeout(ctx, deletionTime)
 	defer cancel()
@@ -443,8 +446,8 @@ func (c *Core) Rename(ctx context.Context, sandboxID, name string) error {
 	})
 }
 
-// SetNamespace gives a sandbox of the kind cnm.Awaited its network namespace, by bind-mounting the path source at the
-// sandbox's own namespace path.
+// SetNamespace provides the network namespace for a sandbox that is still waiting for one (cnm.Awaited). It bind-mounts
+// the namespace file named by the last argument at the sandbox's own namespace path.
 func (c *Core) SetNamespace(ctx context.Context, sandboxID, source string) error {
 	return c.EditSandbox(ctx, sandboxID, func(_ *cnm.View, sb *cnm.Sandbox) (*cnm.Change, error) {
 		switch sb.Namespace.Kind {

@@ -8,8 +8,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// fastPaths derives the desired fast path state from the kernel state that all features want. A firewall rule that
-// belongs to a sandbox also restricts each of its endpoints.
+// fastPaths computes the desired eBPF fast path configuration from the rest of the desired kernel state. A firewall rule
+// that keeps a sandbox off the fast path does so for all of its endpoints.
 func (c *Core) fastPaths(v *cnm.View, parts []netstate.Part) []netstate.Part {
 	if c.NoFastPath {
 		return nil
@@ -31,9 +31,9 @@ func (c *Core) fastPaths(v *cnm.View, parts []netstate.Part) []netstate.Part {
 	return out
 }
 
-// withFastPaths adds fast path state to the old (there) and new (wanted) kernel state of a change. A change such as a
-// new policy can alter the fast path eligibility of networks and endpoints whose links it does not describe, so their
-// desired state is computed too.
+// withFastPaths adds the eBPF fast path configuration to a change's old and new kernel state. A change such as a new
+// policy can move networks and endpoints on or off the fast path without including their links, so the fast path
+// configuration of those is computed too.
 func (c *Core) withFastPaths(before, after *cnm.View, change *cnm.Change, there, wanted []netstate.Part) (from, to []netstate.Part, err error) {
 	if change.Repair { // the observed state already includes fast paths
 		return there, append(wanted, c.fastPaths(after, wanted)...), nil

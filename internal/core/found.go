@@ -41,9 +41,9 @@ func newFound(observed []netstate.Part) *found {
 	return f
 }
 
-// of returns the observed kernel state to diff against wanted. It also includes all objects marked with the given owner
-// tags, because a record that wants nothing may still have leftovers, such as a sandbox whose namespace was configured
-// by a process killed before recording that.
+// of returns the observed kernel objects that must be compared with the given desired state. It also includes all
+// objects marked with the given owner tags, because a record with no desired state may still have leftovers. For
+// example, a process may have configured a sandbox's namespace and been killed before it updated the record.
 func (f *found) of(owners []string, wanted []netstate.Part) []netstate.Part {
 	var out []netstate.Part
 	seen, namespaces := make(map[string]bool), make(map[string]bool)
@@ -73,8 +73,8 @@ func (f *found) of(owners []string, wanted []netstate.Part) []netstate.Part {
 	return handedOver(append(out, foreign), wanted)
 }
 
-// addForeign adds to foreign the host links that p names but that are not marked as ours, such as an adopted bridge,
-// with their addresses and fast paths.
+// addForeign finds the observed host links that are in the desired state p but are not marked as ours, such as an
+// adopted bridge. It appends them, with their addresses and fast path state, to the first argument.
 func (f *found) addForeign(foreign *netstate.Part, p netstate.Part) {
 	for _, wanted := range p.Links {
 		link, ok := f.hostLinks[wanted.Name]

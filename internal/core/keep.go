@@ -13,13 +13,13 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// This file manages the rule sets (netstate.Table) that are written outside commits: those derived from other hosts'
-// records and from health, and those inside containers, which can stall their own nftables. Each is identified by a
-// Scope, whose ID is a sandbox ID, or empty for the host.
+// This file manages the rule sets (netstate.Table) that are written to the kernel outside commits. Some are derived from
+// other hosts' records or from health checks. Others are inside containers, which can stall their own nftables and must
+// not block a commit. Each rule set is identified by a Scope, whose ID is a sandbox ID, or empty for the host.
 
 // Kept is kernel state that [Core.Keep] writes, monitors and restores outside commits.
 type Kept struct {
-	// Parts holds the desired state. Only their Tables may be set, besides Owner and Namespace.
+	// Parts holds the desired rule sets. In each element, only the fields Tables, Owner and Namespace may be set.
 	Parts []netstate.Part
 	// Restore, if not nil, is called when the kernel no longer matches Parts, instead of rewriting the tables.
 	Restore func(context.Context) error
@@ -39,7 +39,8 @@ type holding struct {
 	written bool
 }
 
-// holdings stores the tables last passed to Core.Keep or Core.Hold, by Scope.ID and then by Scope.Kind.
+// holdings stores the monitored rule sets, as last passed to [Core.Keep] or [Core.Hold]. They are indexed by sandbox ID
+// (Scope.ID), and then by Scope.Kind.
 type holdings struct {
 	mu sync.Mutex
 	of map[string]map[string]holding
@@ -85,9 +86,9 @@ func (h *holdings) kinds(id string) []string {
 
 func ofScope(s Scope) Lock { return Lock{scopeLock, s.Kind + "/" + s.ID, s.Kind} }
 
-// Keep writes the tables that the describe callback returns to the kernel, and from then on monitors and repairs them.
-// Only the difference from the previous call with the same Scope is written. Such calls are serialized, so the newest
-// state is applied last. The callback must not start an operation.
+// Keep writes the rule sets returned by the callback to the kernel, and from then on monitors them and restores them if
+// they are changed. s identifies the rule sets: only the difference from the previous call with the same s is written.
+// Such calls are serialized, so the newest state is applied last. The callback must not start an operation.
 func (c *Core) Keep(ctx context.Context, s Scope, describe func(*cnm.View) (Kept, error)) error {
 	release, err := c.locks.acquire(ctx, true, []Lock{ofScope(s)})
 	if err != nil {
@@ -118,15 +119,15 @@ const (
 	// comparePause is the minimum time between two checks of all monitored tables. It is also how long a repair waits
 	// for one container.
 	comparePause = 5 * time.Second
-	// compareShare limits those checks to 1/compareShare of the elapsed time.
+	// compareShare limits the time spent checking the monitored tables to 1/compareShare of the elapsed time.
 	compareShare = 200
-	// compareCost is the most time that is charged for checking one namespace when the next pause is computed.
+	// compareCost caps the time per namespace that counts as the cost of a check, from which the next pause is computed.
 	compareCost = 2 * time.Millisecond
 )
 
-// compare returns the changes needed to restore the monitored tables of the sandbox id, or of the host if id is empty.
-// If the callback found is not nil, it is called for each Scope whose tables differ, under that Scope's lock. Unless
-// deep is true, tables that are being written are skipped.
+// compare returns the kernel changes needed to restore the monitored tables of the given sandbox, or of the host if id
+// is empty. The callback, if not nil, is called for each group of tables (Scope) that differs, under that group's lock.
+// Unless deep is true, tables that are being written are skipped.
 func (c *Core) compare(ctx context.Context, id string, deep bool, found func(Scope, holding, netstate.Changes) error) (all netstate.Changes, err error) {
 	if id != "" && c.View().Sandbox(id) == nil {
 		if !c.UnderWay(id) && c.View().Sandbox(id) == nil { // Keep ran after the sandbox was deleted

@@ -20,8 +20,8 @@ type Scope struct {
 	Kind, ID string
 }
 
-// ErrPending is returned by a queue handler whose input is not known yet. The work item is retried, and does not count
-// as failed.
+// ErrPending is returned by a queue handler that is still waiting for information from the cluster. The work item is
+// retried, and does not count as failed.
 var ErrPending = errors.New("waiting for the cluster")
 
 // Failure describes a work item of the Queue whose last attempt failed.
@@ -56,7 +56,7 @@ type Queue struct {
 
 type handler struct {
 	apply func(ctx context.Context, ids []string) map[string]error
-	// apart is true if each ID is handled in a goroutine of its own.
+	// apart is true if each work item of this kind runs in its own goroutine, instead of in one batch with the others.
 	apart bool
 }
 

@@ -48,8 +48,8 @@ func (r *Repair) Note(subject string, changes ...string) bool {
 	return !r.DryRun
 }
 
-// note records kernel changes as a difference. Sysctl writes without a Cause are left out, because unobserved sysctls are
-// always rewritten.
+// note records kernel changes as a difference. It omits sysctl writes without a Cause: those sysctls are rewritten
+// without being read, so the write does not show that they differed.
 func (r *Repair) note(subject string, changes netstate.Changes) {
 	var lines []string
 	for _, change := range changes {
@@ -113,8 +113,8 @@ func (c *Core) Repair(ctx context.Context, r *Repair) error {
 // RepairSome reconciles the kernel with the records of the given networks and sandboxes only.
 func (c *Core) RepairSome(ctx context.Context, r *Repair, networks []*cnm.Network, sandboxes []*cnm.Sandbox) error {
 	defer c.underWay.follow()()
-	// With an empty observation, each object is observed under its own lock. That is best for a single object, which is
-	// often locked by an operation that deletes it and then needs no observation.
+	// Pass an empty snapshot, so that each object's kernel state is read under its lock. That suits a single object: it
+	// is often locked by an operation that deletes it, and then nothing needs reading.
 	s := &observation{}
 	if len(networks)+len(sandboxes) > 1 {
 		if all, _, err := c.look(ctx, sandboxes); err == nil { // fails if a sandbox is terminating
@@ -278,9 +278,9 @@ func (c *Core) owners() map[string]any {
 	return out
 }
 
-// repairOne repairs the objects in one change. It observes the kernel again if their records changed since s was taken, or
-// if an operation on them was running then: a failed operation leaves the records unchanged, but may have been observed half
-// done.
+// repairOne repairs the objects in one change. It reads the kernel again if the snapshot s may be stale: if their
+// records have changed since, or if an operation on them was running at the time. (A failed operation leaves the records
+// unchanged, but s may show it half done.)
 func (c *Core) repairOne(ctx context.Context, r *Repair, s *observation, locks func(*cnm.View) []Lock, edit func(*cnm.View) *cnm.Change) error {
 	change, err := c.Do(ctx, Operation{Locks: locks, Try: r.Try, Edit: func(v *cnm.View) (*cnm.Change, error) {
 		change := edit(v)
@@ -314,7 +314,8 @@ func (c *Core) repairOne(ctx context.Context, r *Repair, s *observation, locks f
 	return err
 }
 
-// dependencies returns the owner tags for which a concurrent commit makes the change's observed state stale.
+// dependencies returns the owner tags, such as "network/ID", of the records on which the change's kernel state depends.
+// A concurrent commit of any of them makes a snapshot of that state stale.
 func dependencies(change *cnm.Change) []string {
 	if len(change.Networks) > 0 && change.Networks[0].Is.TunnelID != 0 {
 		return append(change.Owners(), cnm.SelfOwner, netstate.ChannelOwner)
@@ -332,7 +333,8 @@ func subjectOf(change *cnm.Change) string {
 	return ""
 }
 
-// shows reports whether the observation is valid for the change: its records were the same when the kernel was observed.
+// shows reports whether the snapshot can be used for the change, because the change's records are still the same as when
+// the snapshot was taken.
 func (s *observation) shows(change *cnm.Change) bool {
 	if s.found == nil {
 		return false
@@ -412,8 +414,8 @@ func (c *Core) sweep(ctx context.Context, observed []netstate.Part, since func()
 	return c.host.Apply(ctx, changes)
 }
 
-// claimUnmarked adds each desired host link to known under its netstate.Unmarked tag, so that a link that lost its
-// alias is not deleted as garbage.
+// claimUnmarked adds a tag (netstate.Unmarked plus the link name) for each desired host link to the set of known owner
+// tags. A link that has lost the alias that marks it as ours is then not deleted as garbage.
 func (c *Core) claimUnmarked(known map[string]bool) {
 	v := c.View()
 	parts, _ := c.Parts(v, All(v)) // on error, unmarked links are deleted and created again
@@ -426,8 +428,8 @@ func (c *Core) claimUnmarked(known map[string]bool) {
 	}
 }
 
-// wantedOwners returns the owner tags of all desired kernel state, including those of running operations. If some
-// network's state cannot be computed, whole is false, and the tags of shared links may be missing.
+// wantedOwners returns the owner tags of all desired kernel state, including those of running operations. The second
+// result is false if some network's state cannot be computed; the tags of shared links may then be missing.
 func (c *Core) wantedOwners() (known map[string]bool, whole bool) {
 	known, whole = c.underWay.owners(), true
 	v := c.View()

@@ -16,9 +16,9 @@ const (
 	kindResize   = "the MTU of a container's interface"
 )
 
-// queueStale queues repairs if this host's address or MTU differs from was, the Self record that a commit started from.
-// If the commit made that change itself, all other overlay networks and all their containers need a repair. Otherwise
-// it raced with such a change, and only its own containers may have been missed.
+// queueStale queues repairs if this host's address or MTU changed during a commit; the last argument is the host's
+// record from before it. If the commit itself changed them, all other overlay networks and all their containers need a
+// repair. Otherwise it raced with such a change, which may have missed only the containers in this commit.
 func (c *Core) queueStale(change *cnm.Change, was *cnm.Self) {
 	v := c.View()
 	if v.Self().SameLinks(was) {

@@ -44,8 +44,9 @@ func selfChange(v *cnm.View, edit func(*cnm.Self)) *cnm.Change {
 // LoadSelf sets fields of this host's own record while the engine opens. It changes neither the store nor the kernel.
 func (c *Core) LoadSelf(edit func(*cnm.Self)) { c.records.Put(selfChange(c.View(), edit)) }
 
-// SetSelf commits a change to this host's keys, ingress tunnels or SAs, and writes entries to the store in the same
-// transaction. edit gets a shallow copy, so it must only assign fields. If the commit fails, Self is unchanged.
+// SetSelf commits a change to this host's own record (its keys, ingress tunnels or IPsec SAs), and writes the given
+// entries to the store in the same transaction. The callback gets a shallow copy of the record, so it must only assign
+// fields. If the commit fails, the record is unchanged.
 func (c *Core) SetSelf(ctx context.Context, edit func(*cnm.Self), entries ...cnm.KeyValue) error {
 	_, err := c.Do(ctx, Operation{Locks: lock(ofSelf()), Edit: func(v *cnm.View) (_ *cnm.Change, err error) {
 		change := selfChange(v, edit)
@@ -75,9 +76,9 @@ func (c *Core) RepairWithSelf(ctx context.Context, edit func(*cnm.Self), entries
 	return errors.Join(readErr, err)
 }
 
-// SetUnderlay commits a new address or MTU of this host. The change has already happened, so Self is updated even if
-// the commit fails: the queue then repairs each network separately, and the error only means that entries may not be
-// stored. Containers are updated through the queue.
+// SetUnderlay commits a new underlay address or MTU of this host. The host has already changed, so its record (cnm.Self)
+// is updated even if the commit fails. Each network is then repaired separately in the background, and the error only
+// means that the given entries may not be stored. Containers are always updated in the background.
 func (c *Core) SetUnderlay(ctx context.Context, edit func(*cnm.Self), entries ...cnm.KeyValue) error {
 	commit := c.RepairWithSelf
 	if pair := selfChange(c.View(), edit).Self; pair.Is.SameLinks(pair.Was) {

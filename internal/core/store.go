@@ -18,7 +18,8 @@ const (
 	keyMessage  = "outbox/"
 	// keyDamaged is the prefix under which unreadable records are kept, unchanged.
 	keyDamaged = "damaged/"
-	// keyTold is the prefix of the notes on plugin calls that schemas 1 and 2 used instead of outbox messages.
+	// keyTold is the key prefix under which schemas 1 and 2 noted the networks and endpoints that a plugin had been told
+	// about. Outbox messages have replaced these notes.
 	keyTold = "told/"
 )
 
@@ -38,8 +39,8 @@ func (b *batch) put(key string, record any) {
 	b.puts = append(b.puts, cnm.KeyValue{Key: key, Value: value})
 }
 
-// write adds the new records of pairs to the batch or, if back is true, the old ones. Records are always written in the
-// current schema, whichever they were read in.
+// write adds the new record of each pair to the batch or, for a rollback (back is true), the old one. Records are always
+// written in the current schema, even if they were read in an older one.
 func write[R any](b *batch, pairs []cnm.Pair[R], back bool, key func(*R) string, today func(R) *R) {
 	for _, p := range pairs {
 		if back {
@@ -129,8 +130,8 @@ func (c *Core) Load(ctx context.Context) ([]*cnm.Message, error) {
 	return l.messages, nil
 }
 
-// dropExecChecks removes exec health checks from the services of cluster networks. Earlier releases stored them when they took
-// over a service that another host had forged.
+// dropExecChecks removes health checks that run a command ("exec:") from the services of cluster networks. Another host
+// could forge a service with such a check, and earlier releases stored it when they took that service over.
 func (c *Core) dropExecChecks(l *loaded) {
 	global := make(map[string]bool)
 	for _, p := range l.Networks {
@@ -171,7 +172,8 @@ type loaded struct {
 	damaged  map[string]damage
 	// fresh holds the outbox messages converted from entries of older schemas.
 	fresh []*cnm.Message
-	// replaced holds the store keys of those old entries, which are to be deleted.
+	// replaced holds the store keys of the older-schema entries that were converted to outbox messages, and are to be
+	// deleted.
 	replaced []string
 	// edited are the endpoints that were changed while loading, and are written back.
 	edited []*cnm.Endpoint
@@ -207,8 +209,8 @@ func (l *loaded) read(tx cnm.Tx) error {
 	return l.readTold(tx)
 }
 
-// readAll reads all records under a prefix. It fails on a record with a newer schema, because continuing without that
-// record would undo it in the kernel.
+// readAll reads all records under a key prefix. It fails on a record with a newer schema, because skipping that record
+// would cause its kernel objects to be deleted as garbage.
 func readAll[R any](tx cnm.Tx, l *loaded, prefix string, check func(r *R, key string) (schema int, fits bool)) ([]cnm.Pair[R], error) {
 	entries, err := tx.List(prefix)
 	if err != nil {
@@ -293,8 +295,9 @@ func upgradeSandbox(s *cnm.Sandbox, value []byte) error {
 	return nil
 }
 
-// readTold converts the notes on plugin calls from schemas 1 and 2 into outbox messages. A note existed for as long as
-// the plugin knew an object, so only notes about deleted objects become messages.
+// readTold converts the entries under keyTold, with which schemas 1 and 2 tracked plugin calls, into outbox messages.
+// Such an entry existed for as long as the plugin knew a network or endpoint, so only the entries for deleted objects
+// become messages.
 func (l *loaded) readTold(tx cnm.Tx) error {
 	entries, err := tx.List(keyTold)
 	if err != nil {

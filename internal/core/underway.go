@@ -13,10 +13,11 @@ import (
 type owners struct {
 	mu    sync.Mutex
 	count map[string]int
-	// followers is the number of active calls of follow.
+	// followers is the number of callers that have started recording finished commits with owners.follow, and not yet
+	// stopped.
 	followers int
-	// ended maps each owner tag to the value of endings when its last commit finished. It is filled only while there
-	// are followers.
+	// ended maps each owner tag to the sequence number (see endings) of its last finished commit. It is filled only
+	// while followers is positive.
 	ended map[string]int
 	// endings counts the finished commits.
 	endings int
@@ -36,8 +37,9 @@ func (o *owners) follow() (end func()) {
 	}
 }
 
-// mark returns a function that lists the owner tags of the commits that have finished since mark was called, or are
-// still running. It requires an active follow, and ignores earlier commits recorded for another follower.
+// mark returns a function that lists the owner tags, such as "network/ID", of the commits that have finished since the
+// call to mark, or are still running. The caller must have started recording with owners.follow. Commits that finished
+// earlier are left out, even if they were recorded for another caller.
 func (o *owners) mark() (since func() map[string]bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -55,14 +57,16 @@ func (o *owners) mark() (since func() map[string]bool) {
 	}
 }
 
-// touched reports whether a commit for any of the given owner tags is running, or has finished since follow was called.
+// touched reports whether a commit for any of the given owner tags is running, or has finished since owners.follow
+// started recording.
 func (o *owners) touched(names []string) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return slices.ContainsFunc(names, func(name string) bool { return o.ended[name] > 0 || o.count[name] > 0 })
 }
 
-// add registers a running commit for the owner tags in change and wanted, until the returned function is called.
+// add registers a running commit under the owner tags of its records and of its desired kernel state. Call the returned
+// function when the commit ends.
 func (o *owners) add(change *cnm.Change, wanted []netstate.Part) (done func()) {
 	names := make(map[string]bool)
 	for _, p := range wanted {

@@ -10,8 +10,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Kinds of background work that repair other programs' changes to the host's firewall and to its links. Link repairs
-// are queued by owner tag, such as "network/ID".
+// Kinds of background work that undo other programs' changes to the host's firewall and links. Link repairs are queued
+// by owner tag, such as "network/ID".
 const (
 	KindFirewall = "the firewall"
 	kindLinks    = "links that another program changed"
@@ -53,8 +53,8 @@ func (c *Core) Watch(ctx context.Context, run func(func(context.Context))) {
 	}
 }
 
-// restoreFirewall restores the firewall rules after another program changed them. It takes no operation lock, because a
-// container can prolong those, and all containers are exposed until the rules are back.
+// restoreFirewall restores the firewall rules after another program changed them. It does not take the record locks,
+// because a container can stall an operation that holds one, and all containers are exposed until the rules are back.
 func (c *Core) restoreFirewall(ctx context.Context, _ string) error {
 	changes, err := c.host.Firewall().Restore(ctx)
 	if changes > 0 {
