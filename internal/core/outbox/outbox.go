@@ -26,8 +26,8 @@ type Store interface {
 // Deliver sends a message to its recipient.
 type Deliver func(context.Context, *cnm.Message) error
 
-// ErrKeep is returned by a Deliver function if the message's subject still exists. The message stays stored, and is not
-// retried.
+// ErrKeep is returned by a Deliver function if the resource that the message would release is still in use. The message
+// stays stored, and is not retried.
 var ErrKeep = errors.New("keep the message")
 
 // Initial and maximum backoff before an unreachable recipient is retried.
@@ -56,13 +56,14 @@ func New(store Store, deliver Deliver, log *slog.Logger) *Outbox {
 	return &Outbox{store: store, deliver: deliver, log: log, open: make(map[string]*cnm.Message), kept: make(map[string]bool), trying: make(map[string]bool), wake: make(chan struct{}, 1)}
 }
 
-// Call is a request that makes another process create or allocate something for a change.
+// Call is a request that makes another process, such as a plugin, create or allocate a resource for a change.
 type Call struct {
 	// Do makes the call, and Undo reverses it.
 	Do, Undo func(context.Context) error
-	// Open reports whether an error from Do leaves it unknown whether the call took effect.
+	// Open reports whether an error from Do, such as a timeout, leaves it unknown whether the call took effect.
 	Open func(error) bool
-	// Back is the message with the same effect as Undo. It is stored before Do, and deleted when the change commits.
+	// Back is the outbox message that reverses the call, like Undo. It is stored before Do runs, and deleted when the
+	// change commits.
 	Back *cnm.Message
 }
 
@@ -84,8 +85,8 @@ func (o *Outbox) Make(ctx context.Context, u *undo.Stack, change *cnm.Change, ca
 	return nil
 }
 
-// Made registers the rollback of a call that has already succeeded and whose rollback message is stored. The message is
-// deleted if the change commits, and the call is reversed if it fails.
+// Made registers the rollback of a call that has already succeeded and whose rollback message is stored. If the change
+// commits, the message is deleted. If the change fails, the call is reversed.
 func (o *Outbox) Made(u *undo.Stack, change *cnm.Change, call Call) {
 	change.Messages = append(change.Messages, cnm.Pair[cnm.Message]{Was: call.Back})
 	u.Push("roll back at "+call.Back.To(), func(ctx context.Context) error {
@@ -101,7 +102,7 @@ func (o *Outbox) Record(ctx context.Context, m *cnm.Message) error {
 	return o.store.WriteMessages(ctx, cnm.Pair[cnm.Message]{Is: m})
 }
 
-// Keep notes that m is stored but must not be sent yet, because its subject still exists.
+// Keep notes that m is stored but must not be sent yet, because the resource that it would release is still in use.
 func (o *Outbox) Keep(m *cnm.Message) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
