@@ -33,7 +33,8 @@ type Options struct {
 	DNS    *dns.Feature
 }
 
-// Feature maintains the gateway sandboxes of host access and WireGuard peers. It implements [cnm.Feature].
+// Feature maintains the sandboxes that route the host's own traffic, and that of WireGuard peers, into networks. It
+// implements [cnm.Feature].
 type Feature struct {
 	Options
 
@@ -51,7 +52,8 @@ const (
 	kindPeers = "WireGuard peers"
 )
 
-// Keys (core.Scope.Kind) under which core.Keep maintains an access sandbox's firewall and WireGuard configuration.
+// Keys (core.Scope.Kind) that identify an access sandbox's firewall rules and its WireGuard configuration to
+// [core.Core.Keep], which writes them to the kernel and restores them if they change.
 const (
 	kindGateway = "the gateway of a client"
 	kindKey     = "the key of a peer"
@@ -73,7 +75,7 @@ func New(options Options) *Feature {
 	return f
 }
 
-// Close deletes all peers, and keeps access sandboxes from being created again by this process.
+// Close deletes all WireGuard peers, and keeps this process from creating the sandboxes for peers and host access again.
 func (f *Feature) Close(ctx context.Context) error {
 	f.changing.Lock()
 	defer f.changing.Unlock()
@@ -82,7 +84,7 @@ func (f *Feature) Close(ctx context.Context) error {
 	return f.save(ctx, nil)
 }
 
-// Hold blocks all changes to access sandboxes until release is called.
+// Hold blocks all changes to the sandboxes for host access and WireGuard peers until the returned function is called.
 func (f *Feature) Hold() (release func()) {
 	f.changing.Lock()
 	return f.changing.Unlock
@@ -95,8 +97,8 @@ func kindOf(sb *cnm.Sandbox) string {
 	return kindPeers
 }
 
-// Follow queues an update of the access sandboxes if the change turned host access on or off, or touched such a
-// sandbox.
+// Follow queues an update of the sandboxes for host access and WireGuard peers, if the committed change turned host
+// access on or off or affected one of those sandboxes.
 func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	for _, p := range c.Networks {
 		was, is := p.Was != nil && p.Was.HostAccess, p.Is != nil && p.Is.HostAccess
@@ -197,8 +199,8 @@ func (f *Feature) setFirewall(ctx context.Context, sb *cnm.Sandbox, networks []*
 	four, _ := gatewayOf(sb.Access)
 	want := netstate.Gateway{Link: clientLink(sb), Address: four.Addr(), Subnets: subnetsOf(networks...)}
 	for _, n := range networks {
-		// Block the host's own addresses: they expose host processes and other networks' published ports, and no policy
-		// applies to them.
+		// Block traffic to the host's own addresses in the network. No policy applies to them, and they would expose
+		// host processes and other networks' published ports.
 		want.Except = append(want.Except, n.HostAddresses()...)
 	}
 	want.DNSOverUDP, want.DNSOverTCP = f.DNS.ServerAddresses(sb.ID)

@@ -103,7 +103,7 @@ func (f *Feature) applyHost(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// isDomain reports whether a network's name can be a routing domain.
+// isDomain reports whether a network's name is valid as a DNS routing domain for systemd-resolved.
 func isDomain(name string) bool {
 	const longestLabel = 63 // RFC 1035 section 2.3.4
 	return !slices.ContainsFunc(strings.Split(name, "."), func(label string) bool {

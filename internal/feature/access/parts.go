@@ -41,7 +41,8 @@ func clientLink(sb *cnm.Sandbox) string {
 // hostLink returns the name of the host's end of the veth pair to the host access sandbox.
 func hostLink(sb *cnm.Sandbox) string { return netstate.VethPrefix + sb.ID[:11] }
 
-// reach summarizes the networks of an access sandbox: their subnets, whether any has IPv6, and the lowest MTU.
+// reach summarizes the networks that a client can reach through its access sandbox: their subnets, whether any has IPv6,
+// and the lowest MTU.
 type reach struct {
 	subnets []netip.Prefix
 	ipv6    bool
@@ -105,7 +106,7 @@ func (r reach) inside(sb *cnm.Sandbox) netstate.Part {
 		Owner: sb.Owner(), Namespace: sb.Namespace.Path, Links: []netstate.Link{link},
 		Sysctls: append(linkoption.Sysctls(link.Name, r.ipv6),
 			netstate.Sysctl{Key: netstate.Forwarding4, Value: "1"},
-			// The DNS server is on the loopback.
+			// The sandbox's DNS server listens on a loopback address, so allow routing to 127.0.0.0/8 from this link.
 			netstate.Sysctl{Key: "net/ipv4/conf/" + link.Name + "/route_localnet", Value: "1"}),
 	}
 	if r.ipv6 {
@@ -117,8 +118,8 @@ func (r reach) inside(sb *cnm.Sandbox) netstate.Part {
 	return part
 }
 
-// onHost returns the host's link and routes from the networks' subnets to the sandbox. Forwarding to that link is
-// blocked, so neither the LAN nor other containers can use it.
+// onHost returns the host's end of the link to the sandbox, and the host's routes to the networks' subnets through it.
+// Forwarding to that link is blocked, so neither the LAN nor other containers can use it.
 func (r reach) onHost(sb *cnm.Sandbox) netstate.Part {
 	link := hostLink(sb)
 	part := netstate.Part{

@@ -41,7 +41,7 @@ func (f *Feature) Peers(ctx context.Context) ([]PeerStatus, error) {
 			}
 		}
 		if sb := sandboxes[p.Name]; sb != nil {
-			// Ignore errors: the queue hits the same ones, and doctor reports them.
+			// Ignore the error: the background update of this sandbox gets the same one, and "dnet doctor" reports it.
 			r, _ := f.reachOf(f.Core.View(), sb)
 			s.MTU = r.mtu
 			if links, unlinked := f.Host.WireGuard(sb.Namespace.Path); unlinked == nil {
