@@ -28,10 +28,11 @@ type Options struct {
 	Core      *core.Core
 	Drivers   *providers.Set
 	Container sys.Container
-	// Table knows the subnets that other hosts have routes to. It is nil without a cluster store.
+	// Table is the local copy of the cluster store, used to look up the subnets that other hosts have routes to. It is
+	// nil without a cluster store.
 	Table *store.Table
-	// Host is part of DHCP client IDs, to distinguish this host's endpoints from those of other hosts with the same
-	// name.
+	// Host identifies this host in DHCP client IDs, so that endpoints with the same name on different hosts get
+	// different leases.
 	Host   string
 	Events *event.Feature
 	Outbox *outbox.Outbox
@@ -55,8 +56,8 @@ func New(options Options) *Feature {
 	return &Feature{Options: options, held: make(map[string]bool), leases: newLeases(), now: time.Now}
 }
 
-// hold marks the addresses of a network or endpoint, given by its owner tag, as allocated, and reports whether they
-// already were.
+// hold marks the addresses of a network or endpoint as allocated, and reports whether they were already marked. The
+// record is identified by its owner tag, such as "endpoint/ID".
 func (f *Feature) hold(u *undo.Stack, owner string) (before bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -119,8 +120,8 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 	return nil
 }
 
-// queueReleases adds to the change the outbox messages that release allocations to IPAM plugins, which may be unreachable
-// now.
+// queueReleases adds outbox messages to the change for the allocations that belong to IPAM plugins. A plugin may be
+// unreachable now, and the stored message lets the release be retried.
 func (f *Feature) queueReleases(c *cnm.Change, allocations []*cnm.Message) {
 	for _, m := range allocations {
 		if _, plugin, err := f.Drivers.Manager(m.IPAM); err == nil && plugin != nil {
@@ -129,8 +130,8 @@ func (f *Feature) queueReleases(c *cnm.Change, allocations []*cnm.Message) {
 	}
 }
 
-// replay runs the callback that requests a record's addresses again. A failure is logged, and retried at the next
-// repair.
+// replay calls the callback, which requests the recorded addresses of a network or endpoint from IPAM again. A failure
+// is logged, and retried at the next repair.
 func (f *Feature) replay(ctx context.Context, owner string, do func(context.Context) error) {
 	if err := do(ctx); err != nil {
 		f.Log.Error("cannot restore addresses; retrying at the next repair", "owner", owner, "error", err)
@@ -173,8 +174,9 @@ func (f *Feature) Follow(ctx context.Context, v *cnm.View, c *cnm.Change) {
 	}
 }
 
-// release returns allocations to their IPAM drivers; an unreachable driver gets the message later. If soon is true,
-// plugins are notified in the background, so that deleting a swarm container does not wait for them.
+// release returns pools and addresses to their IPAM drivers. If a driver is unreachable, the release is retried later.
+// If the last argument is true, plugins are called in the background, so that deleting a swarm container does not wait
+// for them.
 func (f *Feature) release(ctx context.Context, allocations []*cnm.Message, soon bool) {
 	for _, m := range allocations {
 		manager, plugin, err := f.Drivers.Manager(m.IPAM)
@@ -229,8 +231,8 @@ func (f *Feature) inUse(m *cnm.Message) bool {
 	return false
 }
 
-// ofEndpoint returns an endpoint's allocations, as messages that release them. An address
-// without a pool was chosen by the network's driver.
+// ofEndpoint returns the outbox messages that would release an endpoint's addresses. An address without a pool needs
+// none, because the network's driver chose it instead of IPAM.
 func (f *Feature) ofEndpoint(n *cnm.Network, ep *cnm.Endpoint) []*cnm.Message {
 	var out []*cnm.Message
 	add := func(pool string, prefix netip.Prefix) {
@@ -245,8 +247,8 @@ func (f *Feature) ofEndpoint(n *cnm.Network, ep *cnm.Endpoint) []*cnm.Message {
 	return out
 }
 
-// ofNetwork returns a network's allocations, as messages that release them. If the argument here is true, other hosts
-// keep the network, and only this host's own addresses are included.
+// ofNetwork returns the outbox messages that would release a network's pools and addresses. If the last argument is
+// true, only this host's copy of the network is being deleted, and only this host's own addresses are included.
 func (f *Feature) ofNetwork(n *cnm.Network, here bool) []*cnm.Message {
 	var out []*cnm.Message
 	for _, subnet := range slices.Concat(n.Subnets4, n.Subnets6) {

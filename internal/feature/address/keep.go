@@ -70,8 +70,8 @@ func (l *leases) linger(lease cnm.Lease, now time.Time) {
 	l.gone[lease.ClientID] = gone{lease, now}
 }
 
-// again renews the lease that a recently deleted endpoint with the same client ID had. It returns NotFound if there is
-// no such lease, or its MAC, segment or address does not match wanted.
+// again renews and returns the DHCP lease of a recently deleted endpoint that had the same client ID. It returns
+// NotFound if there is no such lease, or if its MAC, segment or address differs from the requested one.
 func (l *leases) again(ctx context.Context, lender cnm.Lender, wanted cnm.Lease) (cnm.Lease, error) {
 	l.mu.Lock()
 	had, is := l.gone[wanted.ClientID]

@@ -58,7 +58,8 @@ func (f *Feature) leaseAddress(ctx context.Context, u *undo.Stack, v *cnm.View, 
 	if err != nil {
 		return err
 	}
-	// Let an unusable lease expire: releasing it could end the lease of another endpoint with the same address.
+	// If the lease is unusable, let it expire instead of releasing it: a release could end the lease of another endpoint
+	// with the same address.
 	if err := accept(v, n, ep, &lease); err != nil {
 		return err
 	}
@@ -66,8 +67,9 @@ func (f *Feature) leaseAddress(ctx context.Context, u *undo.Stack, v *cnm.View, 
 	return nil
 }
 
-// accept writes a lease into an endpoint's record. Only the address is taken from the server, and it is rejected if
-// another container on this host has it. The subnet and gateway remain the network's.
+// accept writes a DHCP lease into an endpoint's record. It takes the address from the lease, but keeps the network's
+// subnet and gateway. It returns an error if the address does not fit that subnet, or another container on this host has
+// it.
 func accept(v *cnm.View, n *cnm.Network, ep *cnm.Endpoint, lease *cnm.Lease) error {
 	subnet, address := n.Subnets4[0], lease.Address.Addr()
 	for _, other := range v.Endpoints() {
@@ -89,8 +91,8 @@ func accept(v *cnm.View, n *cnm.Network, ep *cnm.Endpoint, lease *cnm.Lease) err
 	return nil
 }
 
-// rejoin renews an overdue lease when its endpoint joins a container, for example after a period in which no engine
-// ran.
+// rejoin renews an endpoint's DHCP lease when the endpoint joins a container, if the renewal is overdue. That can happen
+// when no daemon was running to renew it.
 func (f *Feature) rejoin(ctx context.Context, n *cnm.Network, p cnm.Pair[cnm.Endpoint]) error {
 	if !cnm.Joins(p) || !p.Is.Lease.Due(f.now()) {
 		return nil

@@ -10,9 +10,9 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Built-in IPAM drivers keep no state: after a restart their allocations are replayed as requests for specific
-// addresses. An IPAM plugin either remembers its allocations or asks for the same replay, and claims in the cluster
-// store persist.
+// This file restores address allocations after a restart. Built-in IPAM drivers keep no state, so the recorded pools and
+// addresses are requested from them again. The same is done for IPAM plugins that ask for it. Other plugins, and the
+// cluster store, remember their allocations.
 
 func (f *Feature) restoreNetwork(ctx context.Context, n *cnm.Network) error {
 	manager, plugin, err := f.Drivers.Manager(n.IPAM.Driver)
@@ -41,8 +41,8 @@ func (f *Feature) restoreEndpoint(ctx context.Context, n *cnm.Network, ep *cnm.E
 	return replayEndpoint(ctx, manager, ep)
 }
 
-// Replay requests from an IPAM driver, once more, all pools and addresses recorded for these networks. Networks deleted
-// meanwhile are skipped.
+// Replay requests all recorded pools and addresses of the given networks again, from an IPAM driver that has forgotten
+// them. Networks that have been deleted meanwhile are skipped.
 func (f *Feature) Replay(ctx context.Context, manager cnm.IPAM, networks []*cnm.Network) error {
 	var errs []error
 	for _, n := range networks {

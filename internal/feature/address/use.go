@@ -24,7 +24,7 @@ type SubnetUse struct {
 	Known     bool
 }
 
-// Holder identifies what an allocated address is used by.
+// Holder identifies the gateway, auxiliary address entry or endpoint that uses an allocated address.
 type Holder struct {
 	Address netip.Addr
 	// Kind is "gateway", "auxiliary" or "endpoint".
