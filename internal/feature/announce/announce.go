@@ -1,6 +1,7 @@
-// Package announce keeps neighbour caches current with gratuitous ARP and unsolicited neighbour advertisements. A container
-// announces its addresses when it joins. For containers on other hosts and in a runtime's namespaces, the bridge does so if an
-// address has a new MAC address.
+// Package announce keeps neighbour caches current with gratuitous ARP and unsolicited neighbour advertisements. A
+// container's addresses are announced from its namespace when it joins a network. For containers on other hosts, and
+// those whose namespace a runtime manages, an address is announced on the bridge instead, and only if its MAC address
+// has changed.
 package announce
 
 import (
@@ -41,11 +42,11 @@ type Feature struct {
 
 	mu    sync.Mutex // guards what follows
 	quiet map[string]context.CancelFunc
-	// histories holds each network's address history, by network ID.
+	// histories holds the last known MAC address of each IP address, by network ID.
 	histories map[string]*history
 }
 
-// New returns the feature. run must start a goroutine that ends with the controller.
+// New returns the feature. The run callback must start a goroutine whose context is cancelled when the engine closes.
 func New(container sys.Container, settings Settings, run func(func(context.Context)), log *slog.Logger) *Feature {
 	return &Feature{
 		container: container, settings: settings, run: run, log: log,

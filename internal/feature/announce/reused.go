@@ -8,8 +8,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// maxReleased is how many addresses a history may hold beyond those in use when it started. It is needed because an
-// IPv6 subnet never runs out of new addresses.
+// maxReleased limits the growth of a network's IP-to-MAC history: it may hold this many addresses more than were in use
+// when it started. Without a limit it would grow forever, because an IPv6 subnet never runs out of new addresses.
 const maxReleased = 1 << 14
 
 // history holds the last MAC address of each IP address in a network. It includes released addresses, which this host's
@@ -19,7 +19,8 @@ type history struct {
 	// older holds the IDs of local endpoints that joined before the history started, for example before a daemon
 	// restart. They may have cached addresses that are not in it.
 	older map[string]bool
-	// limit is the size at which the history is dropped; zero until it is seeded.
+	// limit is the number of addresses at which the history is discarded; zero until the addresses in use have been
+	// added by seed.
 	limit int
 }
 
@@ -63,9 +64,9 @@ func (a announcements) add(bridge string, address netip.Addr, mac netstate.MAC) 
 	a[bridge][address] = mac
 }
 
-// announceReused announces, on the bridge, addresses that now have a different MAC and whose containers cannot announce
-// it to local neighbours themselves. A bridge passes no ARP or neighbour discovery to its VXLAN link, and we send
-// nothing from inside a runtime's namespace.
+// announceReused announces, on the bridge, IP addresses that have moved to a different MAC address. It covers the
+// containers whose own announcements would not reach this host's containers: remote ones, because a bridge passes no ARP
+// or neighbour discovery over its VXLAN link, and those in a runtime's namespace, from which we send nothing.
 func (f *Feature) announceReused(ctx context.Context, v *cnm.View, c *cnm.Change) {
 	for bridge, macs := range f.reused(v, c) {
 		if err := f.container.AnnounceOnBridge(ctx, bridge, macs); err != nil && ctx.Err() == nil {
@@ -134,7 +135,8 @@ func joinedBefore(v *cnm.View, c *cnm.Change, networkID string) map[string]bool 
 	return ids
 }
 
-// recordLocal records an endpoint that joins. It adds announcements if the endpoint's link is handed to a runtime.
+// recordLocal records the IP and MAC addresses of a local endpoint that joins a sandbox. If a runtime such as Docker
+// takes over the endpoint's link, each address whose MAC may have changed is added to the pending announcements.
 func (h *history) recordLocal(v *cnm.View, c *cnm.Change, ep *cnm.Endpoint, due announcements) {
 	var bridge string
 	if sb := v.Sandbox(ep.SandboxID); sb != nil && sb.Namespace.Kind == cnm.Handover && !ep.MAC.IsZero() {
