@@ -7,9 +7,9 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// accounts returns the firewall rules that count a container's connections against its connection limit, given the
-// sandbox's other desired state. A bridge port without anti-spoofing rules gets none, because its MAC address could be
-// spoofed. Neither do the daemon's own sandboxes, which carry the connections of many clients.
+// accounts returns the firewall rules that count a container's connections, by source MAC address, against its
+// connection limit. A bridge port without anti-spoofing rules gets no such rule, because its MAC address could be
+// forged. The daemon's own sandboxes get none either, because they carry the connections of many clients.
 func accounts(sb *cnm.Sandbox, parts []netstate.Part) (out []netstate.Part) {
 	if sb.Ingress || sb.Access.Kind != "" {
 		return nil

@@ -26,8 +26,8 @@ type Feature struct {
 	drivers *providers.Set
 	paths   Paths
 	log     *slog.Logger
-	// parents is a lock (capacity 1), held by the operation that attaches a network to a shared parent link or detaches
-	// it.
+	// parents is a lock (a channel of capacity 1). An operation holds it while it adds or removes a network that shares
+	// a parent link with others.
 	parents chan struct{}
 }
 
@@ -267,10 +267,12 @@ func (f *Feature) forgetConnections(ep *cnm.Endpoint) {
 	}
 }
 
-// forgetter is implemented by hosts that can close their cached sockets in a namespace that is not being deleted.
+// forgetter is implemented by namespace managers that can close their cached sockets in a namespace without deleting the
+// namespace.
 type forgetter interface{ Forget(path string) }
 
-// leaveNamespace removes a deleted sandbox's namespace, unless it belongs to another engine.
+// leaveNamespace removes a deleted sandbox's namespace, if this engine bind-mounted it. For a caller-provided namespace
+// it only closes the cached sockets.
 func (f *Feature) leaveNamespace(ctx context.Context, n cnm.Namespace) error {
 	if n.Pinned() {
 		return f.host.Namespaces().Delete(ctx, n.Path)

@@ -14,11 +14,10 @@ import (
 	"github.com/docker/libnetwork/internal/util/atomicfile"
 )
 
-// Paths are the locations of an engine's namespaces and container files, none of which survive a reboot. No other
-// engine uses them, so whatever has no record there is garbage.
+// Paths holds the locations of an engine's namespace files and container files, none of which survive a reboot. No other
+// engine uses these locations, so a file there that belongs to no sandbox can be deleted.
 type Paths struct {
-	// Namespaces is the directory of namespace files. Prefix starts the names of the files that this engine creates
-	// there.
+	// Namespaces is the directory of namespace files. Prefix is the file name prefix of those that this engine creates.
 	Namespaces, Prefix string
 	// Files is the directory that holds a subdirectory for each sandbox's hosts and resolv.conf files.
 	Files string
@@ -31,8 +30,9 @@ func (p Paths) Namespace(sandboxID string) string {
 	return filepath.Join(p.Namespaces, p.Prefix+sandboxID[:min(12, len(sandboxID))])
 }
 
-// Fill sets the paths that the caller left empty. A sandbox in the host's namespace uses the host's files, and a runtime that owns the
-// namespace also owns the files.
+// Fill sets the path of the sandbox's namespace, and default paths for its hosts and resolv.conf files. It sets nothing
+// for the host's namespace or a caller-provided one, and no file paths if a runtime manages the namespace and so the
+// files too.
 func (p Paths) Fill(sb *cnm.Sandbox) {
 	if sb.Namespace.Kind == cnm.Given || sb.Namespace.Kind == cnm.HostNamespace {
 		return
@@ -104,7 +104,8 @@ func (f *Feature) identify(ctx context.Context, n *cnm.Namespace) (err error) {
 	return err
 }
 
-// Sweep removes this engine's namespaces that have no record.
+// Sweep removes the namespaces that this engine created but that belong to no sandbox. The callback reports whether a
+// namespace path belongs to one.
 func (f *Feature) Sweep(ctx context.Context, known func(path string) bool, r *core.Repair) error {
 	pinned, err := f.host.Namespaces().List(ctx, f.paths.Namespaces, f.paths.Prefix)
 	if err != nil {

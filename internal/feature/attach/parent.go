@@ -15,12 +15,12 @@ import (
 	"github.com/docker/libnetwork/internal/util/undo"
 )
 
-// Several networks may share one host link as their parent. Each of them then includes the parent in its desired state,
-// under a common owner tag, and the parent is deleted with the last of them.
+// Several networks may share one host link as their parent. Each of them then includes that link in its desired kernel
+// state, under the same owner tag ("parent/LINK"), so the link is deleted only with the last of them.
 
-// holdParents takes the single lock that guards all shared parent links, if the change creates or deletes a network
-// that uses one, or changes cnm.Self, which describes the shared links of overlay networks. The lock is held until the
-// change is committed or rolled back, and is taken once however many such networks there are.
+// holdParents locks the host links that networks share, if the change creates or deletes a network that uses one, or
+// changes this host's own record (cnm.Self), which describes the links that overlay networks share. One lock guards all
+// these links. It is held until the change is committed or rolled back.
 func (f *Feature) holdParents(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change) error {
 	needed := c.Self.Is != nil || slices.ContainsFunc(c.Networks, func(p cnm.Pair[cnm.Network]) bool {
 		if p.Was != nil && p.Is != nil {
@@ -95,8 +95,8 @@ func (f *Feature) checkParents(v *cnm.View, n *cnm.Network, parts []netstate.Par
 	return nil
 }
 
-// checkLoads returns an error if a new network's child links (load) cannot share a parent link with existing ones
-// (there).
+// checkLoads returns an error if a new network's child links, described by the first argument, cannot share a parent
+// link with the existing child links, described by the second.
 func checkLoads(load, there netstate.Load) error {
 	switch {
 	case load.Kind != there.Kind:

@@ -73,7 +73,8 @@ func shared(n *cnm.Network, parts []netstate.Part) map[string]bool {
 	return out
 }
 
-// ofOthers returns the shared kernel state, selected by owner tag, that networks outside the change still need.
+// ofOthers returns the kernel state that networks outside the change still need, restricted to the given set of owner
+// tags, such as "parent/LINK".
 func (f *Feature) ofOthers(v *cnm.View, c *cnm.Change, shared map[string]bool) []netstate.Part {
 	if len(shared) == 0 {
 		return nil
@@ -167,8 +168,8 @@ func sendersAcross(ep *cnm.Endpoint, parts []netstate.Part, members []*cnm.Endpo
 	return out
 }
 
-// waiting rewrites parts so that the links for namespace are created on the host instead, without addresses or routes.
-// The engine that takes over the links configures those.
+// waiting rewrites the desired kernel state so that the links meant for the given namespace are created on the host
+// instead, without addresses or routes. Another engine, such as Docker, later moves and configures them.
 func waiting(parts []netstate.Part, namespace string) []netstate.Part {
 	out := slices.Clone(parts)
 	for i, part := range out {
