@@ -18,8 +18,9 @@ type readUpstreams struct {
 	at      time.Time
 }
 
-// hostUpstreams returns the DNS servers that access sandboxes forward to, from the host's namespace. It excludes
-// systemd-resolved and our own servers, which would loop the query back or answer for other networks.
+// hostUpstreams returns the upstream DNS servers for the sandboxes that serve host access and WireGuard peers. They are
+// queried from the host's namespace. It excludes systemd-resolved and our own servers, which would loop the query back
+// or answer for other networks.
 func (f *Feature) hostUpstreams() []resolver.Upstream {
 	if known := f.upstreams.Load(); known != nil && time.Since(known.at) < ownFor {
 		return known.servers
@@ -38,9 +39,9 @@ func (f *Feature) hostUpstreams() []resolver.Upstream {
 	return fresh.servers
 }
 
-// servesHost reports whether server is one of the DNS servers that we run for the host. Such a server knows names in
-// networks that a container is not on, and forwards all other queries to the host's other servers, so a container loses
-// nothing by skipping it.
+// servesHost reports whether the address is one of the DNS servers that we run for the host's own processes. Containers
+// must skip such a server, because it knows the names in networks that they are not on. They lose nothing by that: it
+// only forwards other queries to the host's remaining servers.
 func (f *Feature) servesHost(server netip.Addr) bool {
 	gateway, _ := netstate.HostGateway()
 	return server.Unmap() == gateway.Addr() || server.Unmap() == f.Outside.Unmap()
@@ -63,9 +64,9 @@ func (f *Feature) readHostDomains() {
 	f.hostDomains.Store(&domains)
 }
 
-// splitDomains returns the domains that the sandbox must not ask its upstream servers for. systemd-resolved routes the
-// names of networks with host access to the host's access sandbox, which would answer even if the container is not on
-// that network.
+// splitDomains returns the domains that the sandbox's DNS server must not forward to systemd-resolved: the names of the
+// networks with host access. systemd-resolved would pass such a query back to our DNS server for the host, which answers
+// even if the container is not on that network.
 func (b *sandboxDNS) splitDomains() []string {
 	if domains := b.f.hostDomains.Load(); domains != nil && b.asksResolved.Load() {
 		return *domains

@@ -16,9 +16,10 @@ import (
 	"github.com/docker/libnetwork/internal/util/undo"
 )
 
-// A Docker container has Docker's DNS server at 127.0.0.11. Our server intercepts its queries first, and passes on the
-// names that it does not know. Docker forwards from the host, bypassing egress policies, so a container under an egress
-// policy is cut off from Docker's server and we forward from the host instead.
+// A Docker container has Docker's DNS server at 127.0.0.11. Our server intercepts the container's queries, and passes
+// those for unknown names on to Docker's server. Docker forwards queries from the host's namespace, which bypasses
+// egress policies. A container under an egress policy is therefore cut off from Docker's server, and we forward its
+// allowed queries ourselves.
 
 // engineNamespace returns the path of a Docker container's namespace; empty for other sandboxes.
 func engineNamespace(sb *cnm.Sandbox) string {
@@ -67,7 +68,8 @@ func (f *Feature) runsAhead(ctx context.Context, v *cnm.View, sb *cnm.Sandbox) b
 	return alive && err == nil
 }
 
-// steered returns the Docker containers that have our DNS server and whose redirect the change may alter.
+// steered returns the DNS state of the Docker containers whose queries our server intercepts, and whose redirect rule
+// the change may alter.
 func (f *Feature) steered(v *cnm.View, c *cnm.Change) (out []*sandboxDNS) {
 	ids := c.SandboxIDs()
 	for _, p := range c.Networks {
@@ -86,9 +88,10 @@ func (f *Feature) steered(v *cnm.View, c *cnm.Change) (out []*sandboxDNS) {
 	return out
 }
 
-// reserveRedirects arranges for the DNS redirects to be written before the new records become visible, so that a query
-// is never checked against records that are newer than its redirect. The change fails if a container under an egress
-// policy would keep access to Docker's DNS server, unless the change is a repair or comes from another host.
+// reserveRedirects arranges for the firewall rules that redirect Docker containers' DNS queries to be written before the
+// new records become visible, so that no query is checked against records newer than those rules. If a container under
+// an egress policy would keep access to Docker's DNS server, the change fails, unless it is a repair or comes from
+// another host.
 func (f *Feature) reserveRedirects(u *undo.Stack, before, after *cnm.View, c *cnm.Change) {
 	boxes := f.steered(after, c)
 	if len(boxes) == 0 {
@@ -105,8 +108,8 @@ func (f *Feature) reserveRedirects(u *undo.Stack, before, after *cnm.View, c *cn
 	})
 }
 
-// followRedirects rewrites the redirects from the latest records, because a policy and a container's labels can change
-// concurrently.
+// followRedirects rewrites the DNS redirect rules once more after the commit, from the latest records, because a policy
+// and a container's labels can change concurrently.
 func (f *Feature) followRedirects(v *cnm.View, c *cnm.Change) {
 	if boxes := f.steered(v, c); len(boxes) > 0 {
 		c.Later(func(ctx context.Context) { _ = steerAll(ctx, boxes, f.Core.View) }) // steer logs its errors

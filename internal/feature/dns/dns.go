@@ -28,7 +28,8 @@ import (
 type Options struct {
 	Core *core.Core
 	Host sys.Host
-	// Attach tells which networks have a parent link, whose gateway is another machine.
+	// Attach is used to check whether a network has a parent link, as with macvlan. Such a network's gateway is another
+	// machine, not this host.
 	Attach *attach.Feature
 	// Flows supplies the hooks (resolver.Gate) that check DNS queries against egress policies and record them.
 	Flows *flows.Feature
@@ -146,7 +147,8 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 		case p.Was.Namespace.Kind == p.Is.Namespace.Kind:
 			u.Push("roll back the files", func(ctx context.Context) error { return b.write(ctx, v, p.Was) })
 			c.Then(func(ctx context.Context) error {
-				// Only the container can have made the file too large. That is logged at the next write.
+				// Do not fail the change if a file exceeds the size limit: only the container itself can have caused
+				// that. The next write logs the error.
 				err := b.write(ctx, v.With(c), p.Is)
 				if errors.Is(err, atomicfile.ErrTooLarge) {
 					return nil

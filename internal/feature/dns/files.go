@@ -27,8 +27,8 @@ const hostResolvConf = defaultpath.ResolvConf
 // fileMode is the mode of hosts and resolv.conf, which every user in the container must be able to read.
 const fileMode fs.FileMode = 0o644
 
-// largestFile is the maximum size of a hosts file or resolv.conf, in bytes. The container can write to them, and each
-// change of its networks reads them.
+// largestFile is the maximum size of a hosts file or resolv.conf, in bytes. The limit is needed because a container can
+// write to these files, and we read them whenever its networks change.
 const largestFile = 1 << 20
 
 // containerFiles is the state of a sandbox's hosts file and resolv.conf.
@@ -38,7 +38,8 @@ const largestFile = 1 << 20
 type containerFiles struct {
 	// due is true while the files are out of date with respect to the records.
 	due atomic.Bool
-	// written is the change that created the sandbox, if that change already wrote the files completely.
+	// written is the change that created the sandbox, if that change already wrote the files completely, so that they
+	// need no second write after its commit.
 	written atomic.Pointer[cnm.Change]
 
 	mu sync.Mutex // guards what follows, and is held while the files are written
@@ -387,7 +388,8 @@ func (b *sandboxDNS) removeFiles() {
 	}
 }
 
-// Sweep removes the directories of sandboxes without a record.
+// Sweep removes the directories of hosts and resolv.conf files that belong to no sandbox. The callback reports whether a
+// sandbox ID exists.
 func (f *Feature) Sweep(known func(sandboxID string) bool, r *core.Repair) error {
 	entries, err := os.ReadDir(f.Files)
 	if errors.Is(err, os.ErrNotExist) {
@@ -403,7 +405,8 @@ func (f *Feature) Sweep(known func(sandboxID string) bool, r *core.Repair) error
 	return errors.Join(errs...)
 }
 
-// Hold blocks all writes to a sandbox's files until release is called, as a container could.
+// Hold blocks all writes to a sandbox's hosts and resolv.conf files until the returned function is called. It has the
+// same effect as a container that stalls access to those files.
 func (f *Feature) Hold(sandboxID string) (release func()) {
 	b := f.box(sandboxID)
 	b.mu.Lock()

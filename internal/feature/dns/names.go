@@ -59,8 +59,8 @@ func (f *Feature) current(n *networkNames, outside bool) *resolver.Names {
 			prefixes = append(prefixes, subnet.Pool.Prefix)
 		}
 	}
-	// Containers of unrelated networks share the gateway network, so it has no names. Its prefixes keep reverse queries
-	// from being forwarded.
+	// Serve no names for the gateway network, because containers of unrelated networks share it. Its subnets are still
+	// listed, so that reverse queries for them are not forwarded upstream.
 	var all cnm.Names
 	if !gateway {
 		all = v.Names(n.id)
@@ -77,7 +77,8 @@ func (f *Feature) current(n *networkNames, outside bool) *resolver.Names {
 	return made.of(outside)
 }
 
-// allMembers is the prefix that resolves a service's name to all of its backends, as in Docker.
+// allMembers is the prefix that makes a service's name resolve to all of its backends instead of its VIP, as in Docker's
+// "tasks.NAME".
 const allMembers = "tasks."
 
 // records returns the DNS records for all endpoints and services, each name also qualified with the network's name.
@@ -161,7 +162,7 @@ type dnsScope struct {
 	outside bool
 	// exclusive says that the client is a Docker container that cannot reach Docker's server.
 	exclusive bool
-	// names holds the per-network names from which view was built.
+	// names holds the DNS names of each network, from which the field view was built.
 	names []*resolver.Names
 	view  *resolver.View
 }
@@ -198,7 +199,7 @@ func (b *sandboxDNS) look() *resolver.View {
 		}
 		fresh.view = resolver.NewView(resolver.NewNames(own, nil, nil), fresh.names...)
 	}
-	// The swap fails if another query was faster, or the sandbox has joined another network.
+	// Ignore a failed swap: another query has already refreshed the cache, or the sandbox has joined another network.
 	b.surroundings.CompareAndSwap(s, fresh)
 	return fresh.view
 }
@@ -207,7 +208,8 @@ func (b *sandboxDNS) look() *resolver.View {
 func (b *sandboxDNS) updateScope(v *cnm.View) {
 	sb := v.Sandbox(b.id)
 	s := &dnsScope{outside: engineNamespace(sb) != "" && sb.NamespacePath() == ""} // VIPs work only once Docker has reported the container's start
-	// Docker's server answers for Docker's local networks, if ours passes queries to it.
+	// If our server passes unknown names on to Docker's, leave the names in Docker's single-host networks to that
+	// server.
 	mode := redirectMode(v, b.id)
 	docker := mode == netstate.RedirectAhead
 	s.exclusive = mode == netstate.RedirectExclusive

@@ -20,9 +20,9 @@ import (
 // which Docker creates when it starts.
 const bindAgain = time.Second
 
-// ServeOutside serves the container names of all networks on the address Outside until ctx is done. It is for host
-// processes, and for containers of an engine with its own DNS servers. Other queries are forwarded to the host's
-// servers.
+// ServeOutside runs a DNS server on the host address Options.Outside until ctx is done. It resolves the container names
+// of all networks, for host processes and for containers whose engine has its own DNS server. Other queries are
+// forwarded to the host's DNS servers.
 func (f *Feature) ServeOutside(ctx context.Context) {
 	address := f.Outside
 	packets, streams := f.keptPackets, f.keptStreams
@@ -137,8 +137,8 @@ type moment struct {
 
 func (e *hostView) look() *resolver.View { return e.moment().box.look() }
 
-// lookAs returns the DNS view for a Docker container that can use VIPs, with its own networks first. It returns nil for
-// any other client.
+// lookAs returns the names to serve to the Docker container with the given address. Its own networks come first, and
+// their services resolve to VIPs. It returns nil if the client is not a Docker container that can use VIPs.
 func (e *hostView) lookAs(client netip.Addr) *resolver.View {
 	m := e.moment()
 	id, is := m.clients[client]

@@ -46,7 +46,7 @@ type sandboxDNS struct {
 	surroundings atomic.Pointer[dnsScope]
 	// upstreams holds the servers that other queries are forwarded to.
 	upstreams atomic.Pointer[[]resolver.Upstream]
-	// trusted holds the upstream servers as queried from the host's namespace, where the container cannot forge
+	// trusted holds the upstream servers to query from the host's namespace, where the container cannot forge the
 	// answers.
 	trusted atomic.Pointer[[]resolver.Upstream]
 	// asksResolved is true if the host's systemd-resolved is among the upstreams.
@@ -78,8 +78,8 @@ func (b *sandboxDNS) listen(ctx context.Context, u *undo.Stack, c *cnm.Change, s
 	return done
 }
 
-// serves reports whether the sandbox has a DNS server that no rollback can stop. Code that writes resolv.conf outside a
-// change must check it, or the file could name a server that is gone.
+// serves reports whether the sandbox has a DNS server whose start has been committed and can no longer be rolled back.
+// Code that writes resolv.conf outside a commit must check this, or the file could name a server that is then stopped.
 func (b *sandboxDNS) serves() bool {
 	server := b.server.Load()
 	return server != nil && !b.provisional.Load() && b.server.Load() == server
@@ -133,8 +133,8 @@ func (b *sandboxDNS) serve(sb *cnm.Sandbox, packets net.PacketConn, streams net.
 // counts as blocked.
 func (b *sandboxDNS) detained(sb *cnm.Sandbox, server netip.Addr) func(context.Context) bool {
 	return func(ctx context.Context) bool {
-		// Skip the check under an egress policy: the host always sends those queries, and an audit would record the
-		// probe packet.
+		// Skip the check under an egress policy: the host then sends all upstream queries anyway, and a policy in audit
+		// mode would record the check's probe packet.
 		v := b.f.Core.View()
 		if now := v.Sandbox(b.id); now != nil && cnm.EgressOf(v, now).Selected() {
 			return false
@@ -158,7 +158,8 @@ func (b *sandboxDNS) trustedServers() []resolver.Upstream {
 	return nil
 }
 
-// kindRedirect is the key (core.Scope.Kind) under which core.Keep maintains a sandbox's DNS redirect.
+// kindRedirect is the key (core.Scope.Kind) that identifies a sandbox's DNS redirect rule to [core.Core.Keep], which
+// writes the rule and restores it if it changes.
 const kindRedirect = "the DNS redirect of a container"
 
 // ServerAddresses returns where a sandbox's DNS server listens; zero without one.
@@ -210,8 +211,8 @@ func (b *sandboxDNS) resume(ctx context.Context, v *cnm.View, sb *cnm.Sandbox) {
 	b.serve(sb, packets, streams)
 }
 
-// takeSockets returns the sockets that an earlier process kept open, which may hold queued queries. It returns nil if
-// there are none that can be used.
+// takeSockets returns the sandbox's DNS sockets that an earlier daemon process kept open, and on which queries may be
+// waiting. It returns nil if there are none that can be used.
 func (b *sandboxDNS) takeSockets(ctx context.Context, sb *cnm.Sandbox) (net.PacketConn, net.Listener) {
 	if b.f.Sockets == nil {
 		return nil, nil
