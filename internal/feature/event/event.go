@@ -14,8 +14,8 @@ import (
 
 // Event describes a change that has been stored and applied.
 type Event struct {
-	// Sequence increases by one with each event. It starts at the current time in microseconds, so that a later
-	// controller's numbers are higher than an earlier one's.
+	// Sequence increases by one with each event. It starts at the current time in microseconds, so that the numbers keep
+	// increasing across a restart.
 	Sequence uint64
 	Time     time.Time
 	Type     Type
@@ -85,7 +85,7 @@ func (f *Feature) Read(ctx context.Context, after uint64) iter.Seq[Event] {
 // Close ends all readers.
 func (f *Feature) Close() { f.events.Close() }
 
-// Add adds an event; its number and time are filled in.
+// Add emits an event to all readers, after filling in its sequence number and time.
 func (f *Feature) Add(event Event) {
 	f.events.Add(func(number uint64) Event {
 		event.Sequence, event.Time = number, time.Now()
@@ -141,8 +141,8 @@ func (f *Feature) sandbox(action Action, sb *cnm.Sandbox) {
 	f.Add(Event{Type: Sandbox, Action: action, ID: sb.ID, Name: sb.ContainerID, SandboxID: sb.ID, Container: sb.ContainerID})
 }
 
-// endpoint emits the events for one endpoint's change. containers maps the IDs of the change's existing sandboxes,
-// which it may have deleted, to their container IDs.
+// endpoint emits the events for the change of one endpoint. The map gives the container ID for each sandbox ID that
+// existed before the change, because the change may have deleted the sandbox.
 func (f *Feature) endpoint(v *cnm.View, p cnm.Pair[cnm.Endpoint], containers map[string]string) {
 	add := func(action Action, ep *cnm.Endpoint, in bool) {
 		event := Event{Type: Endpoint, Action: action, ID: ep.ID, Name: ep.Name, NetworkID: ep.NetworkID}
