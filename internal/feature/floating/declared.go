@@ -15,7 +15,7 @@ type Service struct {
 // declaration lists the services that are published at one floating address, and their constraints.
 type declaration struct {
 	services []Service
-	// limits holds one list of host names for each service that is published on only some hosts.
+	// limits has one entry for each service that is restricted to certain hosts. The entry lists those hosts' names.
 	limits [][]string
 	// global is true if any of the services is in a cluster network, and local if any is in a host-local network.
 	global, local bool
@@ -26,8 +26,8 @@ func (d *declaration) admits(host string) bool {
 	return !slices.ContainsFunc(d.limits, func(hosts []string) bool { return !slices.Contains(hosts, host) })
 }
 
-// declared returns the floating addresses of all services. The result complete is false while other hosts' endpoints in
-// some network are still unknown.
+// declared returns the services that use each floating address. The second result is false while the other hosts'
+// endpoints in some network are still unknown.
 func declared(v *cnm.View) (all map[netip.Addr]*declaration, complete bool) {
 	all, complete = make(map[netip.Addr]*declaration), true
 	for _, n := range v.Networks() {

@@ -17,8 +17,9 @@ const (
 	// claims is how many broadcast probes must go unanswered before a host takes the address (PROBE_NUM, RFC 5227
 	// section 1.1). claimPause is the wait after each.
 	claims, claimPause = 3, 250 * time.Millisecond
-	// alertPause replaces watchPause and claimPause for the duration alertTime after the daemon on the host with the
-	// address has stopped. alertTime is longer than systemd's default stop timeout.
+	// alertPause is the shorter interval that replaces watchPause and claimPause once the daemon on the host with the
+	// address has stopped, in case that host is shutting down. It applies for alertTime, which is longer than systemd's
+	// default stop timeout.
 	alertPause, alertTime = 20 * time.Millisecond, 2 * time.Minute
 	// holdPause is the interval between the ElectionHold messages of the host that has the address.
 	holdPause = time.Second
@@ -26,31 +27,34 @@ const (
 	memory = 3 * holdPause
 	// announcements is how many gratuitous ARPs or neighbour advertisements a host sends after taking the address.
 	announcements = 4
-	// mostConflicts is the number of consecutive ElectionHold messages that another machine must answer before this
-	// host gives the address up. A rival whose daemon is running settles the conflict sooner.
+	// mostConflicts is how many of this host's ElectionHold messages in a row another machine must answer, showing that
+	// it has the address too, before this host gives the address up. If that machine runs our daemon, the election
+	// settles the conflict sooner.
 	mostConflicts = 3
-	// mostCutOff is the number of consecutive holdPause intervals after which a host that reaches no other host gives
-	// the address up, provided that a standby does reach others.
+	// mostCutOff is how many holdPause intervals in a row a host may be unable to reach any other host before it gives
+	// the address up. It does so only if a standby host can reach others.
 	mostCutOff = 5
 )
 
 // election is this host's state in the election for one address.
 type election struct {
 	held bool
-	// term counts the moves of the address, as last advertised by the host that has it.
+	// term is the number of times that the address has moved between hosts, as last advertised by the host that has it.
 	term   uint16
 	cutOff bool
-	// next is when tick is due.
+	// next is the time of the election's next timer step (tick).
 	next time.Time
 
 	// holder is the MAC address of the machine that answers for the address while this host is a standby; zero if none
 	// has answered.
 	holder netstate.MAC
-	// followed is when holder last changed, and advertised is when its last ElectionHold arrived.
+	// followed is when the MAC address that answers for the floating address last changed. advertised is when that
+	// machine's last ElectionHold message arrived.
 	followed, advertised time.Time
 	// asked is true while a probe (ElectionWatch) of the host with the address is unanswered.
 	asked bool
-	// claimed counts the unanswered ElectionClaim messages sent since then.
+	// claimed counts the ElectionClaim messages that this host has sent, without an answer, since the host with the
+	// address fell silent.
 	claimed int
 	// alertUntil is the time until which this host probes at the faster rate of alertPause.
 	alertUntil time.Time
@@ -61,8 +65,8 @@ type election struct {
 	rival netstate.MAC
 	// objected is true if this host has replied to a competing ElectionHold since the last tick.
 	objected bool
-	// probed is true once this host has sent an ElectionHold, which any rival would answer. Announcing the address
-	// before that could take a rival's clients.
+	// probed is true once this host has sent an ElectionHold, which any other machine with the address would answer.
+	// Announcing the address before that could divert that machine's clients to this host.
 	probed bool
 	// conflicts counts the consecutive ticks in which a rival answered. cutOffs counts those in which this host reached
 	// no other host while a standby did.
@@ -97,8 +101,9 @@ func (e *elector) tick(ctx context.Context) {
 	}
 }
 
-// hearAsStandby handles a message while this host does not have the address. It keeps following the same machine for as
-// long as that machine answers, so that the host with standbys wins when a partition heals.
+// hearAsStandby handles an election message while this host does not have the address. If two machines have the address,
+// as when a partition heals, this host keeps probing the same one for as long as it answers. The machine that standbys
+// are probing then wins the conflict.
 func (e *elector) hearAsStandby(m netstate.ElectionMessage) {
 	open := m.MAC == e.holder || e.holder.IsZero() || e.claimed > 0
 	switch m.Kind {
@@ -181,8 +186,8 @@ func (e *elector) hearAsHolder(ctx context.Context, m netstate.ElectionMessage) 
 }
 
 // outranks reports whether the sender of m, which claims or also has the address, takes precedence over this host. If
-// both have the address, the host with standbys wins, and then the one with the later term, so that the address does
-// not move back.
+// both have the address, the one that standby hosts are probing wins. Failing that, the one with the later term wins, so
+// that the address does not move back.
 func (e *elector) outranks(m netstate.ElectionMessage) bool {
 	own := e.message(m.Kind, e.segment.MAC)
 	switch {
@@ -193,7 +198,7 @@ func (e *elector) outranks(m netstate.ElectionMessage) bool {
 	case m.Kind == netstate.ElectionHold && m.Term != own.Term:
 		return int16(m.Term-own.Term) > 0 // terms wrap around
 	}
-	// The hash spreads addresses over the hosts.
+	// Break the tie with a hash of the floating address and the MAC, so that different addresses go to different hosts.
 	theirs, ours := sha256.Sum256(append(e.address.AsSlice(), m.MAC[:]...)), sha256.Sum256(append(e.address.AsSlice(), own.MAC[:]...))
 	return bytes.Compare(theirs[:], ours[:]) > 0
 }

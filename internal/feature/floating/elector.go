@@ -35,7 +35,8 @@ type status struct {
 	onSegment bool
 	// holder is the MAC address of the machine that answers for the address, if this host is a standby.
 	holder netstate.MAC
-	// advertised is true if that machine recently sent an ElectionHold, which shows that its daemon is running.
+	// advertised is true if the machine with the address recently sent an ElectionHold message, which shows that its
+	// daemon is running.
 	advertised bool
 }
 
@@ -217,15 +218,15 @@ func (e *elector) announce() {
 	_ = e.socket.Announce(e.segment.MAC) // it is repeated, and a neighbour that misses all asks again
 }
 
-// report updates the status snapshot. If the change matters to other hosts, it queues an update of this host's shared
-// record.
+// report updates the status snapshot. If the change matters to other hosts, it queues an update of this host's record in
+// the cluster store.
 func (e *elector) report() {
 	is := status{Candidacy: cnm.Candidacy{Address: e.address, MAC: e.segment.MAC, Held: e.held, Problem: e.problem}, onSegment: e.segment.Link != ""}
 	if e.socket != nil && !e.held {
 		is.holder, is.advertised = e.holder, recent(e.advertised)
 	}
-	// Report a foreign machine only after a delay: a host of this cluster soon identifies itself by its messages or its
-	// shared record.
+	// Wait a moment before reporting that a machine outside the cluster has the address. If it is one of our hosts, its
+	// election messages or its record in the cluster store will soon show that.
 	if !is.holder.IsZero() && !is.advertised && !recent(e.followed) && nodeAt(e.feature.Core.View(), e.address, is.holder) == nil {
 		is.Problem = fmt.Sprintf("another machine (%s) answers for it", is.holder)
 	}

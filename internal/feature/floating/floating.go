@@ -59,7 +59,7 @@ type Feature struct {
 	unwritten bool
 }
 
-// New returns the feature, which holds no address before Start.
+// New returns the feature. It takes no floating address until Start is called.
 func New(o Options) *Feature {
 	return &Feature{Options: o, electors: make(map[netip.Addr]*elector), held: make(map[netip.Addr]string)}
 }
@@ -93,7 +93,8 @@ func (*Feature) Parts(*cnm.View, *cnm.Change) ([]netstate.Part, error) { return 
 
 // Follow queues a refresh of the elections if the change may affect a floating address or its candidate hosts.
 func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
-	// While floating addresses exist, any service change matters, because its list of hosts limits the candidates.
+	// While any floating address exists, every change of a service matters, because a service's list of hosts limits
+	// which hosts may take the address.
 	inUse := f.inUse.Load()
 	concerns := func(service bool, ports []cnm.PortBinding) bool {
 		return service && inUse || slices.ContainsFunc(ports, func(b cnm.PortBinding) bool { return b.Floating })
@@ -215,8 +216,8 @@ func (f *Feature) write(ctx context.Context) error {
 	return err
 }
 
-// publish commits this host's election status for each floating address to its own record (cnm.Self), which is shared
-// with the other hosts.
+// publish commits this host's election status for each floating address to its own record (cnm.Self), from where it is
+// written to the cluster store for the other hosts.
 func (f *Feature) publish(ctx context.Context, _ string) error {
 	var all []cnm.Candidacy
 	for _, e := range f.allElectors() {

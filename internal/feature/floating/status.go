@@ -15,7 +15,7 @@ import (
 // Status is a floating address as this host sees it now.
 type Status struct {
 	Address netip.Addr
-	// Services are published at the address.
+	// Services lists the services whose ports are published on the floating address.
 	Services []Service
 	// HostID and Host are the engine ID and the name of the host that has the address; empty if no such host is known.
 	HostID, Host string
