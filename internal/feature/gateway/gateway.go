@@ -18,8 +18,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/undo"
 )
 
-// Network is the name of the default gateway network, as in the legacy library. Its bridge has a different name,
-// because a Docker Engine on the same host creates a bridge with this name.
+// Network is the name of the default gateway network, the same as in the original libnetwork. The network's bridge is
+// named differently, because a Docker Engine on the same host creates a bridge with this name.
 const Network = cnm.GatewayNetwork
 
 // network6 is the name of a second gateway network, for sandboxes with IPv6. It is separate so that the host forwards
@@ -70,7 +70,8 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 		default:
 			err := f.add(ctx, u, after, c, id)
 			if err != nil && !slices.ContainsFunc(c.Endpoints, cnm.Joins) {
-				// No endpoint is joining, so do not fail the leave that caused this.
+				// Only log the error. No endpoint is joining, so the gateway is needed because another endpoint left,
+				// and that leave must not fail.
 				f.Log.Error("connect a container to the default gateway network", "sandbox", id, "error", err)
 				continue
 			}
@@ -118,7 +119,8 @@ func (f *Feature) add(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Ch
 	}
 	ep.Interface = core.FreeInterface(v, ep, sb, members)
 	if slices.ContainsFunc(members, linkoption.Named) {
-		// The runtime names the container's interfaces, and will want the next number for itself.
+		// The runtime numbers the container's interfaces (eth0, eth1, ...) and will use the next number itself, so pick
+		// a name outside that sequence.
 		ep.Interface = ownInterface
 	}
 	c.Endpoints = append(c.Endpoints, cnm.Pair[cnm.Endpoint]{Is: ep})
