@@ -11,9 +11,9 @@ import (
 	"github.com/docker/libnetwork/internal/util/undo"
 )
 
-// Claims tracks keys that one record holds exclusively, such as names and host links, and shared keys, which cannot be
-// taken exclusively while in use. A key is claimed before its record is committed and released after the record is
-// deleted, so two concurrent operations never get the same one.
+// Claims tracks which keys, such as record names and host link names, are in use. A key is either held exclusively by
+// one record, or shared by several users, and then cannot be taken exclusively. A key is claimed before its record is
+// committed and released after the record is deleted, so two concurrent operations never get the same one.
 type Claims struct {
 	mu   sync.Mutex
 	held map[string]int // by key: the number of users, or the constant alone for an exclusive claim
@@ -37,8 +37,8 @@ func (c *Claims) Take(u *undo.Stack, key string) bool {
 	return true
 }
 
-// TakeOver turns a shared key into an exclusive claim, and reports whether it did. The key must have exactly the given
-// number of users, all of which the same change deletes.
+// TakeOver claims a shared key exclusively, and reports whether it succeeded. It succeeds only if the key has exactly
+// the given number of users, which the caller must be deleting in the same change.
 func (c *Claims) TakeOver(u *undo.Stack, key string, users int) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

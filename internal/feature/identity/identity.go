@@ -82,7 +82,8 @@ func (f *Feature) network(u *undo.Stack, v *cnm.View, c *cnm.Change, p cnm.Pair[
 	case f.single(p.Is) && !f.claims.Take(u, ofDriver(p.Is)):
 		return cnm.E("", cnm.Forbidden, fmt.Errorf("driver %q: allows only one network, which already exists", p.Is.Driver))
 	default:
-		// A copy of another host's network already has its settings, and may lack the config-only network.
+		// Mark the config-only network as in use, if it exists here. This host's copy of another host's network already
+		// includes the settings, so the config-only network may be missing.
 		if from := settings(v, p.Is); from != nil && !f.claims.Use(u, ofUse(from.ID)) {
 			return cnm.ErrNoSuchNetwork(from.Name)
 		}
