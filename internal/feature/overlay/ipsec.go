@@ -31,8 +31,9 @@ func (f *Feature) withIPsec(v *cnm.View) []*cnm.Network {
 	return slices.DeleteFunc(v.Tunneled(), func(n *cnm.Network) bool { return !f.Drivers.PlanOf(n).Channeled })
 }
 
-// protect commits the IPsec SAs for all hosts of encrypted swarm networks, before any forwarding entry points to those
-// hosts. It returns the result, by network ID, for each such network whose ID is in the argument due.
+// protect commits the IPsec SAs for all hosts in encrypted swarm networks. It must run before any forwarding entry
+// points to those hosts. The argument lists the IDs of the networks being updated. For each of those that uses IPsec,
+// the result holds the commit's error, or nil.
 func (f *Feature) protect(ctx context.Context, due []string) map[string]error {
 	v, errs, hosts := f.Core.View(), make(map[string]error), make(map[netip.Addr]time.Time)
 	networks := f.withIPsec(v)

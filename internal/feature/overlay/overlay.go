@@ -132,8 +132,8 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 // kind names the background work (core.Scope.Kind) that updates a network's forwarding entries.
 const kind = "the entries for other hosts"
 
-// Start registers the queue handler that applies other hosts' changes and acknowledges them in the cluster store's
-// table. In a Docker Swarm, the table is nil.
+// Start registers the queue handler that programs the kernel for other hosts' endpoints, and then acknowledges them
+// through the given copy of the cluster store. In a Docker Swarm, which has no such store, the argument is nil.
 func (f *Feature) Start(table *store.Table) {
 	f.table = table
 	f.Core.Queue.HandleTogether(kind, f.apply)
@@ -214,8 +214,8 @@ func (f *Feature) refresh(ctx context.Context, id string) (err error) {
 			},
 		})
 	case created || hosts == nil || hosts.Live:
-		// An earlier process's entries may be newer than the snapshot on disk, so the snapshot is used only for a newly
-		// created tunnel.
+		// Reconcile with the kernel only if the endpoints come from a live source, or the tunnel is new. The cluster
+		// snapshot on disk may be older than the entries that an earlier process left in the kernel.
 		err = f.Core.RepairWith(ctx, id, edit)
 	}
 	if err == nil && pair.Is == nil && f.Core.View().Network(id) != nil {

@@ -13,8 +13,9 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// relayTime is how long frames are still accepted from a host that has no endpoints left. That host relays traffic for
-// a container that moved away, until all senders know. A host that has left the cluster gets no such grace period.
+// relayTime is how long frames are still accepted from a host after its last endpoint has left the network. If a
+// container has moved away from that host, the host relays its traffic until all senders have learned of the move. A
+// host that has left the cluster gets no such grace period.
 const relayTime = 30 * time.Second
 
 // Parts returns the desired FDB entries, neighbour entries and firewall rules for other hosts' endpoints in the
@@ -49,9 +50,9 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) (out []netstate.Part, _ erro
 	return out, nil
 }
 
-// altered returns the IDs of the endpoints whose entries may differ between the old (was) and new (is) remote
-// endpoints. The others are left out of the diff, which would be slow in a large network. While an address moves, two
-// endpoints compete for one entry, and then all IDs are returned.
+// altered returns the IDs of the remote endpoints whose forwarding entries may differ between the old and the new map.
+// Only those are diffed, because diffing all would be slow in a large network. If a changed endpoint shares an IP or MAC
+// address with an unchanged one, as while an address moves, all IDs are returned.
 func altered(was, is map[string]*cnm.Remote) (ids []string) {
 	macs, addresses := make(map[netstate.MAC]bool), make(map[netip.Addr]bool)
 	note := func(id string, p *cnm.Remote) {
@@ -193,7 +194,8 @@ func (f *Feature) next(v *cnm.View, n *cnm.Network, now time.Time) *cnm.Forwardi
 	out := &cnm.Forwarding{NetworkID: n.ID, Admitted: make(map[netip.Addr]time.Time)}
 	out.Endpoints, out.Hosts = reachable(v.Elsewhere(n.ID), f.carries(v, n))
 	hosts := v.Cluster()
-	// Wait for the list of hosts: admitting only one key of a host that has two would drop its frames.
+	// Wait until the other hosts' records are known. A host that is rotating its key sends from two tunnel addresses,
+	// and accepting only one of them would drop its frames.
 	if out.Endpoints == nil || len(out.Endpoints) > 0 && hosts != nil && hosts.Nodes == nil {
 		return nil
 	}

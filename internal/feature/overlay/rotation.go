@@ -39,7 +39,7 @@ const (
 	idleTime = time.Hour
 )
 
-// rotation is the state of replacing this host's WireGuard key, in the three steps of cluster.Keys.
+// rotation holds the state of a rotation of this host's WireGuard key. [cluster.Keys] describes the three steps.
 type rotation struct {
 	*Feature
 	kernel sys.WireGuard
@@ -126,8 +126,8 @@ func (r *rotation) advance(ctx context.Context) time.Duration {
 	return 0
 }
 
-// reportPending writes why the key rotation is waiting to this host's shared record, and logs a warning if the wait is
-// long.
+// reportPending writes the reason why the key rotation is waiting to this host's record in the cluster store, and logs a
+// warning if the wait is long.
 func (r *rotation) reportPending(ctx context.Context, waits string) {
 	if r.Core.View().Self().RotationWaits != waits {
 		_ = r.Core.SetSelf(ctx, func(self *cnm.Self) { self.RotationWaits = waits }) // on error, the next check tries again
@@ -162,7 +162,7 @@ func (r *rotation) due(ctx context.Context) (waits string, err error) {
 	return "", errNotDue
 }
 
-// latest returns the number of the last rotation that any host has requested.
+// latest returns the sequence number of the last key rotation that any host has requested.
 func (r *rotation) latest(hosts []cluster.Host) int {
 	number := int(r.requested.Load())
 	for _, h := range hosts {
@@ -229,7 +229,8 @@ func (r *rotation) awaitHandshakes(ctx context.Context, hosts []cluster.Host) (s
 	return strings.Join(left, "; "), nil
 }
 
-// waitsFor reports whether a host may be using the old key, given the last handshakes with that key.
+// waitsFor reports whether the key rotation must wait for host h, because h may still be using this host's old key. The
+// map has the time of the old key's last handshake with each peer.
 func (r *rotation) waitsFor(h cluster.Host, handshakes map[cluster.PublicKey]time.Time) bool {
 	age := r.keys.Age()
 	if time.Since(h.Seen) > daemonTime && age > longestRotation {

@@ -12,8 +12,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/undo"
 )
 
-// peersScope returns the key under which core.Keep maintains the keys and peers of this host's WireGuard links. The
-// overlay driver describes the links themselves.
+// peersScope returns the identifier under which [core.Core.Keep] writes and monitors the keys and peers of this host's
+// WireGuard links. The links themselves are created through the overlay driver.
 func peersScope() core.Scope { return core.Scope{Kind: "the WireGuard peers of other hosts"} }
 
 // encrypted returns the networks that WireGuard encrypts.
@@ -54,8 +54,9 @@ func (f *Feature) connect(ctx context.Context, networkID string) error {
 	return nil
 }
 
-// peers returns the peers of this host's WireGuard links, or errUnknown while the kernel's peers must stay unchanged. A
-// key that two hosts publish, as clones do, yields one peer.
+// peers returns the WireGuard peers to configure on this host's links. It returns errUnknown if the peers in the kernel
+// must be left unchanged for now. If two hosts advertise the same key, as cloned machines do, only one peer is returned
+// for it.
 func (f *Feature) peers(v *cnm.View) (out []netstate.WireGuardPeer, _ error) {
 	hosts := v.Cluster()
 	if hosts == nil || hosts.Nodes == nil || hosts.Moved {
@@ -63,8 +64,8 @@ func (f *Feature) peers(v *cnm.View) (out []netstate.WireGuardPeer, _ error) {
 	}
 	rotating, seen := len(v.Self().WireGuard) > 1, make(map[netstate.PublicKey]bool)
 	for _, node := range hosts.Nodes {
-		// A host sends with its new key as soon as one of this host's links answers its handshake, so the firewall must
-		// accept that key first.
+		// A host that is rotating its key switches to the new one as soon as this host answers its handshake. So do not
+		// add that peer until the firewall accepts frames from the new key's tunnel address.
 		if len(node.Peers) > 1 && !f.admitsAllKeys(v, node) {
 			return nil, errUnknown
 		}
@@ -77,8 +78,8 @@ func (f *Feature) peers(v *cnm.View) (out []netstate.WireGuardPeer, _ error) {
 	return out, nil
 }
 
-// admitsAllKeys reports whether each encrypted tunnel that accepts frames from the address of one of node's keys also
-// accepts them from the addresses of its other keys.
+// admitsAllKeys reports whether the firewall treats all of a host's WireGuard keys alike. Each key has its own tunnel
+// address, and every encrypted tunnel must accept frames from either all of those addresses or none.
 func (f *Feature) admitsAllKeys(v *cnm.View, node cnm.Node) bool {
 	sources := node.Sources()
 	allOrNone := func(admits func(netip.Addr) bool) bool {
