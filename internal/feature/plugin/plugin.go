@@ -1,5 +1,6 @@
 // Package plugin is the feature that calls network plugins when their networks and endpoints change, and records their
-// replies. A plugin may be unreachable at that moment, so everything it creates for us is released through the outbox.
+// replies. A plugin may be unreachable when its network or endpoint is deleted, so calls that release resources are
+// stored in the outbox and retried until they are delivered.
 package plugin
 
 import (
@@ -86,9 +87,9 @@ func (f *Feature) network(ctx context.Context, u *undo.Stack, c *cnm.Change, d *
 	})
 }
 
-// deleteNetwork asks the plugin to delete a network; the plugin may refuse. If an earlier reply was lost or this
-// process was killed, the network may already be deleted. A stored outbox message shows that, and the plugin's refusal
-// is then not an error.
+// deleteNetwork asks the plugin to delete a network; the plugin may refuse. If a stored outbox message shows that an
+// earlier attempt was interrupted, by a lost reply or a crash, the plugin may have deleted the network already. Its
+// refusal is then not an error.
 func (f *Feature) deleteNetwork(ctx context.Context, u *undo.Stack, c *cnm.Change, d *remote.Driver, n *cnm.Network) error {
 	m := &cnm.Message{Driver: n.Driver, Network: n, Ended: true}
 	before := f.Outbox.Recorded(m)
@@ -244,9 +245,8 @@ func (f *Feature) endEndpoint(ctx context.Context, d *remote.Driver, m *cnm.Mess
 	return d.DeleteEndpoint(ctx, m.Network, m.Endpoint)
 }
 
-// Connectivity is the feature that informs plugins which endpoint gives a sandbox its default
-// route: that endpoint publishes the sandbox's ports. The feature runs after all others that may
-// change the choice.
+// Connectivity is the feature that tells plugins which endpoint provides a sandbox's default route, and so publishes the
+// sandbox's ports. It runs after all the features that may change which endpoint that is.
 type Connectivity struct{ *Feature }
 
 // Reserve tells plugins to revoke and program external connectivity when a sandbox's default route moves to another
@@ -267,7 +267,8 @@ func (f Connectivity) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c
 			continue
 		}
 		if from != nil {
-			// The plugin was already called for an endpoint that leaves.
+			// Revoke connectivity only if the endpoint stays in the sandbox. For one that leaves, the plugin has already
+			// been told.
 			n, still := v.Network(from.NetworkID), after.Endpoint(from.ID)
 			if d := f.Drivers.PluginDriver(n.Driver); d != nil && still != nil && still.SandboxID == id {
 				f.revoke(ctx, u, d, n, from, was)
