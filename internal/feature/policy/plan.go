@@ -55,13 +55,13 @@ func restricts(v *cnm.View, sb *cnm.Sandbox) bool {
 type port struct {
 	endpoint *cnm.Endpoint
 	link     string
-	// bound is true if anti-spoofing restricts the port to the addresses in sources.
+	// bound is true if anti-spoofing rules let the port send only from the addresses in the field sources.
 	bound   bool
 	sources []netip.Addr
 	// policies is the number of policies in the network.
 	policies int
-	// by lists the numbers of the policies that select this container. as lists the numbers of the policies that allow
-	// it as a source.
+	// These are lists of policy numbers. The first (by) has the policies that restrict traffic to this container, and
+	// the second (as) those that allow it as a source.
 	by, as []uint32
 }
 
@@ -118,8 +118,8 @@ func onHost(ep *cnm.Endpoint, parts []netstate.Part) port {
 	return out
 }
 
-// dropOthers removes from p.sources the container's addresses in other networks. It may send from them, but in this
-// network they could belong to a neighbour.
+// dropOthers removes from p.sources the addresses that the container has in its other networks. Anti-spoofing lets it
+// send from them, but in this network the same addresses could belong to another container.
 func (p *port) dropOthers(members []*cnm.Endpoint) {
 	own := cnm.Addresses(p.endpoint)
 	for _, other := range members {

@@ -193,7 +193,8 @@ func Changed(v *cnm.View, c *cnm.Change) (ids []string) {
 	return ids
 }
 
-// naming returns the networks whose policies name the network that p creates or deletes, and so allow its subnets.
+// naming returns the IDs of the networks whose policies refer to the network that p creates or deletes. Those policies
+// allow that network's subnets, so their firewall rules change with it.
 func naming(v *cnm.View, p cnm.Pair[cnm.Network]) (ids []string) {
 	one := p.Is
 	if one == nil {

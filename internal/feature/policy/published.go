@@ -38,8 +38,9 @@ func (p hostPort) compare(o hostPort) int {
 	return cmp.Or(cmp.Compare(p.protocol, o.protocol), p.target.Compare(o.target), cmp.Compare(p.port, o.port))
 }
 
-// ServiceFilter returns the firewall rules that apply the policies of a backend's network to published ports of its
-// service. Target is the container address that the ports are forwarded to.
+// ServiceFilter returns the firewall rules that apply the policies of a backend's network to the service's published
+// ports b. The target is the container address that the ports are forwarded to. No rules are needed if that is the
+// backend's own address in the network.
 func ServiceFilter(v *cnm.View, backend *cnm.Endpoint, target netip.Addr, b cnm.PortBinding) (out []netstate.Intent) {
 	r := cnm.RulesOf(v, backend)
 	if len(r) == 0 || target == backend.IPv4.Addr() || target == backend.IPv6.Addr() {
@@ -62,8 +63,8 @@ func ServiceFilter(v *cnm.View, backend *cnm.Endpoint, target netip.Addr, b cnm.
 	return out
 }
 
-// atBridge returns the policies that the bridge enforces on an endpoint. A gateway endpoint also gets the policies of
-// the networks that it serves.
+// atBridge returns the policies that are enforced on an endpoint's bridge port. For an endpoint on the gateway network,
+// these include the policies of the networks for which it provides external access.
 func atBridge(v *cnm.View, ep *cnm.Endpoint) cnm.Rules {
 	own := cnm.RulesOf(v, ep)
 	if !gateway.IsGateway(v, ep) {
@@ -98,8 +99,8 @@ func atUplink(v *cnm.View, sb *cnm.Sandbox) []netstate.Intent {
 	if len(all) == 0 {
 		return nil
 	}
-	// The uplink's bridge is another network of the container, whose neighbours these policies do not restrict. Filter
-	// only the published ports.
+	// Here the runtime's bridge is an ordinary network of the container, and these policies must not restrict the other
+	// containers on it. So filter only the published ports.
 	var published []cnm.PortBinding
 	for _, address := range uplink.Addresses() {
 		for _, b := range uplink.Ports {
@@ -120,7 +121,8 @@ func filterPorts(v *cnm.View, r cnm.Rules, published []cnm.PortBinding) (out []n
 		}
 		for i := range uint16(b.Count()) {
 			key := hostPort{b.Protocol, b.IP, b.HostPort + i}
-			// Two host addresses may forward one port number to two container ports. A rule must then cover both.
+			// The same host port, on two host addresses, may forward to two different container ports. A policy must
+			// then allow both container ports.
 			left, twice := open[key]
 			if !twice {
 				left = r
@@ -138,8 +140,9 @@ func filterPorts(v *cnm.View, r cnm.Rules, published []cnm.PortBinding) (out []n
 	return out
 }
 
-// Proxied applies policies to a client of the userland proxy, whose address the firewall cannot see. The binding b must
-// be for a single port. The result restricted reports whether any policy applies.
+// Proxied reports whether ingress policies allow a client of the userland proxy to connect; the firewall cannot check
+// that, because it does not see the client's address. The binding b must be for a single port. The second result reports
+// whether any policy applies.
 func Proxied(v *cnm.View, entry *cnm.Endpoint, b cnm.PortBinding, client netip.Addr) (allowed, restricted bool) {
 	own, others := atBridge(v, entry), cnm.Rules(nil)
 	if b.Sandbox {
