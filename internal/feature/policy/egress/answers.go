@@ -19,11 +19,12 @@ import (
 const (
 	// portsEach is the maximum number of address and port pairs that one DNS answer opens.
 	portsEach = 1 << 11
-	// mostQueued limits the address and port pairs in a container's DNS answers that are waiting for a firewall update,
-	// and so how long a policy change waits behind them. Each answer counts as at least leastQueued pairs.
+	// mostQueued limits how many address and port pairs from one container's DNS answers may be waiting for a firewall
+	// update. That bounds how long a policy change can be delayed behind them. Each answer counts as at least
+	// leastQueued pairs.
 	mostQueued, leastQueued = 4 * portsEach, 8
-	// mostAliases limits the CNAME aliases remembered for a container. Beyond it, the eighth of them that expire first
-	// are dropped.
+	// mostAliases limits the CNAME aliases remembered for a container. When it is exceeded, one eighth of them are
+	// dropped, those that expire soonest.
 	mostAliases = 1 << 12
 )
 
@@ -38,21 +39,22 @@ type container struct {
 	f     *Feature
 	id    string
 	known atomic.Pointer[rules]
-	// learns is set before the first DNS answer opens an address. From then on, an operation that changes the records
-	// waits until the open addresses have been re-evaluated.
+	// learns is set just before the firewall first allows an address from one of the container's DNS answers. From then
+	// on, an operation that changes the records waits until the allowed addresses have been checked against the new
+	// policies.
 	learns atomic.Bool
-	// queued is the total number of address and port pairs in the DNS answers that hold, or wait for, the mutex
-	// writing.
+	// queued is the total number of address and port pairs in the DNS answers that are being written to the firewall, or
+	// are waiting to be.
 	queued atomic.Int64
 
 	// writing is held while the firewall is updated, and is taken before mu. Both must be held to change the fields
 	// links, grants or size.
 	writing sync.Mutex
 	mu      sync.Mutex // guards what follows; nothing waits under it
-	// links are the bridge ports on which the addresses in grants are open.
+	// links are the container's bridge ports, on which the firewall allows the addresses from DNS answers.
 	links  []string
 	grants map[netip.Addr]grant
-	// size is the total number of open address and port pairs in grants.
+	// size is the total number of address and port pairs that DNS answers currently allow for the container.
 	size int
 	// aliases maps CNAME targets, which some clients query themselves, to the allowed names that led to them.
 	aliases map[string]holders
@@ -104,7 +106,8 @@ func (c gate) observe(r *rules, a resolver.Answer) {
 	}
 }
 
-// learn remembers an answer's CNAME aliases, and returns the allowed names for each address that the answer may open.
+// learn records the CNAME aliases in a DNS answer. It returns the answer's addresses that the firewall may allow, each
+// with the policy-allowed names that resolved to it.
 func (c *container) learn(r *rules, a resolver.Answer) map[netip.Addr]holders {
 	out, now := make(map[netip.Addr]holders), time.Now()
 	for _, origin := range c.origins(r, a.Name) {
@@ -139,8 +142,8 @@ func (c *container) addAlias(r *rules, alias string, h holder) {
 	c.aliases[alias] = c.aliases[alias].with(h)
 }
 
-// open allows the addresses in fresh, and returns once the firewall is updated. It does not block if they are already
-// open.
+// open adds firewall entries that allow the given addresses from a DNS answer, and returns once they are in place. It
+// does not block if the addresses are already allowed.
 func (c *container) open(fresh map[netip.Addr]holders) error {
 	next, size := c.renewed(c.rules(), fresh)
 	if len(next) == 0 {
@@ -162,8 +165,8 @@ func (c *container) open(fresh map[netip.Addr]holders) error {
 	return err
 }
 
-// renewed returns the new state of each address that changes when the DNS results in fresh are added, and their total
-// number of ports.
+// renewed merges new DNS results into the container's allowed addresses, without storing anything. It returns the new
+// state of each address that would change, and the total number of ports of those addresses.
 func (c *container) renewed(r *rules, fresh map[netip.Addr]holders) (next map[netip.Addr]grant, size int) {
 	next = make(map[netip.Addr]grant)
 	for _, address := range slices.SortedFunc(maps.Keys(fresh), netip.Addr.Compare) {
@@ -188,8 +191,9 @@ func (c *container) renewed(r *rules, fresh map[netip.Addr]holders) (next map[ne
 	return next, size
 }
 
-// opens reports whether a DNS answer may open an address. Whoever controls a name could otherwise point it at the host, its
-// neighbours, a cloud's metadata service or another container.
+// opens reports whether the firewall may allow an address because it appeared in a DNS answer. Only public addresses
+// outside our networks qualify. Whoever controls a name could otherwise point it at the host, its neighbours, a cloud's
+// metadata service or another container.
 func (f *Feature) opens(m *moment, address netip.Addr) bool {
 	address, public := cnm.PublicAddress(address)
 	return public && !slices.ContainsFunc(m.subnets(), func(p netip.Prefix) bool { return p.Contains(address) }) && !f.isHost(address)
@@ -202,8 +206,9 @@ type hostAddresses struct {
 	all  map[netip.Addr]bool
 }
 
-// isHost reports whether address belongs to the host, from a cache at most one second old. The firewall never lets a
-// DNS answer open a host address anyway; this check only makes flows and explanations agree with it.
+// isHost reports whether the address belongs to the host, using a cache that is at most one second old. The firewall
+// itself never allows a host address on the basis of a DNS answer; this check only keeps recorded flows and diagnostics
+// consistent with that.
 func (f *Feature) isHost(address netip.Addr) bool {
 	h := &f.host
 	h.mu.Lock()

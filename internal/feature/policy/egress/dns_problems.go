@@ -8,7 +8,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// DNSProblems describes this host's Docker containers that a policy selects, and whose DNS queries bypass it.
+// DNSProblems returns a description of each local Docker container that the named policy selects, but whose DNS queries
+// bypass that policy.
 func (f *Feature) DNSProblems(ctx context.Context, networkID, policy string) []string {
 	v := f.Core.View()
 	endpoints := v.EndpointsOf(networkID)

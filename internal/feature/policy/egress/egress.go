@@ -52,9 +52,11 @@ type Options struct {
 // Feature enforces egress policies. It implements [cnm.Feature].
 type Feature struct {
 	Options
-	// editing serializes changes of egress policies, because policies of two networks may select the same container.
+	// editing is a lock that serializes changes of egress policies across all networks, because policies of two networks
+	// may select the same container.
 	editing *semaphore.Weighted
-	// now caches data derived from the records. Each commit replaces it.
+	// now caches lookup data derived from the current records, such as the sandbox for each address. Each commit
+	// replaces it.
 	now atomic.Pointer[moment]
 	// containers maps sandbox IDs to *container, and indexes maps each *cnm.Egress to its *index.
 	containers, indexes sync.Map
@@ -62,8 +64,8 @@ type Feature struct {
 	sweeper             sweeper
 }
 
-// Kinds of background work (core.Scope.Kind). kindGrants is queued with a sandbox ID, or with an empty ID for all
-// sandboxes.
+// Kinds of background work (core.Scope.Kind). kindGrants re-evaluates the addresses that DNS answers have allowed. It is
+// queued with a sandbox ID, or with an empty ID for all sandboxes.
 const (
 	kindGrants = "the addresses of allowed DNS names"
 	kindSweep  = "the expiry of allowed addresses"
@@ -81,9 +83,9 @@ func New(options Options) *Feature {
 	return f
 }
 
-// Restore queues work that brings two kinds of firewall state in line with memory: the addresses that DNS answers have
-// allowed, and the block on new ports of Docker's gateway bridge. Call it after a start, or after the rules were lost.
-// It does not wait.
+// Restore queues a resync of the firewall state that is not derived from records: the addresses that DNS answers have
+// allowed, and the rule that blocks new ports on Docker's gateway bridge while a restricted container starts. Call it
+// after a start, or after the rules were lost. It does not wait.
 func (f *Feature) Restore() {
 	f.Core.Queue.Add(kindGrants, "")
 	f.Core.Queue.Add(kindHold, "")
@@ -145,7 +147,7 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 	return nil
 }
 
-// checkHosts refuses policies of a cluster network that another host's release does not implement.
+// checkHosts returns an error if a multi-host network gets egress policies that another host's release cannot enforce.
 func checkHosts(v *cnm.View, p cnm.Pair[cnm.Network]) error {
 	if !p.Is.HasEgress() || p.Is.Scope != cnm.Global {
 		return nil
@@ -183,8 +185,9 @@ func (f *Feature) check(ctx context.Context, before, after *cnm.View, c *cnm.Cha
 	return nil
 }
 
-// Follow invalidates the cached policies, and schedules a re-evaluation of the addresses that DNS answers have allowed
-// for the affected containers. It also updates the block on new ports of Docker's gateway bridge.
+// Follow reacts to a committed change. It invalidates the cached policies, and schedules a re-evaluation of the
+// addresses that DNS answers have allowed for the affected containers. It also updates the rule that blocks new ports on
+// Docker's gateway bridge while a restricted container starts.
 func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	close(f.now.Swap(f.newMoment()).over)
 	f.trackOpenConnections(v, c)

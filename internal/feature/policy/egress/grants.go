@@ -13,13 +13,13 @@ import (
 
 // This file keeps the firewall in sync with each container's grants: the addresses that DNS answers have allowed.
 
-// mostGrants limits the address and port pairs that DNS answers can open for one container. Beyond it, the eighth of
-// them that expire first are dropped.
+// mostGrants limits the address and port pairs that DNS answers can allow for one container. When it is exceeded, one
+// eighth of them are dropped, those that expire soonest.
 const mostGrants = 1 << 15
 
-// commit writes the per-address states in next to the firewall, and moves all open addresses to the container's current
-// bridge ports. If rewrite is true, it assumes nothing about the firewall's contents. It may add entries to next. The
-// caller holds c.writing.
+// commit updates the firewall to the given new state of each DNS-allowed address. If the container's bridge ports have
+// changed, it also moves all other allowed addresses to the new ports. It may add entries to the map. If rewrite is
+// true, it also writes the entries that should already be in the firewall. The caller holds c.writing.
 func (c *container) commit(ctx context.Context, r *rules, next map[netip.Addr]grant, rewrite bool) error {
 	if !slices.Equal(c.links, r.links) {
 		c.reconsider(r, next)
@@ -50,8 +50,8 @@ func (c *container) commit(ctx context.Context, r *rules, next map[netip.Addr]gr
 	return nil
 }
 
-// after returns the firewall update that changes an address from its old state (was) to g, and whether one is needed.
-// It returns no update if g has no open ports.
+// after returns the firewall update that takes a DNS-allowed address from its previous state to the state g, and whether
+// an update is needed. It returns no update if g allows no ports.
 func (g grant) after(was grant, rewrite bool, now time.Time) (out netstate.Grant, differs bool) {
 	if len(g.ports) == 0 {
 		return out, false
@@ -85,8 +85,8 @@ func (c *container) store(r *rules, next map[netip.Addr]grant) {
 	}
 }
 
-// reconsider re-evaluates, under the policies r, each open address that is not yet in next, and adds the results to
-// next.
+// reconsider re-evaluates the container's DNS-allowed addresses under the policies r, and adds their new states to the
+// map. It skips addresses that are already in the map.
 func (c *container) reconsider(r *rules, next map[netip.Addr]grant) {
 	for address, was := range c.grants {
 		if _, decided := next[address]; !decided {
@@ -104,8 +104,8 @@ func (c *container) decide(r *rules, address netip.Addr, all holders) grant {
 	return r.grantOf(all)
 }
 
-// evict closes the addresses that expire first, if applying next would take the container beyond mostGrants. Addresses
-// in next are evicted last.
+// evict makes room if the pending updates in the map would take the container beyond mostGrants. It marks the
+// DNS-allowed addresses that expire soonest for removal, sparing those in the map as long as possible.
 func (c *container) evict(next map[netip.Addr]grant) {
 	size := c.size
 	for address, is := range next {
@@ -175,7 +175,8 @@ func (f *Feature) adopt(ctx context.Context) error {
 	return errors.Join(append(errs, f.Firewall.Grant(ctx, orphans))...)
 }
 
-// adopt takes over the firewall entries in found that are on the container's bridge ports, and removes them from found.
+// adopt imports the DNS-allowed addresses that were read from the firewall for this container's bridge ports, and
+// deletes those ports from the given map.
 func (c *container) adopt(ctx context.Context, found map[string][]netstate.Grant, then time.Time) error {
 	c.learns.Store(true)
 	c.writing.Lock()

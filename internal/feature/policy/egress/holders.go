@@ -20,19 +20,19 @@ const (
 	mostHolders = 16
 )
 
-// holder is an allowed DNS name that keeps an address or a CNAME alias open, because an answer for that name contained
-// it.
+// holder is a DNS name that a policy allows and whose answer contained a given address or CNAME alias. That address or
+// alias stays allowed until all such names have expired.
 type holder struct {
 	name string
-	// used is the time of the last answer or packet; zero if it was seen by an earlier process. valid is when the
-	// answer's TTL ends.
+	// used is the time of the last DNS answer or packet; zero if only an earlier daemon process saw one. valid is when
+	// the answer's TTL ends.
 	used, valid time.Time
 	// forgeable is true if the container could have forged the answer. Such an answer counts only in audit mode.
 	forgeable bool
 }
 
-// holders lists the DNS names that keep one address or CNAME alias open, the most recently answered first. It is copied
-// on write.
+// holders lists the DNS names because of which one address or CNAME alias is allowed, the most recently answered first.
+// It is copied on write.
 type holders []holder
 
 func later(a, b time.Time) time.Time {
@@ -77,8 +77,8 @@ func (all holders) covers(h holder) bool {
 	})
 }
 
-// with returns the list with h added or renewed. When it is full, the oldest name in the same domain is evicted if
-// there is one, so that names under a wildcard displace only each other.
+// with returns the list with h added or renewed. If the list is full, it prefers to evict the oldest name in the same
+// domain as h, so that the many names matched by one wildcard displace only each other.
 func (all holders) with(h holder) holders {
 	out := holders{h}
 	for _, has := range all {
@@ -105,8 +105,8 @@ func (all holders) without(gone func(holder) bool) holders {
 	return slices.DeleteFunc(slices.Clone(all), gone)
 }
 
-// trusted returns the DNS names whose answers the container could not have forged. Only these may be adopted by a later
-// process.
+// trusted returns the DNS names whose answers the container could not have forged. Only these are stored in the
+// firewall, for the next daemon process to take over.
 func (all holders) trusted() (names []string) {
 	for _, h := range all {
 		if !h.forgeable {

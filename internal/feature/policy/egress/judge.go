@@ -66,8 +66,8 @@ func peersAt(v *cnm.View, address netip.Addr) (out []peer) {
 	return out
 }
 
-// grantedBy returns the DNS name that opened the destination, and the name (POLICY.NETWORK) of the policy that allows
-// it. Both are empty if it is not open.
+// grantedBy returns the DNS name whose answer made the firewall allow the given destination, and the name
+// (POLICY.NETWORK) of the policy that lists that DNS name. Both are empty if no DNS answer allows the destination.
 func (c *container) grantedBy(r *rules, protocol netstate.Protocol, to netip.AddrPort) (name, policy string) {
 	c.mu.Lock()
 	g := c.grants[to.Addr()]

@@ -15,8 +15,8 @@ import (
 
 // This file detects paths out of a container that its egress policies cannot filter.
 
-// startTime is how long Docker may take to start a container. After that, the block on new gateway bridge ports that
-// the container causes is reported as a problem.
+// startTime is how long Docker may take to start a container. New ports on Docker's gateway bridge are blocked while a
+// container under an egress policy starts; a block that lasts longer than this is reported as a problem.
 const startTime = 30 * time.Second
 
 // dockerResolver is the address of Docker's DNS server inside its containers.
@@ -158,9 +158,9 @@ func lacksGateway(sb *cnm.Sandbox, members []*cnm.Endpoint) bool {
 		!slices.ContainsFunc(members, func(ep *cnm.Endpoint) bool { return ep.Gateway4.IsValid() || ep.Gateway6.IsValid() })
 }
 
-// wantedHold returns the block on new ports of Docker's gateway bridge that is needed while Docker starts a container
-// with enforced policies, or nil. Docker adds the gateway port after its last plugin call, so the container could send
-// through it before the daemon has found it.
+// wantedHold returns the firewall state that blocks unknown ports on Docker's gateway bridge, or nil if none is needed.
+// It is needed while Docker starts a container under an enforced egress policy. Docker adds the container's gateway port
+// after its last plugin call, so the container could otherwise send through that port before the daemon has found it.
 func wantedHold(v *cnm.View) *netstate.Hold {
 	hold, wanted := &netstate.Hold{Bridge: cnm.GatewayNetwork}, false
 	for _, sb := range v.Sandboxes() {

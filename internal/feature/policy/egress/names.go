@@ -12,11 +12,11 @@ import (
 	"github.com/docker/libnetwork/internal/dns/resolver"
 )
 
-// This file decides which DNS names are forwarded.
+// This file decides which of a container's DNS queries its egress policies allow to be forwarded upstream.
 
 // moment caches data derived from the records between two commits. Each item is computed when a query first needs it.
 type moment struct {
-	// over is closed by the next commit.
+	// over is closed when the next commit makes this cache stale.
 	over chan struct{}
 	// used reports whether any network has an egress policy.
 	used func() bool
@@ -71,7 +71,8 @@ func clientsOf(v *cnm.View) map[netip.Addr]string {
 
 // index holds a policy's destinations by name, so that a query's cost does not depend on the number of names.
 type index struct {
-	// names maps each name or wildcard in the policy to its allowed ports. A lookup-only name has none.
+	// names maps each DNS name or wildcard in the policy to its allowed ports. A name that may only be resolved, but not
+	// connected to, has none.
 	names  map[string][]cnm.PolicyPorts
 	others []cnm.Destination
 	// everything is true if the policy has the destination "all", so that any name may be resolved.
@@ -135,8 +136,8 @@ type rules struct {
 	indexes []*index
 	// links lists the container's bridge ports.
 	links []string
-	// unlabelled is the sandbox's record if its labels are still pending and might match an audit policy; otherwise
-	// nil.
+	// unlabelled is the sandbox's record if its runtime has not reported its labels yet and they might match a policy in
+	// audit mode; otherwise nil.
 	unlabelled *cnm.Sandbox
 }
 

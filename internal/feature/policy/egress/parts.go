@@ -29,7 +29,8 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) (out []netstate.Part, _ erro
 	}
 	targets := c.EgressTargets(v)
 	for _, id := range targets {
-		// For networks in the change itself, package overlay returns these rules.
+		// Add the rules that allow remote containers as destinations. Skip the networks that are in the change itself,
+		// because package overlay adds these rules for them.
 		if n, forwarding := v.Network(id), v.Forwarding(id); forwarding != nil && !slices.Contains(c.NetworkIDs(), id) {
 			add(n.Owner(), Elsewhere(v, n, forwarding.Endpoints))
 		}

@@ -10,8 +10,9 @@ import (
 	"github.com/docker/libnetwork/internal/dns/resolver"
 )
 
-// A container can send its first DNS query before its runtime has reported its labels, or Docker's gateway link is found. An enforced
-// policy drops its packets until then. A recording or an audit must drop nothing, so the query waits briefly instead.
+// A container can send its first DNS query before its runtime has reported its labels, or before its link to Docker's
+// gateway bridge has been found. An enforced policy drops its packets until then. A flow recording or a policy in audit
+// mode must drop nothing, so the query is delayed briefly instead.
 
 // AwaitsGateway reports whether Docker is starting a container whose gateway link is not known yet.
 func AwaitsGateway(v *cnm.View, sb *cnm.Sandbox) bool {

@@ -11,9 +11,10 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// The firewall closes an idle DNS-allowed address by itself, even while the daemon is stopped. A periodic sweep then
-// removes the address's remaining entries. It also extends addresses that are in use by their policy's KeepOpen, which
-// the firewall does not know. No sweeps run while no address is open.
+// The firewall itself expires an address that a DNS answer has allowed once it is idle, even while the daemon is
+// stopped. A periodic sweep then removes the address's remaining entries. The sweep also extends the lifetime of
+// addresses in use to their policy's KeepOpen, a setting that the firewall does not know. No sweeps run while no such
+// address is allowed.
 
 // longestPause is the maximum time between two sweeps. It is shorter than the time for which the firewall remembers the
 // last packet to an open address.

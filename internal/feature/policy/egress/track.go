@@ -11,13 +11,13 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// trackOpenConnections adds conntrack entries for the open connections of the containers that a change has taken off
-// the fast path. Conntrack has seen only their handshakes, and an egress policy drops segments that it neither allows
-// nor finds there.
+// trackOpenConnections adds conntrack entries for the open connections of containers that a change has taken off the
+// eBPF fast path. Conntrack has seen only the handshakes of those connections, and an egress policy drops any segment
+// that it does not allow and that matches no conntrack entry.
 //
-// A container's sockets are trusted only at this moment. It was on the fast path, so no egress policy selected it, and
-// it could have opened any of these connections. Why it left the fast path does not matter, because a policy may come
-// later.
+// The connections are read from the container's sockets, which can be trusted only at this moment: no egress policy
+// applied to it on the fast path, so it was free to open any of them. This is done whatever the reason for leaving the
+// fast path, because a policy may be added later.
 func (f *Feature) trackOpenConnections(v *cnm.View, c *cnm.Change) {
 	for _, owner := range leftFastPath(c.Applied) {
 		ep := v.Endpoint(core.OwnerID("endpoint", owner))
