@@ -10,7 +10,8 @@ import (
 // The kernel logs only whether policies dropped or passed a packet. This file works out from the records which policies
 // did so.
 
-// reportedLater reports whether a packet that left a container will still pass rules that log their own verdict.
+// reportedLater reports whether a packet that was logged as it left a container will be logged again, by policy rules
+// further along its path that give the final verdict.
 func (f *Feature) reportedLater(s sighting) bool {
 	// The bridge's rules leave the verdict on routed non-TCP packets to the IP layer, where conntrack can recognize
 	// replies.
@@ -53,7 +54,8 @@ func (f *Feature) deciding(s sighting) []string {
 	if verdict.By != "" {
 		return append([]string{verdict.By}, allowing...)
 	}
-	// The container may have exited since, taking its DNS lookups with it.
+	// The container may have exited since, so that the DNS answer that allowed the flow is forgotten. If it had only one
+	// enforced policy, that one must have allowed it.
 	if enforced := f.egress(sender.Container, Dropped); !verdict.Selected() && len(enforced) == 1 {
 		return append(enforced, allowing...)
 	}
@@ -94,7 +96,8 @@ func (f *Feature) inbound(s sighting) (selecting, allowing []string) {
 	v := f.Core.View()
 	var rules cnm.Rules
 	for _, m := range to.memberships {
-		// Traffic through a gateway link or a published port is subject to the policies of all networks that it serves.
+		// Use the policies of the destination's network. Traffic that arrives through a gateway link or a published port
+		// is subject to the policies of all the container's networks.
 		if m.network == s.To.Network || s.inbound && (s.at.gateway || s.uncounted) {
 			rules = append(rules, cnm.RulesFor(v.Network(m.networkID), m.labels)...)
 		}

@@ -1,8 +1,8 @@
 // Package flows is the feature that records where containers connect and what policies drop.
 //
 // Policy rules always log their drops, so the kernel's packet log is read whenever a network has policies. Allowed
-// connections are logged only for containers that a Recording selects, whose ports get a netstate.Trace. Without
-// policies or recordings, the feature is idle.
+// connections are logged only for containers that a [Recording] selects; their bridge ports get a firewall rule
+// (netstate.Trace) that logs new connections. Without policies or recordings, the feature is idle.
 package flows
 
 import (
@@ -42,8 +42,9 @@ type Feature struct {
 	enabled atomic.Bool
 	// recordings holds the active recordings. The slice is copied on write.
 	recordings atomic.Pointer[[]Recording]
-	// applied maps each sandbox ID to the recordings that its firewall trace rules reflect. An entry changes only under
-	// the sandbox's lock, so that the state computed for the start of a change matches the kernel.
+	// applied maps each sandbox ID to the recordings for which its connection-logging firewall rules were installed. An
+	// entry changes only under the sandbox's lock, so that a change computes its "before" state from the rules that the
+	// kernel really has.
 	applied sync.Map
 	// stop stops the log reader; nil if none is running. Only the queue's handler uses it.
 	stop func()
@@ -72,7 +73,7 @@ type denial struct {
 	verdict Verdict
 }
 
-// New returns the feature. It reads no log before Enable.
+// New returns the feature. It does not read the kernel's packet log until Enable is called.
 func New(options Options) *Feature {
 	f := &Feature{Options: options, denied: make(map[denial]uint64)}
 	f.recordings.Store(new([]Recording))
@@ -102,7 +103,8 @@ func (f *Feature) setApplied(sandboxID string, recordings []Recording) {
 	}
 }
 
-// outdated reports whether a sandbox is traced and should not be, or the reverse.
+// outdated reports whether a sandbox has connection-logging rules that the current recordings do not require, or lacks
+// rules that they do.
 func (f *Feature) outdated(v *cnm.View, sandboxID string, current []Recording) bool {
 	return selects(f.appliedTo(sandboxID), v, sandboxID) != selects(current, v, sandboxID)
 }
@@ -115,8 +117,9 @@ func (f *Feature) Reserve(_ context.Context, u *undo.Stack, v *cnm.View, c *cnm.
 	}
 	current := f.current()
 	for _, id := range c.SandboxIDs() {
-		// A repair diffs against the kernel. Any other change diffs against the previous desired state, which this
-		// update must not alter.
+		// Switch the sandbox to the current recordings only if that is safe. A repair diffs against the kernel, so it
+		// always is. Any other change diffs against the previous desired state, so the switch must not add or remove
+		// logging rules.
 		if was := f.appliedTo(id); len(was)+len(current) > 0 && (c.Found != nil && c.Repair || !f.outdated(v, id, current)) {
 			f.setApplied(id, current)
 			u.Push("roll back the flow recording", func(context.Context) error { f.setApplied(id, was); return nil })

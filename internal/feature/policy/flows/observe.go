@@ -68,7 +68,8 @@ type sighting struct {
 	inbound bool
 	// routed says that the packet has come from, or goes to, the host's IP stack.
 	routed bool
-	// uncounted is true if no kernel policy counter includes this verdict, as for DNS lookups and published ports.
+	// uncounted is true if none of the kernel's per-policy counters has counted this packet, as for DNS lookups and
+	// published ports.
 	uncounted bool
 }
 
@@ -147,6 +148,7 @@ func (f *Feature) sight(p netstate.LoggedPacket) (s sighting, found bool) {
 	}
 	s.From, s.To = d.peer(s.at, from), d.peer(s.at, to)
 	s.From.Service = ""
-	// A bridge floods frames for an unknown MAC address to all ports.
+	// Ignore the packet unless it is addressed to this container: a bridge floods frames for an unknown MAC address to
+	// all ports.
 	return s, s.To.Container == s.at.Container || s.To.Container != nil && s.To.Container.ID == s.at.ID
 }

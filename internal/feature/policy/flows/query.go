@@ -12,8 +12,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// page is the maximum number of flows that one call of Flows returns. It bounds how long a caller blocks the log
-// reader.
+// page is the maximum number of flows that one call of [Feature.Flows] returns. It bounds how long the call blocks the
+// goroutine that reads the kernel's packet log.
 const page = 500
 
 // Filter selects flows. Zero fields select all.

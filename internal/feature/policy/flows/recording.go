@@ -29,7 +29,8 @@ type Selection struct {
 	Container string
 	// Labels selects containers that have these labels in one of their networks.
 	Labels map[string]string
-	// Shared leaves out containers that are in no cluster network. It is for requests of other hosts.
+	// Shared restricts the selection to containers that are on a multi-host network. It is set for requests from other
+	// hosts.
 	Shared bool
 }
 
@@ -54,8 +55,8 @@ func covers(recordings []Recording, c *Container) bool {
 	return len(c.memberships) > 0 && slices.ContainsFunc(recordings, func(r Recording) bool { return r.has(c) || c.pending() && (!r.Shared || c.shared) })
 }
 
-// Record starts a recording, or replaces the recording with the same name. It returns when the running containers are
-// traced.
+// Record starts a recording, or replaces the recording with the same name. It returns once the connections of the
+// selected running containers are being logged.
 func (f *Feature) Record(ctx context.Context, r Recording) error {
 	const op = "record flows"
 	if err := f.Log.CanTrace(ctx); err != nil {

@@ -25,7 +25,8 @@ type table struct {
 	// all lists the entries in Sequence order, as does each list in byOwner.
 	all     list.List
 	byOwner map[string]*list.List
-	// sequence starts at the time of the first flow, so that it is higher than any cursor from an earlier process.
+	// sequence is the last sequence number given to a flow. It starts from the clock time of the first flow, so that it
+	// exceeds any number that a reader got from an earlier daemon process.
 	sequence uint64
 	// evicted counts the connections in flows that were evicted to make room.
 	evicted uint64
@@ -91,11 +92,12 @@ func (t *table) add(owner string, f Flow, now time.Time) *entry {
 	return e
 }
 
-// describe updates a container's early flows with the name and labels that its runtime has reported since. The policies
-// callback returns the egress policies that those labels select, for flows that were dropped or audited without them.
+// describe replaces a container's old description with the new one in all recorded flows, once its runtime has reported
+// its name and labels. For flows that were dropped or audited before the labels were known, the callback returns the
+// egress policies to attribute them to.
 //
-// A container that leaves a network before its runtime has answered keeps its old description, because filters would
-// hide the flows of a container that is in no cluster network.
+// The old description is kept if the container has meanwhile left all its networks, or all its multi-host networks,
+// because filters would otherwise hide its flows.
 func (t *table) describe(was, is *Container, policies func(*Container, Verdict) []string) {
 	if was.shared && !is.shared || len(is.memberships) == 0 {
 		return

@@ -7,8 +7,9 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Docker adds a container's gateway link without telling the plugin, so the container can connect before the daemon has found the link.
-// Meanwhile all other ports are traced too, and their packets are kept until a container turns out to have the port.
+// Docker connects a container to its gateway bridge without telling the plugin, so the container can open connections
+// before the daemon knows which bridge port is its own. Until then, new connections on all unknown ports are logged too,
+// and the logged packets are kept until the port is matched to a container.
 
 const (
 	// mostUnclaimed limits both the number of unknown ports and the packets kept for each.
@@ -47,7 +48,8 @@ func (u unclaimed) expire(now time.Time) {
 	maps.DeleteFunc(u, func(_ string, b *backlog) bool { return now.Sub(b.since) > unclaimedTime })
 }
 
-// observeOther processes a packet from a port that has no trace rule of its own. The caller holds mu.
+// observeOther processes a logged packet from a bridge port that has no connection-logging rule of its own. The caller
+// holds mu.
 func (f *Feature) observeOther(p netstate.LoggedPacket, now time.Time) {
 	at, known := f.directory.byLink[p.In]
 	if !known {
@@ -57,8 +59,8 @@ func (f *Feature) observeOther(p netstate.LoggedPacket, now time.Time) {
 	if !at.gateway || !covers(f.current(), at.Container) {
 		return
 	}
-	// The port had no egress rules yet. If policies are enforced, the block on new gateway ports dropped the packet,
-	// and the container will send it again.
+	// The port had no egress rules when this packet was logged, so work out the verdict now. Ignore a packet that an
+	// enforced policy forbids: it was dropped because the port was still unknown, and the container will resend it.
 	switch verdict := f.Egress.Judge(at.sandboxID, p.Protocol, p.To); {
 	case verdict.Allowed:
 		p.Reason = netstate.LogSent
