@@ -8,8 +8,9 @@ import (
 	"github.com/docker/libnetwork/internal/portmap"
 )
 
-// clientCheck returns a function that applies ingress policies to the clients of the userland proxies of one endpoint
-// or sandbox. Proxies start before their change is committed, and until then the uncommitted view draft is used.
+// clientCheck returns the function with which the userland proxies of one endpoint or sandbox check their clients
+// against ingress policies. Proxies start before their change is committed; until then the function uses the given view,
+// which includes that change.
 func (f *Feature) clientCheck(draft *cnm.View, holder portmap.Holder, entry *cnm.Endpoint) portmap.ClientCheck {
 	return func(port cnm.PortBinding, client netip.Addr) (allowed, restricted bool) {
 		port.Sandbox = holder.ID != entry.Owner()

@@ -11,11 +11,11 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// leaveToRuntime adapts the driver's bindings for a port that the runtime binds itself. No proxy can listen where the runtime
-// has its socket, so the bindings that only a proxy could serve are left out. It is an error if none remains, unless the
-// port is only moving because an endpoint leaves, which must succeed.
+// leaveToRuntime adapts the driver's bindings for a host port that the container runtime binds itself. The userland
+// proxy cannot listen on the same port, so bindings that need the proxy are left out. It is an error if no binding
+// remains, unless the change takes an endpoint out of its sandbox, which must not fail.
 //
-// A runtime that names no address binds IPv4 (podman 5), or both families with one socket (podman 6).
+// If no host address is given, the runtime binds IPv4 only (podman 5), or both families with one socket (podman 6).
 func (f *Feature) leaveToRuntime(ctx context.Context, c *cnm.Change, n *cnm.Network, ep *cnm.Endpoint, asked cnm.PortBinding, group []cnm.PortBinding) ([]cnm.PortBinding, error) {
 	var out []cnm.PortBinding
 	for _, b := range group {

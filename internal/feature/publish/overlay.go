@@ -45,9 +45,9 @@ func portsChanged(v, after *cnm.View, was, is *cnm.Endpoint) bool {
 		!slices.Equal(without(is.PortBindings, overlayPorts(v, is.SandboxID)), without(is.PortBindings, overlayPorts(after, is.SandboxID)))
 }
 
-// noteOverlayChange reports whether a change alters the ports that a sandbox's overlay endpoints request. If the
-// sandbox or one of its endpoints may lose ports as a result, its owner tag is added to leaves, mapped to the sandbox
-// ID.
+// noteOverlayChange reports whether a change alters the ports that a sandbox's overlay endpoints request. If the sandbox
+// or one of its endpoints may have to give up host ports as a result, it adds an entry to the map, from that record's
+// owner tag (such as "endpoint/ID") to the sandbox ID.
 func noteOverlayChange(v, after *cnm.View, sandboxID string, leaves map[string]string) bool {
 	sb := v.Sandbox(sandboxID)
 	if sb == nil || slices.Equal(overlayPorts(v, sandboxID), overlayPorts(after, sandboxID)) {

@@ -29,8 +29,9 @@ type Feature struct {
 	assume bool
 
 	mu sync.Mutex // guards held
-	// held maps the owner tag of each endpoint or sandbox to its host port reservations. There is normally one, but
-	// several if some of its ports were in use when the others were restored.
+	// held maps the owner tag of each endpoint or sandbox, such as "endpoint/ID", to its host port reservations. There
+	// is normally one. There are several if the ports had to be reserved one by one after a restart, because another
+	// program had bound some of them.
 	held map[string][]*portmap.Reservation
 }
 
@@ -63,9 +64,9 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 	return nil
 }
 
-// releaseEarly frees, before the commit, the host ports that a change stops publishing, if the change also publishes
-// endpoint ports, which may be the same ones. The firewall keeps forwarding to the old containers until it switches to
-// the new ones.
+// releaseEarly frees the host ports that a change stops publishing before the commit instead of after it. It does so
+// only if the change also publishes endpoint ports, since those may be the same host ports. The firewall keeps
+// forwarding to the old containers until it switches to the new ones.
 func (f *Feature) releaseEarly(u *undo.Stack, v *cnm.View, c *cnm.Change) {
 	after, takes := v.With(c), false
 	leaves := make(map[string]string) // sandbox IDs by owner tag
@@ -245,8 +246,8 @@ func (f *Feature) serve(v *cnm.View, sb *cnm.Sandbox) error {
 	return nil
 }
 
-// withPorts returns the requested bindings with the host ports that were chosen for them before. sandbox selects
-// whether the sandbox's or the endpoint's earlier bindings are used.
+// withPorts returns the requested bindings with the previously reserved host ports filled in. The last argument selects
+// which earlier reservations to use: the sandbox's if true, and otherwise the endpoint's.
 func withPorts(asked, reserved []cnm.PortBinding, sandbox bool) []cnm.PortBinding {
 	out := slices.Clone(asked)
 	used := make(map[uint16]bool)
