@@ -9,8 +9,9 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/sys"
 )
 
-// catalog is an incremental index of cnm.View.Names for a network with services, with the backends of each VIP. A change of one
-// endpoint costs the same among thousands of services.
+// catalog indexes the containers and services of one network, and the backends of each VIP. It holds the same data as
+// cnm.View.Names but is updated incrementally, so the cost of changing one endpoint does not grow with the number of
+// services.
 type catalog struct {
 	// named holds all containers and services by endpoint ID.
 	named map[string]cnm.Named
@@ -21,13 +22,14 @@ type catalog struct {
 	within map[string]string
 	// sandboxes counts the network's endpoints in each sandbox, by sandbox ID.
 	sandboxes map[string]int
-	// holders counts the endpoints that have each address. Clients keep their connections to an address while its count
-	// is positive.
+	// holders counts the endpoints that have each IP address. Clients' conntrack entries for an address are kept as long
+	// as any endpoint has it.
 	holders map[netip.Addr]int
-	// groups holds the backends of each VIP, partitioned by VIP. An empty group is nil.
+	// groups holds the backends of each VIP. The VIPs are divided into groups so that a change copies only one group. An
+	// empty group is nil.
 	groups [groupCount]*group
-	// down counts the endpoints whose hosts are down. Whether those remain backends depends on all other endpoints, so
-	// every update is a full one while this is positive.
+	// down counts the endpoints on unreachable hosts. Whether such an endpoint remains a backend depends on all the
+	// other endpoints, so while there are any, every update recomputes the whole index.
 	down int
 }
 
@@ -247,14 +249,14 @@ func (c *catalog) readyBackends(service cnm.Named, address netip.Addr) backendSe
 	return out
 }
 
-// pending lists the endpoints of a network that have changed since its service index (catalog) was last updated.
+// pending lists the endpoints of a network that have changed since its index of services and backends was last updated.
 type pending struct {
 	all       bool
 	endpoints map[string]bool // ids
 }
 
-// with brings a network's service index up to date, and passes it to the callback do, or nil if the network has no
-// services. The clients' VIP rules are updated through the queue.
+// with brings a network's index of services and backends up to date, and calls the callback with it. The callback gets
+// nil if the network has no services. Any resulting updates of containers' VIP rules run in the background.
 func (f *Feature) with(networkID string, do func(*catalog)) {
 	f.catalogMu.Lock()
 	defer f.catalogMu.Unlock()
@@ -327,7 +329,7 @@ func (f *Feature) hasServices(networkID string, has bool) {
 	}
 }
 
-// again rereads one of this host's endpoints into the update.
+// again reads the current record of one of this host's endpoints, and adds it to the batch of changes u.
 func (f *Feature) again(u *update, v *cnm.View, id string) {
 	var now cnm.Named
 	ep := v.Endpoint(id)

@@ -26,8 +26,9 @@ type runningCheck struct {
 	cancel context.CancelFunc
 }
 
-// markUnchecked adds a Health record to a change for each backend that joins a service with a health check, so that the backend gets no
-// connection before it passes. A backend that is older than the check or this process stays ready until it fails.
+// markUnchecked marks each backend that joins a health-checked service in this change as not ready, so that it gets no
+// connection before it passes the check. A backend that was already there when the check was added, or when this process
+// started, stays ready until it fails.
 func (f *Feature) markUnchecked(v *cnm.View, c *cnm.Change) {
 	f.mu.Lock()
 	checking := f.running != nil

@@ -16,11 +16,12 @@ import (
 
 // client is the state of a sandbox whose namespace has load-balancing rules for VIPs.
 type client struct {
-	// departed holds the backend addresses to which the sandbox's connections have yet to be ended. Feature.mu guards
-	// it.
+	// departed holds the addresses of former backends to which the sandbox may still have connections that must be
+	// ended. Feature.mu guards it.
 	departed sys.Departed
-	// sticky holds this client's own slot tables for the VIP groups with session affinity. It is nil until the client's
-	// earlier backend choices have been read from the kernel. Only Feature.describe uses it.
+	// sticky holds this client's own backend choices for the groups of VIPs that include a service with session
+	// affinity. It is nil until the client's earlier choices have been read from the kernel. Only Feature.describe uses
+	// it.
 	sticky map[*group]*netstate.BalancerGroup
 }
 
@@ -44,7 +45,8 @@ func (f *Feature) wake(sandboxes []string, departed sys.Departed) {
 	}
 }
 
-// clientTime is the timeout of awaitClients, needed because a container can stall its own nftables.
+// clientTime is the longest wait for containers to get their new VIP rules. A limit is needed because a container can
+// stall its own nftables.
 const clientTime = 5 * time.Second
 
 // awaitClients waits until this host's containers in a network have the VIP rules for the current records.
@@ -100,8 +102,8 @@ func (f *Feature) writeVIPs(ctx context.Context, sandboxID string) error {
 	return cnm.Wrap(fmt.Sprintf("container %q", sb.ContainerID), err)
 }
 
-// client returns a sandbox's client state, or nil if it needs no VIPs and had none. It moves the pending conntrack
-// deletions into departed.
+// client returns a sandbox's load-balancing state, or nil if it needs no VIP rules and had none. It also takes the
+// backend addresses whose conntrack entries have yet to be deleted, and returns them through the last argument.
 func (f *Feature) client(id string, sb *cnm.Sandbox, own []*cnm.Endpoint, departed *sys.Departed) *client {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -123,8 +125,8 @@ func (f *Feature) client(id string, sb *cnm.Sandbox, own []*cnm.Endpoint, depart
 	return c
 }
 
-// exceptServing filters out the addresses that belong to a ready backend again. New connections to those must not be
-// reset, and the backend resets the old ones itself.
+// exceptServing returns the given addresses without those that belong to a ready backend again. New connections to such
+// an address must not be reset, and the new backend resets the old connections itself.
 func (f *Feature) exceptServing(own []*cnm.Endpoint, addresses []netip.Addr) []netip.Addr {
 	f.catalogMu.Lock()
 	defer f.catalogMu.Unlock()

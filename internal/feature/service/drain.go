@@ -13,8 +13,9 @@ import (
 const (
 	// drainPollInterval is the interval at which a draining backend's connections are counted.
 	drainPollInterval = 50 * time.Millisecond
-	// quietHere is how long a backend must have no connections to count as drained, once all local clients have stopped
-	// using it. quietElsewhere is the same for cluster networks, where other hosts learn of the drain later.
+	// quietHere is how long a backend in a single-host network must have no connections to count as drained, once all
+	// local clients have stopped using it. quietElsewhere is the longer time for multi-host networks, whose other hosts
+	// learn of the drain later.
 	quietHere, quietElsewhere = 100 * time.Millisecond, time.Second
 )
 

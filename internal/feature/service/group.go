@@ -27,10 +27,12 @@ type backendSet struct {
 	affinity bool
 }
 
-// group holds a subset of a network's VIPs. Once a client has seen it, it is copied on write.
+// group holds a subset of a network's VIPs, with their backends. It is copied on write once it has been used for a
+// container's VIP rules.
 type group struct {
 	behind map[netip.Addr]backendSet
-	// shared holds the slot tables of the services without session affinity, which are the same for all clients.
+	// shared holds the load-balancing tables, which map slots to backends, of the services without session affinity.
+	// They are the same for all clients.
 	shared *netstate.BalancerGroup
 }
 
@@ -63,8 +65,8 @@ func (g *group) set(vip netip.Addr, is backendSet) {
 // sticky reports whether the group has services with affinity.
 func (g *group) sticky() bool { return len(g.behind) > len(g.shared.Slots) }
 
-// of returns the group's slot tables for one client, identified by its endpoints (own). Each service with session
-// affinity gets a single backend; the callback before returns the client's previous choice.
+// of returns the group's load-balancing tables for the client that has the given endpoints. Each service with session
+// affinity gets a single backend. The callback returns the backend that the client has used for a VIP so far.
 func (g *group) of(own []*cnm.Endpoint, before func(vip netip.Addr) netip.Addr) *netstate.BalancerGroup {
 	out := &netstate.BalancerGroup{Slots: maps.Clone(g.shared.Slots)}
 	for vip, b := range g.behind {

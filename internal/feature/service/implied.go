@@ -10,8 +10,9 @@ import (
 	"github.com/docker/libnetwork/internal/core"
 )
 
-// canSettle reports whether implied services, which exist only while backends name them, can be created and deleted in
-// a network now. Without quorum they stay as they are, so that a service whose last backend restarts keeps its VIP.
+// canSettle reports whether services can be created and deleted automatically in a network now. Such a service exists
+// only while it has backends. Without quorum nothing is created or deleted, so that a service whose last backend
+// restarts keeps its VIP.
 func (f *Feature) canSettle(n *cnm.Network) bool {
 	return n.Scope != cnm.Global || n.Dynamic || f.Table == nil || f.Core.View().Cluster().Live && !f.Table.Away()
 }
@@ -24,8 +25,8 @@ func (f *Feature) createImplied(ctx context.Context, networkID, name string) err
 	return f.Core.CreateEndpoint(ctx, service)
 }
 
-// settle creates a service automatically if backends use its name, and deletes such an implied service once it has no
-// backends.
+// settle creates the named service automatically if it has backends but does not exist, and deletes an automatically
+// created service once it has no backends.
 func (f *Feature) settle(ctx context.Context, networkID, name string) error {
 	if n := f.Core.View().Network(networkID); n != nil && !f.canSettle(n) {
 		return core.ErrPending
@@ -72,8 +73,8 @@ func (f *Feature) settle(ctx context.Context, networkID, name string) error {
 	return cnm.Wrap(fmt.Sprintf("service %q", name), err)
 }
 
-// settleAll creates the implied services that this host's backends name in a network, and deletes its implied services
-// that have no backends.
+// settleAll creates the missing services for this host's backends in a network, and deletes this host's automatically
+// created services that have no backends left.
 func (f *Feature) settleAll(ctx context.Context, networkID string) (err error) {
 	there, wanted := make(map[string]bool), make(map[string]bool)
 	all := f.Core.View().EndpointsOf(networkID)

@@ -18,8 +18,9 @@ func (f *Feature) Load(v *cnm.View) {
 	}
 }
 
-// rewriteInherited queues a one-time rewrite of the VIP rules in the containers of a network recorded by Load, even if
-// it has no service or backend left. The caller holds catalogMu, and the network's catalog is up to date.
+// rewriteInherited queues a one-time rewrite of the VIP rules that a previous daemon process may have left in a
+// network's containers, even if the network has no service or backend any more. The caller holds catalogMu, and has
+// brought the network's service index up to date.
 func (f *Feature) rewriteInherited(networkID string) {
 	if !f.inherited[networkID] {
 		return

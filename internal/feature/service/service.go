@@ -1,7 +1,9 @@
-// Package service load-balances between the containers of a network. A service is an endpoint without a sandbox, so its name and its
-// VIPs are allocated like those of any endpoint. The firewall in each client's namespace translates a VIP to one of the backends.
+// Package service load-balances between the containers of a network. A service is an endpoint without a sandbox, so its
+// name and its VIPs are allocated like those of any endpoint. The firewall in each client's namespace translates a VIP
+// to one of the backends.
 //
-// The package also runs health checks and drains, and creates an implied service with its first backend and deletes it with its last.
+// The package also runs health checks and drains backends. If a backend names a service that does not exist, that
+// service is created automatically, and deleted with its last backend.
 package service
 
 import (
@@ -26,7 +28,8 @@ import (
 // Options are the feature's dependencies.
 type Options struct {
 	Core *core.Core
-	// Table tells whether the cluster has quorum. It is nil on a host that does not follow a cluster store.
+	// Table is the local copy of the cluster store, used to check whether the cluster has quorum. It is nil on a host
+	// that does not watch a cluster store.
 	Table     *store.Table
 	Container sys.Container
 	Log       *slog.Logger
@@ -45,7 +48,7 @@ type Feature struct {
 	inherited map[string]bool
 
 	mu sync.Mutex // guards what follows; it may be taken while catalogMu is held
-	// due holds the endpoint changes that have not been applied to catalogs yet, by network ID.
+	// due holds the endpoint changes that have not been applied to the service indexes yet, by network ID.
 	due map[string]*pending
 	// networks is the set of IDs of the networks with a service on any host. Changes to containers in other networks
 	// are ignored.
