@@ -41,8 +41,8 @@ func (m member) addresses(v *cnm.View) []netip.Addr {
 	return out
 }
 
-// disconnected returns the addresses of local backends that have left their networks, for TCP ports that are no longer
-// published as before.
+// disconnected returns the addresses of the local backends that have left their sandbox, for each TCP port or range that
+// was published before and has now been removed or resized.
 func disconnected(v *cnm.View, before, after map[portKey]publication) (out []netip.Addr) {
 	for key, p := range before {
 		if key.protocol != uint8(netstate.TCP) || after[key].count == p.count {

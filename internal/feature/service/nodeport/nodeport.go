@@ -33,7 +33,7 @@ type Options struct {
 	Ports    *portmap.Mapper
 	// Sockets reports which process has bound a host port.
 	Sockets portmap.Sockets
-	// Underlay knows the address of the host's outbound packets.
+	// Underlay provides the source address of this host's default route.
 	Underlay *underlay.Underlay
 	// Mask selects the connection mark bits that this feature may use.
 	Mask uint32
@@ -52,9 +52,10 @@ type Feature struct {
 	// published maps each host port to its service.
 	published map[portKey]publication
 
-	// held holds this host's port reservations. Only refresh accesses this field and the next.
+	// held holds this host's reservations of host ports. Only refresh accesses it.
 	held map[portKey]*heldPort
-	// open is true while the firewall may have ports that this process published.
+	// open is true while the firewall may still forward service ports that this process published. Only refresh accesses
+	// it.
 	open bool
 }
 
@@ -105,8 +106,9 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	if c.Cluster != nil {
 		f.Core.Queue.Add(Kind, "")
 	}
-	// Make the operation wait for the refresh. When it returns, its policy is then in force, and no port is forwarded
-	// to a disabled backend or to an address that a remaining backend has given up.
+	// If a backend leaves or is disabled, or a policy changes, make the operation wait for the refresh. By the time it
+	// returns, the policy is then in force, and no port is forwarded to a disabled backend or to an address that a
+	// backend has given up.
 	if f.followBackends(v, c) && (slices.ContainsFunc(c.Endpoints, cnm.Leaves) || slices.ContainsFunc(c.Endpoints, cnm.ChangesMembership)) ||
 		slices.ContainsFunc(policy.Changed(v, c), f.publishes) {
 		c.Later(f.Await)
@@ -133,8 +135,9 @@ func (f *Feature) followNetworks(c *cnm.Change) {
 	}
 }
 
-// followBackends queues a refresh for the published services of a change's containers, and reports whether there are
-// any. A backend's other networks determine the address that the port forwards to, and its labels which policies apply.
+// followBackends queues a refresh for the published services whose backends are containers in the change, and reports
+// whether there are any. Any change to such a container matters: its other networks determine the address that the port
+// forwards to, and its labels determine which policies apply.
 func (f *Feature) followBackends(v *cnm.View, c *cnm.Change) (found bool) {
 	for _, id := range c.SandboxIDs() {
 		for _, ep := range v.Members(id) {

@@ -76,8 +76,8 @@ type end struct {
 	host      string
 }
 
-// numbers assigns each tunnel end a number for connection marks. A number never changes, because open connections carry
-// it.
+// numbers assigns a number to each remote host's end of an ingress tunnel, which identifies that host in connection
+// marks. A number never changes, because open connections carry it.
 type numbers struct {
 	known map[end]int
 	taken map[int]bool
@@ -161,9 +161,10 @@ func (p publication) backends(number func(host string) int) (out []netstate.Ingr
 	return out
 }
 
-// slots assigns a port's slots to the backends that are reachable in an address family, by rendezvous hashing. All
-// hosts therefore agree without coordination, and removing a backend changes only its own slots. Each slot also gets a
-// local backend, chosen the same way, for connections that other hosts forward here.
+// slots fills a port's load-balancing table with the backends that are reachable in an address family. It uses
+// rendezvous hashing, so all hosts compute the same table without coordination, and removing a backend changes only that
+// backend's slots. Each slot also gets a local backend, chosen the same way, for connections that other hosts forward to
+// this one.
 func slots(members []member, family int, port uint16, number func(host string) int) []netstate.IngressSlot {
 	out := make([]netstate.IngressSlot, netstate.IngressSlots)
 	weights, own := make([]uint64, len(out)), make([]uint64, len(out))

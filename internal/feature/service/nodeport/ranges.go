@@ -59,7 +59,8 @@ func joinRanges(parts map[portKey]publication) map[portKey]publication {
 	return out
 }
 
-// find returns the publication whose range contains a host port, with its backend port adjusted to that host port.
+// find returns the service that is published on a host port, possibly as part of a range, with the backend port that
+// corresponds to that host port.
 func find(all map[portKey]publication, asked portKey) (publication, bool) {
 	for key, p := range all {
 		if offset := int(asked.port) - int(key.port); key.protocol == asked.protocol && key.floating == asked.floating && offset >= 0 && offset < p.count {
@@ -70,8 +71,8 @@ func find(all map[portKey]publication, asked portKey) (publication, bool) {
 	return publication{}, false
 }
 
-// inRange reports whether the port was published as part of a range. The publication's count does not show that,
-// because ranges are split where they overlap other published ports.
+// inRange reports whether the user published the port as part of a range. p.count does not show that, because ranges are
+// split where they overlap other published ports.
 func (p publication) inRange(key portKey) bool {
 	return slices.ContainsFunc(p.ports, func(b cnm.PortBinding) bool {
 		return b.Count() > 1 && b.Protocol == key.protocol && floatingAddress(b) == key.floating && b.HostPorts().Contains(key.port)

@@ -22,8 +22,8 @@ type heldPort struct {
 	count     int
 }
 
-// reserve binds the published ports on this host, so that no host process listens there for connections that it would
-// never get. Ports that cannot be bound are marked as closed.
+// reserve binds the services' published ports on this host, so that no other process can listen on a port whose
+// connections the firewall diverts. Ports that cannot be bound are marked as closed.
 func (f *Feature) reserve(ctx context.Context, wanted map[portKey]publication) (err error) {
 	for key, held := range f.held {
 		if p, still := wanted[key]; !still || !isNamed(p.hosts) || p.count != held.count || !slices.Equal(p.addresses, held.addresses) {
@@ -85,8 +85,9 @@ func (f *Feature) hold(ctx context.Context, holder portmap.Holder, ports cnm.Por
 	return reservation, nil
 }
 
-// loopbackBinding returns the binding that keeps other programs from using the port, which must be free on all
-// addresses. The userland proxy serves 127.0.0.1, because a backend on another host cannot reply to a loopback source.
+// loopbackBinding returns the binding with which to reserve a port that is published on all addresses, and an error if
+// the port is already bound on any address. Where possible it is a userland proxy on 127.0.0.1, because a backend on
+// another host could not reply to a client with a loopback address.
 func (f *Feature) loopbackBinding(ctx context.Context, binding cnm.PortBinding) (cnm.PortBinding, error) {
 	protocol := netstate.Protocol(binding.Protocol)
 	binding.HostIP = netip.IPv4Unspecified()
@@ -101,8 +102,8 @@ func (f *Feature) loopbackBinding(ctx context.Context, binding cnm.PortBinding) 
 	return binding, err
 }
 
-// publisherOf names the container that publishes a port on this host, or returns "" if none does. The socket would only
-// name the daemon, which holds it.
+// publisherOf names the container that publishes a port on this host, or returns "" if none does. Looking up the
+// socket's process would not help, because the daemon holds the sockets for containers' ports.
 func (f *Feature) publisherOf(key portKey) string {
 	v := f.Core.View()
 	for _, sb := range v.Sandboxes() {
