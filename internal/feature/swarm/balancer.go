@@ -12,9 +12,9 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// This file implements the host's load balancer for a swarm's published ports: a sandbox in the ingress network to
-// which the host forwards those ports. Tasks on Docker's hosts reply through that network only to its own addresses, so
-// connections are masqueraded to the sandbox's address.
+// This file implements the host's load balancer for a swarm's published ports: a sandbox in the ingress network to which
+// the host forwards those ports. Connections are masqueraded to the sandbox's address, because tasks on Docker's hosts
+// route replies through the ingress network only if the destination is in its subnet.
 
 // Names of the load balancer's sandbox and endpoint, as `docker network inspect ingress` shows them.
 const (
@@ -172,7 +172,8 @@ func tasksOf(v *cnm.View, n *cnm.Network, places map[string]*cnm.Remote) (out []
 	return out
 }
 
-// ports returns the tasks that take new connections, by port. Each task translates the published port itself.
+// ports returns, for each published port, the tasks that accept new connections. Traffic is sent to the published port
+// number; each task's own rules translate it to the target port.
 func (b balancer) ports() (out []netstate.MeshPort) {
 	index := make(map[cnm.Port]int)
 	for _, t := range b.tasks {

@@ -41,13 +41,13 @@ type Feature struct {
 	balancers map[string]balancer
 }
 
-// New returns the feature. After Start it follows the tasks of all hosts.
+// New returns the feature. After Start, it tracks the swarm's tasks on all hosts.
 func New(options Options) *Feature {
 	return &Feature{Options: options, balancers: make(map[string]balancer)}
 }
 
-// Reserve keeps non-task endpoints off the ingress network, and installs a task's routing mesh rules as part of its
-// join. Without them, all its ports would be open to the tasks of other services.
+// Reserve rejects endpoints on the ingress network that are not swarm tasks. It also installs a task's routing mesh
+// firewall rules as part of its join; without them, all its ports would be open to the tasks of other services.
 func (f *Feature) Reserve(_ context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change) error {
 	after := v.With(c)
 	for _, p := range c.Endpoints {
@@ -145,7 +145,8 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	}
 }
 
-// Values of core.Scope.Kind. The constant kind is used with a network ID, and kindRules with a sandbox ID.
+// Kinds of work (core.Scope.Kind). The first reconciles a swarm network, given its ID. The second identifies a sandbox's
+// routing mesh rules, together with the sandbox ID.
 const (
 	kind      = "the swarm's services"
 	kindRules = "the routing mesh of a container"
@@ -173,8 +174,9 @@ func (f *Feature) reconcile(ctx context.Context, networkID string) error {
 	return f.syncTasks(ctx, n, places)
 }
 
-// syncTasks turns this host's backends of swarm services into tasks. It turns them back into plain backends when the
-// swarm's own tasks are gone, because the managers may then reassign the service's VIP.
+// syncTasks registers this host's containers that name a swarm service as tasks of that service. It turns them back into
+// plain backends when the service has no tasks from the swarm left, because the swarm managers may then reassign its
+// VIP.
 func (f *Feature) syncTasks(ctx context.Context, n *cnm.Network, places map[string]*cnm.Remote) error {
 	services := make(map[string]*cnm.Task)
 	for _, p := range places {
