@@ -111,7 +111,8 @@ func (d *Daemon) checkAnnouncements() error {
 	return nil
 }
 
-// CheckPath returns an error unless name is empty or an absolute path. what names the setting in the error.
+// CheckPath returns an error unless name is empty or an absolute path. The argument "what" is the name of the setting,
+// for the error message.
 func CheckPath(what, name string) error {
 	switch {
 	case name == "":
@@ -221,8 +222,9 @@ func parsePrefix(text string) (netip.Prefix, error) {
 	return prefix, nil
 }
 
-// ParseMark parses Daemon.AcceptMark, "mark" or "mark/mask". A packet matches if its mark, masked, equals mark. The
-// mask defaults to all bits, and is 0 for an empty text. Errors are of kind Invalid.
+// ParseMark parses Daemon.AcceptMark, a firewall mark in the form "mark" or "mark/mask". A packet matches if its own
+// mark, ANDed with the mask, equals the given mark. An omitted mask means all bits, and empty text gives 0 for both
+// results. Errors are of kind Invalid.
 func ParseMark(text string) (mark, mask uint32, err error) {
 	if text == "" {
 		return 0, 0, nil

@@ -11,7 +11,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/spelling"
 )
 
-// Size limits of a file in which locate finds line numbers. It decodes the text once per line, which is quadratic.
+// Size limits above which locate does not look up line numbers for error messages. It decodes the file once per line,
+// which takes quadratic time.
 const (
 	maxLines = 500
 	maxBytes = 1 << 16

@@ -9,10 +9,12 @@ import (
 // maximum.
 const minConntrackLimit, maxConntrackLimit = 100, 1 << 30
 
-// ConntrackLimit is the text of the limit on each container's tracked connections. A file may give it as a number or a string.
+// ConntrackLimit is the unparsed setting that limits each container's conntrack entries. A configuration file may give
+// it as a number or a string.
 type ConntrackLimit string
 
-// UnmarshalText implements encoding.TextUnmarshaler, through which the TOML decoder passes numbers too.
+// UnmarshalText implements encoding.TextUnmarshaler by storing the text unparsed. The TOML decoder calls it for numbers
+// as well as for strings.
 func (l *ConntrackLimit) UnmarshalText(text []byte) error {
 	*l = ConntrackLimit(text)
 	return nil
