@@ -25,7 +25,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// bucket holds all entries, as in the files of the first releases.
+// bucket is the name of the bbolt bucket that holds all entries. Early libnetwork releases used the same name.
 var bucket = []byte("libnetwork")
 
 // mapSize returns the initial size of the file's memory map, in bytes. A file that outgrows its map must be remapped,
@@ -225,11 +225,12 @@ func (s *Store) Update(ctx context.Context, fn func(cnm.Tx) error) error {
 	return own.err
 }
 
-// update is one caller's function within a shared transaction, and its result.
+// update is one call of Store.Update, which may share a bbolt transaction with other calls: the caller's function and
+// its result.
 type update struct {
 	fn func(cnm.Tx) error
-	// refusal is the error that fn returned. It is kept apart from err until end is called, because the transaction may
-	// still fail.
+	// refusal is the error that fn returned. The method end sets err from it only when the shared transaction is over,
+	// because that transaction may still fail.
 	refusal error
 	// err is the caller's result: the unwrapped error from fn, or else the transaction's error.
 	err error
@@ -245,7 +246,7 @@ func (u *update) end(err error) {
 	}
 }
 
-// queue holds updates until a commit takes them.
+// queue holds the pending calls of Store.Update until they are batched into a transaction.
 type queue struct {
 	mu  sync.Mutex
 	all []*update
@@ -265,7 +266,7 @@ func (q *queue) take() []*update {
 	return all
 }
 
-// errNothing rolls back a transaction in which no function succeeded.
+// errNothing is returned to bbolt to roll back a batch of updates in which every caller's function failed.
 var errNothing = errors.New("nothing to commit")
 
 // run calls the updates' functions in one transaction. The writes of a function that fails are rolled back, and the
@@ -327,13 +328,13 @@ func (s *Store) Close() error {
 type tx struct {
 	bucket   *bbolt.Bucket
 	writable bool
-	// reading is true while bbolt's code runs, so that a panic is known to come from
-	// the file.
+	// reading is true while bbolt's code runs. A panic at that time is blamed on a damaged file, not on the caller's
+	// function.
 	reading bool
-	// before has the old values that the running function has overwritten, in write order. A nil value means that the
-	// key did not exist.
+	// before is the undo log of the running update: the values that it has overwritten, in write order. A nil value
+	// means that the key did not exist.
 	before []replaced
-	// growth is how many bytes of keys and values the function has added.
+	// growth is how many bytes of keys and values the running update has added.
 	growth int
 }
 

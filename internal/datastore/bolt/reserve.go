@@ -7,15 +7,17 @@ import (
 )
 
 const (
-	// reserveSize is how many bytes beyond the last page are kept allocated. bbolt copies each page that it changes, so
-	// a deletion needs space too. The file is extended in steps of reserveStep bytes.
+	// reserveSize is how many bytes of disk space are kept allocated beyond the database's last page, so that records
+	// can be deleted on a full disk: bbolt copies each page that it changes, so even a deletion needs space. The file
+	// is extended in steps of reserveStep bytes.
 	reserveSize, reserveStep = 128 << 10, 32 << 10
 	// reserveFill is the byte that fills the reserve. It is nonzero to distinguish allocated space from a hole in the
 	// sparse file.
 	reserveFill = 0xff
 )
 
-// reserve is disk space for the transactions that add no data, so that records can be deleted on a full disk.
+// reserve is spare disk space at the end of the database file. Transactions that add no data may use it, so that
+// records can be deleted on a full disk.
 type reserve struct {
 	// file is the database file that bbolt has open.
 	file *os.File
@@ -29,7 +31,8 @@ func (r *reserve) open(path string, flag int, mode fs.FileMode) (_ *os.File, err
 	return r.file, err
 }
 
-// extend allocates the reserved space, starting at the offset given by used. It must be called in a write transaction.
+// extend makes sure that at least reserveSize bytes of disk space are allocated after the offset "used", where the
+// database's pages end. It must be called in a write transaction.
 func (r *reserve) extend(used int64) error {
 	end := (used + reserveSize + reserveStep - 1) / reserveStep * reserveStep
 	if r.end >= end {
