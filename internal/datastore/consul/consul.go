@@ -81,7 +81,8 @@ type server struct {
 	prefix    string // ends with a slash
 	transport *http.Transport
 	clients   []*api.Client
-	// answering selects the client in use. It is incremented when that client's agent does not answer.
+	// answering is the index of the client in use, modulo the number of clients. It is incremented when that client's
+	// Consul agent does not answer.
 	answering atomic.Uint64
 }
 
@@ -117,8 +118,8 @@ func (t refusals) RoundTrip(request *http.Request) (*http.Response, error) {
 	return nil, api.StatusError{Code: response.StatusCode, Body: strings.TrimSpace(string(reason))}
 }
 
-// ask sends a request to the agent that answered last. If that agent is unavailable, the next request goes to the next
-// one.
+// ask sends a request to the Consul agent that is currently in use. If that agent is unavailable, the request fails and
+// later requests go to the next agent in the list.
 func (s *server) ask(request func(*api.Client) error) error {
 	at := s.answering.Load()
 	err := s.wrap(request(s.clients[at%uint64(len(s.clients))]))
@@ -239,7 +240,8 @@ func (s *server) Commit(ctx context.Context, version uint64, head []byte, writes
 	return next, err
 }
 
-// refusal classifies why a transaction was rolled back. Consul tells the reasons apart by their text only.
+// refusal converts the reasons for which Consul rolled back a transaction to an error. It has to match their text,
+// because Consul gives no error codes.
 func (s *server) refusal(reasons api.TxnErrors) error {
 	if len(reasons) == 0 {
 		return cnm.E(s.name, cnm.Internal, errors.New("the transaction was refused without a reason"))
