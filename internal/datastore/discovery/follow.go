@@ -11,15 +11,15 @@ import (
 	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
-// Membership combines a source of cluster nodes with this node's own registration.
+// Membership watches the list of cluster nodes and, if that list is kept in a store, registers this node in it.
 type Membership struct {
 	Watcher Watcher
-	// Registry and Store are nil unless the nodes are listed in a store. Self is the node to register; if its Host is
-	// empty, none is registered.
+	// Registry and Store are nil unless the nodes are listed in a store.
 	Registry *Registry
 	Store    cnm.Store
-	Self     Node
-	Log      *slog.Logger
+	// Self is the node to register. If its Host is empty, no node is registered.
+	Self Node
+	Log  *slog.Logger
 }
 
 const (

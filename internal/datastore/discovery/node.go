@@ -138,7 +138,8 @@ func ParseStatic(text string) (Static, error) {
 	return out, nil
 }
 
-// expand expands the ranges in a pattern. It fails if the number of results exceeds most.
+// expand returns all strings that a pattern with ranges such as [1-20] stands for. It fails if their number would
+// exceed the argument "most".
 func expand(pattern string, most int) ([]string, error) {
 	out := []string{""}
 	for rest := pattern; ; {

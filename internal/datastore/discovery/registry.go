@@ -279,7 +279,7 @@ func (r *Registry) Watch(ctx context.Context) iter.Seq2[Change, error] {
 	}
 }
 
-// forward signals on changed when the store reports a change of the nodes.
+// forward watches the node records in the store, and signals each change on the channel "changed" without blocking.
 func forward(ctx context.Context, watcher cnm.Watcher, changed chan<- struct{}) {
 	for _, err := range watcher.Watch(ctx, nodeKeys) {
 		if err != nil {
