@@ -21,8 +21,8 @@ import (
 
 // Limits of a transaction.
 const (
-	// serverLimit is the default of etcd's --max-txn-ops. It limits the longest list in a transaction, including the
-	// comparisons. A nested transaction may use only the remainder of the limit.
+	// serverLimit is the default of etcd's --max-txn-ops. It limits each of a transaction's lists of comparisons and
+	// operations. A nested transaction may use only the limit minus the length of its parent's longest list.
 	serverLimit = 128
 	// ownOperations is the number of operations that a commit adds to the caller's writes: one for the key that records
 	// the commit's ID (see slot), and one for the key that marks deletions.
@@ -44,11 +44,12 @@ type slot struct {
 	revision int64 // revision of the key's last change; 0 if the key is missing
 }
 
-// slotAge is the age at which slots left behind by other processes are deleted.
+// slotAge is the age at which another process's slot, the key that records its last commit's ID, is considered
+// abandoned and is deleted.
 const slotAge = 30 * 24 * time.Hour
 
-// mostCommits limits the concurrent commits of a Store, because each needs a slot, and slots stay until the store is
-// closed.
+// mostCommits limits the concurrent commits of a Store. Each needs its own etcd key to record its ID (see slot), and
+// these keys stay until the store is closed.
 const mostCommits = 64
 
 // enter blocks until fewer than mostCommits commits are running, and acquires the s.committing semaphore.
@@ -92,7 +93,8 @@ func newCommitID() string {
 	return hex.EncodeToString(id) + " " + strconv.FormatInt(time.Now().Unix(), 10)
 }
 
-// commit applies the writes if nothing that r read has changed. Otherwise it returns remotestore.ErrLost.
+// commit applies the writes if none of the keys and prefixes read through r has changed since. Otherwise it returns
+// remotestore.ErrLost.
 func (s *Store) commit(ctx context.Context, r *reader, writes []remotestore.Write) error {
 	if len(writes) == 0 {
 		return nil // all reads were at one revision, so a read-only update is already consistent
@@ -117,8 +119,8 @@ type transaction struct {
 	reads []clientv3.Op
 }
 
-// commitIf applies the writes if all comparisons hold. Otherwise it returns remotestore.ErrLost, together with the
-// results of t.reads unless the response was lost.
+// commitIf applies t's writes if all of its comparisons hold. Otherwise it returns remotestore.ErrLost together with
+// etcd's response, which has the results of t.reads. That response is nil if it never arrived.
 func (s *Store) commitIf(ctx context.Context, t transaction) (*clientv3.TxnResponse, error) {
 	if err := s.enter(ctx); err != nil {
 		return nil, err
@@ -181,7 +183,8 @@ func (s *Store) send(ctx context.Context, sl *slot, id string, t transaction) (*
 // findOutcome determines whether a commit whose response was lost succeeded. If it has not, findOutcome ensures that it
 // never will.
 func (s *Store) findOutcome(ctx context.Context, sl *slot, id string) (made bool, err error) {
-	// The response may have been lost because ctx is done. Take a little longer anyway, to find out what happened.
+	// The response may have been lost because ctx is done. Keep trying for a short time even then, to learn whether the
+	// commit was applied.
 	lasting := context.WithoutCancel(ctx)
 	if ctx.Err() != nil {
 		var cancel context.CancelFunc
@@ -237,7 +240,7 @@ func (s *Store) findOutcome(ctx context.Context, sl *slot, id string) (made bool
 // outcomeTime is how long findOutcome keeps trying after the caller's context is done.
 const outcomeTime = time.Second
 
-// comparisons returns the conditions that hold if nothing that r read has changed.
+// comparisons returns the etcd conditions that hold if none of the keys and prefixes read through r has changed.
 func (s *Store) comparisons(r *reader) []clientv3.Cmp {
 	notSince := func(key string) clientv3.Cmp {
 		return clientv3.Compare(clientv3.ModRevision(key), "<", r.revision+1)
@@ -265,7 +268,8 @@ func (s *Store) nothingChanged(r *reader) []clientv3.Cmp {
 	return []clientv3.Cmp{clientv3.Compare(clientv3.ModRevision(s.root()), "<", r.revision+1).WithPrefix()}
 }
 
-// nesting returns how many writes fit in each nested transaction, and in total, given the number of comparisons.
+// nesting returns how many writes fit in each nested etcd transaction, and in the whole commit, given the number of
+// comparisons in the outer transaction.
 func nesting(comparisons int) (each, all int) {
 	outer := max(comparisons, mostOperations+ownOperations)
 	return serverLimit - outer, (serverLimit - outer) * (outer - ownOperations)
@@ -304,12 +308,12 @@ func revisionOf(response interface{ GetKvs() []*mvccpb.KeyValue }) int64 {
 	return 0
 }
 
-// sweepLimit is the maximum number of slots that one sweep examines.
+// sweepLimit is the maximum number of commit ID keys (see slot) that one call of sweep examines.
 const sweepLimit = 1000
 
-// sweep deletes the slots of processes that exited long ago without closing their store. With a wrong clock it may
-// delete live slots. Their commits may then have an unknown outcome but never a wrong one, since they know their slot's
-// revision.
+// sweep deletes the commit ID keys (see slot) of processes that exited long ago without closing their store. If a clock
+// is wrong, it may delete a key that is still in use. A commit on that key may then report an unknown outcome, but
+// never a wrong one, because it checks the key's revision.
 func (s *Store) sweep(ctx context.Context, client *clientv3.Client) {
 	response, err := client.Get(ctx, s.slotRoot(), clientv3.WithPrefix(), clientv3.WithLimit(sweepLimit),
 		clientv3.WithSort(clientv3.SortByModRevision, clientv3.SortAscend))
@@ -334,7 +338,7 @@ func (s *Store) sweep(ctx context.Context, client *clientv3.Client) {
 	}
 }
 
-// forgetSlots deletes this store's slots, except those of commits whose outcome is unknown.
+// forgetSlots deletes this store's commit ID keys (see slot), except those of commits whose outcome is unknown.
 func (s *Store) forgetSlots(client *clientv3.Client) {
 	s.mu.Lock()
 	free := s.free

@@ -166,7 +166,7 @@ func failFast(ctx context.Context, method string, request, reply any, conn *grpc
 	return invoke(ctx, method, request, reply, conn, append(options, grpc.WaitForReady(false))...)
 }
 
-// ask sends a request to the servers until it is answered or the time-out is over.
+// ask calls request with the etcd client, and retries while the servers are unavailable, for up to Options.Timeout.
 func (s *Store) ask(ctx context.Context, request func(context.Context, *clientv3.Client) error) error {
 	return s.options.Ask(ctx, s.name, func(ctx context.Context) error {
 		client, err := s.connect(ctx)
@@ -245,8 +245,8 @@ func (s *Store) Update(ctx context.Context, fn func(cnm.Tx) error) error {
 	}
 	defer leave()
 	next := &reader{store: s, ctx: ctx}
-	// While the servers are unresponsive, start with a read. Unlike a commit, it can fail without leaving the outcome
-	// unknown.
+	// Skip the optimistic commit from the cache while the servers are unresponsive, and start with a read instead. A
+	// failed read is harmless, whereas a commit that times out has an unknown outcome.
 	if cnm.IsOptimistic(ctx) && ctx.Err() == nil && !s.options.Silent() {
 		if next, err = s.tryCached(ctx, fn); next == nil {
 			return err

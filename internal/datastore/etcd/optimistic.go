@@ -14,9 +14,9 @@ import (
 	"github.com/docker/libnetwork/internal/datastore/remotestore"
 )
 
-// This file implements updates with cnm.Optimistic. The first attempt reads from a cache, and assumes that an uncached
-// key does not exist. Its commit compares the values that it has assumed. If one differs, the same request returns them
-// all for the next attempt.
+// This file implements updates whose context comes from cnm.Optimistic. The first attempt reads from a cache, and
+// assumes that an uncached key does not exist. Its commit is conditional on the store having the assumed values. If any
+// value differs, the same etcd request returns the current values for the next attempt.
 
 // Bounds of the cache, in entries and in bytes of one value.
 const (
@@ -24,7 +24,8 @@ const (
 	cacheValue   = 4096
 )
 
-// cache holds values that this process has read or written. A stale one costs a request, and never causes a wrong result.
+// cache holds values that this process has read or written. A stale value costs an extra request, but never causes a
+// wrong result, because each commit verifies the cached values that it used.
 type cache struct {
 	mu     sync.Mutex
 	values map[string][]byte
@@ -55,13 +56,13 @@ func (c *cache) set(key string, value []byte, exists bool) {
 	c.values[key] = bytes.Clone(value)
 }
 
-// errNotCached ends an attempt that the cache cannot serve.
+// errNotCached aborts an optimistic update that makes a read which the cache cannot answer.
 var errNotCached = errors.New("the cache cannot answer this read")
 
 // guess is a remotestore.Reader that answers from the cache.
 type guess struct {
 	cache *cache
-	// assumed has the values that were returned, and nil for a missing key.
+	// assumed holds the value that Get returned for each key, or nil if Get reported the key as missing.
 	assumed map[string][]byte
 }
 
@@ -84,8 +85,9 @@ func (g *guess) Get(key string) ([]byte, bool, error) {
 // List always fails with errNotCached, because the cache may lack keys under the prefix.
 func (*guess) List(string) ([]cnm.KeyValue, error) { return nil, errNotCached }
 
-// tryCached runs fn on the cache, and commits its writes if the store has the values that it read. Otherwise it returns the reader for
-// the next attempt. An error of fn is never returned, because it may rest on a stale value.
+// tryCached runs fn against the cache, and commits its writes if the store still has the values that fn read. Otherwise
+// it returns a reader with which to run fn again. It never returns fn's own error, which may have been caused by a
+// stale value.
 func (s *Store) tryCached(ctx context.Context, fn func(cnm.Tx) error) (next *reader, err error) {
 	g := &guess{cache: &s.cache, assumed: make(map[string][]byte)}
 	t := remotestore.NewTransaction(g, true)

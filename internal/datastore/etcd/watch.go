@@ -28,8 +28,9 @@ const (
 	forbiddenPause = 5 * time.Second
 )
 
-// Watch implements cnm.Watcher. After every break it lists the prefix again and compares by content. It never resumes at a
-// revision, as etcd's client would: a restored server gives the same revisions to other changes, and reports no error.
+// Watch implements cnm.Watcher. Whenever the watch stream breaks, it lists the prefix again and compares the contents
+// with the last known ones. Unlike etcd's client, it never resumes at a revision: a server that was restored from a
+// backup reuses revision numbers for different changes, and reports no error.
 func (s *Store) Watch(ctx context.Context, prefix string) iter.Seq2[[]cnm.StoreChange, error] {
 	return func(yield func([]cnm.StoreChange, error) bool) {
 		ctx, leave, err := s.gate.Enter(ctx, s.name)
@@ -74,7 +75,8 @@ type watch struct {
 	// cluster and revision are the etcd cluster ID and revision of the known state.
 	cluster  uint64
 	revision int64
-	// current is false before the first yield and after an error. The next list is then yielded even if nothing differs.
+	// current is false before the first yield and after an error. While it is false, the watch yields after listing the
+	// prefix even if it found no changes.
 	current bool
 }
 
@@ -89,10 +91,11 @@ func versionOf(entry *mvccpb.KeyValue) version {
 	return version{entry.ModRevision, sha256.Sum256(entry.Value)}
 }
 
-// follow yields the differences from the known state, and then changes until the stream breaks. goOn is false if yield
-// returned false. The error is nil if a new stream may simply be opened.
+// follow runs one etcd watch stream. It yields the changes since the last known state, and then each new change until
+// the stream breaks. goOn is false if yield returned false. The error is nil if the caller only needs to open a new
+// stream.
 func (w *watch) follow(ctx context.Context, yield func([]cnm.StoreChange) bool) (goOn bool, err error) {
-	// A member without a leader ends the stream, instead of being silent.
+	// With WithRequireLeader, an etcd member that loses its leader ends the stream instead of going silent.
 	streaming, cancel := context.WithCancel(clientv3.WithRequireLeader(ctx))
 	defer cancel()
 	var stream pb.Watch_WatchClient
@@ -125,8 +128,9 @@ func (w *watch) follow(ctx context.Context, yield func([]cnm.StoreChange) bool) 
 	}
 }
 
-// open starts a watch stream that lives as long as ctx, and lists the prefix, both before attempt is done. The stream
-// is opened first, so that any restore after the list breaks it.
+// open starts a watch stream and then lists the prefix. The context "attempt" limits the time for these two steps, and
+// ctx the lifetime of the stream. The stream is opened first so that, if the store is restored from a backup after the
+// listing, the stream breaks.
 func (w *watch) open(ctx, attempt context.Context, client *clientv3.Client) (_ pb.Watch_WatchClient, _ *clientv3.GetResponse, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	detach := context.AfterFunc(attempt, cancel)
@@ -148,7 +152,8 @@ func (w *watch) open(ctx, attempt context.Context, client *clientv3.Client) (_ p
 	if err != nil {
 		return nil, nil, rpctypes.Error(err)
 	}
-	// If permission for the watch was denied, the list fails too, and its error has a gRPC code.
+	// List before checking whether the watch was refused. If permission was denied, the list fails too, and only its
+	// error has a gRPC code.
 	listed, err := client.Get(attempt, w.prefix, clientv3.WithPrefix())
 	switch {
 	case err != nil:
@@ -191,7 +196,8 @@ func (w *watch) key(entry *mvccpb.KeyValue) string {
 	return strings.TrimPrefix(string(entry.Key), w.store.root())
 }
 
-// changes applies the events that are newer than the known state. The events of one revision come together.
+// changes applies watch events to the known state, and returns them as store changes. It skips events that the state
+// already includes. This relies on etcd sending all events of one revision in the same batch.
 func (w *watch) changes(events []*mvccpb.Event) []cnm.StoreChange {
 	var out []cnm.StoreChange
 	seen := w.revision
