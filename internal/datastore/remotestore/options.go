@@ -20,8 +20,8 @@ const (
 	DefaultTimeout = 10 * time.Second
 	leastTimeout   = 10 * time.Millisecond
 	longestTimeout = 10 * time.Minute
-	// silentPart divides the timeout while the servers are known to be unresponsive. Some wait remains, since they may
-	// just be slow.
+	// silentPart is the factor by which Options.Timeout is shortened while the servers are known to be unresponsive.
+	// Operations still wait a little, since the servers may just be slow.
 	silentPart = 5
 )
 
@@ -40,8 +40,8 @@ type Options struct {
 	Servers func() []string
 	// Dial, if not nil, opens the connections to etcd, instead of dialling directly or through a web proxy.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
-	// Client is a prefix for the bookkeeping keys that etcd commits write, so that servers can grant each client access
-	// to its own. It may be empty.
+	// Client identifies this client in the names of the bookkeeping keys that its etcd commits write, so that etcd can
+	// restrict each client to its own keys. It may be empty.
 	Client string
 	// Log receives messages when the servers stop or resume answering, and when an operation has repeated write
 	// conflicts. Nil disables logging.

@@ -11,8 +11,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
-// Pauses between retries double from the first to the last value, minus a random jitter, so that hosts that collided do
-// not collide again.
+// Initial and maximum pauses between retries, after a write conflict and after an unanswered request. A pause doubles
+// with each retry and is shortened by a random jitter, so that hosts that collided do not collide again.
 const (
 	firstConflictPause = time.Millisecond
 	lastConflictPause  = 100 * time.Millisecond
@@ -20,7 +20,8 @@ const (
 	lastAnswerPause    = 500 * time.Millisecond
 )
 
-// attempts is how many requests fit into Options.Timeout, so that an unresponsive server leaves time to try another.
+// attempts is the number of request timeouts that fit into Options.Timeout. It is more than one so that there is time
+// to try another server if the first is unresponsive.
 const attempts = 3
 
 // longestLogged is the number of write conflicts at which Race starts logging. It logs again each time the number
