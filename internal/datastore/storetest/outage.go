@@ -73,7 +73,8 @@ func note(tx cnm.Tx, writer, i int) error {
 	return errors.Join(tx.Put(key, []byte(text)), tx.Put("count", []byte(strconv.Itoa(n+1))))
 }
 
-// Serves retries a write until it succeeds, since on a busy machine the first commit may exceed the store's timeout.
+// Serves writes a key, and fails the test unless the write eventually succeeds. It retries Unavailable errors, since on
+// a busy machine the first commit may exceed the store's timeout.
 func Serves(t testing.TB, s cnm.Store, key, value string) {
 	t.Helper()
 	start := time.Now()
@@ -138,7 +139,7 @@ func Outage(t *testing.T, s cnm.Store, timeout time.Duration, gone, back func())
 		t.Error("the store cannot be watched")
 	}
 	gone()
-	// A busy machine may need longer.
+	// Allow a margin beyond the store's timeout, for a busy machine.
 	limit := timeout + 5*time.Second
 	var calling sync.WaitGroup
 	for name, call := range map[string]func() error{

@@ -13,9 +13,10 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Restored checks that watches and reads follow a store whose servers are restored from a backup. The backup function
-// takes a backup and returns a function that restores it. The open function returns another client of the same store,
-// which makes the given number of commits before the watch is read again.
+// Restored checks that watches and reads return the restored contents after a store's servers are restored from a
+// backup. The backup function takes a backup and returns a function that restores it. The open function returns a new
+// client of the store. After the restore, a second client makes the given number of commits before the watch is read
+// again.
 func Restored(t *testing.T, open func() cnm.Store, commits int, backup func() (restore func())) {
 	t.Helper()
 	s := open()

@@ -106,7 +106,8 @@ func testTwo(t *testing.T, f Factory) {
 	expect(t, two, map[string]string{"a": "1"})
 	update(t, two, func(tx cnm.Tx) error { return errors.Join(tx.Delete("a"), tx.Put("b", []byte("2"))) })
 	expect(t, one, map[string]string{"b": "2"})
-	// Commit more often on one store than a store's history of commits can hold, then once on the other.
+	// Commit through the first client more often than a store's commit history can record, so that the second client
+	// cannot catch up from that history. Then commit through the second.
 	for i := range 150 {
 		put(t, one, fmt.Sprint("k", i%10), fmt.Sprint(i))
 	}
