@@ -122,8 +122,8 @@ func (h head) since(earlier head) ([]string, bool) {
 	return keys, ok
 }
 
-// made reports whether h includes the commit with the given ID, which was based on an earlier head. The known result is
-// false if h's history does not reach back far enough to tell.
+// made reports whether the commit with the given ID has been applied, judging by h's history. The argument "earlier" is
+// the head that the commit was based on. The result "known" is false if the history does not reach back to that head.
 func (h head) made(id string, earlier head) (made, known bool) {
 	for _, c := range h.Commits {
 		if c.ID == id {

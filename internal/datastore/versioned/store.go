@@ -94,8 +94,8 @@ func (s *Store) current(ctx context.Context) (*state, error) {
 			s.keep(st)
 			return st, nil
 		}
-		// This may read a mix of entries from the head and from later commits. The next round then finds a newer head,
-		// and rereads the keys that it changed.
+		// If another process commits during this read, the result may mix old and new entries. The next iteration then
+		// sees a newer head, and rereads the keys that changed.
 		if now.entries, err = s.read(ctx, st, now.head); err != nil {
 			return nil, err
 		}
@@ -188,8 +188,8 @@ func (s *Store) Update(ctx context.Context, fn func(cnm.Tx) error) error {
 	})
 }
 
-// failureLimit is the minimum number of consecutive failed commits before Update gives up, when the servers fail
-// commits but answer other requests.
+// failureLimit is how many commits in a row must fail with a notMadeError before Update gives up. This covers servers
+// that answer reads but cannot commit. Update also keeps trying for at least Options.Timeout.
 const failureLimit = 8
 
 // notMadeError reports a commit that failed as if the servers were down, and is known not to have been applied.
@@ -198,8 +198,8 @@ type notMadeError struct{ cause error }
 // Error returns the text of the underlying error.
 func (e *notMadeError) Error() string { return e.cause.Error() }
 
-// commit applies the writes if st is still the latest state. Otherwise it returns remotestore.ErrLost. A *notMadeError
-// may be retried too.
+// commit applies the writes if st is still the latest snapshot of the store. Otherwise it returns remotestore.ErrLost.
+// The caller may retry after that error or a *notMadeError.
 func (s *Store) commit(ctx context.Context, st *state, writes []remotestore.Write) error {
 	if len(writes) == 0 {
 		return nil
@@ -243,7 +243,8 @@ const outcomeTime = time.Second
 // findOutcome determines whether a commit whose response was lost succeeded. If it has not, findOutcome ensures that it
 // never will.
 func (s *Store) findOutcome(ctx context.Context, st *state, id string) (made bool, err error) {
-	// The response may have been lost because ctx is done. Take a little longer anyway, to find out what happened.
+	// The response may have been lost because ctx is done. Keep trying for a short time even then, to learn whether the
+	// commit was applied.
 	lasting := context.WithoutCancel(ctx)
 	if ctx.Err() != nil {
 		var cancel context.CancelFunc
@@ -262,7 +263,8 @@ func (s *Store) findOutcome(ctx context.Context, st *state, id string) (made boo
 			return err
 		}
 		if version == st.version {
-			// The commit may still be in flight. Commit an empty one, so that it can no longer succeed.
+			// The original commit may still be in flight. Advance the head with an empty commit, so that the original
+			// can no longer succeed.
 			_, err := s.server.Commit(ctx, version, fence, nil)
 			if !errors.Is(err, remotestore.ErrLost) {
 				return err
