@@ -109,8 +109,8 @@ func (s *server) open() (*session, error) {
 	return out, nil
 }
 
-// login sends the user name and password, once: the client repeats them to each server
-// that it connects to.
+// login authenticates the ZooKeeper client with the user name and password, unless it has done so already. The client
+// resends them by itself to each server that it connects to.
 func (s *server) login(ctx context.Context, current *session) error {
 	if s.options.Username == "" {
 		return nil

@@ -31,7 +31,7 @@ const (
 	mostBytes = 900 << 10
 	// mostWrites limits the keys per commit, so that their node paths also fit in the message.
 	mostWrites = 1000
-	// concurrentReads is the number of concurrent reads.
+	// concurrentReads is the maximum number of nodes that Fetch reads in parallel.
 	concurrentReads = 32
 	// largestMessage is the maximum size of a response. It is large because the names of all nodes arrive in one.
 	largestMessage = 64 << 20
@@ -309,8 +309,8 @@ func (s *server) Close() error {
 	return nil
 }
 
-// leastSession and longestSession bound the session timeout: how long the servers wait for a silent client, and the
-// client for them.
+// leastSession and longestSession bound the ZooKeeper session timeout, which is how long the servers and the client
+// each wait for the other when it is silent.
 const (
 	leastSession   = 2 * time.Second
 	longestSession = 20 * time.Second
