@@ -9,8 +9,9 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// byHostAccess handles a packet from the host to a network with host access. Such packets pass through a dedicated
-// sandbox, which it makes the sender of the trace.
+// byHostAccess handles a packet from the host to a network with host access, the feature that lets the host reach that
+// network's containers. The host sends such packets through a dedicated sandbox, so the trace continues with that
+// sandbox as the sender.
 func (w *walk) byHostAccess(to string) {
 	i := slices.IndexFunc(w.records.Sandboxes, func(sb *cnm.Sandbox) bool { return sb.Access.Kind == cnm.AccessHost })
 	if w.from != placeHost || to == placeHost || i < 0 {
@@ -32,8 +33,9 @@ func (w *walk) inNetworksOf(sb *cnm.Sandbox, address netip.Addr) bool {
 	return slices.ContainsFunc(w.members[sb.ID], func(ep *cnm.Endpoint) bool { return ep.IPv4.Contains(address) || ep.IPv6.Contains(address) })
 }
 
-// withinAccess reports whether the trace continues. A sandbox for host access or a WireGuard peer forwards only to its
-// own networks, and drops other packets.
+// withinAccess applies to packets sent through a sandbox that connects the host or a WireGuard peer to container
+// networks. Such a sandbox forwards only to its own networks, so any other packet is recorded as dropped. It reports
+// whether the trace continues.
 func (w *walk) withinAccess() bool {
 	if w.from != placeContainer || w.container.Access.Kind == "" {
 		return true

@@ -20,7 +20,7 @@ func (s *scene) foreignChains(hook string) []survey.Chain {
 
 // advisable reports whether a chain is another program's IP filter chain that can drop packets that our rules accept.
 func (s *scene) advisable(c survey.Chain) bool {
-	// With an iptables back end our rules come first in FORWARD.
+	// With an iptables backend, ignore the FORWARD chain that we share with other programs: our rules come first in it.
 	shared := map[string]string{"iptables-nft": "filter", "iptables-legacy": "filter (legacy)"}[s.backend]
 	return !ours(c) && c.Family != "bridge" && c.Family != "arp" && strings.HasSuffix(c.Table, " (legacy)") == (c.Table == "filter (legacy)") &&
 		(c.Table != shared || c.Name != "FORWARD" || c.Family == "inet")
@@ -134,8 +134,9 @@ func (s *scene) iptablesOf(c survey.Chain) string {
 	return program
 }
 
-// enableForwarding returns the command to suggest for enabling IP forwarding. If the engine manages the sysctl, that is
-// a repair, which enables it for containers only. If the operator manages it, the command enables it for all links.
+// enableForwarding returns the command to suggest for enabling the IP forwarding sysctl named key. If the engine
+// manages that sysctl, the command is "dnet repair", which enables forwarding for containers only. Otherwise the
+// command enables forwarding for all links.
 func (s *scene) enableForwarding(key string) string {
 	if slices.ContainsFunc(hostSettings(s.records), func(setting netstate.Sysctl) bool { return setting.Key == key }) {
 		return "dnet repair"

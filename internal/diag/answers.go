@@ -16,13 +16,13 @@ import (
 )
 
 const (
-	// probeTime is how long hosts wait for each other's probe packets, since they do not all get the request at the
-	// same moment.
+	// probeTime is how long a host waits for the other hosts' probe packets in a cluster-wide connectivity test. The
+	// hosts do not all start the test at the same moment.
 	probeTime = time.Second
-	// measuredFor is how long a measurement is cached.
+	// measuredFor is how long the result of a connectivity test is cached.
 	measuredFor = time.Second
-	// heardFor is how long after its last packet a host is still considered to be reaching this one. It exceeds the 5 s
-	// at which WireGuard retries an unanswered handshake (REKEY_TIMEOUT).
+	// heardFor is how long after receiving a host's last packet we still report that its packets arrive here. It
+	// exceeds the 5 s at which WireGuard retries an unanswered handshake (REKEY_TIMEOUT).
 	heardFor = 9 * time.Second
 )
 
@@ -34,7 +34,8 @@ type hostQuestion struct {
 	Connect []uint16 `json:"connect,omitempty"`
 }
 
-// measurement is a host's answer to a hostQuestion. In its Pairs, Network is an ID and From is empty.
+// measurement is a host's answer to a hostQuestion: the results of its connectivity tests. In each element of Pairs,
+// Network holds the network's ID and From is left empty.
 type measurement struct {
 	Containers int     `json:"containers"`
 	Pairs      []tried `json:"pairs"`
@@ -60,15 +61,16 @@ type meter struct {
 	mu sync.Mutex // held during a measurement; guards the fields below
 	// last is the cached measurement.
 	last measurement
-	// lastAll is true if all hosts were measuring when last was taken.
+	// lastAll is true if the cached measurement was part of a cluster-wide test, in which all hosts send probes.
 	lastAll bool
-	// at is when last was taken.
+	// at is the time of the cached measurement.
 	at time.Time
 	// received has the number of bytes received from each WireGuard peer.
 	received map[cluster.PublicKey]int64
-	// listened is when received was read.
+	// listened is when the byte counts in the field "received" were last updated.
 	listened time.Time
-	// heard is when each peer last sent anything, and failing when it stopped answering pings.
+	// heard holds the time at which each WireGuard peer was last seen to send anything, and failing the time since
+	// which it has not answered pings.
 	heard, failing map[cluster.PublicKey]time.Time
 }
 
@@ -99,8 +101,8 @@ func AnswerHosts(o Options) {
 	})
 }
 
-// measure pings the other hosts, unless a recent result is cached. If all is true, every host is measuring now, and
-// measure also records whether packets arrive from the hosts with which it shares no network.
+// measure pings the other hosts, unless a recent result is cached. The flag "all" means that every host is running this
+// test now. In that case measure also exchanges probes with the hosts that share no network with this one.
 func (m *meter) measure(ctx context.Context, all bool) measurement {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -141,8 +143,8 @@ func allOf(peers []cluster.Peer, is func(cluster.Peer) bool) bool {
 	return !slices.ContainsFunc(peers, func(p cluster.Peer) bool { return !is(p) })
 }
 
-// probe sends a datagram to each WireGuard peer that none of the ping tests in ways covers, and returns those peers.
-// They drop the datagram, but their WireGuard link counts it.
+// probe sends a datagram to each WireGuard peer that is not the target of any of the given ping tests, and returns
+// those peers. A peer drops the datagram, but sees from its WireGuard byte counter that it arrived.
 func (m *meter) probe(ctx context.Context, ways []pingTest) []cluster.Peer {
 	var others []cluster.Peer
 	var addresses []netip.Addr
@@ -161,7 +163,7 @@ func (m *meter) probe(ctx context.Context, ways []pingTest) []cluster.Peer {
 	return others
 }
 
-// listen records which peers have sent anything since the last call.
+// listen reads the WireGuard byte counters, and records which peers have sent anything since the last call.
 func (m *meter) listen(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, probeTime/2) // a userspace WireGuard process may hang
 	defer cancel()

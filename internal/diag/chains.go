@@ -79,7 +79,7 @@ func beforeDNAT(c survey.Chain) bool {
 	return (c.Hook == "prerouting" || c.Hook == "output") && (c.NAT || c.Priority < dnatPriority)
 }
 
-// filter holds the firewall rules of one namespace.
+// filter holds the firewall chains of one network namespace.
 type filter struct {
 	where  string
 	chains []survey.Chain
@@ -89,7 +89,7 @@ type filter struct {
 
 func (w *walk) hostFilter() filter { return filter{where: placeHost, chains: w.machine.Chains} }
 
-// enters evaluates the host's firewall chains that come before DNAT, and reports whether the trace continues.
+// enters runs the packet through the host's firewall chains that come before DNAT, and reports whether it passes.
 func (w *walk) enters() bool {
 	w.firstOut = ""
 	if way, _ := w.machine.Host.Way(w.destination); !w.machine.Host.Local(w.destination) {
@@ -106,15 +106,15 @@ func (w *walk) passesEarly(f filter, p survey.Packet) bool {
 	return w.passes(f, p, beforeDNAT)
 }
 
-// passesLate runs the packet and its reply through the filter chains that come after DNAT. It skips the earlier chains,
-// which see a reply before conntrack does, and NAT chains, which see only first packets.
+// passesLate reports whether the packet and its reply pass the filter chains that come after DNAT. It skips the earlier
+// chains, which see a reply before conntrack does, and NAT chains, which see only a connection's first packet.
 func (w *walk) passesLate(f filter, p survey.Packet) bool {
 	late := func(c survey.Chain) bool { return !c.NAT && !beforeDNAT(c) }
 	return w.passes(f, p, late) && w.passes(f, replyTo(p), late)
 }
 
-// passes evaluates other programs' firewall chains for which selected returns true, and reports whether the trace
-// continues.
+// passes runs packet p through other programs' firewall chains, and reports whether the trace continues. It considers
+// only the chains that the callback "selected" accepts.
 func (w *walk) passes(f filter, p survey.Packet, selected func(survey.Chain) bool) bool {
 	for _, hook := range hooksOf(p) {
 		for _, c := range f.chains {

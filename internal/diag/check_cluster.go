@@ -16,7 +16,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// clusterHealth is the cluster's state as seen from this host. All fields except lagging are available without quorum.
+// clusterHealth is the cluster's state as seen from this host. Only the field "lagging" needs the cluster store to have
+// quorum.
 type clusterHealth struct {
 	member bool
 	outage *store.Outage
@@ -28,7 +29,7 @@ type clusterHealth struct {
 	legacy  []string
 	paths   pathHealth
 	ignored []store.Ignored
-	// lagging has a network name and host name for each host that does not enforce that network's current policies.
+	// lagging lists the hosts that do not yet enforce a network's current policies, as {network name, host name} pairs.
 	lagging  [][2]string
 	failures []core.Failure
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// underlay has the address and ports at which other hosts and WireGuard peers reach this host.
+// underlay describes how other hosts and WireGuard peers reach this host over the physical network.
 type underlay struct {
 	address netip.Addr
 	// clear is true if any overlay network is unencrypted.

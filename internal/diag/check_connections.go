@@ -17,8 +17,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// mostClients is how many other hosts are asked to test connections. It is more than one because hosts of older
-// releases cannot.
+// mostClients is how many other hosts are asked to open test connections to this one. Several are asked because hosts
+// that run an older release do not support the request.
 const mostClients = 3
 
 // attempt is the result of test connections to one of this host's published ports.
@@ -71,8 +71,8 @@ func (x *examination) tryServices(ctx context.Context, e engine.Inside) {
 	}
 }
 
-// entrance returns an address in the given IP family at which this host publishes a service. It prefers outside, the
-// address that other hosts know.
+// entrance returns an address in the given IP family at which this host publishes a service. It prefers the argument
+// "outside", which is the address by which other hosts know this one.
 func (x *examination) entrance(service engine.PublishedService, outside netip.Addr, ipv6 bool) netip.Addr {
 	if outside.IsValid() && outside.Is6() == ipv6 && service.Serves(outside, false) {
 		return outside
@@ -88,7 +88,7 @@ func (x *examination) entrance(service engine.PublishedService, outside netip.Ad
 // askClients asks other hosts to open test connections to the given ports of this host. A host of an earlier release
 // answers without connecting.
 func (x *examination) askClients(ctx context.Context, e engine.Inside, outside netip.Addr, ports []uint16) (out []attempt) {
-	// Skip relayed hosts: their path says nothing about a real client's.
+	// Skip hosts that are down, and hosts that are reached through a relay, whose path differs from a real client's.
 	clients := slices.DeleteFunc(slices.Clone(x.cluster.peers), func(p agent.Peer) bool {
 		path, steered := x.cluster.paths.paths[p.ID]
 		return p.Down() || steered && !path.Endpoint.IsValid()
@@ -104,7 +104,7 @@ func (x *examination) askClients(ctx context.Context, e engine.Inside, outside n
 	}
 	ctx, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
-	// Without answers, this host makes the connections itself.
+	// Ignore the error: if no other host answers, this host opens the test connections itself.
 	answers, _ := e.Shared.Requests.Ask(ctx, ids, hostQuestion{Connect: ports[:min(len(ports), mostConnections)]}, ids)
 	slices.SortFunc(clients, func(a, b agent.Peer) int { return cmp.Compare(a.Name, b.Name) })
 	for _, p := range clients {

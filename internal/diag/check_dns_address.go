@@ -34,7 +34,7 @@ func (x *examination) checkDockerDNS() (out []complaint) {
 		return nil
 	}
 	for _, c := range x.foreignChains("input") {
-		// With firewalld, Docker has a zone that accepts the queries.
+		// Skip firewalld's chains: Docker has its own firewalld zone, which accepts the queries.
 		if closed, first := closedToDockerDNS(c); len(closed) > 0 && coversFamily(c.Family, address) && !x.ofFirewalld(c) {
 			out = append(out, warn(x.openCommand(c, first, closed),
 				"chain %q of table \"%s %s\" drops the DNS queries of Docker's containers to %s", c.Name, c.Family, c.Table, address).runnable())

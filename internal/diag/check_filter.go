@@ -56,7 +56,7 @@ func (x *examination) checkFirewall() []complaint {
 	return out
 }
 
-// unfiltered reports whether a bridge network has no inbound rule for the IP family.
+// unfiltered reports whether any bridge network lacks our firewall rule for inbound traffic in the given IP family.
 func (x *examination) unfiltered(ipv6 bool) bool {
 	for link, n := range x.bridges {
 		inbound := func(i netstate.Intent) bool { return i.Kind == netstate.Inbound && i.Link == link && i.IPv6 == ipv6 }

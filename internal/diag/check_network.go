@@ -19,7 +19,8 @@ import (
 func (x *examination) checkRecords() []complaint {
 	var out []complaint
 	for _, d := range x.differences {
-		// Skip the sysctls of networks, which checkSettings and checkForwarding report.
+		// Leave out differences in the sysctls that networks need, since checkSettings and checkForwarding report
+		// those.
 		changes := slices.DeleteFunc(slices.Clone(d.Changes), func(line string) bool {
 			return strings.HasPrefix(d.Subject, "network ") && strings.Contains(line, ": "+string(netstate.Write)+" sysctl ")
 		})
@@ -200,8 +201,9 @@ func (x *examination) checkPorts() []complaint {
 	return out
 }
 
-// listener returns another program's socket that listens on a published port. It ignores ports that our own proxy or
-// the caller holds, and UDP ports, where our placeholder socket looks like a listener.
+// listener returns another program's socket that listens on the host port of binding b, and whether there is one. It
+// ignores ports whose socket belongs to our proxy or to the program that uses this library. It also ignores UDP, where
+// the socket with which we reserve a port looks like a listener.
 func (x *examination) listener(b cnm.PortBinding) (survey.Port, bool) {
 	if !b.HostIP.IsValid() || b.Proxy || b.Held || netstate.Protocol(b.Protocol) != netstate.TCP {
 		return survey.Port{}, false
@@ -230,8 +232,8 @@ func (x *examination) proxied(s survey.Port) bool {
 	return false
 }
 
-// checkEphemeral reports published port ranges that overlap the ephemeral range and are too long to reserve with
-// sockets. The kernel may give such a port to a program on the host.
+// checkEphemeral reports published port ranges that overlap the host's ephemeral port range, and that are too long for
+// the engine to reserve by binding a socket to each port. The kernel may give such a port to a program on the host.
 func (x *examination) checkEphemeral() []complaint {
 	fields := strings.Fields(x.machine.Sysctls[keyEphemeral])
 	if len(fields) != 2 {

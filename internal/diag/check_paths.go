@@ -9,7 +9,8 @@ import (
 	"github.com/docker/libnetwork/internal/cluster/nat/relay"
 )
 
-// pathHealth has this host's paths to the hosts that NAT or a firewall separates it from.
+// pathHealth is the state of NAT traversal on this host: the direct or relayed paths to the hosts that it can reach
+// only through NAT or a firewall.
 type pathHealth struct {
 	self    cluster.Host
 	paths   map[string]cluster.Path

@@ -11,8 +11,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// fixRoutingRules is the command that routes the address ranges of the encrypted tunnel and both ingress tunnels by the
-// main table.
+// fixRoutingRules is a shell command that makes the kernel use the main routing table for the addresses of our tunnels
+// between hosts: the WireGuard tunnel, and the two tunnels for published services.
 const fixRoutingRules = "ip -6 rule add pref 100 to fd48:abaf:7430::/44 lookup main; ip rule add pref 100 to 247.88.0.0/15 lookup main"
 
 // divertedTunnel reports a routing rule, such as a VPN's, that takes packets for the encrypted tunnel to another link.

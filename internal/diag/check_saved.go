@@ -2,8 +2,8 @@ package diag
 
 import "slices"
 
-// checkSavedRuleset reports existing networks with link names that are no longer allowed for new ones. The rules must
-// contain such a name verbatim, but nft has no syntax for it, so a saved ruleset cannot be loaded.
+// checkSavedRuleset reports networks whose link names make the output of "nft list ruleset" impossible to load again.
+// Our rules must contain such a name verbatim, but nft has no syntax for it. New networks cannot have these names.
 func (x *examination) checkSavedRuleset() (out []complaint) {
 	for _, n := range x.records.Networks {
 		var names []string

@@ -22,12 +22,13 @@ const (
 const (
 	// scrapeTime is how long a scrape waits for an etcd member.
 	scrapeTime = 2 * time.Second
-	// renewalOverdue is the remaining lifetime of a certificate whose renewal has been failing for a month.
+	// renewalOverdue is the remaining certificate lifetime below which doctor warns. By then, automatic renewal has
+	// been failing for a month.
 	renewalOverdue = 90 * 24 * time.Hour
 	// earliestYear predates any release with clusters. A clock that shows an earlier year is wrong.
 	earliestYear = 2025
-	// fullPercent is the share of the etcd quota that counts as nearly full. It is not reached while compaction frees
-	// space.
+	// fullPercent is the percentage of its quota above which the etcd database is reported as nearly full. A database
+	// stays below that as long as compaction frees space.
 	fullPercent = 80
 )
 
@@ -109,7 +110,7 @@ func misdated(h *membership.Health, now time.Time) *complaint {
 	return nil
 }
 
-// renewalPath is the advice for a certificate that has not been renewed.
+// renewalPath is the advice for an expired or not yet valid certificate. It follows the advice to check the clock.
 const renewalPath = "if it is right, the certificate renews itself once an etcd member of this release, with a right clock, is reachable at TCP port 2386"
 
 // checkIdentity reports whether this host may be a clone or has a wrong clock, and when its certificate expires.

@@ -127,7 +127,7 @@ func (s *sample) countRecords() {
 
 func (s *sample) addresses() {
 	for _, n := range s.records.Networks {
-		// A network that is deleted at this moment has no addresses.
+		// An error means that the network was just deleted, so skip it.
 		uses, err := s.options.Engine.AddressUse(n.ID)
 		if err != nil {
 			continue

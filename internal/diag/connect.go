@@ -22,8 +22,8 @@ const (
 	mostPerPort, mostConnections = 8, 512
 )
 
-// connections counts the results of test connections to one published port. Tried is zero if policies might refuse the
-// client.
+// connections counts the results of test connections to one published port. Tried is zero if the port was not tested
+// because a policy might refuse the test client.
 type connections struct {
 	Port    uint16 `json:"port"`
 	Tried   int    `json:"tried"`
@@ -91,8 +91,8 @@ func admits(e engine.Inside, service engine.PublishedService, client netip.Addr)
 	return true
 }
 
-// labelsByNetwork returns the labels that an endpoint's container has in each of its networks. The policies of all of them
-// apply at a gateway interface.
+// labelsByNetwork returns the labels that an endpoint's container has in each of its networks. All of them are needed
+// because the policies of every network apply to traffic that enters through the container's gateway interface.
 func labelsByNetwork(e engine.Inside, own *cnm.Network, endpointID string, addresses []netip.Addr) map[*cnm.Network]map[string]string {
 	v, out := e.View(), make(map[*cnm.Network]map[string]string)
 	if ep := v.Endpoint(endpointID); ep != nil {
@@ -120,9 +120,9 @@ func labelsByNetwork(e engine.Inside, own *cnm.Network, endpointID string, addre
 	return out
 }
 
-// connectBack opens test connections to the requesting host, acting as an outside client. That host is untrusted and
-// cannot choose the target: connections go only to its verified address, and only to published service ports. Each host
-// gets one check at a time.
+// connectBack opens test connections to the host that requested them, acting as an outside client. That host is
+// untrusted and cannot choose the target: connections go only to its verified address, and only to published service
+// ports. It returns nil if a test for the same host is already running.
 func (m *meter) connectBack(ctx context.Context, asker string, ports []uint16) []connections {
 	if _, busy := m.connecting.LoadOrStore(asker, nil); busy {
 		return nil

@@ -21,7 +21,8 @@ func (s *scene) dockerDropsServices(address netip.Addr) (bridge string, drops bo
 	return way.Link, slices.Contains(s.machine.MarkRefused, survey.Bridge{Name: way.Link, IPv6: address.Is6()})
 }
 
-// checkDockerMark reports Docker backends that published services cannot reach.
+// checkDockerMark reports Docker containers that are backends of a service but cannot be reached at its published
+// ports, because Docker's nftables rules do not accept our firewall mark.
 func (x *examination) checkDockerMark() []complaint {
 	for _, ep := range x.records.Endpoints {
 		sb := x.sandboxes[ep.SandboxID]
@@ -47,8 +48,9 @@ func (w *walk) passesDocker() bool {
 	return !drops
 }
 
-// needsHairpin reports whether a Docker container's connection returns to its own bridge, where replies would miss the reverse
-// translation. With br_netfilter they get it, unless the backend is the sender itself.
+// needsHairpin reports whether the packet would need hairpin NAT: a Docker container sent it, and it returns to the
+// same bridge, so replies would bypass the host's reverse NAT. br_netfilter solves that, unless the container is
+// connecting to itself.
 func (w *walk) needsHairpin(bridge string) bool {
 	if w.container == nil || w.in != bridge || w.container.Runtime.Uplink.Gateway == "" {
 		return false
@@ -57,8 +59,8 @@ func (w *walk) needsHairpin(bridge string) bool {
 	return w.machine.Sysctls[key] != "1" || slices.Contains(w.container.Runtime.Uplink.Addresses(), w.destination)
 }
 
-// acceptedBesideDocker reports whether a chain is the FORWARD chain whose policy Docker has set. The daemon adds accept
-// rules for its own links to that chain.
+// acceptedBesideDocker reports whether c is a FORWARD chain that Docker manages and ufw does not. Our daemon adds
+// accept rules for its own links to such a chain.
 func acceptedBesideDocker(c survey.Chain) bool {
 	return c.Name == "FORWARD" && c.Beside("DOCKER-USER") && c.Beside("DOCKER") && !c.Beside("ufw-before-forward") && !c.Beside("ufw6-before-forward")
 }
@@ -74,9 +76,9 @@ func (w *walk) behindUplink() *cnm.Sandbox {
 	return nil
 }
 
-// permittedAtUplink reports whether policies allow the packet to a container that is reached through a bridge of its
-// runtime. On a gateway bridge, the policies of all its networks apply. For a published service, the policies of the
-// service's network apply on any bridge.
+// permittedAtUplink reports whether policies allow the packet to enter a container through a bridge that its runtime
+// created, such as docker0. If that is the runtime's gateway bridge, the policies of all the container's networks
+// apply. A packet for a published service must also pass the policies of the service's network, on any bridge.
 func (w *walk) permittedAtUplink(from sender) bool {
 	sb := w.behindUplink()
 	if sb == nil {
@@ -114,9 +116,9 @@ func (w *walk) publisher(f filter) string {
 	return ""
 }
 
-// relayed reports whether the host's listener is probably a runtime's proxy, such as docker-proxy, and if so marks the
-// outcome as unknown. Such a proxy takes loopback and IPv6 connections to a port that its runtime translates for IPv4
-// clients.
+// relayed reports whether the process listening on the host port is probably a runtime's proxy, such as docker-proxy,
+// and if so marks the trace's outcome as unknown. Runtimes use such a proxy for loopback and IPv6 clients of a port
+// that they publish with IPv4 DNAT.
 func (w *walk) relayed() bool {
 	outside := survey.Packet{In: otherLink, Protocol: w.protocol, Port: w.port, Destination: w.hostAddress("", false), Local: true}
 	publisher := w.publisher(w.hostFilter())

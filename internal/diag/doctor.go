@@ -58,7 +58,8 @@ type examination struct {
 	cluster       clusterHealth
 	underlay      underlay
 	connectionUse connectionUse
-	// namespace identifies the host's network namespace; empty if it is not the daemon's.
+	// namespace identifies the network namespace in which suggested fixes must be run. It is empty if the engine
+	// manages a namespace other than the daemon's own.
 	namespace string
 }
 
@@ -242,7 +243,7 @@ func (x *examination) checkFeatures() []complaint {
 // maxHeldRange is the longest port range that package portmap reserves with sockets.
 const maxHeldRange = 256
 
-// heldPorts returns the published host ports that the engine should be holding with a socket.
+// heldPorts returns the published host ports that the engine should have reserved by binding a socket to them.
 func heldPorts(records engine.Records) []survey.Port {
 	var out []survey.Port
 	for _, ep := range records.Endpoints {

@@ -27,7 +27,7 @@ import (
 // Timeouts for collecting parts of a support bundle.
 const (
 	programTime = 5 * time.Second
-	// eventTime is how long to collect past events, which arrive at once.
+	// eventTime is how long to read the engine's event stream. It is short because past events arrive immediately.
 	eventTime = 200 * time.Millisecond
 )
 

@@ -34,8 +34,8 @@ func (w *walk) mayLeave() bool {
 	return true
 }
 
-// fromHostsFile takes the destination from the container's hosts file, if that has the name. Programs then send no DNS
-// query.
+// fromHostsFile looks up name in the extra entries of the sending container's hosts file, and reports whether it is
+// there. If so, it sets the packet's destination address, as a program would without sending a DNS query.
 func (w *walk) fromHostsFile(name string) bool {
 	for _, entry := range w.container.ExtraHosts {
 		address, _ := netip.ParseAddr(entry.IP) // the zero Addr is skipped
@@ -66,8 +66,9 @@ func (w *walk) mayResolve(name string) bool {
 	return true
 }
 
-// refuse records that no egress policy allows the packet, and reports whether it passes anyway, as in audit mode. It
-// suggests a new policy modelled on the first one for which nameFor returns good, or else on the first policy.
+// refuse records that no egress policy allows the packet, and reports whether it passes anyway, as it does in audit
+// mode. It also suggests a policy that would allow the packet. The suggestion is based on the first existing policy for
+// which the callback nameFor returns true, or else on the first policy.
 func (w *walk) refuse(v cnm.EgressVerdict, what string, nameFor func(cnm.EgressPolicy) (destination string, good bool)) bool {
 	if len(v.Policies) == 0 {
 		w.drop(w.place(), "it connects nowhere until its runtime reports its labels", "", "if this persists, find the cause: dnet doctor")
@@ -91,8 +92,8 @@ func (w *walk) refuse(v cnm.EgressVerdict, what string, nameFor func(cnm.EgressP
 	return false
 }
 
-// destinationFor names the packet's destination for a policy: by its labels if it is a container that the policy can select, and
-// otherwise by its address.
+// destinationFor returns the packet's destination in the syntax of an egress policy: as labels if it is a container
+// that policy p can select, and otherwise as an address.
 func (w *walk) destinationFor(p cnm.EgressPolicy) (text string, byLabels bool) {
 	if labels := w.labelsAt(p.Network, w.destination); len(labels) > 0 {
 		return cnm.FormatSelector(labels), true

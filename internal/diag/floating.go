@@ -38,8 +38,8 @@ func (s *sample) floating() {
 	}
 }
 
-// toFloating handles a packet addressed to a floating address, and reports whether the trace continues. It continues
-// only if this host has that address, and always for other destinations.
+// toFloating handles a packet addressed to a floating address, which moves between hosts. It reports whether the trace
+// continues on this host, which it does if this host has the address or the destination is not a floating address.
 func (w *walk) toFloating() bool {
 	i := slices.IndexFunc(w.floating, func(a engine.FloatingAddress) bool { return a.Address == w.destination })
 	if i < 0 {

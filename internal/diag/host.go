@@ -141,8 +141,8 @@ func (w *walk) closedOverlay(link string) bool {
 	return true
 }
 
-// without returns a suffix for the "no route" message if the host has no address on the destination container's
-// network, and otherwise "".
+// without returns an explanation to append to the "no route" message if the host has no address on the destination
+// container's network. Otherwise it returns "".
 func (w *walk) without() string {
 	ep := w.holder(w.destination)
 	if ep == nil {

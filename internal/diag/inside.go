@@ -12,8 +12,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// containerFilter reads a container's links and firewall. It returns false for a namespace that only the daemon uses,
-// or that no longer exists.
+// containerFilter reads a container's links and firewall. It returns false if the namespace cannot be read, or if the
+// sandbox is not a container but serves host access or a WireGuard peer.
 func containerFilter(ctx context.Context, sb *cnm.Sandbox) (f filter, space survey.Space, ok bool) {
 	if sb.Access.Kind != "" || sb.NamespacePath() == "" {
 		return f, space, false

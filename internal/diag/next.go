@@ -61,8 +61,8 @@ func addBackend(network, service string) string {
 // doctorThere is the advice for a fault on another host.
 const doctorThere = "run on that host, and apply the fix that it prints: dnet doctor"
 
-// relayedAdvice filters advice received from another host, which could otherwise inject shell code. It accepts only the
-// dnet commands that hosts suggest, with every word safely quoted, and replaces anything else with generic advice.
+// relayedAdvice sanitizes a suggested command that came from another host, since the user may paste it into a shell. It
+// accepts only a few dnet commands, with every word safely quoted, and replaces anything else with generic advice.
 func relayedAdvice(next string) string {
 	const word = `([\pL\pN_.,:/@+=-]|'[^'\\]*'|\\['\\])+`
 	harmless := regexp.MustCompile(`^([a-z ,]+: )?dnet (policy create|why|doctor|setup docker)( ` + word + `)*( # [\w /-]+)?$`)

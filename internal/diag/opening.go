@@ -73,8 +73,9 @@ func (o opening) nft() []string {
 	return netstate.LinkPatterns{o.link}.NFTRules("iifname")
 }
 
-// openCommand returns a shell command that adds accept rules to a chain before the rule whose index is given by first,
-// or at the end if first is -1. It goes through ufw if that owns the chain. It deletes and reloads nothing.
+// openCommand returns a shell command that makes chain c accept the given traffic. The new rules go before the rule at
+// index "first", or at the end if that is -1. The command uses ufw if ufw manages the chain, and never deletes or
+// reloads anything.
 func (s *scene) openCommand(c survey.Chain, first int, openings []opening) string {
 	var commands []string
 	switch program := s.iptablesOf(c); {

@@ -35,8 +35,8 @@ func (s *scene) shimOf(n *cnm.Network) string {
 	return ""
 }
 
-// apart reports whether links that share l's parent are isolated from each other (private mode), or reach each other
-// only through an external switch (VEPA mode).
+// apart reports how the macvlan or ipvlan links on l's parent are isolated from each other: completely (never, for
+// private mode), or so that they communicate only through an external switch (bySwitch, for VEPA mode).
 func apart(l netstate.Link) (never, bySwitch bool) {
 	mode := l.Mode
 	if l.Kind == netstate.IPvlan {
@@ -72,8 +72,8 @@ func (w *walk) byParent(ep *cnm.Endpoint, link netstate.Link, hop netip.Addr) {
 		}
 		w.reach(to, sender{address: w.source})
 	case w.machine.Host.Local(next):
-		// The host answers ARP for all its addresses on any link (arp_ignore), but neighbour discovery only for the
-		// link's own.
+		// The host receives the packet on its shim link if it answers for the next hop there. Linux answers ARP for all
+		// its addresses on any link (arp_ignore), but IPv6 neighbour discovery only for that link's own addresses.
 		if shim := w.shimOf(n); shim != "" && (next.Is4() || w.hasLocal(shim, next)) {
 			w.in = shim
 			w.atHost()

@@ -46,8 +46,8 @@ func (w *walk) permitted(ep *cnm.Endpoint, from sender) bool {
 	return w.allowedBy(selecting, ep, from) && (slices.Equal(inherited, selecting) || w.allowedBy(inherited, ep, client))
 }
 
-// inherit records the container's other endpoints whose networks' policies also apply to the published port b. It does
-// nothing if b is nil.
+// inherit handles a published port b that the container requested, rather than one of its endpoints. It records in
+// w.inherited the container's other endpoints, whose networks' policies also apply to that port. b may be nil.
 func (w *walk) inherit(b *cnm.PortBinding, entry *cnm.Endpoint) {
 	if b != nil && b.Sandbox {
 		w.inherited = cnm.InheritedFrom(w.members[entry.SandboxID], entry)
@@ -69,8 +69,8 @@ func pingable(e *engine.Engine, from *cnm.Endpoint, to *cluster.Place, at netip.
 	return cnm.RulesFor(n, to.Labels).Verdict(v, cnm.Packet{Protocol: uint8(anyICMP), Source: source, Sender: sender}).Allowed()
 }
 
-// allowedBy reports whether one of the policies with the given numbers allows the packet. If none does, it adds a step
-// that names them, and advice on how to allow it.
+// allowedBy reports whether any of the policies that select endpoint ep, given by their numbers, allows the packet. If
+// none does, it adds a trace step that names them, and advice on how to allow the packet.
 func (w *walk) allowedBy(selecting []uint32, ep *cnm.Endpoint, from sender) bool {
 	if len(selecting) == 0 || !w.filtered {
 		return true
@@ -136,7 +136,7 @@ func (w *walk) portText() string {
 	return strconv.Itoa(int(w.port)) + "/" + w.protocol.String()
 }
 
-// policyOf finds a policy by its number.
+// policyOf returns the policy that firewall rules refer to by the given number, and its network, or two nils.
 func (w *walk) policyOf(number uint32) (*cnm.Network, *cnm.Policy) {
 	for _, n := range w.records.Networks {
 		for i := range n.Policies {

@@ -21,14 +21,15 @@ const (
 	answerTime = 3*echo.Limit + time.Second
 	// quietAfter is how long after its last heartbeat a host's daemon counts as gone. Heartbeats come every 30 s.
 	quietAfter = 90 * time.Second
-	// several is the minimum number of peers that a host must fail with for the problem to be attributed to that host.
+	// several is the minimum number of failed peers at which a problem is blamed on the host itself, rather than on the
+	// paths to those peers.
 	several   = 2
 	fixNarrow = "raise the MTU between the hosts, or re-create the networks with a smaller com.docker.network.driver.mtu"
 )
 
 // Reach asks all hosts to test their connectivity to each other, and reports the problems found. It waits up to
-// answerTime for a host that does not answer, and not again until that host has answered; the other hosts' results
-// about it are still included.
+// answerTime for each host. Later calls do not wait for a host that timed out, until it answers again. The other hosts'
+// results about a silent host are still included.
 func Reach(ctx context.Context, o Options, hosts []httpapi.ReachHost) (httpapi.ClusterReach, error) {
 	out, _, err := o.gather(ctx, hostQuestion{}, hosts, nil)
 	return out, cnm.Wrap("query other hosts", err)
@@ -135,8 +136,9 @@ func (f *faults) checkDaemon(h httpapi.ReachHost) {
 	}
 }
 
-// find attributes failed tests, as selected by fails. It calls host for each host that fails with all of its peers, if
-// it has several. It calls pair for each remaining pair of hosts that fails.
+// find blames each test that the callback "fails" selects on either a host or a pair of hosts. If a host has several
+// peers and its tests fail with all of them, find passes it to the callback "host". It passes the remaining failures to
+// the callback "pair".
 func (f *faults) find(fails func(httpapi.ReachPair) bool, host func(id string, example httpapi.ReachPair, others int), pair func(p, back httpapi.ReachPair)) {
 	failed := func(a, b string) (p httpapi.ReachPair, tried, bad bool) {
 		there, is := f.pairs[[2]string{a, b}]

@@ -26,7 +26,8 @@ type packet struct {
 	Source   netip.Addr        `json:"source,omitzero"`
 	Port     uint16            `json:"port,omitempty"`
 	Protocol netstate.Protocol `json:"protocol"`
-	// Ingress is the link by which a packet for a published service arrives. Host and Network are empty then.
+	// Ingress is set only for a packet to a published service, and names the link on which it arrives. Host and Network
+	// are then empty.
 	Ingress string `json:"ingress,omitempty"`
 }
 

@@ -72,8 +72,8 @@ func (s *scene) byGatewayRank(a, b *cnm.Endpoint) int {
 	)
 }
 
-// named returns the endpoints that a sandbox's name resolves to. It omits those on the gateway network, unless no other
-// has an address.
+// named returns the endpoints that a sandbox's name resolves to. It omits the endpoint on the default gateway network,
+// unless no other endpoint has an address.
 func (s *scene) named(sb *cnm.Sandbox) []*cnm.Endpoint {
 	own := slices.DeleteFunc(slices.Clone(s.members[sb.ID]), func(ep *cnm.Endpoint) bool {
 		n := s.networks[ep.NetworkID]

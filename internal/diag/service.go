@@ -10,8 +10,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// toService handles a packet addressed to a service's VIP, by following it to the first backend, on whichever host. It
-// reports whether the trace continues, which it always does for other packets.
+// toService follows a packet addressed to a service's VIP to the service's first backend, which may be on any host. It
+// reports whether the trace continues, and returns true if the destination is not a VIP.
 func (w *walk) toService(e engine.Inside) bool {
 	for id := range w.networks {
 		for _, one := range e.View().Names(id) {

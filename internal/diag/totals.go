@@ -11,7 +11,7 @@ import (
 // totals accumulates counters across containers, so that a network's counters do not decrease when a container is
 // deleted.
 type totals struct {
-	// last has each source counter's value at the previous scrape.
+	// last holds the value of each container's counter at the previous scrape.
 	last map[string]uint64
 	// sums has the total of each series, by metric name and labels.
 	sums map[string]uint64
@@ -24,8 +24,9 @@ func newTotals() *totals {
 // separator joins the parts of map keys. It occurs in no name or label.
 const separator = "\x00"
 
-// add adds the growth of a source's counter to a series. source must be unique. A value lower than the last one means
-// that the counter was reset.
+// add adds to a metric series the amount by which a container's counter has grown since the previous scrape. The
+// argument source uniquely identifies the counter. A value lower than the previous one means that the counter was
+// reset.
 func (t *totals) add(source string, value uint64, series ...string) {
 	name := strings.Join(series, separator)
 	key := source + separator + name
@@ -37,7 +38,8 @@ func (t *totals) add(source string, value uint64, series ...string) {
 	t.sums[name] += grown
 }
 
-// forget drops the last values of sources whose sandboxes no longer exist. A source's name starts with its sandbox ID.
+// forget drops the saved counter values of all sandboxes that are not in the given set. Each key of t.last starts with
+// a sandbox ID.
 func (t *totals) forget(sandboxes map[string]bool) {
 	for key := range t.last {
 		if id, _, _ := strings.Cut(key, separator); !sandboxes[id] {

@@ -35,8 +35,8 @@ type pingTest struct {
 	port uint16
 	// key is the other host's WireGuard key, or zero if the network is not encrypted.
 	key cluster.PublicKey
-	// from is the network namespace that sends the pings. otherwise is an optional second namespace, which is tried if
-	// the first gets no reply, in case the first is at fault.
+	// from is the network namespace that sends the pings. The field "otherwise" is an optional second namespace to try
+	// if there is no reply, in case the first namespace is at fault.
 	from, otherwise string
 	// asked has the addresses of the remote containers to ping.
 	asked []netip.Addr

@@ -48,13 +48,14 @@ type walk struct {
 	port                uint16
 	in                  string // the host link that it arrived on; empty if the host sent it
 	translated          bool
-	// firstOut is the output link of the route to the destination before DNAT. It is empty if that is an address of the
-	// host.
+	// firstOut is the link through which the host would route the packet to its original destination, before DNAT. It
+	// is empty if that destination is one of the host's own addresses.
 	firstOut string
-	// inherited are the receiver's other endpoints whose policies apply to the published port.
+	// inherited holds the destination container's other endpoints, whose networks' policies also apply to the published
+	// port that the packet is for.
 	inherited []*cnm.Endpoint
-	// proxied is set if the userland proxy relays the connection. It is the original client, which policies check
-	// instead of the packet's source.
+	// proxied holds the original client if the userland proxy relays the connection, and is nil otherwise. Policies are
+	// checked against that client instead of the packet's source.
 	proxied *sender
 
 	steps   []httpapi.Step
@@ -72,7 +73,7 @@ type walk struct {
 	reached *cnm.Sandbox
 	// remote is set if the packet goes to a container on another host.
 	remote *packet
-	// by is the local endpoint through which such a packet leaves.
+	// by is the local endpoint through which a packet for a container on another host leaves.
 	by *cnm.Endpoint
 	// overBridge is set if the packet goes from a container over its bridge, without NAT.
 	overBridge *overBridge
