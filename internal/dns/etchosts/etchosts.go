@@ -127,8 +127,9 @@ func ask(lines []string) statements {
 	return s
 }
 
-// The work budget for scanning the user's lines. Each address or name costs one, and an invalid address four more,
-// because it allocates. A typical block list fits. Lines beyond the budget are ignored, so our lines may repeat them.
+// readingCost bounds the work spent on scanning the user's lines of a hosts file. Each address or name costs one unit,
+// and an invalid address costs invalidCost more, because parsing it allocates. A typical block list fits. Later lines
+// are ignored, so the lines that we write may duplicate them.
 const (
 	readingCost = 1 << 16
 	invalidCost = 4

@@ -15,8 +15,8 @@ const (
 	endMark   = mark + "end"
 )
 
-// hashesPerMark keeps marker lines far below 512 bytes. musl reads the file in chunks of that size, and parses the rest
-// of a longer comment as a line.
+// hashesPerMark is the maximum number of hashes in one end marker comment, which keeps that line far below 512 bytes.
+// musl reads the file in chunks of that size, and parses the rest of a longer comment as a new line.
 const hashesPerMark = 16
 
 // file is a parsed hosts file. The user's text is kept as chunks of whole lines rather than line by line, because a
@@ -135,8 +135,8 @@ func (f *file) foreign(pieces []string, piece string) []string {
 	return pieces
 }
 
-// drop returns the wanted lines that the user has not changed or removed, and adds the hashes of the others to
-// f.dropped. Hashes of lines that are no longer wanted are forgotten.
+// drop filters the lines that we want to write. It leaves out those that we wrote before and that the user has since
+// changed or removed, and adds their hashes to f.dropped. Hashes of lines that are no longer wanted are forgotten.
 func (f *file) drop(wanted []string) []string {
 	return slices.DeleteFunc(slices.Clone(wanted), func(line string) bool {
 		h := hash(line)
