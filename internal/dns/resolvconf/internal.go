@@ -55,9 +55,9 @@ type Container struct {
 // never forwards to itself, though it may forward to a server on the host with the same address. As in libc, a host
 // file without servers means the loopback.
 //
-// Options about how the host resolves names are dropped, unless they were configured for the container. If no remaining
-// option sets ndots and the ndots argument is not negative, an ndots option is added: container names have no dots, and
-// the resolver should see them without a search domain.
+// Options about how the host resolves names are dropped, unless they were configured for the container. Unless the
+// ndots argument is negative or the file still sets ndots, Internal adds an ndots option with that value, so that
+// clients can look up container names, which have no dots, without appending a search domain.
 func (f *File) Internal(listener netip.Addr, ndots int, c Container) Outside {
 	out := f.queryOptions()
 	servers := f.Servers

@@ -38,7 +38,7 @@ type File struct {
 	given  bool     // the servers were configured for this container, not inherited from the host
 	// chosen is set if Options was configured for this container rather than inherited from the host.
 	chosen bool
-	// replaced holds the host's options if chosen is set.
+	// replaced holds the host's options if the container's own options have overridden them.
 	replaced []string
 }
 
