@@ -69,8 +69,9 @@ func localAnswer(out []byte, q *query, v *View, ttl uint32, ra uint16, limit int
 	return b.out, true
 }
 
-// derived looks up the names that a View answers for without listing them: reverse (PTR) names of its addresses, and
-// names such as _http._tcp.web that add underscore labels to a known name.
+// derived handles the queries that a View answers although it does not list their names: reverse (PTR) lookups in its
+// networks, and names such as _http._tcp.web that add underscore labels to a known name. It returns the PTR target if
+// there is one, the response code, and false if the query must be forwarded.
 func derived(q *query, v *View) (name []byte, rcode int, known bool) {
 	if addr, ok := reverseAddr(q.name); ok {
 		name, inside := v.name(addr)

@@ -15,18 +15,20 @@ import (
 // capacity, so it has room for all of them.
 const mostAttempts = 32
 
-// way is one route to an upstream server, that is, one namespace to query it from.
+// way is one path to an upstream server. A server may have two, which differ in the network namespace that the query is
+// sent from.
 type way struct {
 	upstream *Upstream
 	peer     *peer
-	// plain is set if queries are sent without an OPT (EDNS) record. The field refused is set if that is because the
-	// last query with an OPT record got no usable answer.
+	// plain is set if queries are sent without an OPT (EDNS) record. The field "refused" is set as well if the reason
+	// is that the last query with an OPT record got no usable answer.
 	plain, refused bool
-	// errors counts the network errors on this route; see wayErrors.
+	// errors counts the network errors on this path. The path is abandoned when the count reaches wayErrors.
 	errors int
 }
 
-// wayErrors is the number of network errors after which a query stops using one route to an upstream server.
+// wayErrors is the number of network errors after which a query stops trying an upstream server from a given network
+// namespace.
 const wayErrors = 2
 
 // attempt is one query message sent to an upstream.
@@ -45,7 +47,7 @@ type attempt struct {
 	part *answer
 }
 
-// put sends the query to a server by one route. The result arrives on t.answers.
+// put sends the query to server s from the network namespace that w selects. The result arrives on t.answers.
 func (t *trip) put(ctx context.Context, s *server, w *way) {
 	if w.errors < wayErrors && w.upstream.barred(ctx) {
 		w.errors = wayErrors
@@ -206,7 +208,8 @@ func (t *trip) elsewhere(ctx context.Context, s *server) {
 	}
 }
 
-// unreachable reports whether an error comes from the route rather than the server, so that another route may work.
+// unreachable reports whether err means that the server cannot be reached from this network namespace, so that querying
+// it from another namespace may work.
 func unreachable(err error) bool {
 	for _, code := range []syscall.Errno{
 		syscall.ENETUNREACH, syscall.EHOSTUNREACH, syscall.ENETDOWN, syscall.EADDRNOTAVAIL, syscall.EAFNOSUPPORT,
@@ -220,8 +223,8 @@ func unreachable(err error) bool {
 	return false
 }
 
-// note counts a failed attempt against its upstream server, and logs if the server is now considered down. An
-// unanswered query does not count against a server that has answered others since it was sent.
+// note counts a failed attempt against its upstream server, and logs if the server is now considered down. The failure
+// does not count if the server has answered another query since this one was sent.
 func (t *trip) note(w *way, err error, sent time.Time) {
 	f := t.forwarder
 	if errors.Is(err, context.DeadlineExceeded) {

@@ -63,9 +63,9 @@ func appendKey(out []byte, s *upstreamSet, q *query) []byte {
 // load counts one Server's upstream queries in flight. The forwarder's mu guards it.
 type load struct{ inFlight int }
 
-// admits reports whether the Server whose load is l may start another upstream query. A Server may always have
-// reservedInFlight queries in flight, and beyond that less than half of the free capacity, so that busy servers always
-// leave room for an idle one.
+// admits reports whether a Server, whose queries in flight are counted in l, may start another upstream query. Each
+// Server may always have reservedInFlight queries in flight. Beyond that it may use less than half of the forwarder's
+// free capacity, so that busy Servers cannot starve the others.
 func (f *Forwarder) admits(l *load) bool {
 	free := f.options.MaxInFlight - int(f.inFlight.Load())
 	return l.inFlight < max(reservedInFlight, free/2)

@@ -65,12 +65,12 @@ type Resolved struct {
 // longestChain bounds the CNAME records that are followed.
 const longestChain = 16
 
-// probeName is the name that Probe queries, which cannot exist (RFC 6761 section 6.4). A server refuses it to every
-// client that has a Gate, with whyRefused as the Extended DNS Error text.
+// probeName is the name that Probe queries, which cannot exist (RFC 6761 section 6.4). A Server refuses this name to
+// any client whose queries are filtered by a Gate, and sends whyRefused as the Extended DNS Error text.
 const probeName, whyRefused = "egress-probe.invalid", "no egress policy allows this name"
 
-// Probe queries the DNS server on conn for a name that does not exist, and reports whether a Gate refused it. If gated
-// is false, a nil error means that an ungated server answered.
+// Probe reports whether the DNS server on conn filters this client's queries with a Gate. It queries a name that every
+// such server refuses. A result of false and nil means that the server answered without filtering.
 func Probe(ctx context.Context, conn net.Conn) (gated bool, _ error) {
 	query := new(dns.Msg).SetQuestion(probeName+".", dns.TypeA).SetEdns0(ownSize, false)
 	reply, _, err := (&dns.Client{Timeout: clientTimeout}).ExchangeWithConnContext(ctx, query, &dns.Conn{Conn: conn})
@@ -149,8 +149,9 @@ func (s *Server) failedFor(a *answer) {
 	}
 }
 
-// decide waits for the gate's verdict, and then starts the upstream query in w.flight. It returns an answer if the
-// query is not forwarded, and nil if it is or the server has closed.
+// decide waits until the Gate has decided whether a query may be forwarded. If it may, decide starts the upstream
+// query, stores it in w.flight and returns nil. If not, it returns the error answer for the client. It also returns nil
+// if the server is closed meanwhile.
 func (s *Server) decide(w *waiter, late <-chan time.Time) *answer {
 	q, v := &w.query, w.verdict
 	patience := time.After(lenientWait)

@@ -123,7 +123,8 @@ func (l *upstreamConn) retire() {
 	}
 }
 
-// start sets the query's ID and sends it. framed has two bytes for the TCP length before the message.
+// start sets the query's ID and sends it. The buffer "framed" holds two bytes for the TCP length prefix, followed by
+// the message.
 func (l *upstreamConn) start(e *exchange, framed []byte) error {
 	if err := l.begin(e); err != nil {
 		return err
@@ -137,8 +138,8 @@ func (l *upstreamConn) start(e *exchange, framed []byte) error {
 	return err
 }
 
-// spent reports whether a failed query should be retried on another socket, because the upstream was not at fault.
-// fresh means that the socket was opened for this query.
+// spent reports whether a failed query should be retried on another socket, because this socket rather than the
+// upstream was at fault. The flag "fresh" means that the socket was opened for this query.
 func (l *upstreamConn) spent(err error, fresh bool) bool {
 	switch {
 	case errors.Is(err, errLineBusy) && !l.stream:
@@ -160,7 +161,8 @@ func (l *upstreamConn) load(now time.Time) (pending int, ok bool) {
 	return len(l.pending), l.err == nil && !l.retired && !old
 }
 
-// send writes a message. framed has two bytes for the TCP length before it.
+// send writes a message to the upstream. The buffer "framed" holds two bytes for the TCP length prefix, followed by the
+// message.
 func (l *upstreamConn) send(framed []byte) error {
 	if !l.stream {
 		_, err := l.conn.Write(framed[2:])

@@ -274,8 +274,8 @@ func (v *View) services(key []byte) (found []target) {
 	return found
 }
 
-// name returns an address's PTR name in wire format. If it has none, inside reports whether the address is in one of
-// the view's networks.
+// name returns an address's PTR name in wire format, or nil if it has none. The second result reports whether the
+// address has a name or lies in one of the view's networks.
 func (v *View) name(addr netip.Addr) (name []byte, inside bool) {
 	if v == nil {
 		return nil, false
@@ -314,8 +314,8 @@ func (v *View) Lookup(name string) (addrs []netip.Addr, known bool) {
 	return addrs, known
 }
 
-// LookupAddr returns an address's name without a final dot, or "". If it has none, inside reports whether the address
-// is in one of the view's networks, so that the query must not be forwarded.
+// LookupAddr returns an address's name without a final dot, or "" if it has none. The second result reports whether the
+// address has a name or lies in one of the view's networks, in which case the query must not be forwarded.
 func (v *View) LookupAddr(addr netip.Addr) (name string, inside bool) {
 	wire, inside := v.name(addr.Unmap().WithZone(""))
 	return nameText(wire), inside

@@ -26,10 +26,10 @@ const (
 	// peerDown is the interval between probes of an upstream that is down. It is short, so that a server that recovers
 	// is soon used again.
 	peerDown = 5 * time.Second
-	// peerPlain is how long EDNS stays off for a server that ignored a query with an OPT record. It expires because a
-	// lost datagram looks the same, and a router may be replaced.
+	// peerPlain is how long EDNS stays off for a server that ignored a query with an OPT record. EDNS is tried again
+	// afterwards, because the datagram may just have been lost, or the server, often a router, may have been replaced.
 	peerPlain = 10 * time.Minute
-	// peersKept is the number of known upstreams at which unused ones are forgotten.
+	// peersKept is how many upstreams the forwarder tracks before it starts to forget the unused ones.
 	peersKept = 256
 )
 
@@ -229,8 +229,8 @@ func (p *peer) prune() bool {
 	return true
 }
 
-// ask sends a query and returns the raw answer. It sets the message's ID. framed has two bytes for the TCP length
-// before the message.
+// ask sets the query's ID, sends it and returns the raw answer. The buffer "framed" holds two bytes for the TCP length
+// prefix, followed by the message.
 func (p *peer) ask(ctx context.Context, u Upstream, framed, question []byte, stream bool) reply {
 	for {
 		l, fresh, err := p.line(ctx, u, stream)

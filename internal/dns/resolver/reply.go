@@ -94,8 +94,9 @@ func parseAnswer(msg, question []byte, verbatim bool) (*answer, error) {
 				}
 				opt, kept = record, i
 			case record.kind == dns.TypeTSIG || opt.end > 0 && !verbatim:
-				// A TSIG record has no real TTL. Records after the OPT record are dropped, which is allowed for
-				// additional records: their compression pointers could refer to offsets that are about to move.
+				// Do not collect the TTLs of these records. A TSIG record has no real TTL. Records after the OPT record
+				// are dropped, as additional records may be, because removing the OPT record could break their
+				// compression pointers.
 			default:
 				a.ttls = append(a.ttls, uint16(record.fixed+4))
 				facts.add(msg, section, record)
@@ -188,7 +189,8 @@ func (a *answer) appendTo(out []byte, q *query, limit int, now time.Time) []byte
 	binary.BigEndian.PutUint16(out, q.id)
 	copy(out[headerSize:a.end], q.question)
 	if a.rcode > rcodeMask && !q.edns {
-		// The response code would be wrong without the bits in the OPT record.
+		// An extended response code needs the OPT record for its upper bits. This client does not use EDNS, so send
+		// SERVFAIL instead.
 		setFlags(out, flags(out)&^rcodeMask|dns.RcodeServerFailure)
 	}
 	if age := now.Sub(a.came) / time.Second; age > 0 {
@@ -210,7 +212,7 @@ func (a *answer) appendTo(out []byte, q *query, limit int, now time.Time) []byte
 	}
 	cut := len(out)+room > limit
 	if cut {
-		// Drop the EDNS options first. A plain OPT record is added back below.
+		// The answer is too long, so drop the EDNS options before any records. A plain OPT record is added back below.
 		opt, room = nil, 0
 		if q.edns {
 			room = optSize

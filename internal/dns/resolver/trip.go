@@ -28,16 +28,17 @@ type trip struct {
 	sent    int
 	answers chan *exchange
 
-	// last is the latest error answer, and cut a truncated one. They are used if nothing better arrives.
+	// last is the most recent error answer, such as SERVFAIL, and cut is a truncated answer. One of them is returned if
+	// no better answer arrives.
 	last, cut *answer
 	errs      []string
 }
 
-// server is an upstream and the routes by which it can be queried.
+// server is an upstream name server, and the network namespaces from which it can be queried.
 type server struct {
 	rank int // position in the trip's query order
 	ways []way
-	// used is how many elements of ways are being tried. The second route is added when the first fails.
+	// used is how many elements of the field "ways" are being tried. The second is added when the first fails.
 	used int
 	// done is set once the server has answered with an error.
 	done bool
@@ -101,7 +102,7 @@ func (t *trip) order() []server {
 	return all
 }
 
-// way returns the route by which to query upstream u. The route uses EDNS only if the client did, so that a server that
+// way returns the initial state for querying upstream u. EDNS is used only if the client used it, so that a server that
 // drops EDNS queries does not delay other clients.
 func (t *trip) way(u *Upstream) way {
 	p := t.forwarder.peer(*u)

@@ -242,7 +242,7 @@ func (q *query) parseOPT(msg []byte, record rr) (special bool, err error) {
 		}
 		switch code {
 		case dns.EDNS0COOKIE, dns.EDNS0TCPKEEPALIVE, dns.EDNS0PADDING:
-			// These options are hop-by-hop (RFC 7873, RFC 7828, RFC 7830), and may be ignored.
+			// These options are hop-by-hop (RFC 7873, RFC 7828, RFC 7830), so the upstream does not need them.
 		default:
 			special = true
 		}
