@@ -50,7 +50,8 @@ func (d *Driver) Network(_ *cnm.Self, network *cnm.Network) ([]netstate.Part, er
 		Owner: network.Owner(),
 		Links: []netstate.Link{{
 			Name: o.bridge, Kind: netstate.Bridge, MAC: derivedMAC(network.ID), MTU: o.mtu, Adopt: o.named,
-			// A link-local address on the bridge would give the host an address in the network.
+			// Disable IPv6 on the bridge in isolated mode too, since even a link-local address would let containers
+			// reach the host.
 			NoIPv6: !network.EnableIPv6 || o.mode6 == firewall.Isolated,
 		}},
 		Sysctls: append(linkoption.HostSysctls(o.bridge, network.EnableIPv6), d.forwarding(network, o)...),

@@ -14,8 +14,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/label"
 )
 
-// Names of driver and network options. Where driverOptions or networkOptions lists a second spelling, that is the
-// struct field name that Go callers of the first releases used.
+// Names of driver and network options. Some have a second spelling, listed in driverOptions or networkOptions: the
+// struct field name that Go callers of early libnetwork releases used.
 const (
 	prefix          = "com.docker.network."
 	optName         = prefix + "bridge.name"
@@ -126,7 +126,8 @@ func parseNetwork(n *cnm.Network) (*network, error) {
 	o.mode4, o.mode6 = gatewayMode(d, optGatewayMode4, n), gatewayMode(d, optGatewayMode6, n)
 	o.address4, o.address6 = inSubnet(d, optAddressIPv4, n.Subnets4), inSubnet(d, optAddressIPv6, n.Subnets6)
 	o.gateway4, o.gateway6 = gatewayIn(d, optGatewayIPv4, n.Subnets4), gatewayIn(d, optGatewayIPv6, n.Subnets6)
-	// Docker passes a default gateway that is not the bridge's own address as a named auxiliary address.
+	// Fall back to the auxiliary addresses. If the default gateway is not the bridge's own address, Docker passes it as
+	// an auxiliary address with a special name.
 	o.gateway4, o.gateway6 = cmp.Or(o.gateway4, kept(optGatewayIPv4, n.Subnets4)), cmp.Or(o.gateway6, kept(optGatewayIPv6, n.Subnets6))
 	// An interface name is this prefix plus a number, so leave room for three digits.
 	if name := d.String(optIfacePrefix); d.Has(optIfacePrefix) && (len(name) > 12 || !linkoption.ValidName(name)) {
@@ -239,8 +240,8 @@ func (o *network) hostAddresses(n *cnm.Network) []netip.Prefix {
 	return out
 }
 
-// gateways returns the next hops of an endpoint's default routes. With inhibit_ipv4, the gateway address is not on the
-// bridge, but on a router that libnetwork does not manage.
+// gateways returns the next hops of an endpoint's default routes. With the inhibit_ipv4 option, the IPv4 gateway is an
+// external router rather than an address on the bridge.
 func (o *network) gateways(n *cnm.Network, ep *cnm.Endpoint) (gateway4, gateway6 netip.Addr) {
 	if n.Internal {
 		return netip.Addr{}, netip.Addr{}

@@ -55,7 +55,8 @@ func (d *Driver) forwarding(n *cnm.Network, o *network) []netstate.Sysctl {
 		out = append(out, onBridge("route_localnet"))
 	}
 	if policy.Guarded && len(n.Subnets4) > 0 {
-		// Replies from published ports are routed as if they came from the host address that the client used.
+		// Replies from published ports are routed as if their source were the host address that the client connected
+		// to, so the bridge must accept packets with a local source address.
 		out = append(out, onBridge("accept_local"))
 	}
 	return out

@@ -106,8 +106,9 @@ func (p *publisher) bind(host netip.Addr, targets []netip.Addr) (cnm.PortBinding
 	return binding, true
 }
 
-// target returns the container address in the host address's family. Failing that, it returns the IPv4 address if a
-// proxy can serve it from an IPv6 host address.
+// target returns the container address that the given host address forwards to, and whether there is one. That is the
+// container's address of the same IP family or, for an IPv6 host address that the userland proxy serves, its IPv4
+// address.
 func (p *publisher) target(host netip.Addr, targets []netip.Addr) (netip.Addr, bool) {
 	for _, target := range targets {
 		if target.Is4() == host.Is4() {
@@ -132,7 +133,8 @@ func (p *publisher) proxied(host netip.Addr) bool {
 	return p.d.config.UserlandProxy || p.d.config.Rootless || !byKernel && p.asked.Count() <= proxiedRow
 }
 
-// crosses reports whether IPv6 clients would have to reach an IPv4 container address.
+// crosses reports whether the port is published only on the container's IPv4 address, so that IPv6 clients need the
+// proxy to translate between the IP families.
 func (p *publisher) crosses() bool { return !p.endpoint.IPv6.IsValid() || p.asked.IP.Is4() }
 
 // unreachable returns the error that explains why no host address can reach the container.
@@ -171,7 +173,7 @@ func (d *Driver) Publications(n *cnm.Network, ep *cnm.Endpoint) ([]netstate.Inte
 		switch {
 		case b.IP.Is6() && d.config.NoFilter6, b.IP.Is4() && d.config.NoFilter4:
 		case b.HostIP.Is6() && b.IP.Is4():
-			// Only the proxy can relay between address families.
+			// No firewall rule: only the userland proxy can relay from an IPv6 host address to an IPv4 container.
 		default:
 			out = append(out, policy.Publish(firewall.Publication{
 				Protocol: netstate.Protocol(b.Protocol), Host: b.HostIP, HostPort: b.HostPort,

@@ -59,7 +59,8 @@ func (o *network) parseEndpoint(ep *cnm.Endpoint) (*endpoint, error) {
 // veth, and the sysctls for that link.
 func (d *Driver) sources(o *network, ep *cnm.Endpoint, e *endpoint, hostLink string) ([]netstate.Intent, []netstate.Sysctl) {
 	if e.unchecked || !d.checksSources() {
-		// Some frames bypass the bridge and reach the host veth itself, which must not act on them.
+		// Without source checks, some of the container's frames bypass the bridge and reach the IP stack of the host
+		// veth. Make that link ignore router advertisements and redirects.
 		return nil, linkoption.HostSysctls(hostLink, false)
 	}
 	port := firewall.Port{Link: hostLink, MAC: ep.MAC, Addresses: e.allowed}
