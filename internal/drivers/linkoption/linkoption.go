@@ -109,8 +109,8 @@ func (e *Endpoint) Sysctls(link string) []netstate.Sysctl {
 	return out
 }
 
-// The default burst is 10 ms of traffic, because timers run late on a busy machine. It is at least leastBurst bytes,
-// which is a few full packets, and at most mostBurst bytes.
+// The default burst size of a bandwidth limit is 10 ms of traffic, because the shaper's timers run late on a busy
+// machine. It is at least leastBurst bytes, which is a few full packets, and at most mostBurst bytes.
 const (
 	burstsPerSecond = 100
 	leastBurst      = 16 << 10
