@@ -21,8 +21,8 @@ func IngressMTU(self *cnm.Self) int {
 	}
 }
 
-// ingressLinkMTU returns the ingress tunnel's MTU, which fits clients' packets even if the path to another host is
-// narrower.
+// ingressLinkMTU returns the MTU of the tunnel that carries published services' traffic between hosts. It is at least
+// the default Ethernet MTU, so that clients' packets fit even if the path to another host has a smaller MTU.
 func (c host) ingressLinkMTU() int { return max(c.pathMTU(), netstate.DefaultMTU) }
 
 // ingressParts returns the desired kernel state of one of this host's two ingress tunnels: the encrypted one or the
@@ -36,13 +36,15 @@ func (d *Driver) ingressParts(c host, encrypted bool) []netstate.Part {
 	return nil
 }
 
-// warnLiberal is logged once, when nf_conntrack_tcp_be_liberal is set. An address can move to another host and back,
-// and conntrack would then treat its segments as out of window and break the connections.
+// warnLiberal is the warning that is logged once when we set nf_conntrack_tcp_be_liberal. That sysctl is needed because
+// an address can move to another host and back. Conntrack has missed TCP segments meanwhile, and would break the
+// connections by treating the next segments as out of window.
 const warnLiberal = "enabled liberal TCP connection tracking on the host, so that connections survive a move between hosts"
 
-// ingressPart returns the desired kernel state of an ingress tunnel: its VXLAN link, forwarding entries and firewall
-// rules. The link accepts full-size packets, which are fragmented on a narrow path: an ICMP error would name addresses
-// that the sender does not know.
+// ingressPart returns the desired kernel state of an ingress tunnel, which carries published services' traffic between
+// hosts: its VXLAN link, forwarding entries and firewall rules. The link accepts full-size packets, and leaves them to
+// be fragmented if the path MTU is smaller. An ICMP "too big" error would not work, since it would name addresses that
+// the sender does not know.
 func (d *Driver) ingressPart(c host, h cnm.IngressTunnel) netstate.Part {
 	link, local := h.Link(), c.Address
 	if h.Encrypted {
@@ -98,8 +100,8 @@ func (d *Driver) routed(part netstate.Part, h cnm.IngressTunnel) netstate.Part {
 			if address.Is6() && !h.IPv6 {
 				continue
 			}
-			// Route through a next hop, because the packet has its original destination again by the time its neighbour
-			// is resolved.
+			// Give the route a gateway. By the time the kernel resolves the neighbour, the packet has its original
+			// destination address again, so an on-link route would resolve the wrong address.
 			hop := nextHop(address)
 			part.Routes = append(part.Routes, netstate.Route{Destination: netip.PrefixFrom(address, address.BitLen()), Gateway: hop, Link: link})
 			part.Neighbors = append(part.Neighbors, netstate.Neighbor{Link: link, IP: hop, MAC: mac})
@@ -108,8 +110,9 @@ func (d *Driver) routed(part netstate.Part, h cnm.IngressTunnel) netstate.Part {
 	return part
 }
 
-// nextHop returns the gateway of the route to another host's tunnel address. In IPv6 it differs from the destination:
-// each network adds the route again, and Linux refuses a gateway that is itself routed through one.
+// nextHop returns the gateway for the route to another host's tunnel address. In IPv4 that is the address itself. IPv6
+// needs a different address, because each network adds the route again, and Linux then refuses a gateway that is itself
+// reached through a gateway.
 func nextHop(host netip.Addr) netip.Addr {
 	if host.Is4() {
 		return host

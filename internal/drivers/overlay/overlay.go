@@ -102,8 +102,8 @@ func (c host) parse(n *cnm.Network) (o options, _ error) {
 	return o, decoder.Err()
 }
 
-// clusterMTU returns the container MTU of a Swarm network, which must be the same on all its hosts. path is the MTU
-// option, which describes the path between hosts.
+// clusterMTU returns the container MTU of a Swarm network, which must be the same on all its hosts. The argument "path"
+// is the network's MTU option, which gives the MTU between hosts, and "channeled" selects IPsec encryption.
 func clusterMTU(path int, channeled bool) int {
 	mtu := cmp.Or(path, netstate.DefaultMTU) - overhead4
 	if channeled {
@@ -132,10 +132,12 @@ func (c host) encryptionOverhead() int {
 	return encrypted4
 }
 
-// encryptingLinkMTU returns the WireGuard link's MTU. It fits the longest frame of an ingress tunnel, because Linux
-// fragments WireGuard's packets but not VXLAN over IPv6. However, WireGuard pads packets up to the link's MTU. If that
-// would push containers' longest packets over the path MTU, the link gets no extra room, unless all hosts have
-// AlignedMTU.
+// encryptingLinkMTU returns the WireGuard link's MTU. Normally it is large enough for the longest frame of an ingress
+// tunnel, even if that exceeds the path MTU, because Linux can fragment WireGuard's packets but not VXLAN over IPv6.
+//
+// However, WireGuard pads packets as far as the link's MTU allows, which could push containers' longest packets over
+// the path MTU. In that case the link gets just the MTU that containers need. With AlignedMTU their longest packets
+// need no padding, so the problem does not arise.
 func (c host) encryptingLinkMTU() int {
 	whole := c.encryptedMTU()
 	if !c.AlignedMTU && whole%padding != 0 && c.pathMTU() >= whole+c.encryptionOverhead() {
@@ -144,7 +146,8 @@ func (c host) encryptingLinkMTU() int {
 	return max(min(c.ingressLinkMTU()+overhead6, math.MaxUint16-encrypted6), whole)
 }
 
-// Plan implements cnm.Driver. It validates the options, and requests a VNI and no gateway addresses.
+// Plan implements cnm.Driver. It validates the options, and reports that the network needs a VNI but no gateway
+// addresses.
 func (*Driver) Plan(n *cnm.Network) (cnm.Plan, error) {
 	o, err := host{&cnm.Self{}}.parse(n) // an empty host record will do, since only the MTU depends on it
 	return cnm.Plan{
@@ -206,8 +209,9 @@ func (d *Driver) Network(self *cnm.Self, n *cnm.Network) ([]netstate.Part, error
 		own.Sysctls = append(own.Sysctls, linkoption.HostSysctls(name, false)...)
 		own.Intents = append(own.Intents, netstate.Intent{Kind: netstate.Tunneled, TunnelID: id, Port: port, Encrypted: o.encrypted, Channeled: o.channeled})
 		if !o.multicast {
-			// Relay frames for a container that has moved, until the sender learns of it. Not with multicast: two hosts
-			// that flood and relay would loop forever if they lost their firewall rules.
+			// Forward frames for a container that has moved on to its new host, until the sender learns of the move. Do
+			// not do this on multicast networks: two hosts that both flood and forward frames would loop them forever
+			// if they lost their firewall rules.
 			own.Intents = append(own.Intents, netstate.Intent{Kind: netstate.Relay, Link: name})
 		}
 	}
@@ -243,8 +247,8 @@ func (c host) encryptedParts() (parts []netstate.Part) {
 	return parts
 }
 
-// Endpoint implements cnm.Driver. An endpoint without a MAC address gets one derived from its IP address, since
-// containers on other hosts may have cached the mapping.
+// Endpoint implements cnm.Driver. It validates the options and, if the endpoint has no MAC address, derives one from
+// its IP address. That keeps the neighbour caches of containers on other hosts valid when an IP address is reused.
 func (*Driver) Endpoint(self *cnm.Self, n *cnm.Network, ep *cnm.Endpoint) error {
 	o, err := host{self}.parse(n)
 	if err != nil {
