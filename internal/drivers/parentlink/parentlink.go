@@ -121,8 +121,8 @@ func splitVLAN(name string) (base string, vlan int) {
 	return name[:i], vlan
 }
 
-// Parts returns the desired state of the network's parent link: an existing link, a VLAN link or a dummy. load
-// describes the macvlan or ipvlan links that the parent must be able to carry.
+// Parts returns the desired kernel state of the network's parent link: an existing link, a VLAN link or a dummy. The
+// argument "load" describes the macvlan or ipvlan links that will be created on the parent.
 func (o Network) Parts(n *cnm.Network, load netstate.Load) []netstate.Part {
 	load.MTU = o.MTU
 	link := netstate.Link{Name: o.Parent, Kind: netstate.Existing, Carries: load}
