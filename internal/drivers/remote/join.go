@@ -228,7 +228,7 @@ func parseRoute(r protocol.StaticRoute) (cnm.StaticRoute, error) {
 	to := route.Destination.Addr()
 	switch r.RouteType {
 	case protocol.RouteConnected:
-		// Like Docker, ignore any next hop. A multicast destination is allowed here.
+		// As in Docker, ignore any next hop of a connected route. Such a route may have a multicast destination.
 	case protocol.RouteNextHop:
 		if to.IsMulticast() {
 			return cnm.StaticRoute{}, refuse("static route %q: a multicast route cannot have a next hop", r.Destination)

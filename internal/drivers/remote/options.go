@@ -17,8 +17,8 @@ const (
 	longestStart = 12                     // longest prefix that leaves room for a three-digit number
 )
 
-// checkNetwork validates the network options that libnetwork implements, and returns the user's interface name prefix,
-// if any. Intervals are in milliseconds.
+// checkNetwork validates the network options that libnetwork implements itself: the interface name prefix, and the
+// number of address announcements and their interval in milliseconds. It returns the prefix, if the user set one.
 func checkNetwork(n *cnm.Network) (start string, err error) {
 	ours := make(map[string]string)
 	for key, value := range n.Options {
