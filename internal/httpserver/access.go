@@ -92,7 +92,8 @@ func (s *Server) checkContainer(sandboxID string) error {
 	return cnm.E(quote("sandbox", sb.ContainerID), cnm.Forbidden, errors.New("belongs to a WireGuard peer; use: "+shellcmd.Line("dnet peer rm", sb.ContainerID)))
 }
 
-// container finds a sandbox whose networks users may change.
+// container finds a container's sandbox by ID or name. It returns a Forbidden error for a sandbox that provides host
+// access or serves a WireGuard peer.
 func (s *Server) container(key string) (*engine.Sandbox, error) {
 	sb, err := s.sandbox(key)
 	if err != nil {

@@ -120,8 +120,8 @@ func (s *Server) needsUnknownNetwork(in *httpapi.Apply) bool {
 	})
 }
 
-// ownLabels rejects labels with the reserved prefix "dnet.", except the allowed ones. Such labels record which
-// declaration an object belongs to, which the declaration must not set itself.
+// ownLabels rejects labels with the reserved prefix "dnet.", except the allowed ones. The daemon uses such labels to
+// record which "dnet apply" declaration created an object, so a declaration must not set them itself.
 func ownLabels(labels map[string]string, allowed ...string) error {
 	for key := range labels {
 		if strings.HasPrefix(key, "dnet.") && !slices.Contains(allowed, key) {

@@ -12,8 +12,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// keyConfirm is the store key prefix of applied declarations that await confirmation. The declaration's owner name
-// follows.
+// keyConfirm is the store key prefix of "dnet apply" declarations that await confirmation. The rest of the key is the
+// name under which the declaration was applied (httpapi.Apply.Owner).
 const keyConfirm = "confirm/"
 
 // confirmation records an applied declaration that is rolled back at Until unless it is confirmed. Before is the
@@ -27,8 +27,9 @@ type confirmation struct {
 // longestConfirm is how long a declaration may wait to be confirmed.
 const longestConfirm = 7 * 24 * time.Hour
 
-// applyConfirmed applies a declaration. With ConfirmSeconds, it is rolled back unless confirmed in time. Without it,
-// the call also confirms earlier declarations with the same owner name.
+// applyConfirmed applies a "dnet apply" declaration. If in.ConfirmSeconds is set, the declaration is rolled back unless
+// it is confirmed in time. Otherwise the call also counts as the confirmation of any pending declaration with the same
+// in.Owner.
 func (s *Server) applyConfirmed(ctx context.Context, in *httpapi.Apply) (report httpapi.ApplyReport, err error) {
 	if !(in.ConfirmSeconds >= 0 && in.ConfirmSeconds <= longestConfirm.Seconds()) {
 		return report, invalid("confirm_seconds %g: want 0 to %g", in.ConfirmSeconds, longestConfirm.Seconds())
@@ -53,7 +54,8 @@ func (s *Server) applyConfirmed(ctx context.Context, in *httpapi.Apply) (report 
 	if is.Before = (httpapi.Apply{Owner: in.Owner, Source: in.Source, Declaration: declarationOf(s.engine.View(), in.Owner)}); was != nil {
 		is.Before = was.Before // roll back to the last confirmed declaration
 	}
-	// Store the confirmation first. If the process dies before applying, the rollback is a harmless no-op.
+	// Store the rollback record before applying. If the process dies between the two steps, the rollback is a harmless
+	// no-op.
 	if err := s.keepConfirmation(ctx, in.Owner, is); err != nil {
 		return report, err
 	}
@@ -81,8 +83,8 @@ func (s *Server) confirm(r *request) (any, error) {
 	return nil, s.keepConfirmation(r.Context(), owner, nil)
 }
 
-// confirmations returns the declarations that await confirmation, by owner name. It includes only the names with the
-// prefix begin.
+// confirmations returns the declarations that await confirmation, keyed by the name that they were applied under. It
+// includes only the names that start with the argument "begin".
 func (s *Server) confirmations(ctx context.Context, begin string) (map[string]*confirmation, error) {
 	out := make(map[string]*confirmation)
 	err := s.engine.Store.View(ctx, func(tx cnm.Tx) error {
@@ -102,7 +104,7 @@ func (s *Server) confirmations(ctx context.Context, begin string) (map[string]*c
 	return out, err
 }
 
-// keepConfirmation stores the pending confirmation for a declaration's owner name, or deletes it if c is nil.
+// keepConfirmation stores the rollback record c of the declaration named owner, or deletes that record if c is nil.
 func (s *Server) keepConfirmation(ctx context.Context, owner string, c *confirmation) error {
 	err := s.engine.Store.Update(ctx, func(tx cnm.Tx) error {
 		if c == nil {
@@ -160,8 +162,8 @@ func (s *Server) GoBack(ctx context.Context) {
 	}
 }
 
-// rollBackDeclaration restores the previous declaration with the given owner name, leaving out containers that no
-// longer exist.
+// rollBackDeclaration undoes the unconfirmed declaration named owner by applying the previous one again. It leaves out
+// containers that no longer exist.
 func (s *Server) rollBackDeclaration(ctx context.Context, owner string) error {
 	release, err := s.declaring.Acquire(ctx, quote("owner", owner))
 	if err != nil {

@@ -23,8 +23,8 @@ import (
 // This file handles endpoints that other hosts have in cluster networks. Each host owns its endpoints, so an operation
 // on one is sent to its host through the cluster store.
 
-// service is an endpoint as the /services routes see it. The here field is set if it is on this host, and there if it
-// is on another host.
+// service is an endpoint on any host, which the /services routes call a service. The field "here" is set for a local
+// endpoint, and the field "there" for an endpoint on another host.
 type service struct {
 	id, name, networkID string
 	here                *engine.Endpoint
@@ -158,8 +158,8 @@ const (
 	actionTaken = "taken"
 )
 
-// hostRequest is a request from one daemon's API server to another's. Other kinds of requests between hosts use none of
-// these field names.
+// hostRequest is a request from one daemon's API server to another's. Its JSON field names differ from those of all
+// other requests between hosts, so that the receiver can tell them apart.
 type hostRequest struct {
 	Service *serviceRequest `json:"service,omitempty"`
 	Why     *whyRequest     `json:"why,omitempty"`

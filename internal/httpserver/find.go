@@ -72,8 +72,8 @@ func notFound[R any](key string, all []R, id func(R) string, names func(R) []str
 }
 
 // findInCluster calls lookup. If that returns NotFound, it waits until this host has caught up with the cluster store,
-// and calls lookup again. The endpoint argument is the name being looked up if that may be an endpoint or a service,
-// and otherwise empty.
+// and calls lookup again. Pass the name being looked up as the argument "endpoint" if it may be an endpoint's or a
+// service's name, and "" otherwise.
 func findInCluster[R any](ctx context.Context, s *Server, endpoint string, lookup func() (R, error)) (R, error) {
 	found, err := lookup()
 	if !errors.Is(err, cnm.NotFound) || s.engine.Shared == nil {

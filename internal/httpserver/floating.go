@@ -35,8 +35,9 @@ func (s *Server) addFloating(hosts []httpapi.ReachHost) {
 	}
 }
 
-// updatePorts returns a service's published ports after an update. If the service had floating addresses, the new
-// ports' addresses are floating too, unless the update says otherwise or they cannot be.
+// updatePorts returns a service's published ports after an update. If the old ports were on floating addresses, which
+// move between hosts, it makes the new ports' addresses floating too where possible, unless the request sets Floating
+// explicitly.
 func updatePorts(ports, updated []engine.PortBinding, in *httpapi.BalancedServiceUpdate) ([]engine.PortBinding, error) {
 	floated := len(cnm.FloatingAddresses(ports)) > 0
 	replace(&ports, in.IngressPorts, updated)

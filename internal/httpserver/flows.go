@@ -35,7 +35,8 @@ func flowRoutes() []route {
 	}
 }
 
-// flowRequest is a request to a host about its flows. One of Record, Stop and List is set.
+// flowRequest asks a host to start or stop recording its containers' connections (flows), or to list the recorded ones.
+// One of Record, Stop and List is set.
 type flowRequest struct {
 	Record *httpapi.FlowRecording `json:"record,omitempty"`
 	Stop   string                 `json:"stop,omitempty"`
@@ -160,8 +161,8 @@ func (s *Server) tellFlows(r *request, asked flowRequest) (any, error) {
 	return out, nil
 }
 
-// serveFlows handles a flow request on this host. A remote requester may be a worker, so it sees only containers in
-// cluster networks.
+// serveFlows handles a request to record or list connections on this host. A request from another host covers only
+// containers in cluster networks, because it may come from a worker, which is less trusted.
 func (s *Server) serveFlows(ctx context.Context, asked flowRequest, remote bool) (reply flowReply) {
 	feature := s.engine.Flows
 	// Add a suffix to the names of recordings that other hosts request, so that they cannot replace or stop this host's

@@ -148,8 +148,8 @@ func (s *Server) addPaths(out []httpapi.ReachHost, hosts []engine.ClusterHost) {
 	}
 }
 
-// formatOf returns the highest version of shared records that a host reads. Hosts of the first release have no host
-// record.
+// formatOf returns the highest version of the cluster store's record format that a host can read. A host that runs the
+// first release does not announce one, so it gets cluster.FirstVersion.
 func formatOf(h engine.ClusterHost) int {
 	if h.Schema == 0 && h.Reads == 0 {
 		return cluster.FirstVersion

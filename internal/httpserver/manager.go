@@ -41,7 +41,8 @@ func (s *Server) endManager(r *request) (any, error) {
 func (s *Server) findNetwork(ctx context.Context, key string) (*engine.Network, error) {
 	n, err := s.network(ctx, key)
 	if err == nil && s.mayBeStale(n, key) {
-		// If no manager can be reached, the local copy stays and is returned.
+		// Ask a manager, which deletes the local copy if it is stale. If no manager can be reached, the local copy
+		// stays and is returned.
 		if current, err := s.engine.Cluster().ManagedNetwork(ctx, key); s.engine.View().Network(n.ID) == nil {
 			return current, cnm.Wrap(quote("network", key), err)
 		}

@@ -64,7 +64,8 @@ func (s *Server) deleteNetwork(r *request) (any, error) {
 	return nil, s.engine.DeleteNetwork(r.Context(), n)
 }
 
-// checkUnneeded returns an error for the default network and for networks that belong to a container engine.
+// checkUnneeded returns an error if deleting a network requires --force: it is the default network, or belongs to a
+// container engine.
 func (s *Server) checkUnneeded(n *engine.Network) error {
 	if n.Name == s.DefaultNetwork {
 		return errors.New("is the default network, which containers get if no other is named; to delete it anyway, use --force")
@@ -118,7 +119,8 @@ func (s *Server) connect(r *request) (_ any, err error) {
 	if in.Sandbox != nil {
 		container = in.Sandbox.ContainerID
 	}
-	// Serialize by container: a killed client may be followed by a retry before its request has been rolled back.
+	// Serialize requests for the same container. If a client is killed, its retry may arrive before the first request
+	// has been rolled back.
 	release, err := s.connecting.Acquire(r.Context(), quote("container", container))
 	if err != nil {
 		return nil, err
@@ -155,7 +157,8 @@ func (s *Server) connect(r *request) (_ any, err error) {
 		return nil, err
 	}
 	if abandoned(r.Context()) {
-		// Roll back, since the cleanup that follows a killed client may already have run.
+		// The client was killed, and its runtime may already have cleaned up after it. Roll back, so that the endpoint
+		// does not leak.
 		return nil, cnm.E("connect", cnm.Timeout, errors.New("the client has disconnected"))
 	}
 	return s.endpointView(made), nil

@@ -35,8 +35,8 @@ func (p *deadlineWriter) Unwrap() http.ResponseWriter { return p.ResponseWriter 
 func (p *deadlineWriter) begin() {
 	control := http.NewResponseController(p.ResponseWriter)
 	_ = control.SetWriteDeadline(time.Now().Add(p.limit)) // some writers do not support deadlines
-	// Check p.ending only after setting the deadline. The code that cancels it sets a shorter deadline, which the line
-	// above may have overwritten.
+	// Check p.ending only after setting the normal deadline. A concurrent cancellation of p.ending sets a shorter
+	// deadline, which this write may just have overwritten.
 	if p.ending != nil && p.ending.Err() != nil {
 		_ = control.SetWriteDeadline(time.Now().Add(closeTime))
 	}

@@ -36,7 +36,8 @@ type route struct {
 	// lines is a value of the type of each line sent to clients that accept application/x-ndjson, or nil if the route
 	// does not support that.
 	lines any
-	// unhealthyBody is a value of the response type for status 503, if that response is not an error.
+	// unhealthyBody is set if the route answers status 503 with a normal body instead of an error. It is a value of
+	// that body's type.
 	unhealthyBody any
 }
 

@@ -116,9 +116,9 @@ func (s *Server) deleteSandbox(r *request) (any, error) {
 	return nil, s.engine.DeleteSandbox(r.Context(), sb)
 }
 
-// userOf describes what uses the sandbox: a container engine, a process in its namespace, or the
-// process that its lifetime depends on. It is empty if there is no such process, or if the request
-// comes from the process that the lifetime depends on.
+// userOf explains, for an error message, why a sandbox is in use: it belongs to a container engine, a process runs in
+// its namespace, or the process that its lifetime is tied to is still running. It returns "" if none of these applies,
+// or if that last process itself made the request.
 func (s *Server) userOf(ctx context.Context, rec *cnm.Sandbox) string {
 	if plugin, _ := rec.Labels[httpapi.LabelPlugin].(string); plugin != "" {
 		return fmt.Sprintf("belongs to the container engine that uses plugin %q", plugin)

@@ -83,7 +83,7 @@ type Server struct {
 	reach  reached
 	// connecting serializes connect requests for each container.
 	connecting keylock.Locks
-	// declaring serializes "dnet apply" requests that have the same owner name.
+	// declaring serializes the "dnet apply" requests that apply a declaration under the same name.
 	declaring keylock.Locks
 	// confirming wakes GoBack when a pending confirmation has changed. It has a buffer of one.
 	confirming chan struct{}

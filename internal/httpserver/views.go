@@ -126,7 +126,8 @@ func (s *Server) endpointView(e *engine.Endpoint) httpapi.Endpoint {
 		out.Routes = append(out.Routes, httpapi.Route(route))
 	}
 	ports := e.Published
-	// An overlay endpoint's published ports are listed on the endpoint with the default route instead.
+	// Fall back to the requested ports if none are published yet. Skip that for a joined overlay endpoint, whose ports
+	// are listed on the container's endpoint with the default route.
 	if n := v.Network(e.NetworkID); ports == nil && (e.SandboxID == "" || n == nil || n.Driver != "overlay") {
 		ports = e.PortBindings
 	}

@@ -18,7 +18,8 @@ import (
 // This file forwards "dnet why" requests to other hosts, through the cluster store. Only the host that sends a packet
 // has the routes and firewall rules that apply to it.
 
-// whyTime is how long another host may take to explain a packet. It sends pings, and asks the receiver's host in turn.
+// whyTime is how long another host may take to trace a packet for "dnet why". That host may have to send pings, and to
+// ask the packet's destination host.
 const whyTime = 2 * hostTime
 
 // Names for a packet's source or destination that is not a container.
@@ -85,8 +86,8 @@ func printableExplanation(e httpapi.Explanation) httpapi.Explanation {
 	return e
 }
 
-// explainForHost answers another host's request to explain a packet. That host may be a worker, so it may not ask about
-// this host's local networks.
+// explainForHost answers another host's request to trace a packet. The request may not involve this host's local
+// networks, because it may come from a worker, which is less trusted.
 func (s *Server) explainForHost(ctx context.Context, asked whyRequest) *whyReply {
 	ctx, cancel := context.WithTimeout(ctx, whyTime)
 	defer cancel()
