@@ -114,7 +114,7 @@ func cut(base netip.Prefix, size int, obstacles []prefixes) (netip.Prefix, bool)
 		if !blocked {
 			return candidate, true
 		}
-		// Continue after the obstacle, or after the candidate if that ends later.
+		// Continue the search after whichever ends later: the candidate subnet or the prefix that it overlaps.
 		if e := last(obstacle); end.less(e) {
 			end = e
 		}

@@ -127,9 +127,9 @@ func (p *pool) chosen(address netip.Addr) (number, error) {
 		return number{}, cnm.E("", cnm.Exists, fmt.Errorf(
 			"address %q: is in use in %s; choose another or none", address, p.name()))
 	}
-	// An address that is requested explicitly before any automatic allocation is the gateway, or is being restored
-	// after a restart, in any order. Serial allocation continues after the highest such address, since a free address
-	// below it may have just been released.
+	// Make serial allocation continue after the highest address that was requested explicitly before the first
+	// automatic one. Such requests are for the gateway, or restore addresses in any order after a restart. A free
+	// address below the highest may have been released only just before that restart.
 	if !p.started && p.inRange(n) && !n.less(p.next) {
 		p.next = n.next()
 	}

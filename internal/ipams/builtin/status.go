@@ -7,7 +7,8 @@ type Status struct {
 	// Available counts the free automatic addresses, within the sub-pool if there is one. It saturates at the largest
 	// uint64.
 	Available uint64
-	// Holders names the networks that use the pool, by the non-empty Holder of their request.
+	// Holders lists the names of the networks that use the pool, as given in cnm.PoolRequest.Holder. Empty names are
+	// omitted.
 	Holders []string
 }
 
