@@ -53,7 +53,7 @@ func (c *client) granted(answer *dhcpv4.DHCPv4) (cnm.Lease, error) {
 	if length < shortest {
 		return cnm.Lease{}, fmt.Errorf("lease of %s: is shorter than %s", length, shortest)
 	}
-	// The defaults are those of RFC 2131 section 4.4.5.
+	// If the server sends no renewal or rebinding time, use the defaults of RFC 2131 section 4.4.5.
 	renew, rebind := answer.IPAddressRenewalTime(length/2), answer.IPAddressRebindingTime(length/8*7)
 	if renew <= 0 || renew > rebind || rebind > length {
 		renew, rebind = length/2, length/8*7

@@ -54,7 +54,7 @@ func (m *IPAM) open(ctx context.Context, lease cnm.Lease) (*client, error) {
 }
 
 // Lease implements cnm.Lender. It renews the given lease if a DHCP server granted it, and otherwise acquires a new one.
-// It also starts afresh if no server answers once the rebinding time has passed.
+// It also acquires a new one if the renewal gets no answer and the lease is past its rebinding time.
 func (m *IPAM) Lease(ctx context.Context, lease cnm.Lease) (cnm.Lease, error) {
 	c, err := m.open(ctx, lease)
 	if err != nil {
@@ -64,7 +64,8 @@ func (m *IPAM) Lease(ctx context.Context, lease cnm.Lease) (cnm.Lease, error) {
 	if lease.Server.IsValid() {
 		rebinding := !lease.Rebind.IsZero() && !time.Now().Before(lease.Rebind)
 		again, err := c.renew(ctx, rebinding)
-		// A server that has lost its records does not answer (RFC 2131 section 4.3.2).
+		// On a timeout past the rebinding time, go on to acquire a new lease. A server that has lost its records never
+		// answers a renewal (RFC 2131 section 4.3.2).
 		if !errors.Is(err, cnm.Timeout) || !rebinding {
 			return again, err
 		}
@@ -83,8 +84,8 @@ func (c *client) renew(ctx context.Context, rebinding bool) (cnm.Lease, error) {
 			return lease, err
 		}
 	}
-	// The reply to a unicast goes to the container, which may have exited, or be on a bridge that hides it from the
-	// host. So ask like a rebooted client, which is answered by broadcast.
+	// Request the address as a rebooted client would, which the server answers by broadcast. A unicast reply goes to
+	// the container, which may have exited, or be on a bridge that hides the reply from the host.
 	return c.request(ctx, cnm.ClientMessage{}, address, from, brief, wanted(address))
 }
 
