@@ -81,8 +81,8 @@ func normaliseGateway(pool cnm.Pool) error {
 		}
 	}
 	if none := err == nil && gateway.Addr().IsUnspecified() && gateway.Addr().Is4() == pool.Prefix.Addr().Is4(); none {
-		// An unspecified gateway means that no gateway address should be requested: the plugin's network driver
-		// supplies it.
+		// The plugin returned an unspecified gateway, such as 0.0.0.0. That means that no gateway address should be
+		// requested, because the plugin's network driver supplies one.
 		pool.Meta[protocol.GatewayAddress] = netip.PrefixFrom(gateway.Addr(), 0).String()
 		return nil
 	}
