@@ -91,7 +91,8 @@ func (m *IPAM) load(ctx context.Context, poolID string) (*pool, error) {
 			m.log.Debug("ignoring a claim of no address in its pool", "key", e.Key, "error", err)
 			continue
 		}
-		// The address of a claim that cannot be read stays taken.
+		// The address is marked as taken even if its record cannot be decoded. If this node claimed it before
+		// restarting, remember that, so that it can be requested once more.
 		if claimed, err := decodeAddress(e.Key, e.Value); err == nil && m.replays && claimed.Node == m.node && !claimed.Gateway {
 			p.earlier[address] = true
 		}
@@ -125,8 +126,9 @@ func (p *pool) abandon(address netip.Addr) bool {
 	return was
 }
 
-// A pool's heat measures how often this host tries to claim an address that another host has just taken. Each such
-// collision adds one, up to mostHeat. On average, every coolEach claims without a collision subtract one.
+// A pool's collision score (pool.heat) measures how often this host tries to claim an address that another host has
+// just taken. Each collision adds one, up to mostHeat. Each claim without a collision subtracts one with probability
+// 1/coolEach.
 const (
 	mostHeat = 6
 	coolEach = 8
@@ -234,7 +236,8 @@ func (m *IPAM) request(ctx context.Context, p *pool, r cnm.AddressRequest) (cnm.
 		suggestion, err := p.suggest(ctx, r)
 		known := errors.Is(err, cnm.Exists)
 		if errors.Is(err, cnm.Exhausted) && !fresh {
-			// Other hosts may have released addresses.
+			// The pool looks full, but other hosts may have released addresses since it was loaded. Reload it and try
+			// again.
 			if err := m.refresh(ctx, p); err != nil {
 				return cnm.Address{}, err
 			}

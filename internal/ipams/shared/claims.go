@@ -10,8 +10,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Idle says why a host holds an address that no endpoint has. The zero Idle means that the address is in use, which is
-// also what hosts that do not know these fields assume.
+// Idle says why a host keeps an address reserved in the cluster store although no endpoint uses it. The zero Idle means
+// that the address is in use. Hosts of older releases, which ignore these fields, assume the same.
 type Idle struct {
 	// Spare is set for an address that the host keeps in reserve, for containers that start while the cluster store has
 	// no quorum.
@@ -19,8 +19,8 @@ type Idle struct {
 	// Resting is set for an address whose endpoint was deleted. It cannot be reused until the other hosts have
 	// acknowledged that they saw the address being freed.
 	Resting bool `json:"resting,omitempty"`
-	// Count is this host's sequence number for the freeing of a Resting address, which the other hosts must
-	// acknowledge.
+	// Count is set for a Resting address. It is the sequence number under which this host announced that the address
+	// was freed, and which the other hosts must acknowledge.
 	Count int64 `json:"count,omitempty"`
 	// Rights is a digest of the names and labels by which policies matched the last endpoint that had the address; see
 	// cnm.RightsOf.

@@ -174,8 +174,8 @@ func (m *IPAM) RequestPool(ctx context.Context, r cnm.PoolRequest) (cnm.Pool, er
 			return err
 		}
 		for _, held := range records {
-			// Two hosts may create networks with the same name at once. If they shared a pool, the one that fails would
-			// release it.
+			// When creating a network, do not reuse a pool that another host requested under the same network name.
+			// Both hosts may be creating that network at once, and the one that fails would release the shared pool.
 			if r.Creating && held.Node != m.node {
 				continue
 			}
