@@ -126,8 +126,8 @@ func Send(ctx context.Context, socket string, r Request) error {
 	}
 }
 
-// survived interprets an empty response, which means success from a controller of early 2017 but can also mean a crash.
-// It returns nil if the controller is still listening.
+// survived handles an empty response, which is how libnetwork versions of early 2017 report success but can also mean
+// that the controller crashed. It returns nil if the controller is still listening.
 func survived(ctx context.Context, socket string) error {
 	conn, err := dial(ctx, socket)
 	if err != nil {
