@@ -53,9 +53,9 @@ type lookup struct {
 	err        error
 }
 
-// lookUp calls Options.Find, with at most one call in progress per plugin name. Docker Engine retries the address that
-// it read first, and overlapping lookups inherit that address, so a plugin that has moved would not be found. For the
-// same reason, lookUp tries again if a lookup that began before this call fails.
+// lookUp calls Options.Find, with at most one call in progress per plugin name. Docker Engine keeps retrying the plugin
+// address that it read first, and overlapping lookups reuse that address, so they would never find a plugin that has
+// moved. For the same reason, lookUp starts a new lookup if one that began before this call fails.
 func (r *Registry) lookUp(name, implements string) (Client, error) {
 	for fresh := false; r.life.Err() == nil; fresh = true {
 		r.mu.Lock()

@@ -185,8 +185,8 @@ func (r *Registry) find(ctx context.Context, name, implements string, wait bool)
 	return r.keep(p)
 }
 
-// drop closes the session of a plugin whose lookup failed, unless the registry already knows it and others may be
-// calling it.
+// drop closes the connections to a plugin after a failed lookup. It does nothing if the plugin is already registered,
+// since other goroutines may be calling it.
 func (r *Registry) drop(p *Plugin) {
 	r.mu.Lock()
 	known := r.plugins[p.name] == p

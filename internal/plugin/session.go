@@ -93,9 +93,9 @@ func (p *Plugin) session(ctx context.Context) (*session, error) {
 	}
 }
 
-// good reports whether the session can be reused: the plugin's file is still the one in found, and no connection shows
-// a restart. Connections are checked beforehand because, if a request is sent on one that the plugin has closed, it is
-// unknown whether the plugin read it.
+// good reports whether the session can be reused: the plugin's socket or spec file, just looked up as "found", is
+// unchanged, and no connection shows that the plugin has restarted. This is checked before sending, because a request
+// that fails on a closed connection may or may not have been read by the plugin.
 func (s *session) good(found source) bool {
 	select {
 	case <-s.ready:
