@@ -62,8 +62,8 @@ func (p *Set) Driver(networkType string) cnm.Driver {
 	return remote.Recorded{}
 }
 
-// PlanOf returns the driver's requirements for an existing network, such as gateways and tunnels. It calls no plugin,
-// and returns the zero Plan if the driver cannot parse the options.
+// PlanOf returns what an existing network's driver needs for it, such as gateways and tunnels. It never calls a plugin,
+// and returns the zero Plan if the driver cannot parse the network's options.
 func (p *Set) PlanOf(n *cnm.Network) cnm.Plan {
 	plan, err := p.Driver(n.Driver).Plan(n)
 	if err != nil {
