@@ -10,9 +10,9 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// declareCheck sets the health check from a container's labels on its service, before the container's endpoints become
-// backends, so that none gets connections unchecked. Endpoints that are already backends are skipped, so the container
-// that started last decides the check.
+// declareCheck configures a service's health check from a container's labels. It runs before the container's endpoints
+// become backends, so that they get no connections until they are checked. It skips endpoints that are already
+// backends, so if containers disagree, the one that started last decides the check.
 func (f *follower) declareCheck(ctx context.Context, s service, members []*cnm.Endpoint) error {
 	if s.check == "" {
 		return nil

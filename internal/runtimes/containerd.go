@@ -135,8 +135,8 @@ func fromContainerd(namespace, id string, container message) (out cnm.Runtime, e
 	return out, err
 }
 
-// describeTask records whether a containerd container is paused. After an error, it is retried when the daemon next
-// subscribes to containerd's events.
+// describeTask asks containerd whether a container is paused, and stores the answer in its sandbox. An error is only
+// logged. The query is repeated when the daemon next subscribes to containerd's events.
 func (f *follower) describeTask(ctx context.Context, sb *cnm.Sandbox) {
 	members := f.Engine.View().Members(sb.ID)
 	i := slices.IndexFunc(members, func(ep *cnm.Endpoint) bool { return ep.Labels[cnm.LabelCNIContainer] != "" })

@@ -17,8 +17,8 @@ import (
 // largestLabels is the maximum total size of a container's labels, in bytes. Every host of a cluster stores them.
 const largestLabels = 32 << 10
 
-// errAgain tells the caller to inspect the container again later. The problem itself is already recorded in the
-// sandbox.
+// errAgain tells the caller to inspect the container again later, because it could not be added to its service yet. The
+// reason is already recorded in the sandbox.
 var errAgain = errors.New("the service is not ready for the container")
 
 // describe makes one attempt to fetch a container's name, labels and health from its runtime, and stores them in the
@@ -99,12 +99,14 @@ func (f *follower) recordWithService(ctx context.Context, sb *cnm.Sandbox, d des
 }
 
 // inspect asks the runtime for the details of a sandbox's container. Docker blocks that request while the container
-// starts, so inspect first stores the name and, if they are needed early, the labels.
+// starts, so inspect first fetches and stores the container's name with requests that do not block. It does the same
+// for the labels if policies or connection recordings need them.
 func (f *follower) inspect(ctx context.Context, r *runtime, sb *cnm.Sandbox, members []*cnm.Endpoint) (container, error) {
 	if r == &f.podman || sb.Runtime.ID != "" {
 		return r.inspect(ctx, cmp.Or(sb.Runtime.ID, sb.ContainerID))
 	}
-	// Policies on any network make the labels urgent, because the container may be about to join that network.
+	// Fetch the labels early if connections are being recorded or if any network has policies, since the container may
+	// be about to join that network.
 	urgent := f.recording() || slices.ContainsFunc(f.Engine.View().Networks(), func(n *cnm.Network) bool { return len(n.Policies) > 0 })
 	if urgent && slices.ContainsFunc(members, joined) && !absent(r) {
 		starting, started := context.WithCancel(ctx)
@@ -184,7 +186,7 @@ type description struct {
 	// attachments is keyed by Docker's endpoint ID.
 	attachments map[string]attachment
 	service     service
-	// fullPath is the value of the container's label cnm.LabelFullPath.
+	// fullPath is the value of the container's label cnm.LabelFullPath, which keeps its traffic off the eBPF fast path.
 	fullPath string
 }
 

@@ -129,8 +129,8 @@ func namespaceOf(sb *cnm.Sandbox) string {
 	return sb.Namespace.Path
 }
 
-// lives reports whether a container may still be running. The runtime is not queried about other containers, since that
-// could start it by socket activation.
+// lives reports whether a container may still be running. The runtime is asked only about such containers, since any
+// request could start a stopped runtime by socket activation.
 func lives(sb *cnm.Sandbox) bool { return time.Since(sb.Created) < startTime || hasNamespace(sb) }
 
 // hasNamespace reports whether a container's namespace exists. It returns true if that cannot be determined.

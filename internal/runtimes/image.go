@@ -60,10 +60,12 @@ func (f *follower) fromImage(ctx context.Context, r *runtime, c listed) ([]strin
 	return keys, nil
 }
 
-// inherited returns the sorted label keys that have the same value in the container and in one of the images. For a
-// Compose container it leaves out the project, service and version labels, which Compose writes into the images that it
-// builds but also sets on its containers. An image cannot fake a Compose container, because the config-hash label that
-// marks one counts only if it is not inherited.
+// inherited returns the sorted keys of the labels that a container got from its image, meaning those with the same
+// value in one of the given images.
+//
+// For a container that Docker Compose created, it leaves out the project, service and version labels, which Compose
+// sets on both its images and its containers. Such a container is recognised by its config-hash label. That label
+// counts only if the image lacks it, so an image cannot fake it.
 func inherited(labels map[string]string, images ...map[string]string) []string {
 	const compose = "com.docker.compose."
 	keys := slices.DeleteFunc(slices.Sorted(maps.Keys(labels)), func(key string) bool {

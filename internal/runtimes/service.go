@@ -118,7 +118,8 @@ func parseService(labels map[string]string, fromImage []string) (service, error)
 // backends, in join order.
 func (s service) backends(v *cnm.View, members []*cnm.Endpoint) (name string, out []*cnm.Endpoint) {
 	name, out = s.name, slices.SortedFunc(slices.Values(members), func(a, b *cnm.Endpoint) int { return cmp.Compare(a.Order, b.Order) })
-	// Containers of unrelated networks share the gateway network, where the service would shadow the real one.
+	// Leave out the automatic endpoint on the default gateway network. Containers of unrelated networks share that
+	// network, and a service there would shadow their own services of the same name.
 	out = slices.DeleteFunc(out, func(ep *cnm.Endpoint) bool {
 		n := v.Network(ep.NetworkID)
 		return !mayServe(ep) || ep.Anonymous && n != nil && n.IsGateway()

@@ -17,7 +17,8 @@ import (
 // gatewayBridge is where Docker connects containers whose networks have no default route.
 const gatewayBridge = "docker_gwbridge"
 
-// gatewayPoll is the interval at which a starting container's namespace is polled, plus a fraction of the elapsed time.
+// gatewayPoll is the initial interval for polling a starting container's namespace for its gateway interface. The
+// interval grows with the time spent waiting.
 const gatewayPoll = 5 * time.Millisecond
 
 // locate stores in d a Docker container's published ports, its network namespace, and its uplink, the interface that
@@ -59,7 +60,8 @@ func (f *follower) locate(ctx context.Context, sb *cnm.Sandbox, c container, d *
 	return nil
 }
 
-// siblings returns the endpoints that a Docker container has in other sandboxes.
+// siblings returns the endpoints of the other sandboxes that share sb's network namespace, and so belong to the same
+// Docker container.
 func (f *follower) siblings(sb *cnm.Sandbox) (out []*cnm.Endpoint) {
 	v := f.Engine.View()
 	for _, other := range v.Sandboxes() {
@@ -100,9 +102,10 @@ func (f *follower) uplink(ctx context.Context, sb *cnm.Sandbox) (out cnm.Uplink,
 	return out, nil
 }
 
-// awaitGateway polls a starting container until it has a port on docker_gwbridge, and records that port, so that
-// policies cover its published ports before Docker answers. Egress policies drop the container's packets until then. If
-// egress policies or flow recordings exist, it also waits for the interface's address, which they need for DNS.
+// awaitGateway polls a starting container until it has a port on docker_gwbridge, and records that port. Policies can
+// then cover the container's published ports while Docker still blocks requests to inspect it. Until the port is
+// recorded, egress policies drop the container's packets. If egress policies or connection recordings exist,
+// awaitGateway also waits for the interface's address, which they need for DNS.
 func (f *follower) awaitGateway(ctx context.Context, sb *cnm.Sandbox) {
 	addressed, patience := f.recording() || slices.ContainsFunc(f.Engine.View().Networks(), (*cnm.Network).HasEgress), time.Duration(10)
 	if addressed {
