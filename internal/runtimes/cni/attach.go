@@ -16,8 +16,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/undo"
 )
 
-// Timeouts and backoff for waiting on daemon work that is not visible yet: creating a network whose name is already
-// reserved, or rolling back an ADD that was killed.
+// Timeouts and backoff for waiting until the daemon has finished work for another plugin call: creating a network whose
+// name it has already reserved, or rolling back an ADD that was killed.
 const (
 	longestCreation = 2 * time.Second
 	longestEnding   = 500 * time.Millisecond
@@ -127,8 +127,8 @@ func (a *attachment) endpointCreate() httpapi.EndpointCreate {
 	if a.chained {
 		labels[cnm.LabelFullPath] = "true"
 	}
-	// The endpoint's name consists of IDs, and is too long for DNS with most runtimes, so it is anonymous and resolved
-	// by its aliases.
+	// Make the endpoint anonymous, so that DNS resolves only its aliases. Its name is built from IDs, and with most
+	// runtimes is too long for DNS.
 	return httpapi.EndpointCreate{
 		Anonymous: true, Name: a.key().endpointName(), MyAliases: a.aliases, IPv4: a.ipv4, IPv6: a.ipv6, MAC: a.mac, MACFromIP: true,
 		DriverOpts: options, Labels: labels, Ports: a.ports,

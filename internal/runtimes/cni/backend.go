@@ -87,8 +87,9 @@ func (p Process) openOwn(ctx context.Context, command string, c *configuration) 
 	}
 	engine, err := p.OpenEngine(ctx, EngineOptions{
 		DataDir: c.dataDir, ExecRoot: c.execRoot, LockTimeout: max(time.Until(deadline), time.Second), Firewall: c.firewall,
-		// A MAC address derived from the IP address needs no announcement. That saves a packet socket, which takes the
-		// kernel 10 ms or more to close.
+		// Send gratuitous ARP only if the runtime chose the MAC address. One derived from the IP address cannot be
+		// stale in neighbours' caches. Skipping it saves a packet socket, which takes the kernel 10 ms or more to
+		// close.
 		Announce: c.attachment.mac != "",
 	})
 	if err != nil {
@@ -123,14 +124,16 @@ func (b *backend) repairOnce(ctx context.Context) error {
 		err = os.WriteFile(marker, []byte(boot), 0o600) // a partial write only causes another repair
 	}
 	if err != nil {
-		// The next call just repairs again, which is no reason to fail this ADD or DEL.
+		// Only log the error. Without the boot ID the next call repeats the repair, which is no reason to fail this ADD
+		// or DEL.
 		slog.Error("record the boot ID", "error", err)
 	}
 	return nil
 }
 
-// repairOwn makes the kernel state match the in-process engine's records, and reports whether all of it succeeded. A
-// network that cannot be repaired, for example because its parent is missing, affects only its own containers.
+// repairOwn makes the kernel state match the in-process engine's records, and reports whether that fully succeeded. It
+// only logs errors, because a network that cannot be repaired, such as one whose parent link is missing, affects only
+// its own containers.
 func (b *backend) repairOwn(ctx context.Context, why string) bool {
 	b.repaired = true
 	err := b.repairAll(ctx)
@@ -161,8 +164,8 @@ func (b *backend) close() error {
 	return err
 }
 
-// lock takes the file lock that serialises the processes using one data directory or one daemon. The store's own lock
-// is polled every 50 ms, whereas this one wakes the next process at once.
+// lock takes the file lock that serialises the plugin processes that use one data directory or one daemon. The store
+// has its own lock, but waiters poll that every 50 ms, whereas this lock wakes the next process at once.
 func (c *configuration) lock(ctx context.Context, path string) (*filelock.Lock, error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return nil, fail(types.ErrIOFailure, "lock: %s", err)

@@ -15,8 +15,9 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// When a configuration changes, the network created for the old one remains: under the same name, or under another with
-// the same subnet or bridge. It is deleted to make room if the plugin created it and nothing is attached to it.
+// When a CNI configuration changes, the network that was created for the old configuration remains. It may conflict
+// with the new one by name, subnet or bridge. This file deletes such a network, if the plugin created it and no
+// container is attached to it.
 
 // createdConfig returns the CNI configuration from which this plugin created a network, read from the network's label.
 // It returns nil if the plugin did not create the network.
@@ -39,8 +40,8 @@ type keeper interface {
 	forgetDead(context.Context) error
 }
 
-// deleteConflicting deletes the networks for which inTheWay returns true, and returns how many it deleted. If one of
-// them cannot be deleted, because it has containers or was not created by the plugin, it is returned in stays.
+// deleteConflicting deletes the networks for which inTheWay returns true, and returns how many it deleted. The result
+// "stays" is a network that it could not delete because it has containers or was not created by the plugin, or nil.
 func deleteConflicting(ctx context.Context, k keeper, inTheWay func(httpapi.Network) bool) (removed int, stays *httpapi.Network, err error) {
 	for try := range 2 {
 		there, err := k.listNetworks(ctx)
@@ -97,8 +98,9 @@ func replace(ctx context.Context, k keeper, is httpapi.Network, differs string) 
 		is.Name, differs, max(len(stays.Endpoints), 1))
 }
 
-// makeRoom deletes unused networks that conflict with want, after creating want failed with the error refused. If it
-// returns a nil error, a retry may succeed. Otherwise found reports whether a conflicting network exists.
+// makeRoom is called after creating the network "want" failed with the error "refused". It deletes unused networks that
+// conflict with the wanted one. If it returns a nil error, a retry may succeed. Otherwise "found" reports whether a
+// conflicting network exists.
 func makeRoom(ctx context.Context, k keeper, want *network, refused error) (found bool, _ error) {
 	var inTheWay []func(httpapi.Network) bool
 	switch {
@@ -148,8 +150,9 @@ func (n *network) sharesLink(is httpapi.Network) bool {
 	return false
 }
 
-// ready checks for STATUS whether n conflicts with the existing networks, and returns an error if that would make an
-// ADD fail. Otherwise it returns the network's ID, or "" if the network has yet to be created.
+// ready predicts, for the STATUS command, whether an ADD would fail because n conflicts with one of the given existing
+// networks, and returns an error if so. Otherwise it returns the network's ID, or "" if the network has yet to be
+// created.
 func (n *network) ready(there []httpapi.Network) (id string, _ error) {
 	stays := func(is httpapi.Network) bool { return len(is.Endpoints) > 0 || createdConfig(is) == nil }
 	for _, is := range there {

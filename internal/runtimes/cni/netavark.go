@@ -37,8 +37,8 @@ const netavarkAPI = "1.0.0"
 // labelPodman is the key of the label that holds podman's name for a container or a network.
 const labelPodman = cnm.LabelPodmanName
 
-// labelServer is a label that marks the one endpoint of a container whose setup result gave podman the DNS server's
-// address.
+// labelServer is an endpoint label. Among a container's endpoints, it marks the only one for which we gave podman our
+// DNS server's address.
 const labelServer = "podman.dns"
 
 // RunNetavark runs the netavark command in call.Arguments. It returns the process's exit status: 0 on success, or 1

@@ -46,8 +46,8 @@ const (
 	netavarkSocket   = "socket"
 )
 
-// netavarkIPAM is the IPAM driver name stored in podman's network. Podman leaves addresses to the plugin unless the
-// name is "host-local" or empty, and turns off DNS for "none".
+// netavarkIPAM is the IPAM driver name that we store in podman's network record. It must not be "host-local" or empty,
+// for which podman would allocate addresses itself, or "none", for which podman turns off DNS.
 const netavarkIPAM = "dnet"
 
 // place returns a minimal configuration, with just enough to connect to the daemon.

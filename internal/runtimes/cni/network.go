@@ -15,8 +15,9 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// network returns the network's ID, and creates the network if it is missing, in which case fresh is true. No other
-// plugin call deletes the still empty network until the caller calls the returned release function.
+// network returns the configured network's ID. If the network is missing, it creates it and returns true in "fresh".
+// The caller must call the returned release function. Until then, other plugin calls cannot delete the new network for
+// being empty.
 func (b *backend) network(ctx context.Context) (id string, fresh bool, release func(), _ error) {
 	want := &b.conf.network
 	if is, err := b.find(ctx, want.Name); err != nil || is != nil && want.differs(*is) == "" {
@@ -101,9 +102,9 @@ func (b *backend) repairOthers(ctx context.Context) error {
 	return err
 }
 
-// labels returns the labels for a new network, which record its whole configuration. A podman network is labelled only
-// with its name, since podman stores the configuration. Without the configuration label it is never deleted to resolve
-// a conflict.
+// labels returns the labels for a new network. A CNI network gets a label with its whole configuration. A podman
+// network gets only its name, since podman stores the configuration. Networks without the configuration label are never
+// deleted to resolve a conflict.
 func (n *network) labels() map[string]string {
 	if n.podman != "" {
 		return map[string]string{labelPodman: n.podman}

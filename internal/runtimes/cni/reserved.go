@@ -8,11 +8,11 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/process"
 )
 
-// markReserved marks the published host ports that nerdctl has already bound, as it does from version 2.1.6, so that
-// they are not bound again. Only nerdctl's own sockets count, because nerdctl carries on if another program has bound a
-// port. All other ports are checked and bound as usual.
+// markReserved marks the published host ports that nerdctl has already bound, as it does from version 2.1.6, so that we
+// do not try to bind them again. It looks at nerdctl's own sockets, because nerdctl carries on even if another program
+// has bound the port. All other ports are checked and bound as usual.
 //
-// Other runtimes are not inspected. They are daemons, whose sockets serve their own APIs.
+// The sockets of other runtimes are not examined: those runtimes are daemons, which listen only for their own APIs.
 func (a *attachment) markReserved() {
 	if !a.nerdctl || len(a.ports) == 0 {
 		return
@@ -39,8 +39,8 @@ func (a *attachment) markReserved() {
 	}
 }
 
-// covers reports whether a socket listening on the address bound also occupies its port on the address host. A zero
-// host stands for a port mapping's default host address.
+// covers reports whether a socket listening on the address "bound" also occupies its port on the address "host". A zero
+// "host" stands for a port mapping's default host address.
 func covers(bound, host netip.Addr) bool {
 	return bound == host || bound == netip.IPv6Unspecified() || bound == netip.IPv4Unspecified() && !host.Is6()
 }

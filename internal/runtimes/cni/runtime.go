@@ -24,8 +24,8 @@ type attachment struct {
 	ports      []httpapi.PortMapping
 	// limits holds the endpoint's bandwidth options.
 	limits map[string]string
-	// chained is set if the bandwidth plugin may follow in the chain. That plugin needs the hook that the fast path's
-	// qdisc would occupy.
+	// chained is set if the CNI bandwidth plugin may follow this one in the plugin chain. That plugin needs the link's
+	// tc hook, which the qdisc of our eBPF fast path would otherwise occupy.
 	chained bool
 	// nerdctl is true if CNI_ARGS has the key that only nerdctl sets.
 	nerdctl bool
@@ -238,8 +238,8 @@ func (a *attachment) alias(name string) {
 	}
 }
 
-// containerdNames adds the ID that a user gave a containerd container as an alias. The plugin receives it prefixed with
-// containerd's namespace, which users name only if it is not "default".
+// containerdNames adds a DNS alias derived from the ID that the user gave a containerd container. The plugin receives
+// that ID as NAMESPACE-ID, so it strips the prefix "default-". It adds no alias for other containerd namespaces.
 func (a *attachment) containerdNames() {
 	if id, is := strings.CutPrefix(a.container, "default-"); is {
 		a.alias(cnm.NameOfContainer(id))

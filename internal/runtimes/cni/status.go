@@ -10,8 +10,9 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 )
 
-// status implements STATUS. It returns the reason why an ADD would fail, as far as that is predictable. It also reports
-// limited connectivity for existing containers, whose names do not resolve without the daemon.
+// status implements STATUS. It returns the reason why an ADD would fail, as far as that is predictable. If the daemon
+// is unreachable or unhealthy, the error has the CNI code for limited connectivity, because existing containers cannot
+// resolve names without the daemon.
 func (b *backend) status(ctx context.Context) error {
 	if b.own == nil {
 		health, err := b.health(ctx)
