@@ -40,8 +40,8 @@ type Book struct {
 	options Options
 	store   cnm.Store
 	manager *builtin.IPAM
-	// lock is held for each operation, so that the store and the manager change together. The store would serialise the
-	// commits anyway.
+	// lock is held for each operation, so that the store and the in-memory allocator change together. It costs no
+	// concurrency, since the store would serialise the commits anyway.
 	lock chan struct{}
 
 	// The fields below are guarded by lock.
@@ -188,8 +188,9 @@ func (b *Book) replayedPool(r cnm.PoolRequest) *Pool {
 	return nil
 }
 
-// replays reports whether the allocation with this store key was made shortly before a restart and never confirmed, so
-// that a repeated request should get the same reply. If so, it moves the key to b.open.
+// replays reports whether a request should get the same reply as before a restart. That is so if the allocation with
+// this store key is younger than ReplayTime and its reply may never have reached the caller. The allocation then stays
+// unconfirmed, in b.open.
 func (b *Book) replays(key string) bool {
 	allocated, ok := b.replayable[key]
 	delete(b.replayable, key)
