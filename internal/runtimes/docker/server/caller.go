@@ -74,7 +74,8 @@ func (c caller) alive(key string) bool {
 	if key == "" {
 		return true
 	}
-	// Resolve symbolic links in Docker's root: in a managed plugin, /var/run is not Docker's.
+	// Resolve the path, including its symbolic links, under Docker's root directory. If we run as a Docker managed
+	// plugin, our /var/run is not Docker's.
 	alive, err := netns.AliveIn(c.root, key)
 	return alive || err != nil
 }
@@ -103,8 +104,9 @@ func (s *Server) sweepFor(ctx context.Context, c caller) {
 		if rec.Labels[LabelPlugin] != s.Name || !rec.Created.Before(c.started) {
 			continue
 		}
-		// An existing host veth shows that the container is alive, but only if it does not use our DNS server, whose
-		// sockets keep a dead container's namespace and link in existence.
+		// Keep the endpoint if its host veth exists, which shows that the container is alive. That test is not valid
+		// for a container that uses our DNS server, whose sockets keep the namespace and veth alive after the container
+		// has died.
 		if rec.DisableResolution && connected(rec, s.controller.Parts(rec.Owner()), links) {
 			continue
 		}
@@ -151,8 +153,8 @@ func (s *Server) hostLinks() (map[string]bool, error) {
 	return names, errors.Join(err, host.Close())
 }
 
-// connected reports whether an endpoint's host veth exists, which shows that the container's namespace does too. That
-// does not hold while the other end is still on the host, waiting for Docker to move it.
+// connected reports whether an endpoint's host veth exists and its peer has left the host, which shows that the
+// container's namespace exists. It returns false while the peer is still waiting for Docker to move it.
 func connected(rec *cnm.Endpoint, parts []netstate.Part, links map[string]bool) bool {
 	for _, part := range parts {
 		for _, link := range part.Links {

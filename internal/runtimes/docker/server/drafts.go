@@ -166,7 +166,7 @@ func setEndpointOption(draft *engine.Endpoint, driver, key string, value any) er
 		// DNS server to ours.
 		return redecode(value, &draft.DNS)
 	case protocol.LabelSysctls, protocol.LabelEndpointName:
-		// Docker applies these itself, in the namespace that it owns.
+		// Ignore these options. Docker applies them itself, in the container's namespace.
 		return nil
 	case protocol.LabelEgress, protocol.LabelEgressBurst:
 		return errLimit()

@@ -105,7 +105,8 @@ func (s *Server) makeEndpoint(ctx context.Context, r *protocol.CreateEndpointReq
 		return err
 	})
 	if errors.Is(err, cnm.Exists) && draft.MAC.IsZero() {
-		// Usually the IP address is taken, but it may be the MAC address derived from it, so retry with a random one.
+		// The conflict is usually over the IP address, but may be over the MAC address derived from it. Retry with a
+		// random MAC address.
 		draft.MACFromIP = false
 		ep, err = s.controller.CreateEndpoint(ctx, draft)
 	}
@@ -285,8 +286,8 @@ func (s *Server) newSandbox(ctx context.Context, r *protocol.JoinRequest) (*engi
 	return s.controller.CreateSandbox(ctx, draft)
 }
 
-// interfaceName returns the name that Docker should give an endpoint's interface. A Docker that does not know DstName
-// appends the lowest free number to DstPrefix, so it can still produce a name such as db0.
+// interfaceName returns the name that Docker should give an endpoint's interface. Older Docker versions ignore DstName,
+// and append the lowest free number to DstPrefix. So for a requested name such as db0, DstPrefix is set to "db".
 func interfaceName(n *engine.Network, rec *engine.Endpoint) *protocol.InterfaceName {
 	out := &protocol.InterfaceName{SrcName: rec.Interface, DstPrefix: cmp.Or(n.Options[protocol.LabelInterfacePrefix], "eth"), DstName: rec.Labels[LabelInterface]}
 	if prefix, is := strings.CutSuffix(out.DstName, "0"); is && prefix != "" {
@@ -300,8 +301,8 @@ func joinReply(n *engine.Network, rec *engine.Endpoint, parts []netstate.Part) *
 	out := &protocol.JoinReply{
 		InterfaceName: interfaceName(n, rec),
 		StaticRoutes:  []protocol.StaticRoute{},
-		// A missing gateway means that the user wants none, except on overlay networks, where Docker provides the
-		// external connection.
+		// Stop Docker from adding its own gateway interface, since a network without a gateway is meant to have none.
+		// Overlay networks are the exception: they rely on Docker for external connectivity.
 		DisableGatewayService: !rec.SeeksGateway,
 	}
 	for _, family := range []struct {
@@ -360,9 +361,9 @@ func (s *Server) leave(ctx context.Context, r *protocol.EndpointRequest) (*proto
 	return &protocol.Empty{}, nil
 }
 
-// expectGateway prepares for a container under an egress policy losing the endpoint that has its default route. Docker
-// then connects the container to docker_gwbridge. Marking the other endpoints as pending blocks traffic on that new
-// bridge port until the daemon has found it.
+// expectGateway handles a container with an egress policy that is about to lose the endpoint with its default route.
+// Docker will then connect it to docker_gwbridge instead. expectGateway marks the container's overlay endpoints as
+// waiting for labels, which blocks traffic on the new bridge port until the daemon has found that port.
 func (s *Server) expectGateway(ctx context.Context, leaving *engine.Endpoint) error {
 	sb, v := s.sandboxOf(leaving), s.controller.View()
 	if sb == nil || leaving.SeeksGateway || !slices.ContainsFunc(v.Members(sb.ID), func(ep *engine.Endpoint) bool { return ep.SeeksGateway }) {
@@ -418,9 +419,9 @@ func (s *Server) programConnectivity(ctx context.Context, r *protocol.Connectivi
 	return &protocol.Empty{}, nil
 }
 
-// setPorts publishes a container's ports through the endpoint that Docker chose for the default route. Docker can
-// choose one per address family, so the ports of an IPv6-only endpoint are stored on that endpoint instead of the
-// sandbox.
+// setPorts publishes a container's ports through the endpoint that Docker chose for the default route. The ports are
+// normally stored in the sandbox. If the chosen endpoint has only IPv6, they are stored in that endpoint instead,
+// because Docker may choose another endpoint for IPv4.
 func setPorts(sb *engine.Sandbox, members []*engine.Endpoint, chosen *engine.Endpoint, ports []engine.PortBinding) {
 	if !chosen.IPv4.IsValid() {
 		setOwnPorts(members, chosen, ports)

@@ -11,11 +11,13 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// A container that restarts on Docker's own bridge usually keeps its address, and programs that resolve a name only
-// once rely on that. On a cluster network a freed address is not reused until the other hosts have acknowledged that it
-// is free, and Docker does not say which container a new endpoint is for. So if a new endpoint has the same network and
-// exposed ports as a recently stopped container, it requests that container's addresses and waits for the
-// acknowledgements. Because of that wait, a wrong guess cannot give it the old container's access under policies.
+// This file gives a restarted container its old addresses back, as Docker's own bridge usually does. Programs that
+// resolve a name only once rely on that.
+//
+// On a cluster network, a freed address is not reused until the other hosts have acknowledged that it is free. Docker
+// also does not say which container a new endpoint is for. So if a new endpoint has the same network and exposed ports
+// as a recently stopped container, we request that container's addresses and wait for the acknowledgements. The wait
+// ensures that, if the guess is wrong, the new container does not inherit the access that policies gave the old one.
 
 const (
 	// vacantTime is how long a stopped container's addresses are remembered. It is the longest delay of Docker's restart policies.
@@ -75,8 +77,8 @@ func (s *Server) noteVacancy(n *engine.Network, ep *engine.Endpoint) {
 // such container, or if its addresses do not become available within reclaimTime.
 func (s *Server) reclaim(ctx context.Context, draft engine.Endpoint) *engine.Endpoint {
 	there := s.controller.View().Elsewhere(draft.NetworkID)
-	// Skip this if Docker chose the addresses, or if a host is down. That host cannot acknowledge that the address is
-	// free, so reusing the address would cut it off from the network.
+	// Do not reuse the old addresses if Docker chose addresses itself, or if a host is down. A host that is down cannot
+	// acknowledge that an address is free, and reusing the address would cut that host off from the network.
 	if draft.IPv4.IsValid() || draft.IPv6.IsValid() || there != nil && hasDownHost(there) {
 		return nil
 	}
