@@ -267,8 +267,9 @@ func (a *attachment) rollBack(ctx context.Context, id string, cause error) error
 	return cause
 }
 
-// detach deletes the sandbox that attach created for a container, if there is one. A runtime also calls it after attach
-// refused a container because another with the same ID has a sandbox; that sandbox is kept.
+// detach deletes the sandbox that attach created for a container, if there is one. It keeps the sandbox of a different
+// container with the same ID, which it recognises by the bundle path: the runtime calls detach even after attach has
+// failed because of that ID conflict.
 func detach(ctx context.Context, daemon *client.Client, state specs.State) error {
 	all, err := daemon.Sandboxes(ctx, client.SandboxFilter{ContainerID: state.ID})
 	if err != nil {
