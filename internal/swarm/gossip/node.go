@@ -43,7 +43,7 @@ type Node struct {
 	joined string
 	// address is this node's data path address, where it receives overlay traffic.
 	address netip.Addr
-	// started is closed while the agent runs, and stopped while it does not.
+	// started is a channel that is closed while the agent runs. The channel "stopped" is closed while it does not run.
 	started, stopped chan struct{}
 	// attached is the set of networks that the agent has joined.
 	attached map[string]bool

@@ -136,9 +136,10 @@ func (n *Node) publish(ctx context.Context, running *Agent) error {
 // withdrawTime is how long a task's record stays deleted before it is announced again. It covers several gossip rounds.
 const withdrawTime = time.Second
 
-// holdBack deletes from the map endpoints the tasks that Docker Engine would misread if they were announced now. Docker
-// Engine sends connections to every new task, even a disabled one, and ignores all updates except disabling. Any other
-// change is therefore sent as a deletion and, after withdrawTime, a new record.
+// holdBack removes from the map "endpoints" the service tasks that Docker Engine would misread if they were announced
+// now. Docker Engine sends connections to every new task, even a disabled one, so a new task is held back until it is
+// enabled. Docker Engine also ignores all updates except disabling, so any other change is sent as a deletion and,
+// after withdrawTime, a new record.
 func (n *Node) holdBack(networkID string, endpoints map[string]Endpoint) {
 	n.mu.Lock()
 	announced := n.own[networkID]
