@@ -160,8 +160,8 @@ func (s *state) repairs(peer *node, events [][]byte) []sending {
 			break
 		}
 	}
-	// Attach a digest with only the sender's name, which tells the receiver that these events are repairs from a digest
-	// exchange.
+	// Attach an otherwise empty digest with this node's name. It tells the receiver that these events are entries that
+	// a digest exchange showed it to be missing.
 	mark := &message.Digest{Node: s.self}
 	if len(events) > 0 && size > roundPackets*s.config.packet() {
 		return []sending{{to: peer.member, data: message.Compound{Messages: events, Digest: mark}.Encode(), reliable: true}}
@@ -237,7 +237,8 @@ func (s *state) answerEntries(n *network, theirs *message.NetworkDigest, now tim
 		for _, their := range o.Entries {
 			e := mine[their.Key]
 			delete(mine, their.Key)
-			// A node that does not have an entry need not learn that it is deleted.
+			// Request the peer's version if it is newer, or differs at the same Lamport time. Skip the tombstone of an
+			// entry that this node never had.
 			if e == nil && their.Sum != 0 || e != nil && (their.Time > e.time || their.Time == e.time && their.Sum != e.sum) {
 				want = append(want, their.Key)
 			}

@@ -90,9 +90,9 @@ func (s *state) round() (out []sending, more bool) {
 	return out, more
 }
 
-// nextFirst shuffles peers and moves this node's successor on the hash ring to the front. Random choice alone
-// occasionally misses a node. Because every node also sends to its successor, a node is missed only if all its
-// predecessors are.
+// nextFirst shuffles peers and moves this node's successor on the hash ring to the front. Gossip to random nodes alone
+// occasionally misses one. If each node also sends to its successor, any node that gets an event passes it on around
+// the whole ring.
 func (s *state) nextFirst(peers []*node) {
 	rand.Shuffle(len(peers), func(i, j int) { peers[i], peers[j] = peers[j], peers[i] })
 	self := ringPosition(s.self)

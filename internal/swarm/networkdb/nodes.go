@@ -154,8 +154,8 @@ func (s *state) networkEvent(e message.NetworkEvent, hearsay bool, now time.Time
 	}
 	switch {
 	case old == nil && leaving && hearsay:
-		// Ignore a second-hand leave for a membership that this node has no record of, since the record may already
-		// have expired here. If nodes kept relearning it from other implementations, it would never expire.
+		// Ignore a push-pull report that a node has left a network if we have no record of that membership. Our record
+		// may already have expired, and would never go away if other implementations kept teaching it to us again.
 		return false
 	case old == nil && !s.room(known == nil):
 		s.refused++

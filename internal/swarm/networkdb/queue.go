@@ -13,7 +13,7 @@ type queued struct {
 	owner string
 	time  uint64
 	data  []byte
-	// level counts the nodes that the event was sent to or received from.
+	// level is the number of nodes known to have the event, because we sent it to them or received it from them.
 	level int
 	// next is true once the event has been sent to this node's successor on the hash ring.
 	next bool
@@ -43,7 +43,8 @@ func (q *queue) level(n int) *list.List {
 	return q.levels[n]
 }
 
-// add queues an event, replacing any older one for the same entry. An urgent event goes to the front of its level.
+// add queues an event, replacing any older one for the same entry. An urgent event goes before the other events that
+// the same number of nodes already have.
 func (q *queue) add(item *queued, urgent bool) {
 	id := queueID{item.entryID, item.owner}
 	if at, ok := q.items[id]; ok {

@@ -130,7 +130,8 @@ func (d *NetworkDB) rejoinLoop(ctx context.Context) {
 	}
 }
 
-// missing returns a few random nodes that are not part of the cluster but should be.
+// missing returns a random sample of the nodes to reconnect to: up to two failed nodes, and one bootstrap address at
+// which there is no active node.
 func (d *NetworkDB) missing() []target {
 	const few = 2
 	d.mu.Lock()

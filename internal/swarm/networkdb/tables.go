@@ -60,8 +60,9 @@ func (s *state) tableEvent(e message.TableEvent, from source, now time.Time) {
 	}
 }
 
-// fits reports whether replacing the entry old with the new version keeps the database within MaxBytes. If a tombstone
-// would be larger than the entry that it replaces, it takes that entry's value, so that a deletion always fits.
+// fits reports whether replacing the entry "old" with "version" keeps the database within MaxBytes. If the new version
+// is a tombstone that is larger than the old entry, fits gives it the old entry's value, so that a deletion always
+// fits.
 func (s *state) fits(version, old *entry) bool {
 	growth := version.size()
 	if old != nil {
@@ -102,8 +103,8 @@ func (s *state) versionOf(id entryID, e message.TableEvent, old *entry, from sou
 		return newEntry(id, e.Node, e.Time, bytes.Clone(e.Value))
 	}
 	if old == nil && from != byGossip && e.Residual <= 0 {
-		// The sender does not say how old the deletion is. If each such message restarted the tombstone's lifetime, it
-		// would never expire.
+		// Ignore a resent deletion of an unknown entry if the sender does not give the tombstone's remaining lifetime.
+		// Each such message would create the tombstone anew, so that it would never expire.
 		return nil
 	}
 	remember := s.config.TombstoneTime
