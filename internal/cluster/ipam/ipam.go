@@ -110,10 +110,11 @@ func NewLedger(c *core.Core, disk cnm.Store) *Ledger {
 	return &Ledger{Core: c, Disk: disk, claims: make(map[key]*claim)}
 }
 
-// New returns a Keeper, and registers its handler for local.KindClaims with the core's queue.
+// New returns a Keeper, and registers its handlers for local.KindClaims and for other hosts' requests.
 func New(ipam *shared.IPAM, ledger *Ledger, options Options) *Keeper {
 	k := &Keeper{IPAM: ipam, Ledger: ledger, Options: options, Node: options.Local.ID()}
 	k.Core.Queue.Handle(local.KindClaims, func(ctx context.Context, _ string) error { return k.settle(ctx) })
+	store.Handle(k.Table.Requests, "spare", k.yield)
 	return k
 }
 

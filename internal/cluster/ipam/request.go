@@ -18,6 +18,8 @@ const (
 	markTime = 2 * time.Second
 	// restTime is how long a request waits for other hosts to acknowledge the release of an address.
 	restTime = 6 * time.Second
+	// yieldTime is how long a request waits for another host to free a spare address, before it asks again.
+	yieldTime = 4 * time.Second
 	// contendPause is the interval at which contend polls a pool's claims.
 	contendPause = 100 * time.Millisecond
 )
@@ -183,6 +185,9 @@ func (k *Keeper) contend(ctx context.Context, n *cnm.Network, r cnm.AddressReque
 			for i, node := range unaware {
 				unaware[i] = k.Table.NameOf(node)
 			}
+			if slices.ContainsFunc(claims, func(c shared.Claim) bool { return c.Spare && c.Address == r.Address }) {
+				return cnm.Address{}, fmt.Errorf("%w; it is a spare address of host %q, which does not answer and may be using it", refusal, unaware[0])
+			}
 			return cnm.Address{}, fmt.Errorf("%w; a released address is held back until the daemons of hosts %q acknowledge its release", refusal, unaware)
 		}
 		time.Sleep(contendPause)
@@ -195,19 +200,25 @@ func (k *Keeper) inUse(at key) bool {
 	return k.claims[at] != nil && k.claims[at].state == used
 }
 
-// takeIdle takes a spare or resting address. If none is available, it returns the hosts whose acknowledgement is still
-// missing. start is when the request began.
+// takeIdle takes a spare or resting address. If none is available, it returns the hosts whose answer or acknowledgement
+// is still missing. start is when the request began.
 func (k *Keeper) takeIdle(ctx context.Context, n *cnm.Network, r cnm.AddressRequest, claims []shared.Claim, start time.Time) (_ netip.Addr, unaware []string, _ error) {
 	claims = slices.DeleteFunc(claims, func(c shared.Claim) bool {
 		wanted := r.Address == c.Address || !r.Address.IsValid() && automatic(n, r.PoolID).Contains(c.Address)
-		// Another host may be using its spare addresses while it has no quorum. Take one of them only if the caller
-		// requested that specific address and the host is up.
+		// Another host is asked for a spare only if the caller requested that specific address and the host is up.
 		spare := c.Spare && (c.Node == k.Node || r.Address.IsValid() && !k.Table.Down(c.Node))
 		return !wanted || !spare && !c.Resting || k.inUse(key{c.Pool, c.Address})
 	})
 	slices.SortFunc(claims, func(a, b shared.Claim) int { return int(a.Count - b.Count) })
 	tried := make(map[string]bool) // try only each host's oldest release: later ones are acknowledged later
 	for _, c := range claims {
+		if c.Spare && c.Node != k.Node {
+			if answered, mustSeize := k.askToYield(ctx, c); !answered {
+				return netip.Addr{}, []string{c.Node}, nil
+			} else if !mustSeize {
+				continue // the caller allocates the address, if it is free now
+			}
+		}
 		release := store.Release{NetworkID: n.ID, Node: c.Node, Count: c.Count, At: start}
 		if c.Resting && (r.Rights == "" || c.Rights != r.Rights) {
 			if tried[c.Node] {

@@ -210,11 +210,12 @@ func (k *Keeper) rest(ctx context.Context, n *cnm.Network, at key, c claim, acks
 }
 
 // update marks an address as spare or resting (released, but not yet reusable) in the cluster store, or frees it if idle
-// is nil. It does nothing if the in-memory claim has changed since the caller took the copy that it passes.
+// is nil. It does nothing if the in-memory claim is being written already, or has changed since the caller took the copy
+// that it passes.
 func (k *Keeper) update(ctx context.Context, at key, seen claim, idle *shared.Idle) error {
 	k.mu.Lock()
 	c := k.claims[at]
-	if c == nil || c.state != seen.state || c.endpoint != seen.endpoint {
+	if c == nil || c.busy || c.state != seen.state || c.endpoint != seen.endpoint {
 		k.mu.Unlock()
 		return nil
 	}

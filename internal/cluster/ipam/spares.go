@@ -36,15 +36,14 @@ func (k *Keeper) stock(ctx context.Context) error {
 		if !slices.ContainsFunc([][]cnm.Subnet{n.Subnets4, n.Subnets6}, func(s []cnm.Subnet) bool { return len(s) > 0 && s[0].Pool.ID == poolID }) {
 			continue
 		}
-		within := automatic(n, poolID)
-		bits, target := min(within.Addr().BitLen()-within.Bits(), mostBits), 0
+		bits, target := spareBits(n, poolID), 0
 		if size := 1 << bits; wanted && !n.Dynamic && bits >= leastBits && k.Table.Count(n.ID) < size/2 {
 			target = min(baseSpares+k.ofRuntimes(n), size/4/hosts)
 		}
 		var err error
 		switch spares := k.spares(n, poolID); {
 		case len(spares) < target:
-			err = k.claimSpares(ctx, n, poolID, bits, target-len(spares))
+			err = k.claimSpares(ctx, n, poolID, target-len(spares))
 		case len(spares) > 2*target:
 			for _, at := range spares[target:] {
 				err = errors.Join(err, k.update(ctx, at, claim{state: spare}, nil))
@@ -136,7 +135,13 @@ func (k *Keeper) spares(n *cnm.Network, poolID string) (out []key) {
 	return out
 }
 
-func (k *Keeper) claimSpares(ctx context.Context, n *cnm.Network, poolID string, bits, count int) error {
+// spareBits returns the size of the part of a pool that may hold spare addresses, as a number of host bits.
+func spareBits(n *cnm.Network, poolID string) int {
+	within := automatic(n, poolID)
+	return min(within.Addr().BitLen()-within.Bits(), mostBits)
+}
+
+func (k *Keeper) claimSpares(ctx context.Context, n *cnm.Network, poolID string, count int) error {
 	claims, err := k.Claims(ctx, poolID)
 	if err != nil {
 		return err
@@ -145,6 +150,7 @@ func (k *Keeper) claimSpares(ctx context.Context, n *cnm.Network, poolID string,
 	for _, c := range claims {
 		taken[c.Address] = true
 	}
+	bits := spareBits(n, poolID)
 	for offset := 1<<bits - topGap; count > 0 && offset > 1<<(bits-1); offset-- {
 		address := nth(automatic(n, poolID), uint16(offset))
 		if taken[address] {

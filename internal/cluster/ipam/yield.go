@@ -1,0 +1,53 @@
+package ipam
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/ipams/shared"
+)
+
+// A host that has lost the cluster store gives its spare addresses to containers without telling anyone. So a host that
+// needs one of them for "--ip" does not take it from the store. It asks the owner to free it.
+
+// yieldRequest asks a host to free one of its spare addresses.
+type yieldRequest struct {
+	Spare key `json:"spare"`
+}
+
+// yieldAnswer is the answer to a yieldRequest.
+type yieldAnswer struct {
+	// Handled is false in the answer of an earlier release, which does not know the request.
+	Handled bool `json:"handled"`
+}
+
+// askToYield asks another host to free a spare address. If that host runs an earlier release, which cannot, mustSeize is
+// true: its answer shows that it is connected to the store, where it will see the claim change hands.
+func (k *Keeper) askToYield(ctx context.Context, c shared.Claim) (answered, mustSeize bool) {
+	ctx, cancel := context.WithTimeout(ctx, yieldTime)
+	defer cancel()
+	text, _ := k.Table.Requests.AskOne(ctx, c.Node, yieldRequest{key{c.Pool, c.Address}}) // an error counts as no answer
+	var answer yieldAnswer
+	if json.Unmarshal(text, &answer) != nil {
+		return false, false
+	}
+	return true, !answer.Handled
+}
+
+// yield handles a yieldRequest. It frees the address if it is still one of this host's spares.
+func (k *Keeper) yield(ctx context.Context, from string, at key) yieldAnswer {
+	k.mu.Lock()
+	isSpare := k.claims[at] != nil && k.claims[at].state == spare
+	k.mu.Unlock()
+	if n := k.networkOf(at.Pool); n != nil && isSpare {
+		// Claim the replacement first, or stock would claim the freed address again.
+		err := k.claimSpares(ctx, n, at.Pool, 1)
+		if err = errors.Join(err, k.update(ctx, at, claim{state: spare}, nil)); err != nil && !errors.Is(err, cnm.NotFound) {
+			k.Log.Warn("cannot free a spare address for another host", "address", at.Address, "host", k.Table.NameOf(from), "error", err)
+		}
+		k.Changed()
+	}
+	return yieldAnswer{Handled: true}
+}

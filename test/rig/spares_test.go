@@ -1,0 +1,66 @@
+package rig_test
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/test/rig"
+)
+
+func withAddress(name string, address netip.Addr) engine.Endpoint {
+	draft := engine.Endpoint{Name: name}
+	draft.SetAddresses(address, netip.Addr{}, nil)
+	return draft
+}
+
+// spareOf returns the spare address that a host uses first, by starting a container while the store is cut off.
+func spareOf(c *rig.Cluster, h *rig.Host, n *engine.Network) netip.Addr {
+	c.Advance(time.Minute)
+	h.Uplink.SetStoreCut(true)
+	c.Advance(30 * time.Second)
+	scout := h.MustAttach(n, engine.Endpoint{Name: "scout"})
+	stop(c, scout)
+	h.Uplink.SetStoreCut(false)
+	c.Advance(time.Minute)
+	return scout.Endpoint.IPv4.Addr()
+}
+
+func TestSpareOfCutOffHostIsNotTaken(t *testing.T) {
+	rig.Run(t, 2, func(c *rig.Cluster) {
+		shop, asker, owner := c.CreateNetwork("shop", false), c.Hosts()[0], c.Hosts()[1]
+		address := spareOf(c, owner, shop)
+		owner.Uplink.SetStoreCut(true)
+		_, err := asker.Attach(c.T.Context(), shop, withAddress("fixed", address))
+		if !errors.Is(err, cnm.Exists) || !strings.Contains(err.Error(), "spare address") {
+			t.Errorf("asking for the spare of a host that has just lost the store: %v", err)
+		}
+		c.Advance(30 * time.Second)
+		if got := owner.MustAttach(shop, engine.Endpoint{Name: "local"}).Endpoint.IPv4.Addr(); got != address {
+			t.Errorf("without the store, the owner uses %s, want its spare %s", got, address)
+		}
+	})
+}
+
+func TestSpareIsYieldedForGood(t *testing.T) {
+	rig.Run(t, 2, func(c *rig.Cluster) {
+		shop, asker, owner := c.CreateNetwork("shop", false), c.Hosts()[0], c.Hosts()[1]
+		address := spareOf(c, owner, shop)
+		owner.Uplink.SetLag(time.Second) // it loses the store before it sees the new container
+		asker.MustAttach(shop, withAddress("fixed", address))
+		owner.Uplink.SetStoreCut(true)
+		owner.Kill()
+		owner.Start()
+		c.Advance(30 * time.Second)
+		for i := range 4 { // the owner has replaced the spare
+			if owner.MustAttach(shop, engine.Endpoint{Name: fmt.Sprint("local", i)}).Endpoint.IPv4.Addr() == address {
+				t.Errorf("two containers have %s", address)
+			}
+		}
+	})
+}
