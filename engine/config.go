@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cluster/nat/paths"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/datastore/discovery"
 	"github.com/docker/libnetwork/internal/kernel"
@@ -51,7 +51,7 @@ type Config struct {
 	Toward func() netip.Addr
 	// Site performs NAT traversal: it finds direct or relayed paths from this host to the other hosts. Only the daemon
 	// sets it; other programs leave it nil.
-	Site cluster.Site
+	Site *paths.Finder
 	// GossipMTU is the maximum size of gossip packets in bytes, including headers. Zero assumes a path MTU of 1500.
 	GossipMTU int
 	// RotateKeys is the age at which this host replaces its key for encrypted networks. No traffic is lost during a

@@ -22,7 +22,8 @@ func pathsOf(e engine.Inside) pathHealth {
 	if site == nil {
 		return pathHealth{}
 	}
-	return pathHealth{self: e.Self(), paths: site.Paths(), trouble: site.Trouble()}
+	status := site.Status()
+	return pathHealth{self: e.Self(), paths: status.Paths, trouble: status.Trouble}
 }
 
 // behindNAT reports whether this host is behind NAT and accepts no inbound connections, so that it needs no open port.

@@ -124,7 +124,7 @@ func (s *Server) reachHosts(r *request, lastView bool) ([]httpapi.ReachHost, err
 func (s *Server) addPaths(out []httpapi.ReachHost, hosts []engine.ClusterHost) {
 	var paths map[string]cluster.Path
 	if site := s.engine.Config.Site; site != nil {
-		paths = site.Paths()
+		paths = site.Status().Paths
 	}
 	mtus := s.engine.PathMTUs()
 	for i, h := range hosts {

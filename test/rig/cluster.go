@@ -21,6 +21,8 @@ import (
 type Cluster struct {
 	T     *testing.T
 	Store *Store
+	// NATTraversal turns NAT traversal on in daemons that start later. It needs real sockets unless the host is alone.
+	NATTraversal bool
 
 	execRoot string
 	hosts    atomic.Pointer[[]*Host]

@@ -66,7 +66,7 @@ func (h *Host) startDaemon() error {
 	d := &daemon{host: h}
 	d.manager = manager.New(manager.Options{
 		Daemon: d, DataDir: h.directory("data"), ExecRoot: h.directory("run"), Log: h.cluster.trace.logger(h.String()),
-		HostName: h.String(), Network: stack{h}, Etcd: hostEtcd{h}, NoNATTraversal: true,
+		HostName: h.String(), Network: stack{h}, Etcd: hostEtcd{h}, NoNATTraversal: !h.cluster.NATTraversal,
 	})
 	h.daemon = d
 	return d.manager.Start(d.open)

@@ -10,13 +10,17 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/test/rig"
 )
 
-const internal = "github.com/docker/libnetwork/internal/"
+const (
+	internal    = "github.com/docker/libnetwork/internal/"
+	managerPath = internal + "cluster/membership/manager"
+)
 
 // node is a struct type of a feature, a cluster package or the engine. An empty name stands for all types of the package: that is
-// where a function value leads, whose receiver reflection cannot see.
+// where a closure leads, whose variables reflection cannot see.
 type node struct{ path, name string }
 
 // wiring is the graph of which nodes hold which. Imports cannot show it, because function values and interfaces point against them.
@@ -32,12 +36,17 @@ func isWired(path string) bool {
 	return strings.HasPrefix(path, internal+"feature/") || strings.HasPrefix(path, internal+"cluster/") || path == reflect.TypeFor[engine.Config]().PkgPath()
 }
 
-func packageOfFunc(v reflect.Value) string {
+// targetOf returns the receiver's type for a method value, and the whole package for other functions.
+func targetOf(v reflect.Value) node {
 	name := runtime.FuncForPC(v.Pointer()).Name()
 	name, _, _ = strings.Cut(name, "[")
 	slash := strings.LastIndexByte(name, '/') + 1
-	base, _, _ := strings.Cut(name[slash:], ".")
-	return name[:slash] + base
+	base, rest, _ := strings.Cut(name[slash:], ".")
+	target := node{path: name[:slash] + base}
+	if receiver, _, _ := strings.Cut(rest, "."); strings.HasSuffix(rest, "-fm") {
+		target.name = strings.Trim(receiver, "(*)")
+	}
+	return target
 }
 
 func (w *wiring) link(from, to node, field string) {
@@ -58,8 +67,8 @@ func (w *wiring) walk(holder node, field string, v reflect.Value) {
 	switch kind := v.Kind(); {
 	case !v.IsValid() || v.IsZero():
 	case kind == reflect.Func:
-		w.count(holder, packageOfFunc(v), field, 1)
-		w.link(holder, node{path: packageOfFunc(v)}, field)
+		w.count(holder, targetOf(v).path, field, 1)
+		w.link(holder, targetOf(v), field)
 	case kind == reflect.Interface:
 		if target := reflect.Indirect(v.Elem()); target.IsValid() {
 			w.count(holder, target.Type().PkgPath(), field, v.Type().NumMethod())
@@ -74,6 +83,8 @@ func (w *wiring) walk(holder node, field string, v reflect.Value) {
 		for _, element := range v.Seq2() {
 			w.walk(holder, field, element)
 		}
+	case kind == reflect.String && isWired(v.Type().PkgPath()): // it holds nothing, but may be the receiver of a method value
+		w.link(node{path: v.Type().PkgPath()}, node{v.Type().PkgPath(), v.Type().Name()}, field)
 	case kind == reflect.Struct:
 		w.walkStruct(holder, field, v)
 	}
@@ -124,25 +135,35 @@ func (w *wiring) cycles() (all [][]string) {
 	return all
 }
 
-// wiringOf adds a host with a container, and returns its wiring.
+// wiringOf creates a cluster of one host with NAT traversal and a container, and returns the wiring of that host's membership manager
+// and engine.
 func wiringOf(c *rig.Cluster) *wiring {
+	c.NATTraversal = true
 	h := c.AddHost()
+	_, err := h.Membership().Create(c.T.Context(), httpapi.ClusterCreate{})
+	must(c, err)
 	populate(c, c.CreateNetwork("shop", true))
 	c.Advance(time.Minute)
-	w, e := &wiring{holds: make(map[node]map[node]string), callbacks: make(map[string]int), seen: make(map[[2]any]bool)}, h.Engine
-	for _, h := range c.Hosts() { // nothing may write while the objects are read
-		h.Stop()
-	}
-	w.walk(node{}, "", reflect.ValueOf(e))
+	w := &wiring{holds: make(map[node]map[node]string), callbacks: make(map[string]int), seen: make(map[[2]any]bool)}
+	e, m := reflect.ValueOf(h.Engine), reflect.ValueOf(h.Membership())
+	server := m.Elem().FieldByName("server").Elem() // the manager drops it when it stops
+	h.Stop()                                        // nothing may write while the objects are read
+	w.walk(node{}, "", m)
+	w.walk(node{managerPath, "Manager"}, "manager.Manager.server", server)
+	w.walk(node{managerPath, "clusterClient"}, "manager.Daemon.Engine", e)
 	return w
 }
 
 func TestWiringHasNoCycle(t *testing.T) {
 	const mostCallbacks = 25
-	rig.Run(t, 1, func(c *rig.Cluster) {
+	rig.RunDaemons(t, 0, func(c *rig.Cluster) {
 		w, total := wiringOf(c), 0
-		for _, held := range []node{{internal + "feature/gateway", "Feature"}, {internal + "cluster/ipam", "Ledger"}} {
-			if w.holds[node{path: held.path}][held] == "" {
+		wanted := []node{{internal + "feature/gateway", "Feature"}, {internal + "cluster/ipam", "Ledger"}, {internal + "cluster/nat/paths", "Finder"}}
+		for _, targets := range w.holds { // the receivers of method values
+			wanted = slices.AppendSeq(wanted, maps.Keys(targets))
+		}
+		for _, held := range wanted {
+			if isWired(held.path) && held.name != "" && w.holds[node{path: held.path}][held] == "" {
 				c.T.Fatalf("the walk has missed %v", held)
 			}
 		}
@@ -159,9 +180,9 @@ func TestWiringHasNoCycle(t *testing.T) {
 }
 
 func TestWiringCheckSeesFunctionValues(t *testing.T) {
-	rig.Run(t, 1, func(c *rig.Cluster) {
+	rig.RunDaemons(t, 0, func(c *rig.Cluster) {
 		w := wiringOf(c)
-		w.walk(node{internal + "cluster/store", "Table"}, "planted", reflect.ValueOf((*engine.Engine).Close))
+		w.walk(node{internal + "cluster/store", "Table"}, "planted", reflect.ValueOf(new(engine.Engine).Close))
 		if !slices.ContainsFunc(w.cycles(), func(fields []string) bool { return fields[0] == "planted" }) {
 			c.T.Error("a method of the engine in the store's table is not reported as a cycle")
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/docker/libnetwork/internal/cluster/ipam"
 	"github.com/docker/libnetwork/internal/cluster/liveness"
 	"github.com/docker/libnetwork/internal/cluster/local"
+	"github.com/docker/libnetwork/internal/cluster/nat/paths"
 	"github.com/docker/libnetwork/internal/cluster/store"
 	"github.com/docker/libnetwork/internal/cluster/underlay"
 	"github.com/docker/libnetwork/internal/cnm"
@@ -44,7 +45,7 @@ type Options struct {
 	// Address and the next five fields are copies of the engine.Config fields of the same names.
 	Address     netip.Addr
 	Toward      func() netip.Addr
-	Site        cluster.Site
+	Site        *paths.Finder
 	GossipMTU   int
 	ServiceMask uint32
 	Transient   bool
@@ -107,7 +108,10 @@ func New(ctx context.Context, o Options) (*Agent, error) {
 // An engine that exits after one operation caches nothing on disk, and so works only while the store is reachable.
 func (a *Agent) openStore(ctx context.Context) (err error) {
 	o := a.options
-	a.Local.Site, a.monitor = o.Site, liveness.New(a.core.View(), o.Host.Ports(), o.Log)
+	if o.Site != nil {
+		a.Local.NAT = o.Site.Traversal
+	}
+	a.monitor = liveness.New(a.core.View(), o.Host.Ports(), o.Log)
 	ledger := ipam.NewLedger(a.core, o.Disk)
 	table := store.Options{Store: o.Shared, Local: a.Local, Liveness: a.monitor, Log: o.Log}
 	if !o.Transient {
@@ -172,10 +176,8 @@ func (a *Agent) Start(run func(func(context.Context))) {
 	run(a.Underlay.Follow)
 	run(a.Underlay.FollowSubnets)
 	run(a.Underlay.Measure)
-	if site, v := a.options.Site, a.core.View(); site != nil && v.Self().WireGuard != nil {
-		run(func(ctx context.Context) {
-			site.Run(ctx, cluster.Mesh{Self: a.Local.Record, Others: a.Table.Others, Steer: a.options.Host.Steer, View: v, Changed: a.selfChanged})
-		})
+	if finder := a.options.Site; finder != nil && a.core.View().Self().WireGuard != nil {
+		run(func(ctx context.Context) { finder.Run(ctx, a.Local, a.Table, a.options.Host) })
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"net/netip"
 
 	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cluster/nat"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/registry/providers"
@@ -33,8 +34,8 @@ const (
 type Host struct {
 	Core    *core.Core
 	Drivers *providers.Set
-	// Site adds NAT traversal data to this host's record. It may be nil.
-	Site cluster.Site
+	// NAT has the results of NAT traversal, which are added to this host's record. It may be nil.
+	NAT *nat.Traversal
 }
 
 // ID returns the engine ID, which identifies the host in the cluster.
@@ -69,8 +70,8 @@ func (h *Host) RecordOf(self *cnm.Self) cluster.Host {
 			out.Keys = append(out.Keys, cluster.Peer{Key: link.PublicKey, Endpoint: netip.AddrPortFrom(self.Address, link.Port)})
 		}
 	}
-	if h.Site != nil {
-		h.Site.Advertise(&out)
+	if h.NAT != nil {
+		h.NAT.Advertise(&out)
 	}
 	return out
 }

@@ -28,9 +28,9 @@ const maxTunnels = 1024
 
 // Access holds the TLS configuration and dialer with which a host connects to the etcd members.
 type Access struct {
-	TLS *tls.Config
-	// Dial opens the connection that TLS runs over, to the address and port of a member.
-	Dial func(ctx context.Context, address string) (net.Conn, error)
+	TLS    *tls.Config
+	client Client
+	host   *Host
 }
 
 // Access returns the TLS configuration and dialer with which a host connects to etcd. A host behind 1:1 NAT dials its
@@ -41,18 +41,21 @@ func (c Client) Access(host *Host) (Access, error) {
 	if err != nil {
 		return Access{}, err
 	}
-	return Access{TLS: configuration, Dial: func(ctx context.Context, address string) (net.Conn, error) {
-		at, err := netip.ParseAddrPort(address)
-		switch {
-		case err != nil:
-			return nil, err
-		case host.Translated() && at.Addr() == host.Address:
-			return c.Network.Dial(ctx, net.JoinHostPort("127.0.0.1", fmt.Sprint(at.Port())))
-		case host.NAT || host.Detour:
-			return c.dialOrTunnel(ctx, at)
-		}
-		return c.Network.Dial(ctx, address)
-	}}, nil
+	return Access{TLS: configuration, client: c, host: host}, nil
+}
+
+// Dial opens the connection that TLS runs over, to the address and port of an etcd member.
+func (a Access) Dial(ctx context.Context, address string) (net.Conn, error) {
+	at, err := netip.ParseAddrPort(address)
+	switch {
+	case err != nil:
+		return nil, err
+	case a.host.Translated() && at.Addr() == a.host.Address:
+		return a.client.Network.Dial(ctx, net.JoinHostPort("127.0.0.1", fmt.Sprint(at.Port())))
+	case a.host.NAT || a.host.Detour:
+		return a.client.dialOrTunnel(ctx, at)
+	}
+	return a.client.Network.Dial(ctx, address)
 }
 
 // dialOrTunnel returns the first connection that succeeds: the direct one, or one through a join server.

@@ -149,8 +149,8 @@ func (p *paths) note(ended *probe, ceiling int) {
 // destinations returns where tunnel packets for each host are sent, by host ID.
 func (u *Underlay) destinations(hosts []cluster.Host) map[string]destination {
 	var steered map[string]cluster.Path
-	if u.Local.Site != nil {
-		steered = u.Local.Site.Paths()
+	if u.Local.NAT != nil {
+		steered = u.Local.NAT.Status().Paths
 	}
 	out := make(map[string]destination)
 	for _, h := range hosts {

@@ -47,8 +47,8 @@ type Underlay struct {
 
 // Look wakes the MTU tracking and NAT traversal after other hosts have changed. It does not block.
 func (u *Underlay) Look() {
-	if u.Local.Site != nil {
-		u.Local.Site.Look()
+	if u.Local.NAT != nil {
+		u.Local.NAT.Invalidate()
 	}
 	select {
 	case u.wake <- struct{}{}:

@@ -48,7 +48,7 @@ func (r *reconciler) reconnect(ctx context.Context) error {
 		r.address = address
 		return nil
 	}
-	client, err := members.Open(r.credentials())
+	client, err := members.Open(r.current.Credentials())
 	if err != nil {
 		return err
 	}
@@ -96,7 +96,7 @@ func (r *reconciler) followAddress(ctx context.Context, all []members.Member) er
 		return errors.Join(err, r.dir.Update(*was))
 	}
 	r.mu.Lock()
-	r.setHost(&is)
+	r.current.SetHost(&is)
 	r.mu.Unlock()
 	r.Log.Info("this host's cluster address has changed", "address", address, "before", was.Address)
 	r.listen(ctx, server, &is)
@@ -120,14 +120,15 @@ func (m *Manager) publishAddress(ctx context.Context) error {
 func (m *Manager) savePrivateAddress(address netip.Addr) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.host == nil || !address.IsValid() || address == m.host.Local {
+	was := m.current.Host()
+	if was == nil || !address.IsValid() || address == was.Local {
 		return nil
 	}
-	is := *m.host
+	is := *was
 	is.Local = address
 	if err := m.dir.Update(is); err != nil {
 		return err
 	}
-	m.setHost(&is)
+	m.current.SetHost(&is)
 	return nil
 }

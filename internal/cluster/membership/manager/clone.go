@@ -7,12 +7,9 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
-	"slices"
 	"time"
 
-	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cluster/membership"
-	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/util/backoff"
 	"github.com/docker/libnetwork/internal/util/intervals"
 )
@@ -20,8 +17,6 @@ import (
 const (
 	// bootFile is created in ExecRoot when this host first joins its cluster after a boot.
 	bootFile = "cluster-boot"
-	// tunnelTimeout is how long a live WireGuard peer may take to answer a packet: it sends a keepalive after 10 s (KEEPALIVE_TIMEOUT).
-	tunnelTimeout = 15 * time.Second
 	// originalGrace is how long a host that was seen alive must be silent before its clone may take over. It is longer
 	// than a reboot.
 	originalGrace = 5 * time.Minute
@@ -76,7 +71,7 @@ func (m *Manager) hold(host *membership.Host, successor netip.Addr) {
 	m.setHeld(errors.New("this host has booted at another address than it has in the cluster, and waits until a peer finds that one silent"))
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.setHost(host)
+	m.current.SetHost(host)
 	m.successor = successor
 	m.stops = append(m.stops, background(context.Background(), func(ctx context.Context) {
 		done := make(chan struct{})
@@ -105,17 +100,10 @@ func (m *Manager) hold(host *membership.Host, successor netip.Addr) {
 
 // setHeld records why this host is kept out of the cluster, and logs the reason if it has changed.
 func (m *Manager) setHeld(why error) {
-	if before := m.held.Swap(&why); before == nil || (*before).Error() != why.Error() {
+	before := m.current.Held()
+	if m.current.SetHeld(why); before == nil || before.Error() != why.Error() {
 		m.Log.Warn("this host starts no tunnel and publishes nothing", "reason", why)
 	}
-}
-
-// whyHeld returns the error for requests that need the cluster while this host is kept out of it as a possible clone.
-func (m *Manager) whyHeld() error {
-	if why := m.held.Load(); why != nil {
-		return cnm.E("", cnm.Unavailable, *why)
-	}
-	return errChanging
 }
 
 // seekOriginal repeatedly asks peers whether another machine with this host's identity is running. Once none is, this
@@ -158,40 +146,11 @@ func (m *Manager) release(ctx context.Context, stopSeeking func()) bool {
 			m.setHeld(err)
 			return err
 		}
-		m.held.Store(nil)
+		m.current.SetHeld(nil)
 		return nil
 	})
 	if err == nil {
 		m.Log.Info("this host is not a clone, and takes part in the cluster")
 	}
 	return true
-}
-
-// tunnelAnswers reports whether another host's WireGuard link answers. The link answers even while that host's daemon
-// is stopped.
-func (m *Manager) tunnelAnswers(ctx context.Context, id string) bool {
-	table, err := m.table()
-	if err != nil {
-		return false
-	}
-	e := m.engine()
-	before := e.Received(ctx)
-	var keys []cluster.PublicKey
-	var addresses []netip.Addr
-	for address, peer := range table.Peers() {
-		if _, linked := before[peer.Key]; linked && peer.Node == id {
-			keys, addresses = append(keys, peer.Key), append(addresses, address)
-		}
-	}
-	for end := time.Now().Add(tunnelTimeout); len(keys) > 0 && time.Now().Before(end); {
-		_ = e.Discard(ctx, addresses) // a datagram that cannot be sent gets no answer
-		if backoff.Sleep(ctx, time.Second) != nil {
-			return false
-		}
-		now := e.Received(ctx)
-		if slices.ContainsFunc(keys, func(key cluster.PublicKey) bool { return now[key] > before[key] }) {
-			return true
-		}
-	}
-	return false
 }

@@ -5,22 +5,23 @@ import (
 	"iter"
 	"time"
 
+	"github.com/docker/libnetwork/internal/cluster/membership"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
 // heldStore stands in for the cluster's store on a host that may be a clone. It fails every request with the reason why
 // the host is kept out of the cluster.
-type heldStore struct{ manager *Manager }
+type heldStore struct{ current *membership.Current }
 
 // heldRetry is how often heldStore.Watch repeats its error.
 const heldRetry = 5 * time.Second
 
 // View always fails, with the reason why this host is kept out of the cluster.
-func (s heldStore) View(context.Context, func(cnm.Tx) error) error { return s.manager.whyHeld() }
+func (s heldStore) View(context.Context, func(cnm.Tx) error) error { return whyHeld(s.current) }
 
 // Update always fails, with the reason why this host is kept out of the cluster.
-func (s heldStore) Update(context.Context, func(cnm.Tx) error) error { return s.manager.whyHeld() }
+func (s heldStore) Update(context.Context, func(cnm.Tx) error) error { return whyHeld(s.current) }
 
 // Close does nothing, since there is no connection.
 func (heldStore) Close() error { return nil }
@@ -28,10 +29,18 @@ func (heldStore) Close() error { return nil }
 // Watch yields the reason why this host is kept out of the cluster, every heldRetry until ctx is done.
 func (s heldStore) Watch(ctx context.Context, _ string) iter.Seq2[[]cnm.StoreChange, error] {
 	return func(yield func([]cnm.StoreChange, error) bool) {
-		for yield(nil, s.manager.whyHeld()) {
+		for yield(nil, whyHeld(s.current)) {
 			if backoff.Sleep(ctx, heldRetry) != nil {
 				return
 			}
 		}
 	}
+}
+
+// whyHeld returns the error for requests that need the cluster while this host is kept out of it as a possible clone.
+func whyHeld(current *membership.Current) error {
+	if why := current.Held(); why != nil {
+		return cnm.E("", cnm.Unavailable, why)
+	}
+	return errChanging
 }

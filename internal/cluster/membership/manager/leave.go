@@ -52,10 +52,10 @@ func (m *Manager) retire(ctx context.Context, force bool) (last bool, err error)
 			return false, err
 		}
 	}
-	if m.held.Load() != nil { // the listed member may belong to the host that this one is a clone of
-		return false, m.whyHeld()
+	if m.current.Held() != nil { // the listed member may belong to the host that this one is a clone of
+		return false, whyHeld(m.current)
 	}
-	host, access := m.credentials()
+	host, access := m.current.Credentials()
 	if !host.Member {
 		return false, nil
 	}
@@ -82,16 +82,16 @@ func (m *Manager) retire(ctx context.Context, force bool) (last bool, err error)
 // deleteRecords deletes this host's records from the store. If it cannot, the warning says how to do that from another host.
 func (m *Manager) deleteRecords(ctx context.Context, host *membership.Host) (warning string) {
 	remove := shellcmd.Line("dnet cluster rm", engine.ShortID(host.ID))
-	if m.held.Load() != nil {
+	if m.current.Held() != nil {
 		return "this host may be a clone, so nothing was removed from the cluster; if it is the original, run on another host: " + remove
 	}
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
 	endpoints := otherStores(host) // this host's member may have been removed
 	if len(endpoints) == 0 {
-		endpoints = *m.stores.Load()
+		endpoints = m.current.Endpoints()
 	}
-	_, access := m.credentials()
+	_, access := m.current.Credentials()
 	store, err := m.Etcd.Open(host.ID, access, func() []string { return endpoints })
 	if err == nil {
 		err = errors.Join(engine.ForgetHost(ctx, store, host.ID), store.Close())
@@ -108,7 +108,7 @@ func (m *Manager) deleteRecords(ctx context.Context, host *membership.Host) (war
 // then it would receive every write.
 func (m *Manager) Expel(ctx context.Context, address netip.Addr, remove func(context.Context) error) error {
 	op := "remove host at " + address.String()
-	host, access := m.credentials()
+	host, access := m.current.Credentials()
 	if host != nil && host.Worker {
 		return cnm.E(op, cnm.Forbidden, errWorker)
 	}

@@ -10,7 +10,6 @@ import (
 	"net/netip"
 	"os"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/docker/libnetwork/engine"
@@ -66,24 +65,19 @@ type Options struct {
 // Manager manages this host's cluster membership. It implements httpserver.Membership.
 type Manager struct {
 	Options
+	*clusterClient
 	dir membership.Client
 	// changing is held during a membership change. Only Start blocks on it. Request handlers must use TryLock to avoid a
 	// deadlock, because a change waits for all other requests to finish.
 	changing sync.Mutex
 	// joining is true while Join starts the host's services. It is guarded by changing.
 	joining bool
-	// stores are the current client endpoints of etcd, as host:port.
-	stores atomic.Pointer[[]string]
-	// held is the reason why this host is kept out of the cluster as a possible clone, or nil.
-	held atomic.Pointer[error]
 
-	mu sync.Mutex // guards what follows
-	// host is nil outside a cluster. server is nil on a host without the CA key, and member is nil on a host that is no
-	// etcd member.
-	host   *membership.Host
+	mu sync.Mutex // guards what follows, and is held while the current membership is replaced
+	// server is nil on a host without the CA key.
 	server *membership.JoinServer
+	// member is nil on a host that is not an etcd member.
 	member *localMember
-	access membership.Access
 	finder *paths.Finder
 	// successor is the address of a clone that has replaced this host in the cluster, if there is one.
 	successor netip.Addr
@@ -99,7 +93,8 @@ func New(o Options) *Manager {
 	if o.Etcd == nil {
 		o.Etcd = storeProgram{o.Log}
 	}
-	return &Manager{Options: o, dir: membership.Client{Directory: membership.In(o.DataDir), Network: o.Network}}
+	client := &clusterClient{daemon: o.Daemon, etcd: o.Etcd, current: new(membership.Current)}
+	return &Manager{Options: o, clusterClient: client, dir: membership.Client{Directory: membership.In(o.DataDir), Network: o.Network}}
 }
 
 // Start resumes the stored membership, and calls open to open the first engine. The membership does not change until that returns.
@@ -172,8 +167,9 @@ func (m *Manager) startServices(flags ...string) (*localMember, error) {
 		r.listen(ctx, server, host)
 		r.run(ctx)
 	}))
-	m.setHost(host)
-	m.server, m.access, m.finder = server, access, finder
+	m.current.SetAccess(access)
+	m.current.SetHost(host)
+	m.server, m.finder = server, finder
 	return m.member, nil
 }
 
@@ -189,8 +185,9 @@ func (m *Manager) Stop() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.stopMember()
-	m.host, m.server = nil, nil
-	m.held.Store(nil)
+	m.server = nil
+	m.current.SetHost(nil)
+	m.current.SetHeld(nil)
 }
 
 // background calls run in a goroutine. The returned stop function cancels its context and waits for it to return.
@@ -201,27 +198,10 @@ func background(ctx context.Context, run func(context.Context)) (stop func()) {
 	return func() { cancel(); group.Wait() }
 }
 
-// setHost replaces the membership in memory. The caller holds mu.
-func (m *Manager) setHost(host *membership.Host) {
-	m.host = host
-	var stores []string
-	for _, at := range host.Stores {
-		stores = append(stores, at.String())
-	}
-	m.stores.Store(&stores)
-}
-
 func (m *Manager) state() (*membership.Host, *membership.JoinServer) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.host, m.server
-}
-
-// credentials returns this host's membership, which is nil outside a cluster, and the settings for connecting to etcd.
-func (m *Manager) credentials() (*membership.Host, membership.Access) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.host, m.access
+	return m.current.Host(), m.server
 }
 
 func (m *Manager) hostName() string {
@@ -231,18 +211,11 @@ func (m *Manager) hostName() string {
 
 // Members implements httpserver.Membership. It returns the addresses of the voting etcd members, or nil outside a
 // cluster.
-func (m *Manager) Members() (out []netip.Addr) {
-	if host, _ := m.state(); host != nil {
-		for _, at := range host.Stores {
-			out = append(out, at.Addr())
-		}
-	}
-	return out
-}
+func (m *Manager) Members() []netip.Addr { return m.current.Members() }
 
 // Health returns the state of etcd and of this host's certificates; nil outside a cluster.
 func (m *Manager) Health(ctx context.Context) *membership.Health {
-	host, access := m.credentials()
+	host, access := m.current.Credentials()
 	if host == nil {
 		return nil
 	}
@@ -253,9 +226,7 @@ func (m *Manager) Health(ctx context.Context) *membership.Health {
 	if certificate, err := m.dir.AuthorityCertificate(); err == nil {
 		out.CAStarts, out.CAExpires = certificate.NotBefore, certificate.NotAfter
 	}
-	if why := m.held.Load(); why != nil {
-		out.Held = *why
-	} else {
+	if out.Held = m.current.Held(); out.Held == nil {
 		out.Members = members.Survey(ctx, host, access)
 	}
 	return out

@@ -39,7 +39,7 @@ func (m *Manager) newFinder(host *membership.Host) (*paths.Finder, error) {
 	return paths.New(paths.Options{
 		Node: host.ID, Key: key, Address: host.Address, NAT: host.NAT, Translated: host.Translated(), Detour: host.Detour,
 		Relay: !host.NAT && !host.Detour && !host.Worker, Testing: m.joining && !host.Local.IsValid(), Blocked: m.dir.Blocked(),
-		Entry: host.JoinServer.Addr(), Members: m.Members, SetBlocked: m.dir.SetBlocked,
+		Entry: host.JoinServer.Addr(), Members: m.current.Members, SetBlocked: m.dir.SetBlocked,
 		Membership: directory, Directory: m.relayDirectory(), Log: m.Log,
 	}), nil
 }
@@ -60,8 +60,8 @@ func (m *Manager) testPath(ctx context.Context) (warning string) {
 		return ""
 	case verdict == paths.Relayed:
 		return "UDP does not reach the other hosts directly, so encrypted networks use a relay, which is slower; for a direct path, " + open
-	case finder.Trouble() != nil:
-		return "cannot test the path to the other hosts: " + finder.Trouble().Error()
+	case finder.Status().Trouble != nil:
+		return "cannot test the path to the other hosts: " + finder.Status().Trouble.Error()
 	}
 	return fmt.Sprintf("no other host answers, so containers will not reach each other; %s, or TCP port %d on a host that is to relay", open, relay.Port)
 }

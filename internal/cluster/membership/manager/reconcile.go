@@ -160,7 +160,8 @@ func (r *reconciler) renew(ctx context.Context) error {
 func (m *Manager) syncMember(all []members.Member) (*membership.Host, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	was, is := m.host, *m.host
+	was := m.current.Host()
+	is := *was
 	is.Stores, is.Member, is.MemberID = nil, false, 0
 	var peers []netip.Addr
 	started := false
@@ -186,8 +187,8 @@ func (m *Manager) syncMember(all []members.Member) (*membership.Host, error) {
 		return was, nil
 	}
 	if !replace {
-		m.setHost(&is)
-		return m.host, m.dir.Update(is)
+		m.current.SetHost(&is)
+		return &is, m.dir.Update(is)
 	}
 	if is.Peers = nil; is.Member {
 		is.Peers = peers
@@ -209,7 +210,7 @@ func (m *Manager) replaceMember(host *membership.Host) (*membership.Host, error)
 	if err := m.dir.Update(*host); err != nil {
 		return nil, err
 	}
-	m.setHost(host)
+	m.current.SetHost(host)
 	if host.Member {
 		m.member = m.startMember()
 	}

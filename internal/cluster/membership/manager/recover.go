@@ -71,8 +71,8 @@ func (m *Manager) mayTakeOver(ctx context.Context, host *membership.Host) error 
 	switch {
 	case host.Worker:
 		return cnm.E("", cnm.Forbidden, errWorker)
-	case m.held.Load() != nil:
-		return m.whyHeld()
+	case m.current.Held() != nil:
+		return whyHeld(m.current)
 	case host.NAT:
 		return cnm.E("", cnm.Invalid, errors.New("this host is behind NAT, and cannot be an etcd member; use a host that the others can reach"))
 	case !host.Translated() && !membership.IsLocal(m.Network, host.Address):
@@ -81,7 +81,7 @@ func (m *Manager) mayTakeOver(ctx context.Context, host *membership.Host) error 
 	if err := m.Etcd.Installed(); err != nil {
 		return err
 	}
-	_, access := m.credentials()
+	_, access := m.current.Credentials()
 	for end := time.Now().Add(quorumTimeout); time.Now().Before(end); {
 		quorum, err := members.Quorum(ctx, host.Stores, access)
 		if err != nil {

@@ -7,14 +7,12 @@ import (
 	"fmt"
 	"io"
 	"net/netip"
-	"strings"
 	"time"
 
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cluster/membership"
 	"github.com/docker/libnetwork/internal/cluster/membership/ca"
-	"github.com/docker/libnetwork/internal/cluster/membership/members"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/util/backoff"
 )
@@ -73,8 +71,8 @@ func (m *Manager) joinServer() (*membership.Host, *membership.JoinServer, error)
 	switch {
 	case host == nil:
 		return nil, nil, errOutside
-	case m.held.Load() != nil:
-		return nil, nil, m.whyHeld()
+	case m.current.Held() != nil:
+		return nil, nil, whyHeld(m.current)
 	case server == nil:
 		return nil, nil, cnm.E("", cnm.Forbidden, fmt.Errorf("only etcd members issue join tokens; run this command on %s", host.Stores[0].Addr()))
 	}
@@ -83,60 +81,13 @@ func (m *Manager) joinServer() (*membership.Host, *membership.JoinServer, error)
 
 // newJoinServer returns a join server. The error is NotFound on a host without the CA key.
 func (m *Manager) newJoinServer() (*membership.JoinServer, error) {
-	server, err := membership.NewJoinServer(m.dir, m.borrowStore, m.Log)
+	c := m.clusterClient
+	server, err := membership.NewJoinServer(m.dir, c.borrowStore, m.Log)
 	if err == nil {
-		server.Tunnel, server.Enforced, server.Traverses = m.tunnelAnswers, m.checkRolesEnforced, m.checkNATSupported
-		server.AdmitsOlder, server.MostHosts = m.checkFormat, cluster.MostHosts(m.ServiceMask)
+		server.Tunnel, server.Enforced, server.Traverses = c.tunnelAnswers, c.checkRolesEnforced, c.checkNATSupported
+		server.AdmitsOlder, server.MostHosts = c.checkFormat, cluster.MostHosts(m.ServiceMask)
 	}
 	return server, err
-}
-
-// checkRolesEnforced returns an error unless all voting etcd members enforce the restrictions of the worker role.
-// Learners need no check: they serve no writes, and once there is a worker, the leader removes any that run an older
-// release.
-func (m *Manager) checkRolesEnforced(ctx context.Context) error {
-	host, access := m.credentials()
-	if host == nil {
-		return errOutside
-	}
-	client, err := members.Open(host, access)
-	if err != nil {
-		return err
-	}
-	defer client.Close()
-	all, err := client.List(ctx)
-	if err != nil {
-		return err
-	}
-	var voters []netip.AddrPort
-	for _, member := range all {
-		if !member.Learner {
-			voters = append(voters, storeEndpoint(member.Address))
-		}
-	}
-	return members.Enforced(ctx, voters, access)
-}
-
-// checkNATSupported returns an error unless all hosts run a release with NAT traversal.
-func (m *Manager) checkNATSupported() error {
-	t, err := m.table()
-	if err != nil {
-		return err
-	}
-	if old := t.Legacy(); len(old) > 0 {
-		return cnm.E("", cnm.Forbidden, fmt.Errorf("this host is behind NAT, which hosts of an older release cannot reach; upgrade %s", strings.Join(old, ", ")))
-	}
-	return nil
-}
-
-// checkFormat returns an error if the cluster uses options that a joining host would misread, given the highest record
-// format version that it supports.
-func (m *Manager) checkFormat(format int) error {
-	t, err := m.table()
-	if err != nil {
-		return err
-	}
-	return t.AdmitsFormat(format)
 }
 
 // listen (re)opens the join port. It serves join requests, or only proves the host's identity if server is nil. Unless
@@ -199,7 +150,7 @@ func (r *reconciler) startJoinServer(ctx context.Context) error {
 	r.listen(ctx, server, &host)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.setHost(&host)
+	r.current.SetHost(&host)
 	r.server = server
 	return nil
 }

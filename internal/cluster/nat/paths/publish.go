@@ -6,22 +6,21 @@ import (
 	"slices"
 
 	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cluster/nat"
 )
 
 // testTicks is how long a new host waits for a ping reply from the other hosts' published endpoints before it considers
 // its UDP traffic blocked.
 const testTicks = 12
 
-// publish recomputes this host's Reach record and its current paths. If the record has changed, it calls Mesh.Changed
-// so that it is written to the cluster store.
+// publish recomputes this host's Reach record and its current paths. If the record has changed, it is written to the
+// cluster store, and the other hosts' records are reread, since the paths to them depend on it.
 func (s *search) publish() {
 	if s.self.Reach == nil {
 		return
 	}
-	s.mu.Lock()
-	was, before := s.reach, s.paths
-	s.mu.Unlock()
-	is := was
+	before := s.Status()
+	was, is := before.Reach, before.Reach
 	if is.Addresses = nil; s.relaying {
 		is.Addresses = s.links.addresses()
 	}
@@ -34,13 +33,10 @@ func (s *search) publish() {
 			s.Log.Warn("cannot store whether UDP to other hosts is blocked", "error", err)
 		}
 	}
-	paths := s.currentPaths(before)
-	s.mu.Lock()
-	changed := !is.Equal(&was) || mixed != s.mixed
-	s.reach, s.mixed, s.paths, s.alone = is, mixed, paths, len(s.peers) == 0
-	s.mu.Unlock()
-	if changed {
-		s.mesh.Changed()
+	s.SetStatus(nat.Status{Reach: is, Mixed: mixed, Alone: len(s.peers) == 0, Paths: s.currentPaths(before.Paths), Trouble: before.Trouble})
+	if !is.Equal(&was) || mixed != before.Mixed {
+		s.table.Report()
+		s.local.HostsChanged()
 	}
 }
 

@@ -11,8 +11,11 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cluster/local"
 	"github.com/docker/libnetwork/internal/cluster/nat/relay"
+	"github.com/docker/libnetwork/internal/cluster/store"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/kernel/rawudp"
 	"github.com/docker/libnetwork/internal/netstate"
 )
@@ -37,7 +40,9 @@ type peer struct {
 // search is the state of one Run, which only its goroutine uses.
 type search struct {
 	*Finder
-	mesh cluster.Mesh
+	local  *local.Host
+	table  *store.Table
+	kernel kernel.Host
 	// run is a random ID that distinguishes replies to this process from replies to an earlier one.
 	run uint64
 	// now is the current tick.
@@ -56,26 +61,26 @@ type search struct {
 	tested int64
 }
 
-// Run implements cluster.Site. Until ctx is done, it pings the peers' candidate endpoints, answers their pings, and
-// points WireGuard at the best path to each peer.
-func (f *Finder) Run(ctx context.Context, mesh cluster.Mesh) {
-	s := &search{Finder: f, mesh: mesh, run: rand.Uint64(), now: 1, peers: make(map[relay.HostID]*peer)} //nolint:gosec // pings are authenticated
+// Run pings the candidate endpoints of the hosts in table, answers their pings, and points WireGuard at the best path
+// to each, until ctx is done.
+func (f *Finder) Run(ctx context.Context, self *local.Host, table *store.Table, host kernel.Host) {
+	s := &search{Finder: f, local: self, table: table, kernel: host, run: rand.Uint64(), now: 1, peers: make(map[relay.HostID]*peer)} //nolint:gosec // pings are authenticated
 	defer func() { _ = s.listen(false) }()
 	ticker := time.NewTicker(tickTime)
 	defer ticker.Stop()
-	for f.Look(); ; {
+	for f.Invalidate(); ; {
 		var received <-chan rawudp.Datagram
 		var ticks <-chan time.Time
 		if s.socket != nil {
 			received = s.socket.Received()
 		}
-		if s.socket != nil || s.Trouble() != nil {
+		if s.socket != nil || s.Status().Trouble != nil {
 			ticks = ticker.C
 		}
 		select {
 		case <-ctx.Done():
 			return
-		case <-f.wake:
+		case <-f.Invalidated():
 			s.refresh()
 			s.ping()
 		case d := <-received:
@@ -108,10 +113,10 @@ func (s *search) tick(ctx context.Context) {
 // refresh updates the peers, relay and socket from the hosts' records. Until those are known, it leaves WireGuard and
 // dnet-relay unchanged.
 func (s *search) refresh() {
-	if s.others = s.mesh.Others(); s.others == nil {
+	if s.others = s.table.Others(); s.others == nil {
 		return
 	}
-	s.self, s.members = s.mesh.Self(), s.Members()
+	s.self, s.members = s.local.Record(), s.Members()
 	s.self.ID = s.Node
 	if s.self.Reach == nil {
 		return
@@ -239,12 +244,12 @@ func (s *search) listen(wanted bool) (err error) {
 }
 
 func (s *search) setTrouble(err error) {
-	if was := s.Trouble(); err != nil && (was == nil || err.Error() != was.Error()) {
+	status := s.Status()
+	if was := status.Trouble; err != nil && (was == nil || err.Error() != was.Error()) {
 		s.Log.Error("hosts behind NAT or a firewall may not be reached", "error", err)
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.trouble = err
+	status.Trouble = err
+	s.SetStatus(status)
 }
 
 // ping sends a ping to each candidate endpoint that is due for one.
@@ -314,8 +319,8 @@ func (s *search) steer(ctx context.Context) {
 	if len(owners) == 0 {
 		return
 	}
-	for _, own := range s.mesh.View.Self().WireGuard {
-		err := s.mesh.Steer(ctx, own.Name, func(key cluster.PublicKey, session netstate.Session) netstate.Course {
+	for _, own := range s.local.Core.View().Self().WireGuard {
+		err := s.kernel.Steer(ctx, own.Name, func(key cluster.PublicKey, session netstate.Session) netstate.Course {
 			other, known := owners[key]
 			if !known {
 				return netstate.Course{}

@@ -1,12 +1,8 @@
 package cluster
 
 import (
-	"context"
 	"net/netip"
 	"slices"
-
-	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/netstate"
 )
 
 // IPv6Room is how much longer an IPv6 header is than an IPv4 one, in bytes.
@@ -64,34 +60,6 @@ func Steered(a, b Host) bool {
 		return false
 	}
 	return a.BehindNAT() || b.BehindNAT() || a.Reach.Blocked || b.Reach.Blocked || a.UsesIPv6() != b.UsesIPv6()
-}
-
-// Site does NAT traversal: it finds paths from this host to the others.
-type Site interface {
-	// Advertise adjusts this host's record for NAT before it is published.
-	Advertise(*Host)
-	// Run searches for paths to the other hosts until ctx is done.
-	Run(context.Context, Mesh)
-	// Look notifies Run that the records of other hosts have changed. It must not block.
-	Look()
-	// Paths returns the current path to each host that needs NAT traversal (see [Steered]), by host ID.
-	Paths() map[string]Path
-	// Trouble returns the error that prevents this host from finding paths or relaying traffic, or nil.
-	Trouble() error
-}
-
-// Mesh holds the dependencies of Site.Run.
-type Mesh struct {
-	// Self returns the record that this host publishes to the cluster.
-	Self func() Host
-	// Others returns the other hosts' records, or nil until they are known.
-	Others func() []Host
-	// View provides this host's WireGuard links.
-	View *cnm.View
-	// Steer calls decide for each peer of a WireGuard link, and applies the result; see kernel.Host.Steer.
-	Steer func(ctx context.Context, link string, decide func(PublicKey, netstate.Session) netstate.Course) error
-	// Changed is called when the result of Advertise has changed. It does not block.
-	Changed func()
 }
 
 // Path is the route that encrypted packets take to another host: direct or through a relay. The zero Path means

@@ -1,0 +1,93 @@
+package membership
+
+import (
+	"net/netip"
+	"sync/atomic"
+)
+
+// Current is the in-memory copy of this host's membership. The membership manager writes it. The engine, the etcd
+// client and NAT traversal read it without locks, and so never call the manager. The zero Current is in no cluster.
+type Current struct {
+	host      atomic.Pointer[Host]
+	access    atomic.Pointer[Access]
+	endpoints atomic.Pointer[[]string]
+	held      atomic.Pointer[error]
+}
+
+// Host returns the membership, which must not be modified, or nil outside a cluster.
+func (c *Current) Host() *Host { return c.host.Load() }
+
+// SetHost replaces the membership. With nil, Endpoints keeps its result, for etcd clients that are still open.
+func (c *Current) SetHost(host *Host) {
+	if host != nil {
+		var endpoints []string
+		for _, at := range host.Stores {
+			endpoints = append(endpoints, at.String())
+		}
+		c.endpoints.Store(&endpoints)
+	}
+	c.host.Store(host)
+}
+
+// Credentials returns the membership, which is nil outside a cluster, and the settings for connecting to etcd.
+func (c *Current) Credentials() (*Host, Access) {
+	host := c.Host()
+	if access := c.access.Load(); access != nil {
+		return host, *access
+	}
+	return host, Access{}
+}
+
+// SetAccess replaces the settings for connecting to etcd. Call it before SetHost.
+func (c *Current) SetAccess(access Access) { c.access.Store(&access) }
+
+// Endpoints returns the client endpoints of the voting etcd members, as host:port.
+func (c *Current) Endpoints() []string {
+	if endpoints := c.endpoints.Load(); endpoints != nil {
+		return *endpoints
+	}
+	return nil
+}
+
+// Members returns the addresses of the voting etcd members, or nil outside a cluster.
+func (c *Current) Members() (out []netip.Addr) {
+	if host := c.Host(); host != nil {
+		for _, at := range host.Stores {
+			out = append(out, at.Addr())
+		}
+	}
+	return out
+}
+
+// Toward returns the address of another host. The route to it determines this host's own address.
+func (c *Current) Toward() netip.Addr {
+	host := c.Host()
+	if host == nil {
+		return netip.Addr{}
+	}
+	if host.NAT || host.Detour {
+		return host.JoinServer.Addr()
+	}
+	for _, at := range host.Stores {
+		if at.Addr() != host.Address {
+			return at.Addr()
+		}
+	}
+	for _, former := range host.Peers { // a recovered cluster has no other member
+		if former != host.Address {
+			return former
+		}
+	}
+	return host.LinkAddress() // the only member keeps its address
+}
+
+// Held returns the reason why this host is kept out of the cluster as a possible clone, or nil if it is not.
+func (c *Current) Held() error {
+	if why := c.held.Load(); why != nil {
+		return *why
+	}
+	return nil
+}
+
+// SetHeld replaces the result of Held.
+func (c *Current) SetHeld(why error) { c.held.Store(&why) }

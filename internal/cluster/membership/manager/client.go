@@ -1,0 +1,55 @@
+package manager
+
+import (
+	"errors"
+
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/cluster/membership"
+	"github.com/docker/libnetwork/internal/cluster/store"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// clusterClient gives access to etcd and to the engine's copy of the cluster store. The manager and its join server
+// share one, so the join server needs no reference to the manager.
+type clusterClient struct {
+	daemon  Daemon
+	etcd    Etcd
+	current *membership.Current
+}
+
+// openStore returns a new client of the cluster's store, which follows changes of the member list.
+func (c *clusterClient) openStore() (cnm.Store, error) {
+	host, access := c.current.Credentials()
+	switch {
+	case host == nil:
+		return nil, errOutside
+	case c.current.Held() != nil:
+		return heldStore{c.current}, nil
+	}
+	return c.etcd.Open(host.ID, access, c.current.Endpoints)
+}
+
+// borrowStore returns the engine's already connected store client, or a new client if there is none. Reuse matters
+// because on a busy host, a TLS handshake with etcd can take longer than a joining host waits.
+func (c *clusterClient) borrowStore() (cnm.Store, error) {
+	if e := c.daemon.Engine(); e != nil && e.Context().Err() == nil && e.Inside().Config.Shared != nil {
+		return borrowed{e.Inside().Config.Shared}, nil
+	}
+	return c.openStore()
+}
+
+// borrowed wraps a store owned by someone else, so that Close does nothing.
+type borrowed struct{ cnm.Store }
+
+func (borrowed) Close() error { return nil }
+
+// table returns the engine's local copy of the cluster store.
+func (c *clusterClient) table() (*store.Table, error) {
+	e := c.daemon.Engine()
+	if e == nil || e.Inside().Shared == nil {
+		return nil, cnm.E("", cnm.Unavailable, errors.New("the daemon is starting; try again"))
+	}
+	return e.Inside().Shared, nil
+}
+
+func (c *clusterClient) engine() engine.Inside { return c.daemon.Engine().Inside() }
