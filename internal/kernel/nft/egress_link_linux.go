@@ -47,24 +47,24 @@ func (f family) destinationStart(bytes uint32) match {
 // tag, and pass neighbour discovery and multicast reports.
 func linkRules() (out []rule) {
 	for _, kind := range []uint16{unix.ETH_P_8021Q, unix.ETH_P_8021AD} {
-		out = append(out, static("a VLAN tag would bypass br_netfilter",
+		out = append(out, static("deny VLAN-tagged frames, which would bypass br_netfilter",
 			match{&expr.Payload{Base: expr.PayloadBaseLLHeader, Offset: offsetEtherType, Len: 2, DestRegister: register1}}, equals(port(kind)...), goTo(chainDenied)))
 	}
 	v4, v6, is6 := families()[0], families()[1], etherType(unix.ETH_P_IPV6)
 	group4 := all(v4.destinationStart(1), match{&expr.Bitwise{SourceRegister: register1, DestRegister: register1, Len: 1, Mask: []byte{0xf0}, Xor: []byte{0}}}, equals(0xe0))
 	group6 := all(v6.destinationStart(1), equals(0xff))
 	return append(out,
-		static("neighbour discovery that the host does not route", is6, discovery(), meta(expr.MetaKeyPKTTYPE, register1), differs(unix.PACKET_HOST), pass()),
-		static("neighbour discovery on the link", is6, discovery(), v6.destinationStart(2), equals(0xfe, 0x80), pass()),
-		static("IGMP reports", etherType(unix.ETH_P_IP), group4, isProtocol(unix.IPPROTO_IGMP), transportByte(0), differs(igmpQuery), goTo(chainReports)),
-		static("MLD reports and router solicitations", is6, group6, icmp6Between(icmp6Report, icmp6RouterSolicit), goTo(chainReports)),
-		static("MLDv2 reports", is6, group6, icmp6(icmp6Report2), goTo(chainReports)))
+		static("accept neighbour discovery that the host does not route", is6, discovery(), meta(expr.MetaKeyPKTTYPE, register1), differs(unix.PACKET_HOST), pass()),
+		static("accept neighbour discovery to link-local addresses", is6, discovery(), v6.destinationStart(2), equals(0xfe, 0x80), pass()),
+		static("handle IGMP reports", etherType(unix.ETH_P_IP), group4, isProtocol(unix.IPPROTO_IGMP), transportByte(0), differs(igmpQuery), goTo(chainReports)),
+		static("handle MLD reports and router solicitations", is6, group6, icmp6Between(icmp6Report, icmp6RouterSolicit), goTo(chainReports)),
+		static("handle MLDv2 reports", is6, group6, icmp6(icmp6Report2), goTo(chainReports)))
 }
 
 func reports() chain {
 	return chain{name: chainReports, rules: []rule{
-		static("an audit drops nothing", isAudited(""), pass()),
-		static("mark it for the forward chain", setPriority(reportPriority), accept()),
+		static("accept under an audit-only policy", isAudited(""), pass()),
+		static("tag the multicast report for the forward chain", setPriority(reportPriority), accept()),
 	}}
 }
 
@@ -72,7 +72,7 @@ func reports() chain {
 // containers.
 func forwardedReports() (out []rule) {
 	for _, toContainer := range ourPorts(expr.MetaKeyOIFNAME) {
-		out = append(out, static("no container needs another's multicast reports", priorityIs(reportPriority), toContainer, drop()))
+		out = append(out, static("drop multicast reports to other containers", priorityIs(reportPriority), toContainer, drop()))
 	}
-	return append(out, static("switches and routers do", priorityIs(reportPriority), pass()))
+	return append(out, static("accept multicast reports to switches and routers", priorityIs(reportPriority), pass()))
 }

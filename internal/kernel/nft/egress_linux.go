@@ -138,13 +138,13 @@ func (o Options) egressFrames() layout {
 		chains: []chain{
 			allows(), places(), byName(), granted(), allowed(), reports(), sends(), replies(), tagged("", forwardedReports()...), hearsPorts(), hears(),
 			base("prerouting", nftables.ChainHookPrerouting, priorityOffset(bridgeFilter(), 2), nftables.ChainTypeFilter,
-				static("tag what a container with egress policies sends", tag(), goTo(chainSends))),
+				static("tag and check frames from containers with egress policies", tag(), goTo(chainSends))),
 			// Run before the receiver's inbound policies, which also use the packet priority.
 			base("forward", nftables.ChainHookForward, priorityOffset(bridgeFilter(), -1), nftables.ChainTypeFilter,
-				static("what conntrack has not judged", hasPriority(), goTo(chainTagged))),
+				static("check tagged frames that have not passed the inet table", hasPriority(), goTo(chainTagged))),
 			// Run after all policy chains, so that only accepted frames are recorded.
 			base("delivered", nftables.ChainHookForward, priorityOffset(bridgeFilter(), 1), nftables.ChainTypeFilter,
-				static("who sends to containers with egress policies?", policyAt(expr.MetaKeyOIFNAME, 0), inSet(setPlaced), goTo(chainHears))),
+				static("record flows to containers with egress policies, to accept their replies", policyAt(expr.MetaKeyOIFNAME, 0), inSet(setPlaced), goTo(chainHears))),
 		},
 	}
 	o.addDenied(&l, "", isMulticast())
@@ -159,16 +159,16 @@ func (o Options) egressPackets() layout {
 		shapes: []setShape{{name: setConfined + routedSuffix, key: types(nftables.TypeIFName)}},
 		chains: []chain{
 			{name: chainReplies, rules: []rule{
-				static("open connections, and replies", answers(), pass()),
-				static("neighbour discovery with the host", families()[1].is(), discovery(), toHost(), pass()),
-				static("no policy allows it", goTo(chainDenied)),
+				static("accept established connections and replies", answers(), pass()),
+				static("accept neighbour discovery with the host", families()[1].is(), discovery(), toHost(), pass()),
+				static("deny: no egress policy allows it", goTo(chainDenied)),
 			}},
 			tagged(routedSuffix,
-				static("a name opens no address of the host", priorityIs(namePriority), toHost(), goTo(chainReplies))),
+				static("an allowed DNS name gives no access to the host's own addresses", priorityIs(namePriority), toHost(), goTo(chainReplies))),
 			base("prerouting", nftables.ChainHookPrerouting, priorityOffset(nftables.ChainPriorityConntrack, 1), nftables.ChainTypeFilter,
-				static("most tagged packets: those of open connections", hasPriority(), answers(), isTag(routedSuffix), pass()),
-				static("what no policy has allowed", hasPriority(), goTo(chainTagged)),
-				static("link-local frames, which pass no bridge", toLink, meta(expr.MetaKeyIIFNAME, register1), inSet(setConfined+routedSuffix), drop())),
+				static("accept tagged packets of established connections early", hasPriority(), answers(), isTag(routedSuffix), pass()),
+				static("check packets that no egress policy has allowed", hasPriority(), goTo(chainTagged)),
+				static("drop link-local frames, which bypass the bridge table", toLink, meta(expr.MetaKeyIIFNAME, register1), inSet(setConfined+routedSuffix), drop())),
 		},
 	}
 	o.addDenied(&l, routedSuffix, toLink)
@@ -186,13 +186,17 @@ func (o Options) addDenied(l *layout, suffix string, quiet match) {
 	const audited = "audited"
 	l.chains = append([]chain{
 		{name: audited, rules: []rule{
-			static("broadcasts and multicasts are not worth a report", quiet, pass()),
-			static("count it", audits.count()), static("log it", audits.log()), static("an audit drops nothing", pass()),
+			static("do not count or log broadcasts and multicasts", quiet, pass()),
+			static("count the packet for its policy", audits.count()),
+			static("log the packet", audits.log()),
+			static("accept under an audit-only policy", pass()),
 		}},
 		{name: chainDenied, rules: []rule{
-			static("the policy only audits", isAudited(suffix), goTo(audited)),
-			static("broadcasts and multicasts are not worth a report", quiet, drop()),
-			static("count it", drops.count()), static("log it", drops.log()), static("no policy allows it", drop()),
+			static("audit instead of dropping under an audit-only policy", isAudited(suffix), goTo(audited)),
+			static("do not count or log broadcasts and multicasts", quiet, drop()),
+			static("count the packet for its policy", drops.count()),
+			static("log the packet", drops.log()),
+			static("deny: no egress policy allows it", drop()),
 		}},
 	}, l.chains...)
 	drops.addTo(l)
@@ -249,10 +253,10 @@ func isTag(suffix string) match {
 // argument adds the rules that differ between the bridge table and the inet table.
 func tagged(suffix string, more ...rule) chain {
 	return chain{name: chainTagged, rules: slices.Concat([]rule{
-		static("the tag of a policy", isTag(suffix), goTo(chainReplies)),
-		static("the tag of a policy that was just removed", meta(expr.MetaKeyPRIORITY, register1), inSet(setRetired+suffix), goTo(chainReplies)),
-		static("the tag of a container whose labels are not known yet", priorityIs(netstate.PendingPolicy), goTo(chainReplies)),
-	}, more, []rule{static("an allowed name", priorityIs(namePriority), pass())})}
+		static("check for a reply if tagged with a policy", isTag(suffix), goTo(chainReplies)),
+		static("check for a reply if tagged with a policy that was just removed", meta(expr.MetaKeyPRIORITY, register1), inSet(setRetired+suffix), goTo(chainReplies)),
+		static("check for a reply if the container's labels are not known yet", priorityIs(netstate.PendingPolicy), goTo(chainReplies)),
+	}, more, []rule{static("accept destinations that a DNS answer has allowed", priorityIs(namePriority), pass())})}
 }
 
 // sends returns the chain that checks frames sent by containers with egress policies. An allowed frame has its tag (the
@@ -260,11 +264,11 @@ func tagged(suffix string, more ...rule) chain {
 // depend on its conntrack entry.
 func sends() chain {
 	return chain{name: chainSends, rules: slices.Concat([]rule{
-		static("who has this address?", etherType(unix.ETH_P_ARP), atMost(longestARP), pass()),
-		static("is it allowed?", jump(chainAllowed)),
-		static("the tag again", tag()),
+		static("accept ARP", etherType(unix.ETH_P_ARP), atMost(longestARP), pass()),
+		static("accept allowed destinations", jump(chainAllowed)),
+		static("restore the policy tag", tag()),
 	}, linkRules(), []rule{
-		static("a new TCP connection", isProtocol(unix.IPPROTO_TCP), masked(tcpFlags, tcpSyn|tcpAck), equals(tcpSyn), goTo(chainDenied)),
+		static("deny other new TCP connections", isProtocol(unix.IPPROTO_TCP), masked(tcpFlags, tcpSyn|tcpAck), equals(tcpSyn), goTo(chainDenied)),
 	})}
 }
 
@@ -275,15 +279,15 @@ func allowed() chain {
 	for _, f := range families() {
 		is, portless, behind := etherType(f.etherType()), f.portless(expr.MetaKeyIIFNAME, f.destination), behindName+f.bytes/4
 		c.rules = append(c.rules,
-			static("a port of an allowed name", is, portless, destinationPort(behind+1), inSet(setGranted+f.suffix), jump(chainGranted)),
-			static("any port of an allowed name", is, link, f.address(f.destination, behindName), inSet(setOpened+f.suffix), jump(chainGranted)),
-			static("a ping to an allowed name", is, portless, inSet(setPinged+f.suffix), jump(chainGranted)))
+			static("match an allowed port of a resolved name", is, portless, destinationPort(behind+1), inSet(setGranted+f.suffix), jump(chainGranted)),
+			static("match a resolved name with all ports allowed", is, link, f.address(f.destination, behindName), inSet(setOpened+f.suffix), jump(chainGranted)),
+			static("match a ping to a resolved name", is, portless, inSet(setPinged+f.suffix), jump(chainGranted)))
 		for _, protocol := range []byte{unix.IPPROTO_UDP, unix.IPPROTO_TCP} {
-			c.rules = append(c.rules, static("the daemon's DNS server", is, isProtocol(protocol), destinationPort(register1), equals(port(portDNS)...),
+			c.rules = append(c.rules, static("accept queries to dnet's DNS server", is, isProtocol(protocol), destinationPort(register1), equals(port(portDNS)...),
 				link, f.address(f.source, behindName), f.address(f.destination, behind), inSet(setResolvers+f.suffix), pass()))
 		}
 	}
-	c.rules = append(c.rules, static("does a policy allow the address?", goTo(chainPlaces)))
+	c.rules = append(c.rules, static("check the destination against the container's policies", goTo(chainPlaces)))
 	return c
 }
 
@@ -293,8 +297,8 @@ func granted() chain {
 	c := chain{name: chainGranted}
 	for _, f := range families() {
 		c.rules = append(c.rules,
-			static("the address is in use", f.grantAddress(), inSet(setUsed+f.suffix), goTo(chainByName)),
-			static("the address was resolved lately", f.grantAddress(), inSet(setAnswered+f.suffix), goTo(chainByName)))
+			static("allow a resolved address that is still in use", f.grantAddress(), inSet(setUsed+f.suffix), goTo(chainByName)),
+			static("allow an address that was resolved recently", f.grantAddress(), inSet(setAnswered+f.suffix), goTo(chainByName)))
 	}
 	return c
 }
@@ -311,13 +315,13 @@ func (f family) grantAddress() match {
 func byName() chain {
 	c := chain{name: chainByName}
 	for _, f := range families() {
-		c.rules = append(c.rules, static("keep the address open", f.grantAddress(), updateSet(setUsed+f.suffix, netstate.GrantIdleTime)))
+		c.rules = append(c.rules, static("refresh the address's idle timeout", f.grantAddress(), updateSet(setUsed+f.suffix, netstate.GrantIdleTime)))
 	}
 	c.rules = append(c.rules,
-		static("it begins no connection", midStream(), pass()),
-		static("an audit drops nothing", isAudited(""), pass()),
-		static("does a policy allow the address too?", jump(chainPlaces)),
-		static("only its name is allowed", setPriority(namePriority), accept()))
+		static("accept TCP segments other than a SYN", midStream(), pass()),
+		static("accept under an audit-only policy", isAudited(""), pass()),
+		static("accept if a policy also allows the address itself", jump(chainPlaces)),
+		static("tag as allowed only by a DNS name", setPriority(namePriority), accept()))
 	return c
 }
 
@@ -328,8 +332,8 @@ func places() chain {
 	for place := range netstate.MostPolicies {
 		at := policyAt(expr.MetaKeyIIFNAME, place)
 		c.rules = append(c.rules,
-			static("there are no more policies", at, notInSet(setPlaced), leave()),
-			static("the policy at this place", at, inMap(setPlaces), storePriority(), jump(chainAllows)))
+			static("return after the container's last policy", at, notInSet(setPlaced), leave()),
+			static("try the container's next policy", at, inMap(setPlaces), storePriority(), jump(chainAllows)))
 	}
 	return c
 }
@@ -346,8 +350,8 @@ func allows() chain {
 				is = all(is, isProtocol(f.ping))
 			}
 			c.rules = append(c.rules,
-				static("an allowed container", is, key, inSet(reachSet(setPeers, protocol, f.suffix)), pass()),
-				static("an allowed subnet", is, key, inSet(reachSet(setSubnets, protocol, f.suffix)), pass()))
+				static("accept allowed containers", is, key, inSet(reachSet(setPeers, protocol, f.suffix)), pass()),
+				static("accept allowed subnets", is, key, inSet(reachSet(setSubnets, protocol, f.suffix)), pass()))
 		}
 	}
 	return c
@@ -378,15 +382,15 @@ func replies() chain {
 	}
 	for _, one := range harmless {
 		for _, toContainer := range ourPorts(expr.MetaKeyOIFNAME) {
-			c.rules = append(c.rules, static("open TCP connections, later fragments, errors and replies to pings", toContainer, one, pass()))
+			c.rules = append(c.rules, static("accept mid-stream TCP, later fragments, ICMP errors and echo replies to containers", toContainer, one, pass()))
 		}
 	}
 	for _, f := range families() {
 		c.rules = append(c.rules,
-			static("replies to a port", etherType(f.etherType()), f.conversation(expr.MetaKeyIIFNAME, f.destination, offsetDestinationPort, offsetSourcePort), inSet(setHeard+f.suffix), pass()),
-			static("replies without ports", etherType(f.etherType()), f.portless(expr.MetaKeyIIFNAME, f.destination), inSet(setHeardBare+f.suffix), pass()))
+			static("accept replies to recorded flows", etherType(f.etherType()), f.conversation(expr.MetaKeyIIFNAME, f.destination, offsetDestinationPort, offsetSourcePort), inSet(setHeard+f.suffix), pass()),
+			static("accept replies to recorded flows without ports", etherType(f.etherType()), f.portless(expr.MetaKeyIIFNAME, f.destination), inSet(setHeardBare+f.suffix), pass()))
 	}
-	c.rules = append(c.rules, static("no policy allows it", goTo(chainDenied)))
+	c.rules = append(c.rules, static("deny: no egress policy allows it", goTo(chainDenied)))
 	return c
 }
 
@@ -396,11 +400,11 @@ func hears() chain {
 	c := chain{name: chainHears}
 	for _, protocol := range []byte{unix.IPPROTO_TCP, unix.IPPROTO_ICMP, unix.IPPROTO_ICMPV6} {
 		for _, fromContainer := range ourPorts(expr.MetaKeyIIFNAME) {
-			c.rules = append(c.rules, static("replies say what they are", isProtocol(protocol), fromContainer, leave()))
+			c.rules = append(c.rules, static("skip TCP and ICMP from containers, whose replies need no record", isProtocol(protocol), fromContainer, leave()))
 		}
 	}
 	for _, protocol := range []byte{unix.IPPROTO_TCP, unix.IPPROTO_UDP, unix.IPPROTO_SCTP} {
-		c.rules = append(c.rules, static("protocols with ports", isProtocol(protocol), goTo(chainHearsAt)))
+		c.rules = append(c.rules, static("record flows with ports", isProtocol(protocol), goTo(chainHearsAt)))
 	}
 	c.rules = append(c.rules, rememberBy(setHearing, setHeardBare, func(f family) match { return f.portless(expr.MetaKeyOIFNAME, f.source) })...)
 	return c

@@ -35,7 +35,7 @@ func (o Options) holding(bridge string) (frames, packets layout) {
 		table: &nftables.Table{Name: o.Table + holdSuffix, Family: tableFamily},
 		chains: []chain{base("prerouting", nftables.ChainHookPrerouting, priorityOffset(nftables.ChainPriorityConntrack, -1), nftables.ChainTypeFilter,
 			static("from a known port", priority(knownPriority), pass()),
-			static("from a container that may have egress policies", meta(expr.MetaKeyIIFNAME, register1), equals(linkName(bridge)...), priority(0), drop()))},
+			static("drop packets from containers that may have egress policies", meta(expr.MetaKeyIIFNAME, register1), equals(linkName(bridge)...), priority(0), drop()))},
 	}
 	return frames, packets
 }

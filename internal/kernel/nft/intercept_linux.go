@@ -54,7 +54,7 @@ func ownQueries() rule {
 // does nothing if no socket is listening, so the engine's DNS server answers while ours is stopped.
 func (i Intercept) steering() []rule {
 	v4 := families()[0]
-	out := []rule{static("not for the DNS server", v4.address(v4.destination, register1), differs(i.Address.AsSlice()...), accept()), ownQueries()}
+	out := []rule{static("accept packets to other addresses", v4.address(v4.destination, register1), differs(i.Address.AsSlice()...), accept()), ownQueries()}
 	for _, s := range i.servers() {
 		out = append(out, static("to dnet's DNS server, if it is listening", isProtocol(byte(s.protocol)),
 			match{&expr.Ct{Key: expr.CtKeyDIRECTION, Register: register1}}, equals(0),
@@ -81,11 +81,11 @@ func (i Intercept) replies() []rule {
 // CAP_NET_RAW a container can forge any address, mark or priority.
 func (i Intercept) guard() []rule {
 	v4 := families()[0]
-	out := []rule{static("not for the DNS server", v4.address(v4.destination, register1), differs(i.Address.AsSlice()...), accept())}
+	out := []rule{static("accept packets to other addresses", v4.address(v4.destination, register1), differs(i.Address.AsSlice()...), accept())}
 	for _, s := range i.servers() {
-		out = append(out, static("dnet's DNS server", isProtocol(byte(s.protocol)), destinationPort(register1), equals(port(s.port)...), accept()))
+		out = append(out, static("accept queries to dnet's DNS server", isProtocol(byte(s.protocol)), destinationPort(register1), equals(port(s.port)...), accept()))
 	}
-	return append(out, static("the engine's DNS server would bypass egress policies", drop()))
+	return append(out, static("drop queries to the engine's DNS server, which would bypass egress policies", drop()))
 }
 
 // Apply writes the table in the calling thread's namespace, unless it is already correct. closeSocket is as for

@@ -77,7 +77,7 @@ func (v verdictLog) addTo(l *layout) {
 	l.chains = append([]chain{{name: chainLog + name, rules: []rule{
 		static("over the link's rate limit, only count", meta(v.link, register1), updateSet(setRate+name, time.Minute, tooFast),
 			transport(), updateSet(setUnlogged+name, counterLife, &expr.Counter{}), leave()),
-		static("for dnet flows", match{&expr.Log{
+		static("log the packet for dnet flows", match{&expr.Log{
 			Key:  1<<unix.NFTA_LOG_GROUP | 1<<unix.NFTA_LOG_PREFIX | 1<<unix.NFTA_LOG_SNAPLEN,
 			Data: []byte(v.reason), Group: v.group, Snaplen: loggedBytes,
 		}}),
