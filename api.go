@@ -28,7 +28,7 @@ type NetworkController interface {
 	// Config returns a copy of the configuration.
 	Config() config.Config
 
-	// NewNetwork creates a network. An empty networkType means the configured default driver, and an empty id is
+	// NewNetwork creates a network. An empty networkType means the configured default driver. If id is empty, an ID is
 	// generated. It returns NetworkNameError if the name is taken, and NetworkTypeError for an unknown type.
 	NewNetwork(networkType, name string, id string, options ...NetworkOption) (Network, error)
 	// Networks returns all networks, sorted by name.
@@ -58,9 +58,9 @@ type NetworkController interface {
 	// others.
 	ReloadConfiguration(cfgOptions ...config.Option) error
 
-	// SetClusterProvider makes this node join the cluster that provider describes, and stay in it for as long as the
-	// provider reports it as a member. Nodes then exchange their endpoints on global-scope networks. A nil provider
-	// makes the node leave the cluster, and a new provider replaces the previous one.
+	// SetClusterProvider makes this node join the cluster that the provider describes. The node stays in the cluster
+	// for as long as the provider reports the node as a member. Member nodes exchange their endpoints on global-scope
+	// networks. A nil provider makes the node leave the cluster, and a new provider replaces the previous one.
 	SetClusterProvider(provider cluster.Provider)
 	// AgentInitWait blocks until this node has joined its provider's cluster. It returns immediately if there is no
 	// provider.
@@ -68,9 +68,10 @@ type NetworkController interface {
 	// AgentStopWait blocks until this node has left the cluster, which it does once the cluster provider no longer
 	// reports it as a member. It returns immediately if there is no provider.
 	AgentStopWait()
-	// SetKeys sets the complete list of the cluster's encryption keys, in any order. The node joins the cluster only
-	// after the first call; with no keys, gossip is unencrypted. Once the node has joined, gossip keys are rotated by
-	// adding and removing one key at a time. The keys for encrypted networks may all be replaced at once.
+	// SetKeys sets the complete list of the cluster's encryption keys, in any order. The node does not join the cluster
+	// until SetKeys has been called. An empty list leaves gossip unencrypted. Once the node has joined, the caller must
+	// rotate gossip keys by adding and removing one key at a time. The keys for encrypted networks may all be replaced
+	// at once.
 	SetKeys(keys []*types.EncryptionKey) error
 
 	// StartDiagnostic starts an HTTP server on 127.0.0.1:port that exposes the controller's state; GET /help lists its

@@ -37,9 +37,9 @@ type (
 	}
 	// SandboxResolver exposes the counters of a Sandbox's DNS server. Every Sandbox implements it.
 	SandboxResolver interface {
-		// ResolverStatistics returns the counters of the sandbox's DNS server since it started: answered queries, by
-		// where the answer came from; failed queries; and queries over the concurrency limit. They are all zero if
-		// there is no server.
+		// ResolverStatistics returns the counters of the sandbox's DNS server since it started. They count the answered
+		// queries (separately for each source of answers), the failed queries, and the queries that exceeded the
+		// concurrency limit. All counters are zero if the sandbox has no DNS server.
 		ResolverStatistics() resolver.Statistics
 	}
 )

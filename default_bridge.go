@@ -9,9 +9,9 @@ import (
 	"github.com/docker/libnetwork/types"
 )
 
-// checkDefaultBridge returns an error if n is Docker's default network and names a bridge, other than docker0, that
-// does not exist. Such a name comes from Docker's --bridge option, which refers to a bridge that the operator has
-// created, so a missing bridge indicates a typo.
+// checkDefaultBridge returns an error if n is Docker's default network and its custom bridge does not exist. A custom
+// bridge is any bridge other than docker0. Its name comes from Docker's --bridge option, which refers to a bridge that
+// the operator has already created, so a missing bridge indicates a typo.
 func checkDefaultBridge(n *cnm.Network) error {
 	isDefault, _ := strconv.ParseBool(n.Options[netlabel.BridgeDefault]) // the driver refuses other values
 	name := n.Options[netlabel.BridgeName]

@@ -9,9 +9,9 @@ import (
 	"github.com/docker/libnetwork/types"
 )
 
-// published converts err for callers of the legacy API. It wraps err in the error type of package types that matches
-// its kind, such as types.NotFoundError, and errors.Is keeps working. Every public method passes its error through this
-// function last.
+// published converts err for callers of the legacy API. It wraps err in the matching error type of package types, such
+// as types.NotFoundError for the kind NotFound. The result still matches err with errors.Is. Every public method calls
+// this function on its error just before returning.
 func published(err error) error {
 	switch {
 	case err == nil:

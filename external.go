@@ -23,8 +23,9 @@ type ExternalKey struct {
 	ExecRoot string
 }
 
-// Set sends the namespace to the controller through its socket, EXECROOT/libnetwork/CONTROLLER.sock. The error is
-// Unavailable if no controller listens there, and Forbidden, with the controller's message, if it refuses.
+// Set sends the namespace's path to the controller, through the socket EXECROOT/libnetwork/CONTROLLER.sock. It returns
+// an Unavailable error if no controller listens there. If the controller refuses the namespace, Set returns a Forbidden
+// error with the controller's message.
 func (k ExternalKey) Set(ctx context.Context) error {
 	op := fmt.Sprintf("set key %q of %s", k.Key, quote("sandbox of container", k.ContainerID))
 	if err := engine.CheckID(k.ControllerID); err != nil {

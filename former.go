@@ -69,8 +69,9 @@ func (q *quoted[T]) UnmarshalJSON(text []byte) error {
 	return json.Unmarshal([]byte(inner), &q.is)
 }
 
-// takeOver migrates the networks that the legacy libnetwork (2017 to 2021) recorded in the same store, by re-creating
-// each of them once. The legacy records are left unchanged. A failure is logged, and retried by the next controller.
+// takeOver migrates the networks that the legacy libnetwork (2017 to 2021) recorded in the same store. It re-creates
+// each network that has not been migrated yet, and leaves the legacy records unchanged. A failure is logged, and the
+// migration is retried the next time a controller starts.
 func (c *controller) takeOver(ctx context.Context) {
 	found, err := c.former(ctx)
 	if err != nil {
@@ -108,8 +109,8 @@ func (c *controller) former(ctx context.Context) (found []*formerNetwork, err er
 				errs = append(errs, fmt.Errorf("record of network %q: %w", id, err))
 				continue
 			}
-			// Skip swarm networks, which come from the managers, and the default network, which Docker re-creates when
-			// it starts without containers.
+			// Skip networks that were being deleted, and swarm networks, which the swarm managers supply. Also skip the
+			// default network if no containers are running, because Docker then re-creates it.
 			if n.InDelete || n.Scope != "" && n.Scope != string(cnm.Local) || n.isDefault() && !c.adopting() {
 				continue
 			}
@@ -146,7 +147,8 @@ func decodeFormer(value []byte, into any) error {
 	return json.Unmarshal(value[formerHeader:], into)
 }
 
-// formerBridge returns the bridge name in a legacy bridge driver record, or "" unless the driver created that bridge.
+// formerBridge returns the bridge name from a record of the legacy bridge driver, if the driver itself created that
+// bridge. Otherwise it returns "".
 func formerBridge(value []byte) string {
 	const byDriver = 1
 	var record struct {
@@ -185,8 +187,8 @@ type taken struct {
 	Version int `json:"version"`
 }
 
-// checkTaken returns an error if this release cannot read the stored value that marks a network as migrated. Even then,
-// the network is not migrated again.
+// checkTaken validates the stored marker that says a network has been migrated. It returns an error if this release
+// cannot read the marker. A network with an unreadable marker still counts as migrated.
 func checkTaken(value []byte) error {
 	if len(value) == 0 {
 		return nil
@@ -204,9 +206,9 @@ func (n *formerNetwork) options() []NetworkOption {
 	if n.Internal {
 		options = append(options, NetworkOptionInternalNetwork())
 	}
-	// Keep the reference to a config-only network only if that network names a subnet. Otherwise copy the settings
-	// below, so that the migrated network keeps the subnet it was allocated: a network with such a reference cannot set
-	// a subnet of its own.
+	// If the network took its settings from a config-only network that specifies a subnet, keep that reference.
+	// Otherwise drop the reference and copy the settings, below. This lets the migrated network request the subnet that
+	// it had before, which a network with such a reference cannot do.
 	if n.ConfigFrom != "" && slices.ContainsFunc(n.IpamV4Config.is, func(conf IpamConf) bool { return conf.PreferredPool != "" }) {
 		return append(options, NetworkOptionConfigFrom(n.ConfigFrom))
 	}
@@ -230,8 +232,8 @@ func formerPools(asked []IpamConf, given []formerSubnet) []*IpamConf {
 		}
 		if i < len(given) {
 			data := given[i].IPAMData.is
-			// Request the old gateway explicitly, unless it is the default anyway: the first address of a subnet that
-			// the user requested without an address range.
+			// Request the old gateway address explicitly, unless it would be chosen anyway. That is the case if the
+			// user specified the subnet, gave no address range, and the gateway is the subnet's first address.
 			if gateway := data.Gateway.Addr(); data.Gateway.IsValid() && (conf.PreferredPool == "" || conf.SubPool != "" || gateway != data.Pool.Addr().Next()) {
 				conf.Gateway = gateway.String()
 			}

@@ -16,8 +16,8 @@ import (
 type Inspector interface {
 	// Records returns a snapshot of the current records. It never shows an operation half applied.
 	Records() Records
-	// Events streams events with a sequence number greater than the after argument, until ctx is done or the controller
-	// stops. Zero starts with the oldest buffered event, and a number in the future starts with the next new event.
+	// Events streams the events that follow the given sequence number, until ctx is done or the controller stops. Zero
+	// starts with the oldest buffered event. A number that no event has reached yet starts with the next new event.
 	// Events that are no longer buffered, or belonged to an earlier controller, are replaced by a single event with the
 	// action EventMissed.
 	Events(ctx context.Context, after uint64) iter.Seq[Event]

@@ -18,9 +18,10 @@ import (
 // active are assumed to have exited along with the previous Docker daemon.
 const inEngine = true
 
-// firewall returns the firewall backend to use, given the bridge driver's settings. It prefers iptables if that is
-// installed, because Docker users rely on rules in the DOCKER-USER chain and on hosts whose FORWARD chain drops by
-// default, and both need iptables. It also removes the rules left by a Docker Engine with the legacy library.
+// firewall returns the firewall backend to use. It returns the requested backend unchanged if one is given, or if the
+// bridge driver's settings disable iptables. Otherwise it prefers iptables if that is installed, and removes the rules
+// left by a Docker Engine with the legacy library. Docker users need iptables for their rules in the DOCKER-USER chain,
+// and on hosts whose FORWARD chain drops by default.
 func firewall(ctx context.Context, asked string, bridge map[string]string) string {
 	if asked != "" || bridge["EnableIPTables"] == "false" {
 		return asked

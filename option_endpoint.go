@@ -24,8 +24,8 @@ type endpointSpec struct {
 	priority int // set by JoinOptionPriority
 	// recordWithJoin is set by CreateOptionRecordWithJoin.
 	recordWithJoin bool
-	// managed is true if a swarm manager created the endpoint's network. ingress is true if that network is the swarm's
-	// ingress network.
+	// The "managed" field is true if a swarm manager created the endpoint's network. The "ingress" field is true if
+	// that network is the swarm's ingress network.
 	managed, ingress bool
 	errs             []error
 }
@@ -180,11 +180,11 @@ func CreateOptionMyAlias(alias string) EndpointOption {
 	return func(ep *endpointSpec) { ep.record.MyAliases = append(ep.record.MyAliases, alias) }
 }
 
-// CreateOptionService makes the endpoint a backend of the named service in its network. The service gets a VIP with its
-// first backend; id is ignored, and passing a vip is unsupported. ingressPorts are published for the service on all
-// hosts of a cluster, and aliases are additional names of the endpoint.
+// CreateOptionService makes the endpoint a backend of the named service in its network. The library allocates the
+// service's VIP when the first backend is added, so vip must be nil. The id parameter is ignored. The ingressPorts are
+// published for the service on all hosts of a cluster, and the aliases are additional DNS names of the endpoint.
 //
-// In a network created by a swarm manager (NetworkOptionDynamic), the manager owns the service: it supplies the id, the
+// In a network created by a swarm manager (NetworkOptionDynamic), the manager owns the service. It supplies the id, the
 // vip and the service's aliases, and publishes ports through its ingress network. The endpoint then receives
 // connections only after Sandbox.EnableService, which Docker calls once the task is healthy.
 func CreateOptionService(name, id string, vip net.IP, ingressPorts []*PortConfig, aliases []string) EndpointOption {

@@ -44,8 +44,8 @@ func (n *networkSpec) options(given any) {
 }
 
 // NetworkOptionScope sets the network's scope: "local" for this host, "global" for all hosts that share a store, or
-// "swarm". By default the driver decides. Drivers that attach to a parent interface, such as macvlan, support both
-// local and wider scopes, because their containers share a LAN segment across hosts.
+// "swarm". By default the driver decides. Drivers that attach to a parent interface, such as macvlan, accept any of
+// these scopes, because their containers on different hosts share a LAN segment.
 func NetworkOptionScope(scope string) NetworkOption {
 	swarm := scope == datastore.SwarmScope
 	if swarm {
@@ -173,8 +173,8 @@ type networkDeleteParams struct {
 	removeLB bool
 }
 
-// NetworkDeleteOptionRemoveLB also deletes this host's load balancer endpoint in the network. Only the ingress network
-// has one, and it cannot be deleted without this option.
+// NetworkDeleteOptionRemoveLB makes Network.Delete also delete this host's load balancer endpoint in the network. Only
+// the ingress network has such an endpoint. Deleting the ingress network fails without this option.
 func NetworkDeleteOptionRemoveLB(p *networkDeleteParams) { p.removeLB = true }
 
 func unsupported(what string) error { return cnm.E("", cnm.Unsupported, errors.New(what)) }

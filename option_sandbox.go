@@ -61,8 +61,9 @@ func OptionOriginHostsPath(path string) SandboxOption {
 	return func(sb *sandboxSpec) { sb.record.OriginHostsPath = path }
 }
 
-// OptionExtraHost adds an entry to the hosts file; name may hold several names separated by spaces. The special IP
-// "host-gateway" stands for the host's addresses in the networks that provide the sandbox's default routes.
+// OptionExtraHost adds an entry to the sandbox's hosts file. The name parameter may hold several names separated by
+// spaces. IP may be the special value "host-gateway", which stands for the host's own address in each network that
+// provides a default route to the sandbox.
 func OptionExtraHost(name string, IP string) SandboxOption {
 	return func(sb *sandboxSpec) {
 		for _, one := range hostNames(name) {
@@ -127,17 +128,17 @@ func OptionUseExternalKey() SandboxOption {
 	return func(sb *sandboxSpec) { sb.setNamespace(cnm.Namespace{Kind: cnm.Awaited}) }
 }
 
-// OptionHandover leaves it to another program, such as Docker, to move the interfaces into the container and configure
-// their addresses and routes. Until then each interface stays on the host, down and without addresses, under the name
-// in its endpoint record's Interface field. Afterwards that program is responsible for it, and Repair does not restore
-// it. Such a sandbox has no hosts or resolv.conf file and no DNS server.
+// OptionHandover makes another program, such as Docker, responsible for moving the interfaces into the container and
+// for configuring their addresses and routes. The library creates each interface on the host, down and without
+// addresses. The interface's name is in the Interface field of the endpoint's record. Once the other program has moved
+// an interface, Repair does not restore it. Such a sandbox has no hosts file, resolv.conf or DNS server.
 func OptionHandover() SandboxOption {
 	return func(sb *sandboxSpec) { sb.setNamespace(cnm.Namespace{Kind: cnm.Handover}) }
 }
 
-// OptionNamespace uses the existing network namespace at path, which its creator must remove. The sandbox has no hosts
-// or resolv.conf file unless OptionHostsPath or OptionResolvConfPath is given. Repair deletes the sandbox once its
-// namespace is gone.
+// OptionNamespace makes the sandbox use the existing network namespace at path. The library never removes that
+// namespace; the program that created it must do so. The sandbox has no hosts or resolv.conf file unless
+// OptionHostsPath or OptionResolvConfPath is given. Repair deletes the sandbox once its namespace is gone.
 func OptionNamespace(path string) SandboxOption {
 	return func(sb *sandboxSpec) { sb.setNamespace(cnm.Namespace{Kind: cnm.Given, Path: path}) }
 }

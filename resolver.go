@@ -43,8 +43,9 @@ type ExtDNSEntry struct {
 	HostLoopback bool
 }
 
-// NewResolver returns a DNS server for an IP address. With proxyDNS it forwards the queries that the backend does not
-// answer. resolverKey names the namespace in the log.
+// NewResolver returns a DNS server that is to listen on the given IP address. If proxyDNS is true, the server forwards
+// the queries that the backend does not answer. The resolverKey parameter only labels the server's log messages,
+// typically with the path of its network namespace.
 func NewResolver(address string, proxyDNS bool, resolverKey string, backend DNSBackend) Resolver {
 	return &dnsServer{address: address, proxy: proxyDNS, backend: backend, log: slog.With("resolver", resolverKey), setupErr: errNoSockets}
 }

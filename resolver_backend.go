@@ -12,8 +12,8 @@ import (
 // DNSBackend answers a Resolver's lookups of local names. Its methods are called concurrently and must not block. Names
 // are passed to them in lower case, with the trailing dot.
 type DNSBackend interface {
-	// ResolveName returns a name's addresses of the family types.IPv4 or types.IPv6. An empty list together with true
-	// means that the name exists but has no such address, so the query is not forwarded.
+	// ResolveName returns a name's addresses in one family, types.IPv4 or types.IPv6. If the name exists but has no
+	// address in that family, it returns an empty list and true. The query is then not forwarded.
 	ResolveName(name string, family int) ([]net.IP, bool)
 	// ResolveIP returns the name for a reversed address, such as "2.0.0.10" for 10.0.0.2, or "".
 	ResolveIP(reversed string) string
@@ -63,7 +63,8 @@ func (b dnsAdapter) Answer(header dns.RR_Header) (answer, extra []dns.RR, known 
 	return answer, extra, len(answer) > 0 || b.knows(name)
 }
 
-// knows reports whether name is a local name. Queries of other record types for such a name are not forwarded.
+// knows reports whether the backend knows the name, in either address family. A query for such a name is never
+// forwarded upstream, even if it asks for a record type other than A or AAAA.
 func (b dnsAdapter) knows(name string) bool {
 	v4, exists4 := b.ResolveName(name, types.IPv4)
 	v6, exists6 := b.ResolveName(name, types.IPv6)
