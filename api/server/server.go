@@ -95,7 +95,8 @@ func (s *Server) Close() error {
 // Document returns the OpenAPI description of the REST API.
 func Document(version string) map[string]any { return httpserver.Document(version) }
 
-// Guard protects a TCP listener from web pages: it refuses cross-site requests and host names other than those given.
+// Guard wraps the handler of a TCP listener to protect it against DNS rebinding by web pages. It rejects a request
+// unless its Host header is an IP address, "localhost" or one of the given hosts.
 func Guard(next http.Handler, hosts ...string) http.Handler { return httpserver.Guard(next, hosts...) }
 
 // OwnerOf returns the process that a sandbox with these labels is tied to, if any.
