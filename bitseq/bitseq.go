@@ -43,8 +43,9 @@ type state struct {
 	Next uint64 `json:"next"`
 }
 
-// NewHandle returns a handle for the numbers below numElements. If ds is not nil, the allocations are stored there
-// under app and id; if such a record already exists, it is loaded and numElements is ignored.
+// NewHandle returns an allocator for the numbers from 0 to numElements-1. If ds is not nil, the allocations are stored
+// in it, under a key built from the app and id parameters. If that key already exists, the stored allocations are
+// loaded and numElements is ignored.
 func NewHandle(app string, ds datastore.DataStore, id string, numElements uint64) (*Handle, error) {
 	h := &Handle{app: app, id: id, bits: numElements, store: ds}
 	if ds == nil {
@@ -113,8 +114,8 @@ func (h *Handle) Unset(ordinal uint64) error {
 	})
 }
 
-// SetAny allocates the lowest free number or, if serial is true, the next free one after the last serial allocation. It
-// returns ErrNoBitAvailable if none is free.
+// SetAny allocates and returns the lowest free number. If serial is true, the search instead starts after the number
+// that was last allocated in serial mode. It returns ErrNoBitAvailable if no number is free.
 func (h *Handle) SetAny(serial bool) (uint64, error) {
 	if h.Bits() == 0 {
 		return 0, ErrNoBitAvailable
