@@ -50,9 +50,9 @@ func WithTLS(configuration *tls.Config) Option {
 	}
 }
 
-// WithTLSFiles is like WithTLS, but reads PEM files: the CA that signed the daemon's certificate, and the client's own
-// certificate and key. An empty authority means the system's root CAs. certificate and key may both be empty if the
-// daemon does not require a client certificate.
+// WithTLSFiles is like WithTLS, but takes the paths of PEM files. The authority file holds the CA that signed the
+// daemon's certificate; an empty path means the system's root CAs. The certificate and key files identify the client.
+// Both paths may be empty if the daemon does not require a client certificate.
 func WithTLSFiles(authority, certificate, key string) Option {
 	return func(c *Client) error {
 		configuration := &tls.Config{MinVersion: tls.VersionTLS12}

@@ -22,14 +22,14 @@ func (c *Client) JoinCluster(ctx context.Context, r httpapi.ClusterJoin) (httpap
 	return ask[httpapi.ClusterJoined](ctx, c, post(r, "cluster", "join"))
 }
 
-// InviteHosts creates a join token. The life argument is how long the token is valid, rounded up to whole seconds; zero
-// means one hour.
+// InviteHosts creates a token with which other hosts can join the cluster. The token expires after the given duration,
+// rounded up to whole seconds. Zero means one hour.
 func (c *Client) InviteHosts(ctx context.Context, life time.Duration) (httpapi.ClusterInvitation, error) {
 	return ask[httpapi.ClusterInvitation](ctx, c, post(httpapi.ClusterInvite{Seconds: int(math.Ceil(life.Seconds()))}, "cluster", "tokens"))
 }
 
-// InviteWorkers creates a join token for workers: hosts that may write only their own records in the cluster store. The
-// life argument is how long the token is valid, as for InviteHosts.
+// InviteWorkers is like InviteHosts, but hosts that join with the token become workers. A worker may write only its own
+// records in the cluster store.
 func (c *Client) InviteWorkers(ctx context.Context, life time.Duration) (httpapi.ClusterInvitation, error) {
 	asked := httpapi.ClusterInvite{Seconds: int(math.Ceil(life.Seconds())), Role: httpapi.RoleWorker}
 	out, err := ask[httpapi.ClusterInvitation](ctx, c, post(asked, "cluster", "tokens"))
@@ -75,14 +75,16 @@ func (c *Client) ClusterReach(ctx context.Context) (httpapi.ClusterReach, error)
 	return ask[httpapi.ClusterReach](ctx, c, get("cluster", "reach"))
 }
 
-// SetClusterManager joins the daemon's host to an externally managed cluster, such as a swarm. The caller must already
-// be a member of that cluster. The call is idempotent, and must be repeated after the daemon restarts.
+// SetClusterManager joins the daemon's host to an externally managed cluster, such as a Docker Swarm. The calling
+// program must already have joined that cluster on the host's behalf. The call is idempotent, and must be repeated
+// after the daemon restarts.
 func (c *Client) SetClusterManager(ctx context.Context, r httpapi.ClusterManager) error {
 	return c.execute(ctx, request{method: http.MethodPut, path: []string{"cluster", "manager"}, body: r})
 }
 
-// EndClusterManager removes the daemon's host from the externally managed cluster and deletes that cluster's networks
-// locally. It fails while containers are attached to them, unless force is true, which disconnects them.
+// EndClusterManager removes the daemon's host from the externally managed cluster, and deletes that cluster's networks
+// on this host. It fails if containers are attached to those networks. With force set, it disconnects the containers
+// instead.
 func (c *Client) EndClusterManager(ctx context.Context, force bool) error {
 	return c.execute(ctx, remove("cluster", "manager").forced(force))
 }

@@ -99,8 +99,8 @@ func isFinal(err error) bool {
 	return false
 }
 
-// started returns the daemon's start time, which is used to detect restarts. A server that does not report it counts as
-// never restarted.
+// started returns the daemon's start time, which callers compare to detect a restart. If the daemon does not report a
+// start time, the result is always the zero time, so no restart is detected.
 func (c *Client) started(ctx context.Context) (time.Time, error) {
 	info, err := c.Info(ctx)
 	if errors.Is(err, cnm.NotFound) || errors.Is(err, cnm.Unsupported) {
@@ -109,8 +109,8 @@ func (c *Client) started(ctx context.Context) (time.Time, error) {
 	return info.Started, err
 }
 
-// stream opens one connection to the event stream, passes each event to yield, and advances *after to that event's
-// sequence number. It reports whether any event arrived.
+// stream opens one connection to the event stream, and passes each event to yield. The stream starts after the sequence
+// number in *after, which is updated with each event. The boolean result reports whether any event arrived.
 func (c *Client) stream(ctx context.Context, after *uint64, options EventOptions, yield func(httpapi.Event) bool) (seen bool, err error) {
 	text := strconv.FormatUint(*after, 10)
 	r := get("events").where("after", text, "type", options.Type, "action", options.Action)
@@ -139,7 +139,8 @@ func (c *Client) stream(ctx context.Context, after *uint64, options EventOptions
 	return seen, errBroken
 }
 
-// messages yields the data of each server-sent event. It skips comments and other fields, which only repeat the data.
+// messages parses a stream of server-sent events, and yields the "data" field of each. It ignores comments, and also
+// the other fields, because the data contains the same information.
 func messages(from io.Reader) iter.Seq2[string, error] {
 	return func(yield func(string, error) bool) {
 		lines := bufio.NewScanner(from)

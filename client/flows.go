@@ -40,8 +40,9 @@ func (r request) local(local bool) request {
 	return r.where("local", "true")
 }
 
-// Flows returns the flows that the hosts have observed: policy verdicts, and connections captured by recordings. It
-// fetches all pages; More is set only if new flows arrive faster than they can be read.
+// Flows returns the flows that the hosts have observed. These are packets on which a policy gave a verdict, and
+// connections captured by RecordFlows. It fetches all pages of the report, so the result's More field is true only if
+// new flows arrive faster than they can be read.
 func (c *Client) Flows(ctx context.Context, f FlowFilter) (httpapi.FlowReport, error) {
 	const mostPages = 100 // more pages than a host's full flow table needs
 	all := []httpapi.Flow{}
@@ -89,8 +90,8 @@ const (
 )
 
 // FollowFlows yields a report of the flows observed so far, and then reports of new and changed flows until ctx is
-// done. While it runs, it has the hosts record the connections of the containers that the filter selects, unless the
-// filter asks only for dropped or audited flows.
+// done. While it runs, the hosts record the connections of the containers that the filter selects. No such recording is
+// started if the filter asks only for dropped or audited flows.
 //
 // An error in the first request ends the stream. Later errors are yielded and polling continues, so the stream survives
 // a daemon restart.

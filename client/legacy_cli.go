@@ -18,12 +18,14 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// CallFunc sends a request to the REST API. It gets the method, the path with its query, a body to encode as JSON or nil,
-// and headers. It returns the body, headers and status of the response.
+// CallFunc sends a request to the REST API. Its parameters are the HTTP method, the path with its query string, the
+// request body and the headers. The body is encoded as JSON, and nil means no body. It returns the body, headers and
+// status code of the response.
 type CallFunc func(string, string, any, map[string][]string) (io.ReadCloser, http.Header, int, error)
 
-// NetworkCli embeds the "network" and "service" commands of moby/libnetwork in another program. The first argument of
-// each method is the command line so far, for usage messages. Flags come before other arguments. New code should use Client.
+// NetworkCli lets another program offer the "network" and "service" commands of moby/libnetwork. Each method takes a
+// chain parameter, which holds the preceding words of the command line and is shown in usage messages. Flags must come
+// before positional arguments. New code should use Client.
 type NetworkCli struct {
 	out, err io.Writer
 	call     CallFunc
@@ -32,8 +34,8 @@ type NetworkCli struct {
 // NewNetworkCli returns commands that print results to out and usage messages to err.
 func NewNetworkCli(out, err io.Writer, call CallFunc) *NetworkCli { return &NetworkCli{out, err, call} }
 
-// Cmd runs the command named by args, such as "network", "create", "web". The chain argument is the command line so
-// far, for usage messages.
+// Cmd runs the command named by args, such as "network", "create", "web". The chain parameter holds the words that
+// precede args on the command line, such as the program's name. It is shown in usage messages.
 func (c *NetworkCli) Cmd(chain string, args ...string) error {
 	return c.dispatch(chain, args, subcommands{"network": c.CmdNetwork, "service": c.CmdService})
 }

@@ -55,8 +55,8 @@ func (c *NetworkCli) onService(f cliCommand, args []string, do func(service cliO
 	})
 }
 
-// onBackend parses args, which name a container and a service, and looks up both. It passes the URL path of the
-// service's backend and the ID of the container's sandbox to the do function.
+// onBackend parses args, which name a container and a service, and looks up both. It then calls the callback with the
+// URL path "/services/ID/backend" and the ID of the container's sandbox.
 func (c *NetworkCli) onBackend(f cliCommand, args []string, do func(path, sandboxID string) error) error {
 	return c.onService(f, args, func(service cliObject) error {
 		sandbox, err := c.find("container", f.Arg(0), "/sandboxes?container-id=", "/sandboxes?partial-container-id=")

@@ -17,8 +17,8 @@ type RepairOptions struct {
 	// Sandbox, if set, limits the repair to one sandbox and its networks. It is a sandbox ID, an ID prefix, or a
 	// container ID.
 	Sandbox string
-	// Controller, if set, is the ID of another controller whose records are lost. Everything it left on the daemon's
-	// host is deleted, which disconnects its containers.
+	// Controller, if set, is the ID of another controller (an engine instance) whose records are lost. The repair then
+	// deletes everything that this other controller left on the daemon's host, which disconnects its containers.
 	Controller string
 	// Progress, if not nil, is called during the repair, on the goroutine that called Repair.
 	Progress func(httpapi.RepairProgress)

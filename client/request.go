@@ -36,8 +36,8 @@ type request struct {
 	header map[string]string
 }
 
-// send sends a request, and returns a response whose body the caller must close. It turns an HTTP status of 400 or
-// above into an error, except for the statuses passed after r.
+// send sends a request, and returns a response whose body the caller must close. An HTTP status of 400 or above is
+// returned as an error, unless the caller lists that status in the variadic parameter.
 func (c *Client) send(ctx context.Context, r request, also ...int) (*http.Response, error) {
 	address := c.base
 	escaped := make([]string, len(r.path))
@@ -125,7 +125,8 @@ func post(body any, path ...string) request {
 
 func remove(path ...string) request { return request{method: http.MethodDelete, path: path} }
 
-// forced adds the "force" query parameter if force is true. It makes the daemon delete an object that is in use.
+// forced returns r with the query parameter force=true added, or r unchanged if force is false. That parameter makes
+// the daemon delete an object even if it is in use.
 func (r request) forced(force bool) request {
 	if !force {
 		return r

@@ -25,8 +25,9 @@ func (c *Client) Sandbox(ctx context.Context, sandbox string) (httpapi.Sandbox, 
 	return ask[httpapi.Sandbox](ctx, c, get("sandboxes", sandbox))
 }
 
-// CreateSandbox creates a sandbox for a container and returns its ID. If Lifetime is httpapi.LifetimeProcess, the
-// sandbox is deleted when the process OwnerPID exits; that defaults to the calling process.
+// CreateSandbox creates a sandbox for a container and returns its ID. If sandbox.Lifetime is httpapi.LifetimeProcess,
+// the daemon deletes the sandbox when its owner process exits. The owner is sandbox.OwnerPID or, by default, the
+// calling process.
 func (c *Client) CreateSandbox(ctx context.Context, sandbox httpapi.SandboxCreate) (id string, err error) {
 	return ask[string](ctx, c, post(sandbox, "sandboxes"))
 }
@@ -38,7 +39,7 @@ func (c *Client) DeleteSandbox(ctx context.Context, sandbox string, force bool) 
 }
 
 // SetSandboxKey binds a sandbox to a network namespace that another program has created. The key argument is the
-// namespace's path, such as /proc/PID/ns/net. It returns the path at which the daemon keeps that namespace.
+// namespace's path, such as /proc/PID/ns/net. The result is the daemon's own path for the namespace.
 func (c *Client) SetSandboxKey(ctx context.Context, sandbox, key string) (own string, err error) {
 	return ask[string](ctx, c, post(httpapi.SandboxKey{Key: key}, "sandboxes", sandbox, "key"))
 }

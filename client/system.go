@@ -73,15 +73,15 @@ func (c *Client) CheckFirewall(ctx context.Context) ([]httpapi.Finding, error) {
 	return ask[[]httpapi.Finding](ctx, c, get("doctor").where("only", "firewall"))
 }
 
-// Explain traces the path of a packet from one source to a destination port, and returns the rules that decide its
-// fate. An empty protocol means "tcp".
+// Explain traces the path that a packet would take from a source to a port of a destination. The result lists the rules
+// that would accept or drop it. An empty protocol means "tcp".
 func (c *Client) Explain(ctx context.Context, from, to string, port uint16, protocol string) (httpapi.Explanation, error) {
 	return c.ExplainOn(ctx, "", from, to, port, protocol)
 }
 
-// ExplainOn traces the path of a packet as Explain does, but on the cluster host with the given name or ID; an empty
-// host means the daemon's own. The request reaches another host through the cluster store. There, the sender must be
-// "host", "outside", or one of that host's containers on a cluster network.
+// ExplainOn is like Explain, but runs the trace on the cluster host with the given name or ID. An empty host means the
+// daemon's own. A request for another host is relayed through the cluster store. In that case the packet's source must
+// be "host", "outside", or a container of that host on a cluster network.
 func (c *Client) ExplainOn(ctx context.Context, host, from, to string, port uint16, protocol string) (httpapi.Explanation, error) {
 	return ask[httpapi.Explanation](ctx, c, get("why").where(
 		"host", host, "from", from, "to", to, "port", strconv.Itoa(int(port)), "protocol", protocol))
