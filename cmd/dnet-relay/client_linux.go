@@ -69,9 +69,9 @@ func (s *session) close() {
 	s.turn.Close()
 }
 
-// connect returns a session with the relay server through the first of its addresses that works, or nil. It dials the
-// addresses concurrently, but requests TURN allocations one at a time, because a server keeps only one allocation per
-// host.
+// connect opens a session with the relay server, using the first of the server's addresses that works. It returns nil
+// if none works. It dials the addresses concurrently, but requests TURN allocations one at a time, because a server
+// keeps only one allocation per host.
 func (c *client) connect(ctx context.Context, withTLS bool) *session {
 	ctx, cancel := context.WithTimeout(ctx, connectTime)
 	server, reached := c.server.Load(), make(chan *session)
@@ -176,8 +176,8 @@ func dialUDP(at netip.AddrPort) (net.PacketConn, error) {
 	return connected{udpbatch.New(conn)}, nil
 }
 
-// use relays frames over a session until it fails or ctx is done, and then returns nil. If the session uses TLS and a
-// UDP connection becomes possible, it returns the new UDP session instead.
+// use relays frames over the session s. It returns nil when s fails or ctx is done. If s runs over TLS, use
+// periodically tries to connect over UDP, and returns the new UDP session as soon as that succeeds.
 func (c *client) use(ctx context.Context, s *session) *session {
 	ctx, cancel := context.WithCancel(ctx)
 	var group sync.WaitGroup

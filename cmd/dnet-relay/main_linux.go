@@ -29,7 +29,8 @@ func main() {
 	}
 }
 
-// complain replaces the contents of stderr, a file that the daemon reads, with err. A nil error empties it.
+// complain reports err to the daemon, which reads the file that this process has as stderr. It truncates the file and
+// then writes err to it. If err is nil, the file is left empty.
 func complain(err error) {
 	_ = os.Stderr.Truncate(0) // this fails harmlessly if stderr is a terminal
 	if err != nil {

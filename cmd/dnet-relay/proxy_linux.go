@@ -93,9 +93,9 @@ func (p *proxy) forward() {
 	}
 }
 
-// wireGuardData is the first byte of a WireGuard data packet. Only these packets are batched on their way to the local
-// WireGuard interface. The others include NAT traversal probes, which are read from a raw socket that would see a batch
-// as one packet.
+// wireGuardData is the first byte of a WireGuard data packet. Only data packets are batched on their way to the local
+// WireGuard interface. Any other packet may be a NAT traversal probe. Probes are read from a raw socket, which would
+// see a whole batch as one packet.
 const wireGuardData = 4
 
 // deliver passes the packet in a frame from a relay server to the local WireGuard interface. It sends the packet from

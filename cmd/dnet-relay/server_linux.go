@@ -17,7 +17,8 @@ import (
 // mostStreams is the maximum number of TLS connections per listen address.
 const mostStreams = 1024
 
-// server relays packets for other hosts. It has a socket for each address, so that replies come from the address that the client used.
+// server relays packets for other hosts. It has a separate socket for each local IP address, so that replies come from
+// the address to which the client sent its request.
 type server struct {
 	hub *hub
 	at  map[netip.Addr]*turn.Server
@@ -27,7 +28,8 @@ func newServer() *server {
 	return &server{hub: &hub{ports: make(map[relay.HostID]*port)}, at: make(map[netip.Addr]*turn.Server)}
 }
 
-// configure listens on the configured addresses and closes the others. It continues after an error, and returns the first one.
+// configure applies c to the server. It starts listening on each address in c.Listen, and stops listening on all
+// others. If an address fails, it continues with the rest and returns the first error.
 func (s *server) configure(c *relay.Config) (first error) {
 	s.hub.admit(c.Passwords)
 	for address, one := range s.at {
