@@ -24,8 +24,8 @@ import (
 // still valid, and lets hosts with the worker role write only their own records. It checks every request and stream
 // message, because a host can keep a connection open indefinitely.
 type gate struct {
-	// own is this host's certificate. A client with the same public key is always accepted, because in a new cluster
-	// this host must first write the records that say which hosts are admitted.
+	// own is this host's certificate. A client with the same public key is always accepted. A new cluster has no list
+	// of admitted hosts yet, and this host needs access to write that list.
 	own *x509.Certificate
 	// member is the local etcd server; nil until it has started.
 	member atomic.Pointer[etcdserver.EtcdServer]

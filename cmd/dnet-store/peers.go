@@ -125,8 +125,8 @@ func (d *peerDoor) pass(to, from net.Conn, host netip.Addr) {
 }
 
 // keeps reports whether a host is an etcd member, according to the local copy of the member list. That copy may be
-// stale after this member was down, but it still includes the current leader: while one of three members is down, the
-// only change that the other two can make is to remove it.
+// stale after this member was down, but it is sure to include the current leader. The reason is that while one of three
+// members is down, the other two can make only one membership change: removing the member that is down.
 func (d *peerDoor) keeps(host netip.Addr) bool {
 	url := at(host, membership.PeerPort)[0].String()
 	for _, m := range d.member.Cluster().Members() {

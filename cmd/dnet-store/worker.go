@@ -47,8 +47,8 @@ func (g *gate) serveWorker(ctx context.Context, w worker.Worker, method string, 
 	if !ok || method != txnMethod {
 		return nil, errWorker
 	}
-	// Reject a transaction whose failure branch writes a record. That branch also runs if one of the revision
-	// comparisons added below fails.
+	// Reject a transaction whose failure branch writes a record. Such a write could not be authorized safely, because
+	// the failure branch also runs when one of the revision comparisons added below fails.
 	writes, plain := recordWrites(w, txn.Success)
 	if onFailure, plainToo := recordWrites(w, txn.Failure); !plain || !plainToo || len(onFailure) > 0 {
 		return nil, errWorker
@@ -74,9 +74,9 @@ func (g *gate) serveWorker(ctx context.Context, w worker.Worker, method string, 
 	return nil, status.Error(codes.PermissionDenied, verdict.Error())
 }
 
-// recordWrites collects the writes to records from the operations, including nested transactions. The result plain is
-// false if there is an operation that the daemon's client never sends: a write to a key range, with a lease, or to a
-// key that is neither a record nor one of the worker's own commit markers.
+// recordWrites returns the record writes among the operations, including those in nested transactions. The boolean
+// result is false if it finds an operation that the daemon never sends, such as a write to a key range or a write with
+// a lease. It is also false for a write to a key that is neither a record nor one of this worker's commit markers.
 func recordWrites(w worker.Worker, operations []*pb.RequestOp) (writes []remotestore.Write, plain bool) {
 	for _, op := range operations {
 		var write remotestore.Write
@@ -120,7 +120,8 @@ type snapshot struct {
 	lists map[string][]cnm.KeyValue
 }
 
-// fetch reads a range, or one key if end is nil. An empty end would mean all keys from there on.
+// fetch reads the keys in the range [key, end) at the snapshot's revision. To read a single key, pass end == nil. An
+// empty, non-nil slice would select all keys from key onwards.
 func (s *snapshot) fetch(key string, end []byte) (*pb.RangeResponse, error) {
 	response, err := s.member.Range(s.ctx, &pb.RangeRequest{Key: []byte(key), RangeEnd: end, Revision: s.revision, Serializable: s.revision != 0})
 	if err == nil && s.revision == 0 {
@@ -129,8 +130,8 @@ func (s *snapshot) fetch(key string, end []byte) (*pb.RangeResponse, error) {
 	return response, err
 }
 
-// Get implements remotestore.Reader. It reads a key at the snapshot's revision, and remembers when the key was last
-// modified, so that the guards method can detect a later change.
+// Get implements remotestore.Reader. It reads a key at the snapshot's revision. It also records the key's modification
+// revision, so that the transaction can be made to fail if the key changes after this read.
 func (s *snapshot) Get(key string) ([]byte, bool, error) {
 	response, err := s.fetch(root+key, nil)
 	if s.read[key] = 0; err != nil || len(response.Kvs) == 0 {
