@@ -12,9 +12,9 @@ import (
 // EMSGSIZE, or EINVAL in older versions.
 type fragmenting struct{ conn.Bind }
 
-// Send implements conn.Bind. If sending fails, it retries without the source address and interface that the endpoint
-// has cached from the peer's last packet. They can be stale, because wireguard-go follows route changes only for its
-// own Bind type.
+// Send implements conn.Bind. The endpoint caches the local address and interface on which the peer's last packet
+// arrived. If sending fails, Send retries without those cached values. They can be stale, because wireguard-go follows
+// route changes only for its own Bind type.
 func (b fragmenting) Send(packets [][]byte, to conn.Endpoint) error {
 	err := b.send(packets, to)
 	if err == nil {

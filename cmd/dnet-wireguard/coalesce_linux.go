@@ -64,8 +64,8 @@ func (s segment) intact() bool {
 	return (!s.is4() || sum(s.packet[innerIPAt:s.tcp], 0) == 0xffff) && sum(s.packet[s.tcp:], uint32(s.pseudoHeaderSum())) == 0xffff
 }
 
-// follows reports whether s directly continues the previous segment. Their headers must match closely enough that
-// splitting the coalesced packet would reproduce both segments.
+// follows reports whether s can be coalesced with the previous segment. That requires s to be next in the TCP stream,
+// and the headers to match so closely that splitting the coalesced packet would reproduce both segments.
 func (s segment) follows(previous segment) bool {
 	same := func(from, to int) bool { return bytes.Equal(s.packet[from:to], previous.packet[from:to]) }
 	if s.tcp != previous.tcp || s.payload != previous.payload || previous.packet[s.tcp+tcpFlags] != flagACK ||
@@ -83,8 +83,9 @@ func (s segment) follows(previous segment) bool {
 		same(s.tcp+tcpAck, s.tcp+tcpFlags) && same(s.tcp+tcpFlags+1, s.tcp+tcpChecksum) && same(s.tcp+tcpChecksum+2, s.payload)
 }
 
-// coalesce copies the first packet into buffer, and appends the TCP payload of the following packets that continue the
-// same stream. It returns the virtio header, the combined packet and the number of packets consumed.
+// coalesce merges consecutive TCP segments of one stream, as GRO does. It copies packets[0] into buffer, and appends
+// the payload of each following packet that continues the stream. Each packet's data starts at offset. It returns the
+// virtio header, the merged packet and the number of packets consumed.
 func coalesce(buffer []byte, packets [][]byte, offset int) (h header, packet []byte, taken int) {
 	packet, taken = append(buffer[:0], packets[0][offset:]...), 1
 	first, ok := parseSegment(packets[0][offset:])

@@ -18,8 +18,8 @@ type families struct {
 
 func newFamilies() *families { return &families{Bind: conn.NewStdNetBind()} }
 
-// Open implements conn.Bind. It opens the IPv4 instance and copies it to make the IPv6 one. The copy is made before
-// either has used its buffer pools, so the two share only the sockets.
+// Open implements conn.Bind. It opens one Bind for IPv4, and copies that struct to get a second Bind for IPv6. The two
+// share their sockets. They do not share buffers, because the buffer pools are still empty at the time of the copy.
 func (f *families) Open(port uint16) ([]conn.ReceiveFunc, uint16, error) {
 	if f.open.Load() != nil {
 		return nil, 0, conn.ErrBindAlreadyOpen

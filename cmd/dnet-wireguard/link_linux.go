@@ -54,8 +54,8 @@ func newLink(device tun.Device, offloads uintptr) (*link, error) {
 	return l, err
 }
 
-// Read implements tun.Device. It blocks for the first packet only, and then returns all that are queued, because
-// returning one packet per call costs 30% more.
+// Read implements tun.Device. It blocks until a packet arrives, and then returns as many queued packets as fit.
+// Returning only one packet per call would cost 30% more.
 func (l *link) Read(packets [][]byte, sizes []int, offset int) (count int, err error) {
 	headerSize := plainHeaderSize
 	if l.offload {

@@ -75,8 +75,8 @@ func ipHeaderSize(b []byte) int {
 	return size
 }
 
-// resizeIP writes the packet's length into its IP header. For IPv4, it also adds advance to the ID field and recomputes
-// the header checksum.
+// resizeIP writes the packet's length into its IP header. For IPv4, it also increases the ID field by the advance
+// argument, and recomputes the header checksum.
 func resizeIP(packet []byte, advance int) {
 	if packet[0]>>4 == 6 {
 		put16(packet[4:], uint16(len(packet)-ipv6Size))

@@ -43,7 +43,8 @@ func newSegmenter(h header, packet []byte) segmenter {
 	return segmenter{header: h, packet: packet}
 }
 
-// next writes the next segment into the buffer and returns its size, or 0 when there is none left.
+// next writes the next segment into the given buffer and returns the segment's size. It returns 0 if no segment is
+// left, or if the buffer is too small.
 func (s *segmenter) next(to []byte) int {
 	whole := s.packet
 	if s.gsoType == 0 || whole == nil {
