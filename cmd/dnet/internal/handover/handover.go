@@ -27,8 +27,8 @@ const (
 	Folder = "/usr/libexec/dnet"
 )
 
-// Daemon runs the daemon's commands by replacing this process with dnetd. Run, Check and Serve return only if the exec
-// fails. Their error then has the kind Unavailable, the same kind as for a daemon that cannot be reached.
+// Daemon runs the daemon's commands by replacing this process with dnetd. Its methods Run, Check and Serve return only
+// if the exec fails. They then return an Unavailable error, as dnet does when it cannot reach the daemon.
 type Daemon struct {
 	// Args are this program's arguments, without its name. They are passed on unchanged.
 	Args []string
@@ -55,8 +55,8 @@ func (d Daemon) become(operation string) error {
 	return cnm.E(operation, cnm.Unavailable, err)
 }
 
-// find returns the path of a program. It searches the directory of this binary (whose path is self), then $PATH, and
-// then the given folder.
+// find returns the path of a program. It searches the running binary's directory, then $PATH, and then the given
+// folder. The "self" parameter is the path of the running binary.
 func find(program, self, folder string) (string, error) {
 	places := []struct{ name, path string }{{"$PATH", program}, {folder, filepath.Join(folder, program)}}
 	if self != "" {
@@ -84,7 +84,8 @@ func find(program, self, folder string) (string, error) {
 	return "", fmt.Errorf("program %q: not found in %s; install it next to dnet", program, strings.Join(missed, " or "))
 }
 
-// sameFile reports whether both paths exist and name the same file. It keeps dnet from executing itself in a loop.
+// sameFile reports whether both paths exist and name the same file. It is used to keep dnet from executing itself in a
+// loop.
 func sameFile(one, other string) bool {
 	first, err := os.Stat(one)
 	if err != nil {
