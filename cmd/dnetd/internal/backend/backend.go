@@ -20,8 +20,8 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/process"
 )
 
-// Open opens the engine on the data directory, which no other process may have open. If configure is not nil, it can amend the
-// engine's configuration first.
+// Open opens the engine on the data directory that f names. No other process may be using that directory. If the
+// configure callback is not nil, it is called first and may modify the engine's configuration.
 func Open(ctx context.Context, f *configfile.File, configure func(*engine.Config) error) (*engine.Engine, error) {
 	if nokernel.Selected(nil) {
 		return nil, nokernel.Unsupported("the daemon")
@@ -136,7 +136,8 @@ func MakeFolder(path string) error {
 	return os.Chmod(path, 0o755) // MkdirAll's mode was reduced by the umask
 }
 
-// SetLog creates the configured logger and makes it slog's default, which the library uses. A nil writer means stderr.
+// SetLog creates a logger with the format that f specifies, and returns it. It also makes it slog's default logger,
+// through which the library logs. A nil writer means stderr.
 func SetLog(f *configfile.File, to io.Writer, level slog.Leveler) *slog.Logger {
 	if to == nil {
 		to = os.Stderr
