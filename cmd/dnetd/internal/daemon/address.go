@@ -122,8 +122,8 @@ func parseAddresses(hosts []string, guarded protection) ([]address, error) {
 	return all, nil
 }
 
-// protection describes how clients of the TCP listeners must authenticate, which matters because an API client has
-// root's rights. Unix sockets rely on their file mode instead.
+// protection describes how clients of the API's TCP listeners must authenticate. An API client effectively has root
+// privileges. Unix sockets are protected by their file mode instead.
 type protection struct {
 	certificates, token bool
 	// insecure explicitly allows unauthenticated clients.
@@ -146,8 +146,8 @@ func (p protection) warn(log *slog.Logger, where string) {
 	}
 }
 
-// check returns an error if the authentication is too weak for an address. A token is enough only on loopback, because elsewhere it
-// could be intercepted.
+// check returns an error if p is too weak to protect a TCP listener on the given address. Client certificates are
+// always sufficient. A token is sufficient only on loopback, because elsewhere it could be intercepted.
 func (p protection) check(where string, loopback bool) error {
 	reason := ""
 	switch {

@@ -123,8 +123,8 @@ func (l *lifetimes) Follow(sandboxID string, owner httpserver.Owner) error {
 	ctx, cancel := context.WithCancel(l.ctx)
 	l.followed[sandboxID] = cancel
 	l.group.Go(func() {
-		// Stop watching when this goroutine ends. The sandbox's delete event normally does that, but none arrives if
-		// the sandbox was deleted before the watch began.
+		// Remove this sandbox from l.followed when the goroutine ends. The sandbox's delete event normally removes it,
+		// but no event arrives if the sandbox was deleted before the watch began.
 		defer l.end(func(id string) bool { return id == sandboxID })
 		if p != nil {
 			err := p.Wait(ctx)

@@ -23,10 +23,10 @@ func mostClients(configured, descriptors int) int {
 	return min(configured, max(1, descriptors/clientsPart))
 }
 
-// limitedListener enforces the connection limit that all listeners share. At the limit, a new connection evicts one
-// from a listener or client that has more connections, so TCP clients cannot lock out the Unix socket. If there is no
-// such listener or client, the new connection is refused: a plain HTTP client gets an error, and a TLS connection is just
-// closed.
+// limitedListener enforces a connection limit that all listeners share. At the limit, a new connection evicts an
+// existing one, taken from another listener or client that holds more connections. This keeps TCP clients from locking
+// out the Unix socket. If nothing can be evicted, the new connection is refused: a plain HTTP client gets an error
+// response, and a TLS connection is just closed.
 type limitedListener struct {
 	net.Listener
 	level *connlimit.Level

@@ -61,8 +61,9 @@ func probe(path string) error {
 	return cnm.E(op, cnm.Exists, errors.New("a daemon is already running there; stop it, or name another path"))
 }
 
-// listenUnix creates the socket in a directory that only root can enter, sets its group and mode, and renames it to path. It is thus
-// never reachable with another mode.
+// listenUnix listens on a Unix socket at path. It creates the socket in a private temporary directory, sets the
+// socket's group and mode, and only then renames it to path. No client can therefore connect before the permissions are
+// set.
 func listenUnix(path string, group int) (_ net.Listener, err error) {
 	op := "listen at unix://" + path
 	if err := probe(path); err != nil {

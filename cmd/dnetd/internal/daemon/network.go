@@ -11,8 +11,8 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/survey"
 )
 
-// needDefaultNetwork creates the default network, unless it exists or is disabled. A failure is only logged, because other networks
-// and their containers still need the daemon.
+// needDefaultNetwork creates the default network, unless it exists or is disabled. A failure is logged and does not
+// stop the daemon, because other networks and their containers still depend on the daemon.
 func (d *daemon) needDefaultNetwork(ctx context.Context) {
 	name := d.config.Daemon.DefaultNetwork
 	if d.config.Dnet.NoDefaultNetwork || name == "" {
@@ -60,8 +60,9 @@ func (d *daemon) compareBridge(n *engine.Network) {
 	}
 }
 
-// defaultSubnet returns the subnet for the default network: the subnet of its bridge if that already has an address,
-// and otherwise the configured subnet. If there is neither, the result is empty and the IPAM driver chooses.
+// defaultSubnet returns the subnet for the default network. If the network's bridge already has an IP address, it
+// returns that address's subnet. Otherwise it returns the configured subnet. If none is configured, the result is empty
+// and the IPAM driver chooses.
 func (d *daemon) defaultSubnet(ctx context.Context) (none engine.PoolConfig, err error) {
 	address, err := d.bridgeAddress(ctx)
 	if err != nil {

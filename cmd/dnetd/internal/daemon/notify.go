@@ -33,9 +33,12 @@ func newNotifier() (notifier, error) {
 // sendTime is the timeout for a notification, since systemd may be busy.
 const sendTime = 10 * time.Second
 
-// send sends a state message, with one KEY=VALUE assignment per line, and an optional control message that passes
-// descriptors. Package net treats a socket name with a leading @ as abstract. go-systemd's SdNotify is not used because
-// it passes no descriptors, has no deadline, and needs $NOTIFY_SOCKET to stay set.
+// send sends a notification to systemd. The state argument holds one KEY=VALUE assignment per line. The optional
+// control argument is a socket control message that passes file descriptors. A socket name with a leading @ needs no
+// special handling, because package net treats it as abstract.
+//
+// go-systemd's SdNotify is not used because it passes no descriptors, has no deadline, and needs $NOTIFY_SOCKET to stay
+// set.
 func (n notifier) send(state string, control ...byte) error {
 	if n.socket == "" {
 		return nil

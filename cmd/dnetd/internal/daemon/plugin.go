@@ -36,9 +36,10 @@ func (d *daemon) containerd() runtimes.Containerd {
 	return runtimes.Containerd{Socket: runtimes.ContainerdSocket(), DistrustImages: d.config.Dnet.DistrustImageLabels}
 }
 
-// servePlugin serves the Docker plugin, if one is configured, until the returned stop function is called. Docker
-// retries plugin calls for 30 s, so it does not notice a restart of the daemon. servePlugin also sets
-// follower.RemoveEnded, through which the container watcher removes the endpoints of exited containers.
+// servePlugin serves the Docker plugin, if one is configured, until the returned stop function is called. It also sets
+// the callback follower.RemoveEnded, which the container watcher calls to remove the endpoints of exited containers.
+//
+// Docker does not notice a restart of this daemon, because Docker retries plugin calls for 30 s.
 func (d *daemon) servePlugin(ctx context.Context, follower *runtimes.Options) (stop func(), err error) {
 	name := d.config.Dnet.Plugin
 	if name == "" {

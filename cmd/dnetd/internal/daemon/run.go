@@ -172,7 +172,8 @@ func (d *daemon) loadSecrets() error {
 	return err
 }
 
-// listen opens all the API's listeners, or none on error. The files argument holds the sockets passed by systemd.
+// listen opens all of the API's listeners. If one fails, it closes those already opened. The files argument holds the
+// sockets passed by systemd.
 func (d *daemon) listen(ctx context.Context, files []*os.File) (_ []listener, err error) {
 	if err := d.loadSecrets(); err != nil {
 		return nil, err

@@ -72,8 +72,8 @@ func (d *daemon) open(ctx context.Context) error {
 	return err
 }
 
-// goBack starts the goroutine that rolls back declarations which were applied but not confirmed in time. It runs until
-// the session ends.
+// goBack starts a goroutine that rolls back each "dnet apply" that the user does not confirm by its deadline. The
+// goroutine runs until the session ends.
 func (s *session) goBack(ctx context.Context) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	var group sync.WaitGroup
@@ -133,9 +133,11 @@ func (g *gate) close() {
 	}
 }
 
-// Reopen implements manager.Daemon. It closes the engine, calls the change function if it is not nil, and opens a new
-// engine. It first waits for all API requests except the one that ctx belongs to, and completes even if that request's
-// client has disconnected. If the new engine does not open, the daemon exits.
+// Reopen implements manager.Daemon. It closes the engine, calls the change function if that is not nil, and opens a new
+// engine. If the new engine fails to open, the daemon exits.
+//
+// Before closing the engine, Reopen waits for all other API requests to finish. It ignores cancellation of ctx, so it
+// completes even if the client that asked for it disconnects.
 func (d *daemon) Reopen(ctx context.Context, change func(context.Context) error) error {
 	if leave, ok := ctx.Value(passKey{}).(func()); ok {
 		leave()
