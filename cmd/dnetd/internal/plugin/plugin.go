@@ -33,8 +33,8 @@ type Setup struct {
 	Engine *engine.Engine
 	// EngineSocket is the path of Docker's API socket, if the daemon watches containers through it; otherwise empty.
 	EngineSocket string
-	// HasContainer reports whether Docker still has a container, running or not. The plugin uses it to give a restarted
-	// container its old addresses back, and does not do so if HasContainer is nil.
+	// HasContainer reports whether Docker still has a container, running or not. The plugin needs this to give a
+	// restarted container its old addresses back. A nil function disables that feature.
 	HasContainer func(ctx context.Context, id string) bool
 	Log          *slog.Logger
 }
@@ -120,9 +120,9 @@ func (p *Plugin) Serve(ctx context.Context, grace time.Duration) error {
 	return server.Serve(ctx, p.listener, p.handler, grace, p.setup.Log)
 }
 
-// RemoveEnded removes the endpoints of a container that seems to have exited, and reports whether it attempted that. It
-// acts only if confirmed is true, meaning that Docker has reported the exit, or if the container's veth pairs are gone;
-// see server.Server.RemoveEnded.
+// RemoveEnded removes the endpoints of a container that seems to have exited, and reports whether it attempted the
+// removal. The confirmed argument says whether Docker has reported the exit. If Docker has not, the endpoints are
+// removed only if the container's veth pairs are gone. See server.Server.RemoveEnded.
 func (p *Plugin) RemoveEnded(ctx context.Context, sb *cnm.Sandbox, confirmed bool) (bool, error) {
 	return p.handler.RemoveEnded(ctx, sb, confirmed)
 }
