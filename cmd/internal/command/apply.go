@@ -141,8 +141,8 @@ func (a *app) approve(ctx context.Context, c *client.Client, declared httpapi.Ap
 // sendDeclaration sends a declaration (the desired networks and services) to the daemon.
 //
 // An older daemon does not record which file each object came from, so it might delete objects that another file
-// declared. Such a daemon gets the declaration only if a dry run deletes nothing, or if the user named the declaration
-// with --owner and it lists no objects to keep.
+// declared. With such a daemon, sendDeclaration first does a dry run, and fails if that would delete anything.
+// Deletions are allowed only if the user gave --owner explicitly and declared.Keep is empty.
 func sendDeclaration(ctx context.Context, c *client.Client, declared httpapi.Apply, dryRun bool) (httpapi.ApplyReport, error) {
 	report, err := c.Apply(ctx, declared, dryRun)
 	if !errors.Is(err, cnm.Invalid) || !strings.Contains(err.Error(), "json: unknown field") {
@@ -164,8 +164,9 @@ func sendDeclaration(ctx context.Context, c *client.Client, declared httpapi.App
 	return c.Apply(ctx, declared, dryRun)
 }
 
-// declare sends a declaration to the daemon, prints the changes that were made or would be made, and reports whether
-// there are any. After a dry run it also prints command, the command line that would make those changes.
+// declare sends a declaration to the daemon, prints the resulting changes, and reports whether there are any. In a dry
+// run it prints the changes that would be made, followed by the command argument, which is the command line that would
+// apply them.
 func (a *app) declare(ctx context.Context, c *client.Client, declared httpapi.Apply, dryRun bool, form *formatter, command string) (differs bool, err error) {
 	report, err := sendDeclaration(ctx, c, declared, dryRun)
 	if err != nil {

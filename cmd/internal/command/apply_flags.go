@@ -36,8 +36,8 @@ func (a *app) source(f declarationFlags) declaration.Source {
 	return declaration.Source{Files: f.files, Owner: f.owner, Stdin: a.Stdin, Compose: a.Compose, ComposeOptions: f.compose}
 }
 
-// defaultFiles returns the input to read when -f is not given: the current directory if Compose settings are given, or
-// else the standard input if it is redirected. Otherwise it returns nil.
+// defaultFiles returns the paths to read when -f is not given. It returns "." if a Compose flag or $COMPOSE_FILE is
+// set. Failing that, it returns "-" if the standard input is redirected, and otherwise nil.
 func (a *app) defaultFiles(f declarationFlags) []string {
 	if a.Getenv("COMPOSE_FILE") != "" || f.compose.ProjectName != "" || len(f.compose.Profiles)+len(f.compose.EnvFiles) > 0 {
 		a.notef("note: no -f: using the Compose project of the current directory\n")

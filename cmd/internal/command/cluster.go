@@ -150,7 +150,8 @@ every 30 days; see "rotatekeys" in the configuration file.`,
 	}
 }
 
-// followRotation waits for a key rotation, and prints when each host has its new key or what it is waiting for.
+// followRotation waits until all running hosts have completed the key rotation with the given sequence number. Whenever
+// a host's state changes, it prints that the host has its new key, is down, or is waiting for something.
 func (a *app) followRotation(ctx context.Context, c *client.Client, number int) error {
 	said := make(map[string]string)
 	for {

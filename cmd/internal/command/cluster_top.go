@@ -114,7 +114,8 @@ func (a *app) reachPicture(r httpapi.ClusterReach, width, height int) []string {
 		if len(hosts)+len(matrix)+len(problems) > height {
 			matrix = nil
 		}
-		// Shorten the table of hosts to make room for the problems, but let it keep up to half of the screen.
+		// Shorten the table of hosts to make room for the list of problems, but never to less than half of the screen's
+		// height.
 		room := max(height-len(problems), min(height/2, len(hosts)))
 		if len(hosts) > room {
 			rest := fmt.Sprintf("... and %d more hosts", len(hosts)-room+1)

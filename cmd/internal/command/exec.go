@@ -67,9 +67,9 @@ on the daemon's host.`,
 	return cmd
 }
 
-// programOf validates the arguments of a command that runs a program, such as "dnet exec CONTAINER [--] PROGRAM". Its
-// variadic parameter names the positional arguments that must precede the program. It returns args without the optional
-// "--". The program's own arguments may be empty strings.
+// programOf validates the arguments of a command that runs a program, such as "dnet exec CONTAINER [--] PROGRAM". It
+// returns args without the optional "--". The strings after args are the names of the positional arguments that must
+// precede the program, such as "CONTAINER". The program's own arguments are not validated, so they may be empty.
 func programOf(args []string, before ...string) ([]string, error) {
 	words := len(before)
 	if len(args) > words && args[words] == "--" {
@@ -107,9 +107,9 @@ func findProgram(name string) (string, error) {
 	return path, nil
 }
 
-// notStarted prints why a program cannot be started, and returns the exit code that a shell would use. If the program
-// is not found but the next argument is an executable, the user probably gave a Docker image name, so it suggests
-// omitting that.
+// notStarted prints why a program cannot be started, and returns an error that carries the exit code a shell would use.
+// The string slice holds the program's arguments. If the program is not found but its first argument is an executable,
+// the user probably began with a Docker image name, so notStarted suggests omitting the image.
 func (a *app) notStarted(err error, follows []string) error {
 	if errors.Is(err, cnm.Invalid) {
 		return err // a mistake in dnet's own flags
@@ -139,7 +139,7 @@ func (a *app) catchSignals() (passed <-chan os.Signal, stop func()) {
 	return signals, func() { signal.Stop(signals); signal.Stop(kept) }
 }
 
-// inside runs a program in a sandbox and returns its exit code as an error, if it is not 0.
+// inside runs a program in a sandbox and waits for it. A non-zero exit status is returned as an exitCode error.
 func (a *app) inside(sandbox httpapi.Sandbox, p process, args []string, signals <-chan os.Signal) error {
 	if !sandbox.Ready {
 		err := fmt.Errorf("sandbox of container %q: has no network namespace yet", sandbox.ContainerID)

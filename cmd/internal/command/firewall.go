@@ -19,9 +19,9 @@ func needsOpening(f httpapi.Finding) bool {
 	return f.Level == httpapi.LevelWarning && (f.Check == "foreign-chains" || f.Check == "cluster-ports")
 }
 
-// fixFirewall runs the suggested shell commands for findings that say the host's firewall drops traffic, and returns
-// the updated findings. It runs nothing for a daemon on another machine or in another network namespace, because the
-// commands would change the wrong firewall.
+// fixFirewall repairs the problems in which the host's firewall drops traffic, by running the shell command that each
+// such finding suggests. It then repeats the daemon's checks and returns the new findings. It returns an error if the
+// daemon is on another machine or in another network namespace, because the commands would change the wrong firewall.
 func (a *app) fixFirewall(ctx context.Context, c *client.Client, findings []httpapi.Finding) ([]httpapi.Finding, error) {
 	var commands []string
 	for _, f := range findings {

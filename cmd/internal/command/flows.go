@@ -123,9 +123,12 @@ func (a *app) followFlows(ctx context.Context, c *client.Client, filter client.F
 	return nil
 }
 
-// newConnections returns how many connections of flow f are new since an earlier report of it, shown, was printed. It
-// normally subtracts the counts, because the hosts at both ends report the same connections at about the same time. If
-// f began after the printed report ended, as when a restarted daemon counts from zero, all of its connections are new.
+// newConnections returns the number of connections in f that have not been printed yet. The "shown" parameter is the
+// report that was last printed for the same flow.
+//
+// The result is normally the difference between the two counts, because the hosts at both ends report the same
+// connections at about the same time. But if f began after the printed report ended, the result is f's whole count.
+// That happens when a restarted daemon counts from zero.
 func newConnections(shown, f httpapi.Flow) uint64 {
 	switch {
 	case f.First.After(shown.Last.Add(time.Second)):

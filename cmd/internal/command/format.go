@@ -29,8 +29,8 @@ func cut(id string, whole bool) string {
 	return id[:shortID]
 }
 
-// cutName truncates a container ID for display, unless the whole argument is true. Such an ID may be a name, so only
-// long hexadecimal ones are truncated.
+// cutName truncates a container ID for display, unless the "whole" parameter is true. Only long hexadecimal IDs are
+// truncated, because a container ID can also be a name that the user chose.
 func cutName(name string, whole bool) string {
 	if whole {
 		return name
@@ -98,7 +98,8 @@ func (f *formatter) Set(text string) error {
 	return checkFields(parsed, f.of)
 }
 
-// unescape expands \t and \n as Docker does. It skips template actions, where they are escapes in Go strings.
+// unescape expands \t and \n in a --format template, as Docker does. It leaves the text between {{ and }} unchanged,
+// because the template parser handles escapes there.
 func unescape(text string) string {
 	escapes := strings.NewReplacer(`\t`, "\t", `\n`, "\n")
 	pieces := strings.Split(text, "{{")

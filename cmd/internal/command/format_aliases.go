@@ -164,8 +164,8 @@ func validPrefix(p netip.Prefix) string {
 	return p.String()
 }
 
-// dockerFunctions returns the functions that compute Docker's template fields, for registering with a template. Their
-// names cannot collide with a user's.
+// dockerFunctions returns the functions that compute Docker's template fields, as a map for Template.Funcs. They are
+// registered under generated names that cannot collide with the names in a user's template.
 func dockerFunctions() template.FuncMap {
 	out := template.FuncMap{}
 	for of, fields := range dockerFields() {
@@ -178,9 +178,12 @@ func dockerFunctions() template.FuncMap {
 
 func dockerFunction(of reflect.Type, field string) string { return "docker" + of.Name() + "_" + field }
 
-// otherwise translates a template field chain that starts with one of Docker's field names, such as .IPAM.Config, into
-// a call of the function that computes that field: (function receiver).Config. The receiver is the dot or a variable.
-// It returns a nil node if the chain does not start with such a name.
+// otherwise rewrites a template field chain that starts with one of Docker's field names. For example, .IPAM.Config
+// becomes (f .).Config, where f is the function that computes Docker's IPAM field. The receiver argument is "." or a
+// template variable, and has the given type.
+//
+// It returns the new node, the remaining field names, and the result type of f. The node is nil if names[0] is not one
+// of Docker's fields.
 func otherwise(of reflect.Type, receiver string, names []string) (node parse.Node, rest []string, result reflect.Type) {
 	for of != nil && of.Kind() == reflect.Pointer {
 		of = of.Elem()

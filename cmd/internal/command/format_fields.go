@@ -22,7 +22,8 @@ func fieldNames(t reflect.Type) []string {
 	return names
 }
 
-// checkFields returns an error if a template uses a field that its data lacks. Expressions of unknown type, such as variables, pass.
+// checkFields returns an error if the template uses a field that the given data type lacks. It does not check
+// expressions whose type is unknown, such as variables.
 func checkFields(t *template.Template, of reflect.Type) error {
 	c := fieldChecker{root: of}
 	c.list(t.Root, of)
@@ -58,8 +59,8 @@ func (c *fieldChecker) list(list *parse.ListNode, dot reflect.Type) {
 	}
 }
 
-// pipe checks the fields in a template pipeline. It returns the type of the pipeline's value if that is a field or the
-// dot, and otherwise nil.
+// pipe checks the fields in a template pipeline. If the pipeline is just a field or ".", it returns the type of that
+// value. Otherwise it returns nil, which means that the type is unknown.
 func (c *fieldChecker) pipe(pipe *parse.PipeNode, dot reflect.Type) reflect.Type {
 	var value reflect.Type
 	for _, command := range pipe.Cmds {
@@ -76,8 +77,8 @@ func (c *fieldChecker) pipe(pipe *parse.PipeNode, dot reflect.Type) reflect.Type
 	return value
 }
 
-// argument returns the type of an argument in a template. If the argument uses a Docker field alias, it overwrites
-// *place with a call of the alias function.
+// argument checks one argument of a template command, and returns its type. If the argument uses one of Docker's field
+// names, it is replaced in the parse tree, through *place, with a call of the function that computes the field.
 func (c *fieldChecker) argument(place *parse.Node, node parse.Node, dot reflect.Type) reflect.Type {
 	own := func(receiver string, of reflect.Type, names []string) reflect.Type {
 		if !hasField(of, names[0]) {

@@ -58,8 +58,8 @@ func (v view[T]) check(f *listFlags) error {
 	return nil
 }
 
-// keep returns the items that match the filters, each of the form key=value. An item must match every key, but only one
-// of the values given for a key, except that it must match all "label" values.
+// keep returns the items that match the filters, each of the form key=value. Filters with different keys are ANDed.
+// Filters with the same key are ORed, except for "label" filters, which are ANDed.
 func (v view[T]) keep(items []T, filters []string) []T {
 	wanted := map[string][]string{}
 	for _, text := range filters {
@@ -117,8 +117,8 @@ func bindInspect[T any](a *app, cmd *cobra.Command, form *formatter) {
 	acceptSwitch(cmd.Flags(), "verbose", "v")
 }
 
-// inspect looks up each argument with find, and prints the results: as one list in JSON or YAML, or each through the
-// template.
+// inspect calls the find function for each command-line argument, and prints the objects found. JSON and YAML output is
+// a single list. A template is executed once for each object.
 func inspect[T any](form *formatter, args []string, find func(string) (T, error)) error {
 	if form.text == "table" {
 		return invalid("format", form.text, "not supported for a single object; want json, yaml or a template")

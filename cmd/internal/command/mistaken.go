@@ -23,8 +23,8 @@ func notCommand(cmd *cobra.Command, word string) error {
 	return cnm.E("", cnm.Invalid, fmt.Errorf("%q is not a command of %q; %s", word, cmd.CommandPath(), hint))
 }
 
-// otherCommand suggests a replacement for an unknown subcommand: one of that name under another parent, or one with a similar
-// spelling.
+// otherCommand returns a hint for an unknown subcommand of cmd. It prefers commands of the same name elsewhere in the
+// command tree, then similarly spelled subcommands. If there are neither, it lists all subcommands.
 func otherCommand(cmd *cobra.Command, word string) string {
 	var here []string
 	for _, below := range cmd.Commands() {

@@ -12,11 +12,11 @@ import (
 // another program.
 const program = "program"
 
-// normalize rewrites arguments in the syntax of moby/libnetwork's dnet into the syntax that cobra expects. In the old
-// syntax, long flags may have one dash (-no-trunc), and -d before any command selects the "daemon" command, which also
-// gets the preceding flags. Flag values and arguments after "--" are unchanged.
+// normalize rewrites arguments from the syntax of moby/libnetwork's dnet into the syntax that cobra expects. In the old
+// syntax, a long flag may have one dash (-no-trunc). Also, -d before any command name selects the "daemon" command, and
+// the other flags at that position belong to "daemon". Flag values and arguments after "--" are left unchanged.
 //
-// The bare argument, if not empty, is the command to insert when args contain none.
+// The "bare" parameter, if not empty, is the default command to insert when args name no command.
 func normalize(root *cobra.Command, args []string, bare string) []string {
 	if len(args) > 0 && strings.HasPrefix(args[0], cobra.ShellCompRequestCmd) {
 		return args

@@ -122,9 +122,9 @@ func parsePairs(what string, texts []string) (map[string]string, error) {
 	return out, nil
 }
 
-// splitOptions splits options at commas, as in a=1,b=2, like the dnet of moby/libnetwork. A comma stays part of the
-// value if the text after it has no "=", or starts with "net.": such text is the next sysctl in a list, because no
-// option has such a name.
+// splitOptions splits options at commas, as in a=1,b=2, like the dnet of moby/libnetwork. It does not split at a comma
+// if the next piece has no "=" or starts with "net.". No option's name starts with "net.", so such a piece must
+// continue a value that is a list of sysctls.
 func splitOptions(texts []string) (out []string) {
 	for _, text := range texts {
 		for i, piece := range strings.Split(text, ",") {

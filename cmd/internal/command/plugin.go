@@ -207,8 +207,8 @@ type inspection struct {
 // maxInspection is the maximum number of bytes read from the output of `docker network inspect`.
 const maxInspection = 64 << 20
 
-// readInspection reads the output of `docker network inspect`. It refuses anything but a non-empty list of networks.
-// Otherwise Docker would seem to know none of the plugin's networks, and all of them would be treated as leaked.
+// readInspection reads the output of `docker network inspect`, which must be a non-empty list of networks. Other input
+// is an error, because reading it as "Docker has no networks" would make all of the plugin's networks look leaked.
 func (a *app) readInspection(file string) ([]manage.KeptNetwork, error) {
 	var from io.Reader = a.Stdin
 	if file != "-" {

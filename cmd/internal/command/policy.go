@@ -132,8 +132,8 @@ func allPolicies(ctx context.Context, c *client.Client, network string) ([]httpa
 	return append(ingress, egress...), err
 }
 
-// shownPolicy holds the table cells of a policy. For an egress policy, the from cell is the selector of the containers
-// that it restricts, and the to cell lists the allowed destinations, each with its own ports.
+// shownPolicy holds the table cells of a policy. For an egress policy, the FROM column selects the restricted
+// containers, and the TO column lists the allowed destinations, each with its own ports.
 type shownPolicy struct{ kind, to, from, ports string }
 
 func showPolicy(p httpapi.Policy) shownPolicy {

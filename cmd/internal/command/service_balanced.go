@@ -26,8 +26,8 @@ func floatingHolders(addresses []httpapi.FloatingAddress) string {
 	return strings.Join(out, ", ")
 }
 
-// listBalanced prints those of the endpoints that are load-balanced services. It has its own table layout, but --filter
-// and --format work on the same fields as when all endpoints are listed.
+// listBalanced prints the load-balanced services among the given endpoints. Its table has different columns from the
+// ordinary list of endpoints, but --filter and --format use the same fields in both lists.
 func (a *app) listBalanced(ctx context.Context, c *client.Client, flags *listFlags, network string, endpoints []httpapi.Endpoint) error {
 	services, err := c.BalancedServices(ctx, network)
 	if err != nil {
@@ -52,7 +52,7 @@ func (a *app) listBalanced(ctx context.Context, c *client.Client, flags *listFla
 	return nil
 }
 
-// balancedTable renders the table of load-balanced services. Unless the whole argument is true, it shortens cells to
+// balancedTable renders the table of load-balanced services. Unless the "whole" parameter is true, it shortens cells to
 // fit in lineWidth and shows only one VIP per service.
 func balancedTable(services []httpapi.BalancedService, whole bool) string {
 	shorten := func(text string, width int) string {

@@ -110,8 +110,8 @@ func (a *app) setupContainerdCommand() *cobra.Command {
 	return cmd
 }
 
-// carryOut prints a setup plan, and applies it unless this is a dry run. The failed argument is the error from building
-// the plan; if it is not nil, carryOut just returns it.
+// carryOut prints a setup plan, and applies it unless this is a dry run. Its error parameter takes the error from
+// building the plan. If that error is not nil, carryOut returns it and does nothing else.
 func (a *app) carryOut(ctx context.Context, f setupFlags, plan *setup.Plan, failed error) error {
 	if failed != nil {
 		return failed

@@ -140,8 +140,8 @@ func stop(ctx context.Context, c *client.Client, name string, wait time.Duration
 			return nil
 		}
 	}
-	// The daemon's automatic deletion is slow or has failed. An explicit delete request either waits for it, or returns
-	// the cause of the failure.
+	// The daemon has not yet deleted the sandbox by itself, so request the deletion explicitly. If the daemon is just
+	// slow, the request waits for it. If the deletion fails, the request returns the cause.
 	ctx, cancel := context.WithTimeout(ctx, cleanWait)
 	defer cancel()
 	if err := c.DeleteSandbox(ctx, id, true); !errors.Is(err, cnm.NotFound) {
@@ -167,8 +167,8 @@ func runnerOf(ctx context.Context, c *client.Client, name string) (id string, ru
 	if err != nil {
 		return "", nil, refuse(err.Error())
 	}
-	// The os.Process handle refers to this exact process, so checking its name now is safe from PID reuse. The Debian
-	// package also installs dnet under the name libnetwork-dnet.
+	// Check that the process is dnet. This is safe from PID reuse, because the handle obtained above keeps referring to
+	// the same process. The Debian package also installs dnet under the name libnetwork-dnet.
 	called, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(s.OwnerPID), "comm"))
 	if program := strings.TrimSpace(string(called)); err == nil && program != "dnet" && program != "libnetwork-dnet" {
 		return "", nil, refuse(fmt.Sprintf("it is managed by %q (PID %d); stop it there", program, s.OwnerPID))

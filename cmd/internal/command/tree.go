@@ -29,7 +29,8 @@ func (a *app) showTree(ctx context.Context, c *client.Client, _ []string) error 
 	return nil
 }
 
-// forest returns a tree for each host and each service. Outside a cluster, networks replace the host as roots.
+// forest returns a tree for each host and each service. Outside a cluster the host node is omitted, and each network is
+// the root of its own tree.
 func forest(t topology.Topology) (out []node) {
 	for i, h := range t.Hosts {
 		networks := hostNodes(h)
