@@ -136,7 +136,8 @@ func (s *sources) readEnvironment(directory string) error {
 	return nil
 }
 
-// inspect parses a Compose file and the files that it includes or extends. Their paths are relative to directory.
+// inspect parses a Compose file, and returns its YAML documents. It also checks the files that this one includes or
+// extends, resolving their paths relative to the given directory.
 func (s *sources) inspect(file declaration.File, directory string) ([]*yaml.Node, error) {
 	name := inputfile.Name(file.Path)
 	s.paths = append(s.paths, file.Path)
