@@ -45,8 +45,8 @@ type ComposeRequest struct {
 	Files []File
 	// Directory is set if the user gave the project's directory instead of its files.
 	Directory string
-	// Defaults is the number of leading Files that were found in Directory by their default names. $COMPOSE_FILE, if
-	// set, replaces them.
+	// Defaults counts the entries at the start of Files that the user did not name. They were found in Directory under
+	// default names such as compose.yaml. If $COMPOSE_FILE is set, its files replace those entries.
 	Defaults int
 }
 
@@ -119,8 +119,8 @@ func dropLines(nodes []*yaml.Node) {
 	}
 }
 
-// skip handles the files in the project's directory that are not part of the project. It adds a note for the user about
-// each. It also lists their policies in p.Keep, so that applying the project does not delete those policies.
+// skip handles files that are in the project's directory but are not part of the project. For each such file it adds a
+// note for the user. It also adds the file's policies to p.Keep, so that applying the project does not delete them.
 func (p *ComposeProject) skip(others []document) {
 	read := make(map[string]bool)
 	for _, path := range p.Files {

@@ -149,8 +149,9 @@ func IsPipe(path string) bool {
 	return err == nil && !info.IsDir() && !info.Mode().IsRegular()
 }
 
-// sourcePath returns the absolute path that identifies a file or directory; a pipe has none. Symbolic links are resolved in
-// directories only, so that two projects can link to one shared file.
+// sourcePath returns the absolute path that identifies a file or directory, or "" for a pipe. It resolves symbolic
+// links in the directory part, but not in a file's own name. Two projects that link to one shared file therefore get
+// different paths.
 func sourcePath(path string) string {
 	directory, err := filepath.Abs(path)
 	if err != nil || IsPipe(path) {
@@ -173,9 +174,9 @@ var (
 	composeChanges = []string{"compose.override.yml", "compose.override.yaml", "docker-compose.override.yml", "docker-compose.override.yaml"}
 )
 
-// projectIn picks the Compose files from a list of files. A single file is returned if it is a Compose file. From a
-// directory's files, it returns the one with a default name, such as compose.yaml, and its override file. It returns
-// nil if there is no Compose file.
+// projectIn returns the files that make up a Compose project, or nil if there are none. If the list has just one file,
+// that file may have any name. In a longer list, the main file must have a default name such as compose.yaml; it is
+// returned together with its override file, if any.
 func projectIn(all []document) (out []document) {
 	if len(all) == 1 {
 		if isCompose(all[0]) {
@@ -231,8 +232,8 @@ func brokenPolicies(d document) error {
 	return err
 }
 
-// onlyNetworkNames reports whether a file lists networks without defining them: they have no settings other than
-// "policies" and "external", and the file has no services or containers.
+// onlyNetworkNames reports whether a file only refers to networks without defining them. In such a file, the networks
+// have no settings other than "policies" and "external", and there are no services or containers.
 func onlyNetworkNames(d document) bool {
 	top := d.top()
 	settings := append(keys(reflect.TypeFor[httpapi.DeclaredNetwork]()), "name", ExtensionKey)

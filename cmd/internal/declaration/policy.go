@@ -14,8 +14,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// policyField decodes the fields of a policy that share their grammar with the flags of "dnet policy create". It returns false
-// for other fields.
+// policyField decodes a policy's "to", "from" or "ports" field into p, and returns true. These fields use the same
+// syntax as the flags of "dnet policy create". For any other field it returns false.
 func (r *reader) policyField(p *httpapi.DeclaredPolicy, e entry, path string) bool {
 	node := inputfile.Resolved(e.value)
 	switch e.key.Value {
@@ -166,8 +166,9 @@ func (r *reader) checkSplit(a, b *yaml.Node, path string) {
 	}
 }
 
-// splitSelector reports whether two list items look like one selector that YAML has split at the comma, as in
-// [app=web,tier=front]. As list items they match either label, whereas the same text in a flag requires both.
+// splitSelector reports whether two list items look like one label selector that YAML has split at the comma, as in
+// [app=web,tier=front]. The difference matters: two list items match a container that has either label, whereas one
+// selector requires both.
 func splitSelector(a, b *yaml.Node) bool {
 	keyA, _, labelA := strings.Cut(a.Value, "=")
 	keyB, _, labelB := strings.Cut(b.Value, "=")

@@ -216,7 +216,8 @@ func keys(t reflect.Type) (out []string) {
 
 func joined(path, key string) string { return strings.TrimPrefix(path+"/"+key, "/") }
 
-// mapping decodes a map. As in Compose files, it also accepts a list of names, which get default values, or of "key=value" strings.
+// mapping decodes a YAML mapping into a Go map. Like Compose, it also accepts a YAML list. Each list item is either a
+// "key=value" string, or just a key, which gets the default value.
 func (r *reader) mapping(node *yaml.Node, into reflect.Value, path string) {
 	var all []entry
 	switch node.Kind {
