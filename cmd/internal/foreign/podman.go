@@ -148,8 +148,9 @@ func (p *plugin) UnmarshalJSON(text []byte) error {
 	if err := cmp.Or(json.Unmarshal(text, (*plain)(p)), json.Unmarshal(text, &sections)); err != nil {
 		return err
 	}
-	// Some of the keys below are not imported but are not worth reporting either: dnet needs no setting for hairpin
-	// NAT, the firewall backend or isolation between networks.
+	// Collect the keys that are not imported, to report them to the user. The lists below name the keys to leave out of
+	// that report. They include the keys for hairpin NAT, the firewall backend and isolation between networks, for
+	// which dnet needs no setting.
 	p.ignored = slices.Concat(
 		otherKeys(text, "", "cniVersion name args type capabilities bridge master mode mtu vlan isGateway isDefaultGateway ipMasq ipam "+
 			"portIsolation dns sysctl hairpinMode backend ipMasqBackend ingressPolicy snat"),
@@ -158,8 +159,8 @@ func (p *plugin) UnmarshalJSON(text []byte) error {
 	return nil
 }
 
-// otherKeys returns the keys of a JSON object that have a non-zero value and are not in known, a space-separated list
-// of keys. Each is returned with the prefix prepended.
+// otherKeys returns the unknown keys of a JSON object, each with the prefix prepended. It skips keys that have a zero
+// value. The "known" parameter is a space-separated list of the known keys.
 func otherKeys(text []byte, prefix, known string) (out []string) {
 	var values map[string]json.RawMessage
 	_ = json.Unmarshal(text, &values) // an absent section has no keys

@@ -161,8 +161,8 @@ func (n *network) refuse(format string, args ...any) error {
 	return invalid("network %q: %s", n.name, fmt.Sprintf(format, args...))
 }
 
-// subnet adds a subnet to the network. The gateway, first and last arguments may be empty; the last two bound the range
-// of automatically allocated addresses.
+// subnet adds a subnet to the network. The arguments named first and last are the bounds of the range from which
+// addresses are allocated automatically. The gateway and either bound may be empty.
 func (n *network) subnet(subnet, gateway, first, last string) error {
 	pool, err := netip.ParsePrefix(subnet)
 	if err != nil {
@@ -197,8 +197,8 @@ func (n *network) subnet(subnet, gateway, first, last string) error {
 	return nil
 }
 
-// families enables IPv4 and IPv6 on the network according to the subnets that it has. If the ipv6 argument is not nil,
-// it decides whether IPv6 is enabled, and false drops the IPv6 subnets.
+// families enables IPv4 and IPv6 on the network according to the subnets that it has. A non-nil ipv6 argument overrides
+// this for IPv6: true enables IPv6, and false disables it and drops the IPv6 subnets.
 func (n *network) families(ipv6 *bool) {
 	n.IPAM.Config = slices.DeleteFunc(n.IPAM.Config, func(s httpapi.DeclaredSubnet) bool {
 		off := ipv6 != nil && !*ipv6 && s.Subnet.Addr().Is6()
@@ -228,7 +228,8 @@ func (n *network) known(driver string) {
 	}
 }
 
-// Beside removes the subnets and link names of bridge networks, so that they get new ones and can coexist with the originals.
+// Beside prepares the imported bridge networks to coexist with the networks that they were imported from. It clears
+// their subnets and bridge names, so that the daemon assigns new ones.
 func (n *Networks) Beside() {
 	for name, network := range n.ByName {
 		if network.Driver != "bridge" || network.IPAM.Driver == ipamDHCP {
