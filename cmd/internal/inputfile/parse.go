@@ -20,7 +20,8 @@ const (
 	maxExpanded = 16 << 20 // bytes of text
 )
 
-// Parse returns the non-empty documents of a YAML or JSON file. They are safe to walk recursively, aliases included.
+// Parse returns the non-empty documents of a YAML or JSON file. It checks the nodes against limits on nesting and size,
+// so callers can walk them recursively, even through YAML aliases.
 func Parse(name string, text []byte) ([]*yaml.Node, error) {
 	if err := CheckUTF8(name, text); err != nil {
 		return nil, err

@@ -33,8 +33,9 @@ func Name(path string) string {
 	return path
 }
 
-// Read returns a file as UTF-8 without a byte order mark. It also reads UTF-16, which PowerShell writes, and
-// turns CR line ends into LF. If stdin is nil, "-" is an ordinary path.
+// Read returns a file's content as UTF-8 without a byte order mark. It converts UTF-16, which PowerShell writes, and
+// turns lone CR line ends into LF. A file larger than limit bytes is an error. The path "-" means stdin, unless stdin
+// is nil.
 func Read(path string, stdin io.Reader, limit int) ([]byte, error) {
 	from := stdin
 	if path != Stdin || stdin == nil {
