@@ -16,8 +16,9 @@ type Plugin struct {
 	Name, Socket string
 	// ConfigFile is an optional file in the daemon's format. Its settings for the daemon's networks and listeners are ignored.
 	ConfigFile string
-	// DataDir defaults to plugin/NAME in the daemon's data directory. The other fields are as in config.DaemonCfg, except that
-	// FirewallBackend defaults to iptables, because Docker drops packets that no iptables rule has accepted.
+	// DataDir defaults to plugin/NAME in the daemon's data directory. The other three fields mean the same as in
+	// config.DaemonCfg. Here, however, FirewallBackend defaults to iptables, because Docker drops packets that no
+	// iptables rule has accepted.
 	DataDir, ExecRoot, HostNamespace, FirewallBackend string
 	// LogFormat is "text" or "json".
 	LogFormat string

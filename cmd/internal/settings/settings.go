@@ -22,8 +22,8 @@ const (
 	DefaultConfigFile = "/etc/default/libnetwork.toml"
 	// DefaultHost is where the daemon listens by default.
 	DefaultHost = "unix:///run/libnetwork/dnet.sock"
-	// DefaultDataDir and DefaultExecRoot equal the defaults of package config, which is not imported because it links a TOML parser. A
-	// test of the daemon compares them.
+	// DefaultDataDir and DefaultExecRoot duplicate the defaults of package config, because importing that package would
+	// link in a TOML parser. One of the daemon's tests checks that the values stay equal.
 	DefaultDataDir  = defaultpath.DataDir
 	DefaultExecRoot = defaultpath.ExecRoot
 )
@@ -31,8 +31,9 @@ const (
 // Flags holds the daemon's command-line settings. A field with its zero value takes its setting from the configuration
 // file, or else the default.
 type Flags struct {
-	// ConfigFile is the configuration file, in which unknown keys are errors. Empty means $LIBNETWORK_CFG, or else DefaultConfigFile;
-	// only the latter may be missing.
+	// ConfigFile is the path of the configuration file. Empty means $LIBNETWORK_CFG or, if that is not set,
+	// DefaultConfigFile. The file must exist, unless it is DefaultConfigFile chosen in this way. Unknown keys in the
+	// file are errors.
 	ConfigFile string
 	// Hosts are the API's listen addresses: unix:///path, tcp://address:port, or fd:// for the sockets that systemd has
 	// opened. Empty means $DNET_HOST or, if that is not set, the addresses in the configuration file.
