@@ -17,7 +17,8 @@ import (
 // marker tags the files and lines that setup writes, where the format allows comments.
 const marker = "# dnet setup"
 
-// Plan lists the changes of a setup or its undo. It has none if the host is already configured.
+// Plan lists the file changes that configure a host, or that undo the configuration. It has no changes if the host is
+// already in the desired state.
 type Plan struct {
 	Changes []Change
 	// Notes tell the user what remains to be done by hand.
@@ -107,8 +108,8 @@ func (c Change) write(content string) error {
 	return err
 }
 
-// edit passes the content of the file at path to the given function. If the function returns different content, edit
-// adds that change to the plan. It does not write the file.
+// edit plans a change to the file at path, without writing the file. The callback gets the current content and returns
+// the desired content. If the two are equal, nothing is added to the plan.
 func (p *Plan) edit(path string, edit func(was string) (string, error)) error {
 	was, err := os.ReadFile(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -31,8 +31,9 @@ type Options struct {
 // live reports whether the files are those of the running system.
 func (o Options) live() bool { return filepath.Clean(cmp.Or(o.Root, "/")) == filepath.Clean("/") }
 
-// usersDNS is a comment line that setup adds to dnetd's configuration file if the user had already configured Docker to
-// use dnetd's DNS server. When the setup is undone, this line says to keep the "dns" entry in Docker's daemon.json.
+// usersDNS is a marker line in dnetd's configuration file. Setup writes it if the user had already configured Docker to
+// use dnetd's DNS server. When the setup is later undone and the marker is present, the "dns" entry in Docker's
+// daemon.json is kept.
 const usersDNS = "# Docker was set to use this DNS address before " + marker
 
 // dockerSetup builds the plan for dnet setup docker.
@@ -50,9 +51,9 @@ type dockerSetup struct {
 	theirs bool
 }
 
-// Docker returns the plan for "dnet setup docker". It configures the daemon to serve the Docker plugin, and Docker to
-// accept traffic to published services. For Docker before version 28, or on request, it also makes the daemon the DNS
-// server of all containers.
+// Docker returns the plan for "dnet setup docker". The plan makes dnetd serve the Docker plugin, and makes Docker
+// accept traffic to published services. It also makes dnetd the DNS server of all containers, if Docker is older than
+// version 28 or if o.DNS is set.
 func Docker(ctx context.Context, o Options) (*Plan, error) {
 	return planDocker(o, findDockerd(ctx, o))
 }

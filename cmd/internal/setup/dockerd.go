@@ -31,8 +31,9 @@ type dockerd struct {
 	detached []string
 }
 
-// findDockerd inspects the running Docker daemon or, if it does not answer, the installed binary. If o.Root is not "/",
-// only the process's command line and working directory are read.
+// findDockerd returns the version and settings of this host's Docker daemon. It asks the running daemon, and falls back
+// to inspecting the installed binary. If o.Root is not "/", it does neither, and reads only the dockerd process's
+// command line and working directory.
 func findDockerd(ctx context.Context, o Options) (d dockerd) {
 	pid, _ := os.ReadFile(filepath.Join(o.Root, "/run/docker.pid")) // ignore errors: Docker may not be running
 	process := filepath.Join(o.Root, "/proc", strings.TrimSpace(string(pid)))

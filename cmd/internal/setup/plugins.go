@@ -25,9 +25,9 @@ func errNotInstalled(what string) error {
 	return cnm.E("", cnm.NotFound, fmt.Errorf("%s is not installed; install the package, or run make install", what))
 }
 
-// Podman returns the plan for "dnet setup podman", which adds systemd drop-ins. One starts podman's API socket along
-// with the dnet daemon, which reads container labels and health from that socket. The others start Quadlet units after
-// the dnet daemon.
+// Podman returns the plan for "dnet setup podman", which adds systemd drop-in files. One drop-in makes the dnet daemon
+// depend on podman's API socket, from which the daemon reads container labels and health. The other drop-ins order
+// Quadlet units after the dnet daemon.
 func Podman(o Options) (*Plan, error) {
 	p := &Plan{Activate: [][]string{{"systemctl", "daemon-reload"}}}
 	if !o.Undo {
@@ -62,8 +62,9 @@ func (n Network) conflist() string {
 `, quoted(n.Name), quoted(n.Driver), quoted(n.Socket))
 }
 
-// Containerd returns the plan for "dnet setup containerd". It links the CNI plugins into /opt/cni/bin, and writes a CNI
-// configuration for each network and a resolv.conf for ctr. With o.Undo, it removes the configurations of all networks.
+// Containerd returns the plan for "dnet setup containerd". The plan symlinks the CNI plugins into /opt/cni/bin. It also
+// writes a CNI configuration for each network, and a resolv.conf for the ctr command. With o.Undo, the networks
+// argument is ignored, and the plan removes every CNI configuration that setup wrote.
 func Containerd(o Options, networks []Network) (*Plan, error) {
 	p, dir := &Plan{}, filepath.Join(o.Root, "/etc/cni/net.d")
 	for _, name := range []string{"dnet-cni", "dnet-cni-client"} {
