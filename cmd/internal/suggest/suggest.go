@@ -49,9 +49,8 @@ type builder struct {
 	allow map[string]set
 	// sources holds the clients that have connected, by network and port.
 	sources map[string]map[string]set
-	// audits is the set of existing policies that decided a flow's verdict, as NAME.NETWORK.
-	// named is the set of DNS names allowed so far.
-	// notes is the set of messages for the user.
+	// The "audits" set holds the existing policies, as NAME.NETWORK, that decided the verdict of some flow. The "named"
+	// set holds the DNS names allowed so far. The "notes" set holds messages for the user.
 	audits, named, notes set
 	// keepOpen maps each network to the longest KeepOpen setting (how long an address from a DNS answer stays allowed)
 	// among the existing audit policies that are merged into the suggestion.
@@ -109,8 +108,8 @@ func (b *builder) add(f httpapi.Flow) {
 	}
 }
 
-// lookup allows DNS queries for a name that was queried for non-address records, such as SRV. It does nothing if the
-// name is already allowed as the destination of a connection.
+// lookup handles a flow that is a DNS query for a non-address record, such as SRV. It adds the queried name to the
+// suggested policy, for lookups only. It does nothing if the policy already allows the name.
 func (b *builder) lookup(f httpapi.Flow) {
 	name := f.To.Name
 	if f.RecordType == "" || b.named[name] || !cnm.PlainDomain(name) {
@@ -121,13 +120,14 @@ func (b *builder) lookup(f httpapi.Flow) {
 	}
 }
 
-// selects reports whether a policy in the given network can select the container at one end of a flow.
+// selects reports whether a policy in the given network can apply to the container at this end of a flow. That requires
+// the network to exist on this host, and the user's selector to match the container there.
 func (b *builder) selects(end httpapi.FlowEnd, network string) bool {
 	return slices.Contains(end.SelectedIn, network) && slices.Contains(b.Networks, network)
 }
 
-// home returns the network in which to put the egress policy for the container at one end of a flow. It returns "" if
-// the selector does not match that container in any of this host's networks.
+// home returns the network in which to put the egress policy for the container at this end of a flow. It returns "" if
+// the user's selector does not match that container in any of this host's networks.
 func (b *builder) home(end httpapi.FlowEnd) string {
 	for _, network := range append([]string{end.Network}, end.SelectedIn...) {
 		if b.selects(end, network) {
@@ -220,8 +220,8 @@ func (b *builder) mayName(home, other string) bool {
 	return slices.Contains(b.Networks, other) && (slices.Contains(b.Shared, other) || !slices.Contains(b.Shared, home))
 }
 
-// permit adds an allowed destination to a network's egress policy. It returns false and adds nothing if the
-// destination's text form would parse as something else.
+// permit adds an allowed destination to a network's egress policy, and reports whether it did. Policies hold
+// destinations as text, so it rejects a destination that does not survive formatting and parsing unchanged.
 func (b *builder) permit(network string, d cnm.Destination) bool {
 	read, err := cnm.ParseDestination(d.String())
 	if err != nil || !reflect.DeepEqual(read, d) {
@@ -231,8 +231,9 @@ func (b *builder) permit(network string, d cnm.Destination) bool {
 	return true
 }
 
-// keepAudited adds the destinations that the containers' existing audit policies allow. Connections to them are not
-// recorded as flows, and the suggested policy would otherwise block them once it is enforced.
+// keepAudited copies the allowed destinations from the containers' existing audit-mode policies into the suggestion.
+// Connections to those destinations are not recorded as flows, so the suggested policy would otherwise omit them, and
+// block them once it is enforced.
 func (b *builder) keepAudited() {
 	for _, p := range b.Egress {
 		title := p.Name + "." + p.Network
