@@ -73,8 +73,8 @@ func ReadOverview(ctx context.Context, c *client.Client) (Overview, error) {
 	return out, nil
 }
 
-// overview builds the Overview, except for its policies. The unlisted argument is the error from listing the hosts, if
-// any.
+// overview builds the Overview, except for its policies. If the request for the list of hosts failed, the caller passes
+// that error as the last parameter.
 func (b *builder) overview(health httpapi.Health, unlisted error) Overview {
 	b.hideGateways()
 	b.distinguishHosts()
@@ -99,8 +99,8 @@ func (b *builder) overview(health httpapi.Health, unlisted error) Overview {
 		}
 		down[host.Name] = host.State == StateDown
 	}
-	// Mark the backends on hosts that are down as failing. The daemon may not report them that way, because it keeps
-	// using such backends if a service has no others.
+	// Mark a backend as failing if its host is down. The daemon does not always report such a backend as failing,
+	// because it keeps using the backend when the service has no others.
 	for _, s := range out.Services {
 		for i := range s.Members {
 			if m := &s.Members[i]; down[m.Host] {
@@ -129,8 +129,9 @@ func stateOf(h httpapi.Host, lastView bool) string {
 	return StateUp
 }
 
-// hideGateways removes the endpoints on gateway networks, and shows their published ports on another endpoint of the
-// same container. A gateway network stays visible only for containers that have no other network.
+// hideGateways hides the gateway networks, which exist only to give containers a default route. It removes each
+// endpoint on such a network, and moves its published ports to another endpoint of the same container. If a container
+// has no other endpoint, its gateway endpoint and that network stay visible.
 func (b *builder) hideGateways() {
 	gateway := func(network string) bool { return (&cnm.Network{Name: network}).IsGateway() }
 	first := make(map[string]*httpapi.Endpoint)

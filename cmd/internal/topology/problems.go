@@ -22,8 +22,8 @@ type Problem struct {
 	Command string `json:"command,omitempty"`
 }
 
-// problems returns the cluster's current problems: errors before warnings, and causes before their effects. The
-// unlisted argument is the error from listing the hosts, if any.
+// problems returns the cluster's current problems. Errors come before warnings, and causes before their effects. If the
+// request for the list of hosts failed, the caller passes that error, and it becomes one of the problems.
 func (o *Overview) problems(health httpapi.Health, unlisted error) []Problem {
 	out := []Problem{}
 	if unlisted != nil {
@@ -57,8 +57,8 @@ func (o *Overview) hostsIn(state string) []Host {
 	return slices.DeleteFunc(slices.Clone(o.Hosts), func(h Host) bool { return h.State != state })
 }
 
-// subject returns a problem's title that names the affected hosts, such as "rack1 is down". The last two arguments are
-// the verb phrases for one host and for several.
+// subject returns a problem's title that names the affected hosts, such as "rack1 is down". The parameters "one" and
+// "many" are the singular and plural verb phrases, such as "is down" and "are down".
 func (o *Overview) subject(hosts []Host, one, many string) string {
 	if len(hosts) == 1 {
 		return hosts[0].Name + " " + one
@@ -124,7 +124,9 @@ func (s Service) ready() (members int) {
 	return members
 }
 
-// serviceProblem reports a service whose backends are all unready, or some of whose backends fail on hosts that are up.
+// serviceProblem returns a service's problem, and reports whether it has one. The problem's level is "error" if the
+// service has backends but none is ready. The level is "warning" if some are ready, but a backend is failing although
+// its host is up.
 func serviceProblem(s Service) (p Problem, has bool) {
 	name, none := s.Name+"."+s.Network, s.ready() == 0
 	var reasons []string

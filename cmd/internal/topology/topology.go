@@ -33,7 +33,8 @@ type Host struct {
 	Address netip.Addr `json:"address,omitzero"`
 	// Away is true if the host's daemon has not been heard for a while. Its containers may still work.
 	Away bool `json:"away"`
-	// State is one of the State constants. It and the next three fields are set only in an Overview.
+	// State is one of the State constants, such as StateUp. The fields State, Silent, Etcd and Relay are set only if
+	// the Host is part of an Overview.
 	State string `json:"state,omitempty"`
 	// Silent is when the host was last heard, if it is not up.
 	Silent time.Time `json:"silent,omitzero"`
@@ -138,8 +139,8 @@ func (b *builder) read(ctx context.Context, c *client.Client) (err error) {
 	return err
 }
 
-// apart fetches all sandboxes if at least one has no network, and otherwise returns nil. The sandbox list is the
-// daemon's largest reply, and is not needed when every sandbox appears in the list of endpoints.
+// apart fetches the list of all sandboxes, but only if some sandbox has no endpoint. Otherwise it returns nil, because
+// the given endpoints already identify every sandbox. This avoids the daemon's largest reply.
 func apart(ctx context.Context, c *client.Client, endpoints []httpapi.Endpoint) ([]httpapi.Sandbox, error) {
 	info, err := c.Info(ctx)
 	if err != nil {
