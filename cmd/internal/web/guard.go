@@ -13,8 +13,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// guard sets security headers on each response, and rejects cross-site requests. It also checks the Host header, which in a DNS
-// rebinding attack has the attacker's domain instead of an IP address.
+// guard wraps a handler to set security headers on each response and to reject cross-site requests. To prevent DNS
+// rebinding, it also requires the Host header to be an IP address, "localhost" or the given name.
 func guard(next http.Handler, name string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(writeTime)) // test recorders have no deadlines
