@@ -100,8 +100,8 @@ type DaemonCfg struct {
 	// AcceptMark admits packets with this firewall mark into all networks. It is written as mark or mark/mask in any
 	// base, such as "0x1/0xff". Empty disables it.
 	AcceptMark string
-	// DisableFastPath sends every packet between containers through the bridge and the
-	// firewall, not only the start of each connection.
+	// DisableFastPath turns off the eBPF fast path, which lets established connections between containers bypass the
+	// bridge and the firewall.
 	DisableFastPath bool
 	// ConntrackLimit is how many connections one container can have open in the host's conntrack table: a number of at
 	// least 100, or "off" or "0" for no limit. Empty means half of the table.
@@ -183,8 +183,8 @@ func ParseConfigOptions(cfgOptions ...Option) *Config {
 	return cfg
 }
 
-// LoadDefaultScopes adds any missing scopes from datastore.DefaultScopes. In a scope that has the default provider or
-// none, it also fills in missing settings.
+// LoadDefaultScopes completes c's store settings from datastore.DefaultScopes. It adds the scopes that c lacks, and
+// fills in the empty settings of existing ones. A scope that names a non-default provider is left unchanged.
 func (c *Config) LoadDefaultScopes(dataDir string) {
 	for name, standard := range datastore.DefaultScopes(dataDir) {
 		client := &c.scope(name).Client

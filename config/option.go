@@ -147,14 +147,15 @@ func OptionConntrackLimit(limit string) Option {
 	return func(c *Config) { c.Daemon.ConntrackLimit = limit }
 }
 
-// OptionDisableFastPath sets whether every packet between containers goes through the bridge and the firewall, instead
-// of only the start of each connection.
+// OptionDisableFastPath sets whether to turn off the eBPF fast path, which lets established connections between
+// containers bypass the bridge and the firewall.
 func OptionDisableFastPath(disable bool) Option {
 	return func(c *Config) { c.Daemon.DisableFastPath = disable }
 }
 
-// OptionAnnounce sets how many gratuitous ARPs or neighbour advertisements announce a new address (0 to 3), and their
-// interval (100 ms to 2 s). The interval is ignored if count is 0.
+// OptionAnnounce configures the gratuitous ARPs and neighbour advertisements that announce a new address. The count is
+// the number of announcements, from 0 to 3. The interval between them must be from 100 ms to 2 s, and is ignored if
+// count is 0.
 func OptionAnnounce(count int, interval time.Duration) Option {
 	return func(c *Config) { c.Daemon.Announce = AnnounceCfg{Count: count, Interval: interval} }
 }
