@@ -17,9 +17,11 @@ import (
 	"github.com/docker/libnetwork/types"
 )
 
-// NewDataStore opens a store for the caller's own objects. A controller opens its store separately from the same
-// configuration, and a store file can be open only once. If cfg is nil or names no provider, the scope's default is
-// used. For a remote store, the program must import the matching package under stores.
+// NewDataStore opens a store for the caller's own objects. If cfg is nil or names no provider, the scope's default
+// store is used. For a remote store, the program must import the matching package, such as stores/etcd.
+//
+// The result is not shared with a controller, which opens its own store. A store file can be open only once at a time,
+// so the two cannot use the same file.
 func NewDataStore(scope string, cfg *ScopeCfg) (DataStore, error) {
 	if cfg == nil || cfg.Client.Provider == "" {
 		if cfg = DefaultScopes("")[scope]; cfg == nil {
@@ -94,8 +96,9 @@ func get(tx cnm.Tx, key string) (entry, error) {
 	return decode(key, content)
 }
 
-// put writes an object, unless the allowed function returns an error for the currently stored entry. Revisions are
-// based on the clock, so that a re-created object never reuses a revision of the old one.
+// put writes an object with a new revision. It first passes the currently stored entry to the callback, and writes
+// nothing if that returns an error. Revisions are based on the clock, so that an object which is deleted and re-created
+// never reuses an earlier revision.
 func (s *store) put(o KVObject, allowed func(entry) error) error {
 	if o == nil {
 		return types.BadRequestErrorf("write to store: there is no object")
