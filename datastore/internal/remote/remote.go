@@ -13,7 +13,7 @@ import (
 )
 
 // Options configures the connection to a remote store. It has the fields that engine.StoreOptions had in the first
-// release, and is a separate type so that it stays comparable with ==.
+// release. It is not an alias of that type, because Options values must stay comparable with ==.
 type Options struct {
 	// TLS configures TLS for the connection. Nil disables TLS.
 	TLS                *tls.Config
