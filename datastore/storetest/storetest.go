@@ -40,8 +40,8 @@ func Outage(t *testing.T, s cnm.Store, timeout time.Duration, gone, back func())
 	storetest.Outage(t, s, timeout, gone, back)
 }
 
-// Follow watches the keys below prefix until the done function returns true for them, and returns those keys with their
-// values.
+// Follow watches the keys below prefix, and passes the current keys and values to the callback as they change. Once the
+// callback returns true, Follow returns that map.
 func Follow(t testing.TB, s cnm.Store, prefix string, done func(map[string]string) bool) map[string]string {
 	return storetest.Follow(t, s, prefix, done)
 }
