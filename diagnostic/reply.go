@@ -12,8 +12,8 @@ import (
 // JSONOutput is the format that a client asked for. Nil and the zero value mean text.
 type JSONOutput struct{ json, pretty bool }
 
-// ParseHTTPFormOptions reads the output options of a request. The parameter "unsafe" asks for values as they are
-// instead of in base64, and "json" or "json=pretty" asks for JSON instead of text.
+// ParseHTTPFormOptions reads the output options from a request's form parameters. With the parameter "unsafe", values
+// are output raw instead of in base64. With "json" or "json=pretty", the output is JSON instead of text.
 func ParseHTTPFormOptions(r *http.Request) (unsafe bool, format *JSONOutput) {
 	pretty := r.FormValue("json") == "pretty" // also parses the form
 	return r.Form.Has("unsafe"), &JSONOutput{json: r.Form.Has("json"), pretty: pretty}
