@@ -27,8 +27,8 @@ type ipamDataJSON struct {
 	AuxAddresses map[string]string `json:",omitempty"`
 }
 
-// MarshalJSON implements json.Marshaler: addresses are text in CIDR form, absent
-// ones are left out. An invalid address is a types.BadRequestError.
+// MarshalJSON implements json.Marshaler. It encodes addresses as strings in CIDR form, and omits nil ones. It returns a
+// types.BadRequestError for an invalid address.
 func (i *IPAMData) MarshalJSON() ([]byte, error) {
 	out := ipamDataJSON{AddressSpace: i.AddressSpace}
 	var err error
