@@ -9,7 +9,7 @@ import (
 )
 
 // Init registers the driver "null". Each host creates such networks itself, so a cluster manager has nothing to
-// allocate, and the allocation methods return a types.NotImplementedError. config is ignored.
+// allocate, and the allocation methods return a types.NotImplementedError. The config parameter is ignored.
 func Init(dc driverapi.DriverCallback, config map[string]interface{}) error {
 	return nodelocal.Register(dc, "null", datastore.LocalScope)
 }
