@@ -36,9 +36,10 @@ type driver struct {
 	numbers  *idm.Idm // all VNIs except 0, which is invalid
 }
 
-// Init registers the driver "overlay". The driver allocates a VNI for each IPv4 subnet of a network, or reserves those
-// in the option netlabel.OverlayVxlanIDList, and returns them in that option. Nothing is stored: after a restart, the
-// manager repeats its requests with the returned options. config is ignored.
+// Init registers the driver "overlay", which allocates one VNI for each IPv4 subnet of a network. If the network's
+// option netlabel.OverlayVxlanIDList lists VNIs, the driver reserves those. It returns the network's VNIs in the same
+// option. The driver stores nothing, so after a restart the cluster manager must repeat its requests with the returned
+// options. The config parameter is ignored.
 func Init(dc driverapi.DriverCallback, config map[string]interface{}) error {
 	numbers, err := idm.New(nil, "vxlan", 1, last)
 	if err != nil {
@@ -84,8 +85,8 @@ func (d *driver) NetworkAllocate(nid string, options map[string]string, ipV4Data
 	return out, nil
 }
 
-// take allocates the VNI for the subnet with the given index: the requested one if there is one, otherwise any free
-// one.
+// take allocates the VNI for the subnet with the given index. It reserves wanted[subnet] if the list has such an
+// element, and otherwise picks any free VNI.
 func (d *driver) take(wanted []uint64, subnet int) (uint64, error) {
 	if subnet < len(wanted) {
 		if err := d.numbers.GetSpecificID(wanted[subnet]); err != nil {
