@@ -13,8 +13,8 @@ import (
 	"github.com/docker/libnetwork/types"
 )
 
-// Init registers every current and future network plugin of dc's plugin getter, if it has one. Registration failures
-// are logged. options is ignored.
+// Init registers a driver with dc for each network plugin that dc's plugin getter finds, now or later. It does nothing
+// if dc has no plugin getter. Registration failures are logged. The options parameter is ignored.
 func Init(dc driverapi.DriverCallback, options map[string]interface{}) error {
 	getter := dc.GetPluginGetter()
 	if getter == nil {
@@ -36,9 +36,9 @@ func Init(dc driverapi.DriverCallback, options map[string]interface{}) error {
 	return nil
 }
 
-// running returns the running network plugins. With Docker's plugin getter it lists only managed plugins, because the
-// general lookup also finds plugins by their sockets and waits for each one that does not answer. Docker registers such
-// socket plugins on first use.
+// running returns the running network plugins. If the getter is Docker's, it returns only the plugins that Docker
+// manages. It avoids GetAllByCap in that case, because that also finds plugins by their socket files and waits for each
+// one that does not answer. Docker registers those other plugins on first use.
 func running(getter config.PluginGetter) ([]config.Plugin, error) {
 	type manager interface {
 		GetAllManagedPluginsByCap(capability string) []config.Plugin
