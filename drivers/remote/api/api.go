@@ -88,8 +88,8 @@ type EndpointInterface struct {
 // CreateEndpointResponse answers CreateEndpointRequest.
 type CreateEndpointResponse struct {
 	Response
-	// Interface has the addresses that the plugin has chosen, where the request left them empty; it must not repeat
-	// the others. Nil means none.
+	// Interface holds the addresses that the plugin has chosen. The plugin may set only the addresses that were empty
+	// in the request. Nil means that it has chosen none.
 	Interface *EndpointInterface
 }
 
