@@ -53,8 +53,8 @@ func (e opening) setDrivers(settings bridge.Config) {
 	}
 }
 
-// setFeatures creates the features (the cnm.Feature implementations, such as DNS and port publishing) in dependency
-// order. It registers them with the core in the order in which they are called during a commit.
+// setFeatures creates the features (the cnm.Feature implementations, such as DNS and port publishing), each after those
+// that it depends on. It then registers them with the core. Every commit calls them in the order of registration.
 func (e opening) setFeatures(ctx context.Context) error {
 	e.claims, e.events = identity.NewClaims(), event.New()
 	e.identity = identity.New(e.claims, e.providers)
@@ -132,8 +132,8 @@ func (e opening) setServiceFeatures(ctx context.Context) {
 	}
 }
 
-// setAgent creates the built-in IPAM drivers, and the agent that connects this host to a cluster. With a cluster store,
-// it also makes the default IPAM driver allocate the addresses of cluster networks through that agent.
+// setAgent creates the built-in IPAM drivers, and the agent that connects this host to a cluster. If there is a cluster
+// store, it also wraps the default IPAM driver, so that addresses in cluster networks are allocated through the agent.
 func (e opening) setAgent(ctx context.Context) error {
 	pools := builtin.Config{ULA: builtin.ULAFor(e.id), NeverUse: e.config.NeverUse}
 	for _, pool := range e.config.Pools {

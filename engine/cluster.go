@@ -21,9 +21,9 @@ type Cluster struct{ *Engine }
 // Cluster returns the engine's multi-host operations.
 func (e *Engine) Cluster() Cluster { return Cluster{e} }
 
-// SetProvider makes this host join the cluster that provider describes, and stay in it for as long as the provider
-// reports it as a member. Hosts then exchange their endpoints on global-scope networks. A nil provider makes the host
-// leave the cluster. The program must import package gossip.
+// SetProvider makes this host join the cluster that the provider describes. The host stays in the cluster for as long
+// as the provider reports the host as a member. Member hosts exchange their endpoints on global-scope networks. A nil
+// provider makes the host leave the cluster. The program must import package gossip.
 func (e Cluster) SetProvider(provider cluster.Provider) {
 	if err := e.needLinux("clusters"); err != nil && provider != nil {
 		e.log.Error("join a cluster", "error", err)
@@ -75,8 +75,10 @@ func (e Cluster) Hosts(ctx context.Context) ([]ClusterHost, error) {
 
 // RemoveHost removes host h from the cluster and frees its names and addresses. The calling host takes over h's
 // services, which keep their names and addresses. If h has sent a heartbeat recently, the call fails unless force is
-// true. If h can still reach the cluster store, as it can with a user-managed store, it writes its endpoints there
-// again.
+// true.
+//
+// With a user-managed store, h does not lose its access. If h is still running, it will then write its endpoints to the
+// store again.
 func (e Cluster) RemoveHost(ctx context.Context, h ClusterHost, force bool) error {
 	err := e.MayRemove(h, force)
 	if err == nil {
@@ -107,8 +109,8 @@ func (e Cluster) MayRemove(h ClusterHost, force bool) error {
 	return e.shared.MayRemove(h, force)
 }
 
-// MayLeave checks whether this host can leave the cluster. It returns an error if the host still has endpoints on
-// cluster networks. Services are ignored if another host can take them over.
+// MayLeave returns an error if this host cannot leave the cluster because it still has endpoints on cluster networks. A
+// service's endpoint does not prevent leaving if another host can take the service over.
 func (e Cluster) MayLeave() error {
 	if e.shared == nil {
 		return nil
@@ -149,8 +151,8 @@ func (e Cluster) SetKeys(keys []cluster.Key) error {
 	return e.agent.SetKeys(keys)
 }
 
-// SetChannelKeys sets the complete list of IPsec keys for encrypted networks. Hosts may receive new keys at different
-// times.
+// SetChannelKeys sets the complete list of IPsec keys for encrypted networks. The hosts of a cluster need not all be
+// given a new list at the same time.
 func (e Cluster) SetChannelKeys(keys []cluster.Key) error {
 	if err := e.needLinux("clusters"); err != nil {
 		return err
@@ -159,8 +161,8 @@ func (e Cluster) SetChannelKeys(keys []cluster.Key) error {
 }
 
 // RotateKeys asks all hosts in the cluster to replace their keys for encrypted networks. It returns the rotation's
-// sequence number once the rotation has started. A host has finished when its ClusterHost.Rotation is at least that
-// number and it has a single key.
+// sequence number without waiting for the hosts. A host has finished when its ClusterHost.Rotation is at least that
+// number and it has only one key left.
 func (e Cluster) RotateKeys(context.Context) (number int, err error) {
 	return e.overlay.Rotate(e.shared)
 }

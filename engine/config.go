@@ -42,12 +42,12 @@ type Config struct {
 	// Shared is the store shared by all hosts of a cluster; nil for a standalone host. The engine opens even if it is
 	// unreachable.
 	Shared Store
-	// Address is the address at which other hosts send overlay traffic to this host. If it is zero, the source address
-	// of the route to the other hosts is used, and those hosts are notified when that address changes.
+	// Address is the IP address to which other hosts send overlay traffic for this host. If it is zero, the engine uses
+	// the source address of its route to the other hosts, and notifies them whenever that address changes.
 	Address netip.Addr
-	// Toward returns the address of another host in the cluster. When Address is zero, the source address of the route
-	// to that host is used instead. If Toward is nil, a host from the shared store is chosen. If it returns the zero
-	// Addr, the default route is used.
+	// Toward helps the engine to detect this host's address when Address is zero. It returns the IP address of another
+	// cluster host, and the engine uses the source address of the route to that host. If Toward returns the zero Addr,
+	// the default route is used. If Toward is nil, the engine picks a host from the shared store.
 	Toward func() netip.Addr
 	// Site performs NAT traversal: it finds direct or relayed paths from this host to the other hosts. Only the daemon
 	// sets it; other programs leave it nil.
@@ -72,8 +72,8 @@ type Config struct {
 	// AcceptMark and AcceptMask admit a packet into any network if its firewall mark ANDed with AcceptMask equals
 	// AcceptMark. A zero mask disables this.
 	AcceptMark, AcceptMask uint32
-	// DisableFastPath sends every packet between containers through the bridge and the firewall, not only the start of each
-	// connection.
+	// DisableFastPath turns off the eBPF fast path, which lets established connections between containers bypass the
+	// bridge and the firewall.
 	DisableFastPath bool
 	// ConntrackLimit is how many connections one container can have open in the host's conntrack table; the host drops
 	// the container's new connections beyond that. Zero means half of the table, and a negative value means no limit.

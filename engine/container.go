@@ -96,8 +96,8 @@ func (c *Container) Sandbox() *Sandbox {
 	return c.sandbox
 }
 
-// Endpoints returns the container's endpoints, by priority and then by network name, with the gateway network last. The
-// records are shared, and must not be changed.
+// Endpoints returns the container's endpoints, sorted by priority and then by network name. An endpoint on the default
+// gateway network comes last. The records are shared with other callers, and must not be modified.
 func (c *Container) Endpoints() []*Endpoint { return c.engine.Members(c.sandbox.ID) }
 
 // Addresses returns the container's addresses in all networks, in the order of Endpoints.
@@ -113,8 +113,8 @@ func (c *Container) Addresses() []netip.Addr {
 	return out
 }
 
-// Ports returns the published ports with the host ports actually reserved. Each has one entry for IPv4, and another for
-// IPv6 if a network has it enabled.
+// Ports returns the container's published ports, with the host ports that were actually reserved. Each published port
+// has one entry for IPv4, and a second for IPv6 if one of the container's networks has IPv6 enabled.
 func (c *Container) Ports() []PortBinding {
 	var out []PortBinding
 	for _, ep := range c.Endpoints() {

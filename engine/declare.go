@@ -51,9 +51,9 @@ func (e Inside) Declare(ctx context.Context, d Declared, dryRun bool) (_ []Decla
 	return e.core.Declare(ctx, &d)
 }
 
-// takeServices prepares a declaration for services whose records belong to other hosts, because a host can modify only
-// its own records. It moves the record of each service that is about to be changed or deleted to this host. It then
-// removes the other hosts' remaining services from d.
+// takeServices handles the declared services whose records belong to other hosts. This is needed because a host can
+// modify only its own records. If the change modifies or deletes such a service, its record is first moved to this
+// host. The services that stay on other hosts are removed from d.
 func (e Inside) takeServices(ctx context.Context, d *Declared, v *cnm.View, change *cnm.Change) error {
 	for _, p := range change.Endpoints {
 		if p.Was != nil && p.Was.Balanced {

@@ -12,12 +12,16 @@ type (
 	Destination = cnm.Destination
 )
 
-// NewEgressPolicy builds an egress policy from its text form, for CreatePolicy. selector holds the labels of the
-// containers that it restricts, such as "app=build"; empty selects the whole network. Each element of allow is a DNS
-// name, "*.example.org", an address, a subnet, labels, "service:NAME" or "all", with optional ports as in
-// "example.org:443" or "192.0.2.1:53/udp". "network:backend,app=db" selects in another network, and "lookup:NAME"
-// allows only DNS queries. Set Egress.Audit to drop nothing, and Egress.KeepOpen for clients that cache addresses for
-// long.
+// NewEgressPolicy builds an egress policy from its text form, for CreatePolicy. The selector gives the labels of the
+// containers to restrict, such as "app=build". An empty selector restricts the whole network.
+//
+// Each remaining argument is an allowed destination: a DNS name, a wildcard such as "*.example.org", an address, a
+// subnet, labels, "service:NAME" or "all". Ports may follow, as in "example.org:443" or "192.0.2.1:53/udp". The form
+// "network:backend,app=db" selects containers in another network, and "lookup:NAME" allows only DNS queries for the
+// name.
+//
+// On the result, set Egress.Audit to report violations without dropping them. Set Egress.KeepOpen if clients cache DNS
+// answers for a long time.
 func NewEgressPolicy(name, selector string, allow ...string) (p Policy, err error) {
 	if p, err = NewPolicy(name, selector, nil); err != nil {
 		return p, err

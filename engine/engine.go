@@ -157,8 +157,8 @@ type background struct {
 // run starts do in a goroutine. Close cancels its context and waits for it.
 func (b *background) run(do func(context.Context)) { b.group.Go(func() { do(b.ctx) }) }
 
-// await runs the wait function in the background, and makes Close block until it returns. Use it for goroutines that
-// were started elsewhere.
+// await makes Close wait for goroutines that were started elsewhere. The given function must block until those
+// goroutines have ended. It is run in the background.
 func (b *background) await(wait func()) { b.group.Go(wait) }
 
 func newPaths(execRoot, id string) attach.Paths {
@@ -210,8 +210,9 @@ func (e *Engine) Close() {
 	}
 }
 
-// CloseStore closes the store ahead of Close, so that other processes can open it without waiting; Close itself may
-// block until the kernel has freed deleted links. Only Close may be called afterwards. It requires Config.Transient.
+// CloseStore closes the store early, so that other processes can open it without waiting for Close. Close can be slow,
+// because it may block until the kernel has freed deleted links. After CloseStore, only Close may be called. CloseStore
+// requires Config.Transient.
 func (e *Engine) CloseStore() error {
 	if !e.config.Transient {
 		return cnm.E("close the store", cnm.Forbidden, errors.New("the engine is not transient"))

@@ -17,9 +17,9 @@ type (
 	FloatingService = floating.Service
 )
 
-// PublishFloating publishes service ports at a floating address: a virtual IP that is assigned to one live host on its
-// LAN segment, and moves to another when that host fails. Ports are written as for PublishService, but start with the
-// address, as in "192.0.2.100:443:443".
+// PublishFloating publishes service ports at a floating address. That is a virtual IP which is assigned to one live
+// host on the address's LAN segment, and which moves to another host when that one fails. Each port is written as for
+// PublishService, but starts with the address, as in "192.0.2.100:443:443".
 func PublishFloating(ports ...string) EndpointOption {
 	return func(draft *Endpoint) error {
 		var added []PortBinding

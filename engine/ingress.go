@@ -26,8 +26,7 @@ func (e Inside) HandsOver() bool {
 // PublishedService describes how this host handles connections to a published service port.
 type PublishedService = nodeport.Answer
 
-// PublishedAt returns how this host handles connections to the given host port, and whether a service is published
-// there.
+// PublishedAt is like PublishedAtAddress for the wildcard address: 0.0.0.0, or :: if ipv6 is true.
 func (e Inside) PublishedAt(protocol netstate.Protocol, port uint16, ipv6 bool) (PublishedService, bool) {
 	if ipv6 {
 		return e.PublishedAtAddress(protocol, port, netip.IPv6Unspecified())
@@ -35,8 +34,9 @@ func (e Inside) PublishedAt(protocol netstate.Protocol, port uint16, ipv6 bool) 
 	return e.PublishedAtAddress(protocol, port, netip.IPv4Unspecified())
 }
 
-// PublishedAtAddress returns how this host handles connections to the given port at a specific address, such as a
-// floating address, and whether a service is published there.
+// PublishedAtAddress looks up the service published at the given port and host address, which may be a floating
+// address. The result describes how this host handles connections to that port. The boolean is false if no service is
+// published there.
 func (e Inside) PublishedAtAddress(protocol netstate.Protocol, port uint16, address netip.Addr) (PublishedService, bool) {
 	return e.nodeport.At(protocol, port, address)
 }

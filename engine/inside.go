@@ -141,8 +141,8 @@ func (e Inside) Discard(ctx context.Context, addresses []netip.Addr) error {
 
 const discardPort = 9
 
-// Publishing returns the endpoint to which the sandbox's published ports are forwarded: the one with the IPv4 default
-// route, or else the IPv6 one. It returns nil if there is none.
+// Publishing returns the endpoint to which the sandbox's published ports are forwarded. That is the endpoint that
+// provides the IPv4 default route or, failing that, the IPv6 default route. It returns nil if there is neither.
 func (e Inside) Publishing(sandboxID string) *Endpoint {
 	v := e.View()
 	return core.Publishing(v, v.Members(sandboxID))
@@ -156,7 +156,8 @@ func (e Inside) Key(sb *Sandbox) string {
 	return sb.Namespace.Path
 }
 
-// Members returns the endpoints in a sandbox, by priority and then by network name. The gateway network is last.
+// Members returns the endpoints in a sandbox, sorted by priority and then by network name. An endpoint on the default
+// gateway network comes last.
 func (e Inside) Members(sandboxID string) []*Endpoint { return core.Listed(e.View(), sandboxID) }
 
 // EndpointInfo returns the operational data that a network plugin reports for an endpoint. It returns nil for built-in

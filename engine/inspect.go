@@ -53,8 +53,8 @@ const (
 	EventMissed = event.Missed
 )
 
-// Events streams events with a sequence number greater than the after argument, until ctx is done or the engine is
-// closed. Zero starts with the oldest buffered event, and a number in the future starts with the next new event.
+// Events streams the events that follow the given sequence number, until ctx is done or the engine is closed. Zero
+// starts with the oldest buffered event. A number that no event has reached yet starts with the next new event.
 func (e *Engine) Events(ctx context.Context, after uint64) iter.Seq[Event] {
 	return e.events.Read(ctx, after)
 }
@@ -93,8 +93,8 @@ type RepairOptions struct {
 	// Sandbox, if set, limits the repair to the sandbox with this ID and its networks. Objects without a record are
 	// then left alone.
 	Sandbox string
-	// Controller, if set, is the first 12 digits of the ID of another controller whose records are lost. Repair then
-	// deletes everything it left on this host, which disconnects its containers.
+	// Controller, if set, names another controller whose records are lost, by the first 12 digits of its ID. Repair
+	// then deletes everything that this other controller left on the host, which disconnects its containers.
 	Controller string
 	// Progress, if not nil, is called each time the repair finishes a network or a sandbox. Calls are never concurrent.
 	Progress func(done, total int, subject string)
@@ -121,9 +121,9 @@ func (e *Engine) repair(ctx context.Context, r *core.Repair) error {
 	err := e.core.Repair(ctx, r)
 	if r.Sandbox == "" && e.core.Running() == nil {
 		before := pinned(e.View())
-		// Remove the namespaces and container files that belong to no sandbox. A sandbox that is being created has no
-		// record until its operation ends, so to avoid a race, check for a running operation first and for a record
-		// last.
+		// Remove the namespaces and container files that belong to no sandbox. A sandbox has no record until the
+		// operation that creates it ends. So check for a running operation before checking for a record: in the other
+		// order, an operation that ended between the two checks would be missed by both.
 		err = errors.Join(err,
 			e.attach.Sweep(ctx, func(path string) bool {
 				return before[path] || e.core.UnderWay(strings.TrimPrefix(path, e.paths.Namespace(""))) || pinned(e.View())[path]
@@ -136,8 +136,9 @@ func (e *Engine) repair(ctx context.Context, r *core.Repair) error {
 	return err
 }
 
-// noteRepair counts a repair and emits an event for each detail. It also re-adds to the firewall the addresses that
-// egress policies have allowed after DNS answers, because they are lost along with the firewall rules.
+// noteRepair increments the repair counter, and emits one repair event for each of the given messages. It also restores
+// the addresses that egress policies have allowed because of DNS answers. Those addresses are kept in the firewall, so
+// they are lost whenever the firewall rules are.
 func (e *Engine) noteRepair(details ...string) {
 	e.egress.Restore()
 	e.repaired.Add(1)
@@ -146,9 +147,9 @@ func (e *Engine) noteRepair(details ...string) {
 	}
 }
 
-// pinned returns the set of paths at which sandboxes' namespaces are bind-mounted. It omits sandboxes that are still
-// waiting for their namespace: a mount at such a sandbox's path is a leftover from a process that was killed before it
-// could record the mount.
+// pinned returns the set of paths at which sandboxes' network namespaces are bind-mounted. It omits sandboxes that are
+// still waiting for a namespace. If such a sandbox's path does have a mount, the mount is stale: a process created it
+// and was killed before updating the record.
 func pinned(v *cnm.View) map[string]bool {
 	paths := make(map[string]bool)
 	for _, sb := range v.Sandboxes() {

@@ -32,8 +32,9 @@ func originFile(execRoot, id string) string {
 	return strings.TrimSuffix(setkey.Socket(execRoot, id), ".sock") + originSuffix
 }
 
-// noteOrigin writes the path of this engine's store to a file next to its socket. It returns the IDs of other
-// controllers whose files name the same path: their store has been replaced, so their records are lost.
+// noteOrigin writes the path of this engine's store to an origin file next to the engine's socket. It returns the IDs
+// of stopped controllers whose origin files name the same path. Those controllers have lost their records, because this
+// engine's store has replaced theirs.
 func (e lost) noteOrigin() (lost []string, err error) {
 	own := originFile(e.config.ExecRoot, e.id)
 	files, err := filepath.Glob(filepath.Join(filepath.Dir(own), "*"+originSuffix))
@@ -48,8 +49,8 @@ func (e lost) noteOrigin() (lost []string, err error) {
 		case file == own:
 			written = true
 		default:
-			// Another controller used this store path. If it is still running, it has only moved its store, and its
-			// records are not lost.
+			// Another controller once used this store path. Count its records as lost only if it is no longer running.
+			// A running controller has merely moved its store elsewhere.
 			if id := strings.TrimSuffix(filepath.Base(file), originSuffix); !setkey.Listening(setkey.Socket(e.config.ExecRoot, id)) {
 				lost = append(lost, id)
 			}

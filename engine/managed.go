@@ -33,8 +33,9 @@ func (e Cluster) EndManaged(ctx context.Context, force bool) error {
 	return e.managed.Leave(ctx, force)
 }
 
-// ManagedNetwork makes a network of the externally managed cluster, such as a Docker Swarm, available on this host,
-// given its name or ID. It returns NotFound if there is no such network, or if this host is not in such a cluster.
+// ManagedNetwork looks up a network of the externally managed cluster, such as a Docker Swarm, by name or ID. It makes
+// that network available on this host and returns it. The error is NotFound if there is no such network, or if this
+// host is not in such a cluster.
 func (e Cluster) ManagedNetwork(ctx context.Context, name string) (*Network, error) {
 	return e.managed.Network(ctx, name)
 }

@@ -13,8 +13,8 @@ import (
 )
 
 // EnsureNetwork returns the network with the given name, creating it if necessary. A new network is a bridge with a
-// free IPv4 subnet, unless Config.DefaultDriver or the options say otherwise. If the network exists but conflicts with
-// an option, the error is Exists. Labels are not compared.
+// free IPv4 subnet, unless Config.DefaultDriver or the options say otherwise. If the network exists but its settings
+// conflict with an option, EnsureNetwork returns an Exists error. Differing labels are not a conflict.
 func (e *Engine) EnsureNetwork(ctx context.Context, name string, options ...NetworkOption) (*Network, error) {
 	usual := Network{Name: name, Driver: cmp.Or(e.config.DefaultDriver, "bridge"), EnableIPv4: true}
 	draft := usual
@@ -43,8 +43,9 @@ func (e *Engine) EnsureNetwork(ctx context.Context, name string, options ...Netw
 // creationWait is how long to wait for a network that another goroutine or host is creating.
 const creationWait = 10 * time.Second
 
-// awaitNetwork waits for the named network to appear if err says that its name is taken. It returns nil for other
-// errors and on timeout.
+// awaitNetwork handles the error from a failed attempt to create the named network. If err says that the name is taken,
+// another caller may still be creating the network, so awaitNetwork waits for it to appear and returns it. It returns
+// nil for any other error, and on timeout.
 func (e *Engine) awaitNetwork(ctx context.Context, name string, err error) *Network {
 	var inUse cnm.NetworkNameError
 	if !errors.As(err, &inUse) {
@@ -74,9 +75,9 @@ func (e *Engine) Network(name string) (*Network, error) {
 	return nil, cnm.E(fmt.Sprintf("network %q", name), NotFound, errors.New("not found; create it with EnsureNetwork"))
 }
 
-// differs compares the existing network n with the settings requested in draft. It skips settings that the caller did
-// not choose, that is, where draft equals the defaults in the third argument. It returns the actual and the requested
-// value of the first mismatch, or two empty strings.
+// differs finds the first setting in which the existing network n differs from the requested one, draft. It returns the
+// actual and the requested value, or two empty strings if all settings match. The "usual" parameter holds the defaults.
+// A setting that has its default value in draft is not compared, because the caller did not choose it.
 func differs(n, draft, usual *Network) (is, wanted string) {
 	for _, field := range []struct{ what, is, wanted, usual string }{
 		{"driver", n.Driver, draft.Driver, usual.Driver},

@@ -20,9 +20,9 @@ type NodeOptions struct {
 	Watcher discovery.Watcher
 }
 
-// OpenNodes returns a source of cluster nodes for Config.Nodes. source is either a static list, such as
-// "nodes://192.0.2.[1-20]:2377", or a store, such as "etcd://192.0.2.1:2379/PREFIX", whose package the program must
-// import. It does not contact any server.
+// OpenNodes returns a source of cluster nodes for Config.Nodes, without contacting any server. The source parameter is
+// either a static list, such as "nodes://192.0.2.[1-20]:2377", or the URL of a store, such as
+// "etcd://192.0.2.1:2379/PREFIX". For a store, the program must import the matching package, such as stores/etcd.
 func OpenNodes(source string, options NodeOptions) (_ *Membership, err error) {
 	m := &Membership{Watcher: options.Watcher, Log: slog.Default()}
 	if options.Self != "" {

@@ -24,8 +24,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/defaultpath"
 )
 
-// readyNamespaces is the number of network namespaces created in advance. That is enough when containers are started
-// one at a time; each namespace costs about 100 KiB of kernel memory.
+// readyNamespaces is the number of network namespaces created in advance. Four are enough when containers are started
+// one at a time. Each namespace costs about 100 KiB of kernel memory.
 const readyNamespaces = 4
 
 // opening groups the methods that initialize an engine during Open.
@@ -150,8 +150,8 @@ func (e opening) start(ctx context.Context) {
 	}
 	e.dropTemporary(ctx)
 	e.attach.WarnTaken(ctx, e.View())
-	// Remove any rules left by a different firewall backend. This must wait until now, when the current backend's rules
-	// are in place.
+	// Remove any rules left by a different firewall backend. Do this only now that the current backend's rules are in
+	// place.
 	if err := e.host.Firewall().Clean(ctx); err != nil && !errors.Is(err, cnm.Unsupported) {
 		e.log.Error("restore: cannot remove the rules of another firewall backend", "error", err)
 	}
@@ -216,8 +216,8 @@ func (e opening) dropTemporary(ctx context.Context) {
 	}
 }
 
-// serveSetKey serves the socket on which container runtime hooks pass namespaces to the sandboxes that await them. A
-// failure is only logged, because nothing else depends on it.
+// serveSetKey serves the socket through which a container runtime's hook passes a network namespace to the sandbox that
+// is waiting for it. A failure to listen is logged and otherwise ignored, because only those hooks need the socket.
 func (e opening) serveSetKey() {
 	if e.portable() {
 		return

@@ -70,9 +70,9 @@ func (e *Engine) createNetwork(ctx context.Context, n *Network) error {
 	return e.providers.NoIPAM(n.IPAM.Driver, e.core.CreateNetwork(ctx, n, false))
 }
 
-// setScope decides whether a network is local to this host or global, and sets n.Scope. The driver's default applies,
-// unless the user asked for global scope and the driver's networks can span hosts. It returns a NetworkTypeError if the
-// driver is a plugin that cannot be found.
+// setScope sets n.Scope to local (this host only) or global. It uses the driver's default scope, except that the user
+// may request global scope if the driver's networks can span hosts. Any other mismatch is an error. It returns a
+// NetworkTypeError if the driver is a plugin that cannot be found.
 func (e *Engine) setScope(ctx context.Context, n *Network) error {
 	scope, spans, tunnel := cnm.Local, false, false
 	switch _, builtin := e.providers.Drivers[n.Driver]; {
@@ -161,9 +161,9 @@ type Attachment = core.Attachment
 func (e Inside) Join(ctx context.Context, a Attachment) (err error) {
 	defer e.begin("join endpoint")(&err)
 	err = e.core.Join(ctx, a)
-	// If the network's kernel state is missing, restore it and retry. A transient (single-operation) engine skips this:
-	// it does not watch the kernel, so more than this network may be missing, and its caller runs a full repair
-	// instead.
+	// If the network's kernel state is missing, restore it and retry. A transient (single-operation) engine does not do
+	// this. Such an engine does not watch the kernel, so other state may be missing too, and its caller runs a full
+	// repair instead.
 	if errors.Is(err, cnm.NotFound) && !cnm.IsSubject(err) && !e.config.Transient {
 		if restored, _ := e.core.RestoreOwner(ctx, "network/"+a.Endpoint.NetworkID); restored {
 			err = e.core.Join(ctx, a)

@@ -156,8 +156,8 @@ type ContainerDraft struct {
 // ContainerOption configures a container for AddContainer by editing its draft.
 type ContainerOption func(draft *ContainerDraft) error
 
-// WithNetwork connects the container to a network. If several networks have external connectivity, the first by name
-// provides the default route.
+// WithNetwork connects the container to a network. If several of the container's networks have external connectivity,
+// the one whose name sorts first provides the default route.
 func WithNetwork(n *Network, options ...EndpointOption) ContainerOption {
 	return func(draft *ContainerDraft) error {
 		ep, err := newEndpointDraft(draft.Sandbox.ContainerID, n, options)

@@ -19,10 +19,12 @@ type (
 	PolicyPorts = cnm.PolicyPorts
 )
 
-// NewPolicy builds an ingress policy from its text form. to holds the labels of the containers to select, such as
-// "app=db" or "app=db,tier=back"; empty selects the whole network. Each element of from is labels, an address, a
-// subnet, "network:NAME" or "all"; "none" or an empty list allows no source. Ports look like "5432/tcp",
-// "8000-8100/udp" or "icmp"; without any, all ports and protocols are allowed.
+// NewPolicy builds an ingress policy from its text form. The "to" parameter gives the labels of the containers to
+// protect, such as "app=db" or "app=db,tier=back". If it is empty, the policy protects the whole network.
+//
+// The "from" parameter lists the allowed sources. Each is a set of labels, an address, a subnet, "network:NAME" or
+// "all". An empty list, or "none", allows no source. Ports look like "5432/tcp", "8000-8100/udp" or "icmp". If no ports
+// are given, all ports and protocols are allowed.
 func NewPolicy(name, to string, from []string, ports ...string) (p Policy, err error) {
 	if p, err = cnm.ParsePolicy(name, from, ports); err != nil {
 		return p, err

@@ -60,8 +60,8 @@ func refuseOptions(options map[string]string, prefixes ...string) error {
 	return nil
 }
 
-// checkSystem rejects settings that this operating system does not support. On error it closes the stores, because the
-// engine would have owned them.
+// checkSystem returns an error if c has settings that this operating system does not support. In that case it also
+// closes c.Store and c.Shared, because the caller has handed them over to the engine and will not close them.
 func (c *Config) checkSystem() error {
 	if !nokernel.Selected(c.Machine) {
 		return nil

@@ -10,9 +10,9 @@ import (
 	"github.com/docker/libnetwork/internal/core"
 )
 
-// EditContainer calls the edit function on a sandbox and its endpoints, and commits the result atomically. Nothing is
-// committed if edit changes nothing. The function receives shallow copies, so it must not modify their maps and slices
-// in place, except for the endpoints' Labels and MyAliases, which are cloned.
+// EditContainer lets a callback modify a sandbox and its endpoints, and commits the result atomically. Nothing is
+// committed if the callback changes nothing. The callback receives shallow copies of the records, so it must not modify
+// their maps and slices in place. The exceptions are the endpoints' Labels and MyAliases, which are cloned.
 func (e Inside) EditContainer(ctx context.Context, sb *Sandbox, edit func(*Sandbox, []*Endpoint)) (err error) {
 	defer e.begin("refresh sandbox")(&err)
 	err = e.core.EditSandbox(ctx, sb.ID, func(v *cnm.View, was *cnm.Sandbox) (*cnm.Change, error) {

@@ -14,8 +14,9 @@ import (
 // StoreOptions configures the connection to a remote store. The zero value uses neither TLS nor authentication.
 type StoreOptions = remotestore.Options
 
-// SetStore selects where the records are kept: "boltdb" uses the file at address, "memory" is lost when the process
-// exits, and other providers are passed to OpenStore. An empty provider changes nothing.
+// SetStore selects where the records are kept. The provider "boltdb" keeps them in the file at address. The provider
+// "memory" keeps them only until the process exits. Any other provider is passed to OpenStore, except that an empty one
+// changes nothing.
 func (c *Config) SetStore(provider, address string, options StoreOptions) (err error) {
 	switch provider {
 	case "":
@@ -40,9 +41,12 @@ func (c *Config) SetAddress(text string) {
 	}
 }
 
-// OpenStore opens a remote store for Config.Shared or Config.Store; closing the engine closes it. provider is "etcd",
-// "consul" or "zk". The program must import the matching package under stores, or the error is Unsupported. address has
-// the form "HOST:PORT,HOST:PORT/PREFIX"; the key prefix defaults to "libnetwork". It does not contact any server yet.
+// OpenStore opens a remote store for Config.Shared or Config.Store, without contacting any server yet. Closing the
+// engine closes the store.
+//
+// The provider is "etcd", "consul" or "zk". The program must import the matching package, such as stores/etcd, or else
+// OpenStore returns an Unsupported error. The address has the form "HOST:PORT,HOST:PORT/PREFIX", where the key prefix
+// defaults to "libnetwork".
 func OpenStore(provider, address string, options StoreOptions) (Store, error) {
 	open, linked := registry.Store(provider)
 	if open == nil {
