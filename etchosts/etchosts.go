@@ -64,9 +64,10 @@ var locks keylock.Locks
 // Drop does nothing. It exists because legacy callers call it when they delete a hosts file.
 func Drop(string) {}
 
-// Build writes a new hosts file with a line for the container (if IP is not empty), the standard entries such as
-// localhost, and extraContent. With a domain name, the container's names are hostname.domainname and hostname. Without
-// one, they are hostname and, if that contains a dot, its first label.
+// Build writes a new hosts file. The file has a line for the container (if IP is not empty), then the standard entries
+// such as localhost, and then extraContent. If domainname is set, the container's line has the names
+// "hostname.domainname" and "hostname". Otherwise it has the hostname, followed by its first label if the hostname
+// contains a dot.
 func Build(path, IP, hostname, domainname string, extraContent []Record) error {
 	var records []Record
 	if IP != "" {
