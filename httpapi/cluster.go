@@ -9,10 +9,11 @@ import (
 type ClusterCreate struct {
 	// Address is where other hosts reach this one. Zero means the source address of the default route.
 	Address netip.Addr `json:"address,omitzero"`
-	// AddressName sets Address from an interface name on the daemon's host, or from a DNS name. It is resolved once.
+	// AddressName is an alternative to Address: the name of an interface on the daemon's host, or a DNS name. The
+	// daemon resolves it to an IP address once, and does not follow later changes.
 	AddressName string `json:"address_name,omitempty"`
-	// Backup is the path, on the daemon's host, of a backup from GET /cluster/backup to restore. Empty creates a new
-	// cluster.
+	// Backup is the path of a backup file on the daemon's host, as produced by GET /cluster/backup. The cluster is
+	// restored from that file. If Backup is empty, a new cluster is created.
 	Backup string `json:"backup,omitempty"`
 }
 
@@ -62,7 +63,8 @@ type ClusterJoin struct {
 	Token string `json:"token"`
 	// Address is where other hosts reach this one. Zero means the source address of the route to Host.
 	Address netip.Addr `json:"address,omitzero"`
-	// AddressName sets Address from an interface name on the daemon's host, or from a DNS name. It is resolved once.
+	// AddressName is an alternative to Address: the name of an interface on the daemon's host, or a DNS name. The
+	// daemon resolves it to an IP address once, and does not follow later changes.
 	AddressName string `json:"address_name,omitempty"`
 }
 
@@ -70,7 +72,8 @@ type ClusterJoin struct {
 type ClusterJoined struct {
 	// Name is the name of the host that admitted this one.
 	Name string `json:"name"`
-	// Address is where other hosts reach this one. If this host is behind NAT, it is its private address.
+	// Address is the IP address at which other hosts reach this one. For a host behind NAT, it is the host's private
+	// address.
 	Address netip.Addr `json:"address"`
 	// NAT is true if this host is behind NAT, so that other hosts cannot connect to it.
 	NAT bool `json:"nat,omitempty"`
@@ -97,8 +100,8 @@ type ClusterLeft struct {
 // ClusterManager is the body of PUT /cluster/manager. It describes an externally managed cluster, such as a Docker
 // Swarm, that the calling program has joined on behalf of the daemon's host.
 type ClusterManager struct {
-	// Plugin is the calling program's plugin name. That plugin looks up the cluster's networks and gets addresses from
-	// the manager.
+	// Plugin is the plugin name under which the calling program serves the daemon. The daemon calls that plugin to look
+	// up the cluster's networks, and to get addresses from the cluster's manager.
 	Plugin string `json:"plugin"`
 	// Address is where other hosts reach this one.
 	Address netip.Addr `json:"address"`
@@ -127,8 +130,8 @@ type ClusterIngress struct {
 
 // ClusterKey is an encryption key of an externally managed cluster.
 type ClusterKey struct {
-	// Time is the manager's Lamport time, which orders the keys. If there are several, the second oldest is used for
-	// sending.
+	// Time is the key's Lamport timestamp from the cluster's manager, which orders the keys by age. If there are
+	// several keys, the second oldest encrypts outgoing messages.
 	Time uint64 `json:"time"`
 	// Secret is the key itself: 16, 24 or 32 bytes.
 	Secret []byte `json:"secret"`

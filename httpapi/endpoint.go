@@ -30,8 +30,8 @@ type Endpoint struct {
 	Policies []string `json:"policies,omitempty"`
 	// Interface is the name of the interface in the sandbox.
 	Interface string `json:"interface,omitempty"`
-	// Host is the name of the endpoint's host, or empty for this host. /services also lists the endpoints of other
-	// hosts, with only the fields that this host knows.
+	// Host is the name of the host that the endpoint is on, or empty for the daemon's own host. Endpoints of other
+	// hosts appear in GET /services, and have only those fields set that this daemon knows.
 	Host string `json:"host,omitempty"`
 	// HostID is the ID of that other host. It distinguishes hosts with the same name.
 	HostID string `json:"host_id,omitempty"`
@@ -93,8 +93,8 @@ type Route struct {
 	NextHop netip.Addr `json:"next_hop,omitzero"`
 }
 
-// EndpointCreate is the body of POST /networks/{id}/endpoints; the response is the ID. The first two fields are from
-// the legacy API.
+// EndpointCreate is the body of POST /networks/{id}/endpoints. The response is the new endpoint's ID. The fields Name
+// and MyAliases date from the legacy API.
 type EndpointCreate struct {
 	Name      string   `json:"name"`
 	MyAliases []string `json:"my_aliases,omitempty"`
@@ -121,8 +121,9 @@ type EndpointCreate struct {
 	// Ports are published whenever the endpoint is in a sandbox.
 	Ports        []PortMapping `json:"ports,omitempty"`
 	ExposedPorts []string      `json:"exposed_ports,omitempty"`
-	// IngressPorts are published on all hosts for this service or, on a backend, for its service, and forward to the
-	// backends on any host. A zero HostPort means the same as ContainerPort.
+	// IngressPorts are service ports to publish on all hosts. They belong to the service that this endpoint represents
+	// or is a backend of. Connections to them are forwarded to the service's backends on any host. A zero HostPort
+	// defaults to ContainerPort.
 	IngressPorts []PortMapping `json:"ingress_ports,omitempty"`
 }
 

@@ -48,8 +48,8 @@ type FlowEnd struct {
 	Address netip.Addr `json:"address,omitzero"`
 	// Domains are the DNS names that the source has resolved to the address, the latest first.
 	Domains []string `json:"domains,omitempty"`
-	// IsHost is true if the address belongs to the container's host. An egress policy that allows a DNS name never
-	// allows such an address, even if the name resolves to it.
+	// IsHost is true if Address belongs to the host on which the container runs. A rule for a DNS name in an egress
+	// policy never allows a host address, even if the name resolves to one.
 	IsHost bool `json:"is_host,omitempty"`
 	// Container is the container's ID. It and the following fields are set only if this end is a container.
 	Container string `json:"container_id,omitempty"`
@@ -113,8 +113,8 @@ type FlowHost struct {
 type FlowRecording struct {
 	// Name is 1 to 63 letters, digits, '-' and '_'. A new recording replaces an existing one with the same name.
 	Name string `json:"name"`
-	// Container selects the container to record, by name or ID. If it and For are both empty, all containers are
-	// recorded.
+	// Container selects the container to record, by name or ID. If both this field and the For field are empty, all
+	// containers are recorded.
 	Container string `json:"container,omitempty"`
 	// For selects the containers to record by their labels.
 	For map[string]string `json:"for,omitempty"`

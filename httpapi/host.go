@@ -36,8 +36,8 @@ type Host struct {
 	Format int `json:"format,omitempty"`
 	// NAT is true if the host is behind NAT, so that other hosts cannot connect to it. It then has no Address.
 	NAT bool `json:"nat,omitempty"`
-	// Path is PathDirect, PathRelayed or PathNone: how encrypted packets reach this host from the one that served the
-	// request. It is empty for the serving host itself.
+	// Path says how encrypted packets travel to this host from the host that served the request: PathDirect,
+	// PathRelayed or PathNone. It is empty in the serving host's own entry.
 	Path string `json:"path,omitempty"`
 	// Endpoint is this host's address and port on a direct path.
 	Endpoint netip.AddrPort `json:"endpoint,omitzero"`
@@ -63,8 +63,8 @@ const (
 const (
 	HostUp   = "up"
 	HostDown = "down"
-	// HostNoQuorum is the status of the host that served the request when it cannot reach the cluster store. The list
-	// of hosts is then the last one that it read from the store.
+	// HostNoQuorum is the status that the host serving the request reports for itself while it cannot reach the cluster
+	// store. The response then lists the hosts as they were last read from the store.
 	HostNoQuorum = "no quorum"
 )
 
@@ -73,8 +73,8 @@ const (
 type ClusterReach struct {
 	// Hosts are sorted by name.
 	Hosts []ReachHost `json:"hosts"`
-	// Pairs has one result per direction between two hosts. A pair of hosts with no containers in a common overlay
-	// network is included only in a small cluster with encrypted networks.
+	// Pairs has two results for each pair of hosts, one per direction. It covers the pairs that have containers in a
+	// common overlay network. In a small cluster with encrypted networks, it covers the other pairs too.
 	Pairs []ReachPair `json:"pairs"`
 	// Problems say what is wrong, the worst first.
 	Problems []ReachProblem `json:"problems"`
@@ -108,8 +108,8 @@ type ReachPair struct {
 	Size int `json:"size"`
 	// Whole is true if a probe of the full Size was answered.
 	Whole bool `json:"whole"`
-	// Arrives is true if packets reach the destination host, even if no reply comes back. Without a reply, this is
-	// known only for encrypted networks.
+	// Arrives is true if packets are known to reach the destination host. A reply proves that. One-way delivery,
+	// without a reply, can be detected only on encrypted networks.
 	Arrives bool `json:"arrives"`
 }
 

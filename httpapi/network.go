@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// LabelPlugin is the label of networks that the plugin has created for a container engine such as Docker; its value is
-// the plugin's name. The container engine relies on these networks, so pruning skips them.
+// LabelPlugin is the key of the label on networks that dnet's plugin has created for a container engine such as Docker.
+// The label's value is the plugin's name. Pruning skips these networks, because the container engine relies on them.
 const LabelPlugin = "dnet.plugin"
 
 // Network describes a network. The first four fields are from the legacy API.
@@ -134,8 +134,8 @@ type IPAMConfig struct {
 type NetworkConnect struct {
 	// Container is the id of a container, or of its sandbox.
 	Container string `json:"container,omitempty"`
-	// Sandbox, if set, is created atomically with the endpoint, and Container must be empty. The request fails if the
-	// container already has a sandbox.
+	// Sandbox, if set, describes a sandbox to create atomically with the endpoint. The Container field must then be
+	// empty. The request fails if the container already has a sandbox.
 	Sandbox *SandboxCreate `json:"sandbox,omitempty"`
 	// NetworkLabels are labels that the network must have. A network without them is reported as not found.
 	NetworkLabels map[string]string `json:"network_labels,omitempty"`

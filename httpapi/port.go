@@ -24,9 +24,9 @@ type PortMapping struct {
 	// HostPortEnd, if not zero, is the last port of a host range that starts at HostPort. For a single container port,
 	// one free port in that range is chosen.
 	HostPortEnd uint16 `json:"host_port_end,omitempty"`
-	// Held is true if the caller binds the host port itself, as podman and nerdctl do, so that the daemon neither binds
-	// nor proxies it. If HostIP is zero, this applies to the IPv4 port, and also to the IPv6 port if the caller has
-	// already bound a dual-stack socket. HostPort must be set.
+	// Held is true if the caller binds the host port itself, as podman and nerdctl do. The daemon then neither binds
+	// nor proxies the port. HostPort must be set. If HostIP is zero, the caller is assumed to hold the IPv4 port; the
+	// IPv6 port counts as held only if a dual-stack socket is already bound to it.
 	Held bool `json:"held,omitempty"`
 }
 

@@ -12,8 +12,8 @@ type Sandbox struct {
 	// RuntimeName is the container's name in Docker, podman or containerd.
 	RuntimeName string    `json:"runtime_name,omitempty"`
 	Created     time.Time `json:"created"`
-	// NamespaceIdentity distinguishes an externally created namespace from later ones at the same Key. It is an opaque
-	// string, only for comparison.
+	// NamespaceIdentity identifies an externally created network namespace. It changes if a different namespace later
+	// appears at the same path (Key). It is an opaque string, meant only for comparison.
 	NamespaceIdentity string `json:"namespace_identity,omitempty"`
 	// Host is true if the sandbox uses the host's network namespace.
 	Host bool `json:"host,omitempty"`
@@ -69,8 +69,9 @@ type SandboxCreate struct {
 	// Namespace is the path of an existing network namespace to use; the daemon never removes it. If it is empty, the
 	// daemon creates one.
 	Namespace string `json:"namespace,omitempty"`
-	// Lifetime "process" deletes the sandbox when the requesting process exits, for any reason; this requires the Unix
-	// socket. Empty keeps the sandbox until it is deleted.
+	// Lifetime is empty or "process". With "process", the daemon deletes the sandbox when the requesting process exits
+	// for any reason. Such a request must arrive on the Unix socket. If Lifetime is empty, the sandbox stays until it
+	// is deleted explicitly.
 	Lifetime string `json:"lifetime,omitempty"`
 	// OwnerPID, with Lifetime "process", ties the sandbox to another process, such as a container's init. Zero means
 	// the requesting process.

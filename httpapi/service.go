@@ -105,9 +105,10 @@ type BalancedServiceCreate struct {
 	IPv4   netip.Addr        `json:"ipv4,omitzero"`
 	IPv6   netip.Addr        `json:"ipv6,omitzero"`
 	Labels map[string]string `json:"labels,omitempty"`
-	// HealthCheck is the check that backends must pass to receive connections. "tcp:PORT" must accept a connection,
-	// "http:PORT/PATH" must answer without an error, and "exec:PROGRAM ARGUMENT" must succeed. The last runs a host
-	// executable in the backend's network namespace, as the daemon's user, and is allowed only on single-host networks.
+	// HealthCheck is the check that backends must pass to receive connections. With "tcp:PORT", the backend must accept
+	// a connection. With "http:PORT/PATH", it must answer without an error. With "exec:PROGRAM ARGUMENT", the program
+	// must succeed. That program is a host executable, and runs in the backend's network namespace as the daemon's
+	// user. Exec checks are allowed only on single-host networks.
 	HealthCheck string `json:"health_check,omitempty"`
 	// SessionAffinity "ClientIP" sends all connections from one client to the same backend, as long as that backend
 	// exists. "None" or empty disables affinity.
@@ -117,13 +118,13 @@ type BalancedServiceCreate struct {
 	EndpointMode string `json:"endpoint_mode,omitempty"`
 	// Ports are named ports for SRV lookups, in the form name=number or name=number/protocol.
 	Ports []string `json:"ports,omitempty"`
-	// IngressPorts are published on the cluster's hosts, and forward to the service's backends on any host. A zero
-	// HostPort means the same as ContainerPort.
+	// IngressPorts are the ports to publish on the cluster's hosts. Connections to them are forwarded to the service's
+	// backends on any host. A zero HostPort defaults to ContainerPort.
 	IngressPorts []PortMapping `json:"ingress_ports,omitempty"`
 	// IngressHosts names the hosts that publish IngressPorts; empty means all hosts.
 	IngressHosts []string `json:"ingress_hosts,omitempty"`
 	// Floating turns the host addresses in IngressPorts into floating addresses. Each is then assigned to one live host
-	// on its LAN segment, and moves to another when that host fails.
+	// on the address's LAN segment, and moves to another host when that one fails.
 	Floating bool `json:"floating,omitempty"`
 }
 

@@ -47,8 +47,8 @@ type Event struct {
 	// Type is "network", "endpoint", "sandbox" or "controller".
 	Type string `json:"type"`
 	// Action is "create", "delete", "join", "leave", "rename", "refresh", "ready", "repair", "rotate" (a new key for
-	// encrypted networks), "lease" (a DHCP lease could not be renewed as it was), or "missed" (the client was too slow,
-	// and lost events).
+	// encrypted networks), "lease" (a DHCP lease was refused or has expired, or its address has changed), or "missed"
+	// (the client was too slow, and lost events).
 	Action string `json:"action"`
 	// ID and Name identify the network, endpoint or sandbox.
 	ID   string `json:"id,omitempty"`
@@ -100,8 +100,8 @@ type Finding struct {
 	Message string `json:"message"`
 	// Fix says how to solve the problem; empty if there is nothing to do.
 	Fix string `json:"fix,omitempty"`
-	// RunIn identifies the boot and the network namespace of the daemon's host, where Fix must be run. It is set only
-	// if Fix is a shell command that "dnet doctor --fix" can run.
+	// RunIn says where the command in Fix must be run. It identifies the daemon's network namespace and the current
+	// boot of its machine. It is set only if Fix is a shell command that "dnet doctor --fix" can run.
 	RunIn string `json:"run_in,omitempty"`
 }
 
@@ -145,9 +145,10 @@ const (
 	OutcomeUnheard = "unheard"
 	// OutcomeDropped means that the packet does not reach its destination.
 	OutcomeDropped = "dropped"
-	// OutcomeUnknown means that the daemon cannot predict the result. Either only upstream DNS servers, which are not
-	// queried, could resolve the name, or the packet passes something that is not modelled, such as another program's
-	// NAT or proxy, or a rule that cannot be evaluated. A step that begins with "cannot tell" names the cause.
+	// OutcomeUnknown means that the daemon cannot predict the result. One cause is a name that only upstream DNS
+	// servers could resolve, because the trace does not query them. The other is that the packet passes through
+	// something that the daemon does not model, such as another program's NAT or proxy, or a rule that it cannot
+	// evaluate. The step whose text begins with "cannot tell" names the cause.
 	OutcomeUnknown = "unknown"
 )
 
