@@ -34,8 +34,8 @@ func New(ds datastore.DataStore, id string, start, end uint64) (*Idm, error) {
 	return &Idm{start, end, numbers}, nil
 }
 
-// GetID allocates the lowest free ID or, if serial is true, the next free one after the last serial allocation. It
-// returns bitseq.ErrNoBitAvailable if none is free.
+// GetID allocates and returns the lowest free ID. If serial is true, the search instead starts after the ID that was
+// last allocated in serial mode. It returns bitseq.ErrNoBitAvailable if no ID is free.
 func (i *Idm) GetID(serial bool) (uint64, error) { return i.GetIDInRange(i.start, i.end, serial) }
 
 // GetIDInRange allocates a free ID from start to end inclusive, choosing it as GetID does.
