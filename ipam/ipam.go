@@ -21,11 +21,12 @@ type driver interface {
 	DumpDatabase() string
 }
 
-// NewAllocator returns an allocator that keeps the address spaces LocalDefault and GlobalDefault in the two stores, or
-// in memory where one is nil. Allocators that share a store never return the same address. Automatic subnets come from
-// package ipamutils.
+// NewAllocator returns an allocator with the address spaces LocalDefault and GlobalDefault, saved in the local and the
+// global store respectively. If a store is nil, its address space is kept in memory. Allocators that share a store
+// never return the same address. Automatic subnets come from package ipamutils.
 //
-// Each change rewrites one record for the whole address space, of about 20 bytes for each IPv4 address in use.
+// Each address space is a single record, which every change rewrites. The record takes about 20 bytes for each IPv4
+// address in use.
 func NewAllocator(local, global datastore.DataStore) (*Allocator, error) {
 	a := new(Allocator)
 	if err := builtin.Init(registry{a}, local, global); err != nil {
