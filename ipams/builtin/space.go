@@ -66,8 +66,8 @@ func (s *space) refresh() error {
 	fresh := ledger{Version: ledgerVersion, Pools: map[string]allocated{}}
 	if stored.Exists() {
 		if fresh, err = s.replay(manager, stored.value); err != nil {
-			// Include only the error's text. With %w, callers would see its kind, such as "already exists", and mistake
-			// that for the answer to their own allocation request.
+			// Do not wrap the error with %w. Callers would then see its kind, such as "already exists", and mistake
+			// this failure to load for the result of their own allocation request.
 			return fmt.Errorf("load address space %s: %s", s.name, err.Error())
 		}
 	}

@@ -21,7 +21,8 @@ func (d driver) DumpDatabase() string { return d.spaces.local.dump() + d.spaces.
 // spaces implements cnm.IPAM over the two address spaces.
 type spaces struct{ local, global *space }
 
-// of returns the address space for a space name or pool ID. Unknown names go to the local space, which rejects them.
+// of returns the address space that id refers to; id is a space's name or a pool ID. For an unknown name it returns the
+// local space, whose methods then reject the name.
 func (m spaces) of(id string) *space {
 	if name, _, _ := strings.Cut(id, "/"); name == m.global.name {
 		return m.global
