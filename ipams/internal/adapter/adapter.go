@@ -107,8 +107,8 @@ func (a IPAM) RequestAddress(poolID string, ip net.IP, options map[string]string
 	got, err := a.Manager.RequestAddress(context.Background(), request)
 	switch {
 	case err == nil && request.Gateway && got.Prefix.IsValid() && got.Prefix.IsSingleIP():
-		// The gateway would be the subnet's only address. Cluster managers rely on this error to detect a subnet that
-		// is too small.
+		// The subnet has only one address, and the gateway would use it up. Release the address and return
+		// ErrNoAvailableIPs, which cluster managers rely on to detect a subnet that is too small.
 		if err = a.Manager.ReleaseAddress(context.Background(), poolID, got.Prefix.Addr()); err == nil {
 			err = ipamapi.ErrNoAvailableIPs
 		}
