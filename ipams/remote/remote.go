@@ -23,8 +23,9 @@ type PluginResponse interface {
 	GetError() string
 }
 
-// Init registers every current and future IPAM plugin of ic's plugin getter, if it has one. Registration failures are
-// logged. Plugins keep their own state, so the stores l and g are ignored.
+// Init registers a driver with ic for each IPAM plugin that ic's plugin getter finds, now or later. It does nothing if
+// ic has no plugin getter. Registration failures are logged. The store parameters l and g are ignored, because plugins
+// keep their own state.
 func Init(ic ipamapi.Callback, l, g interface{}) error {
 	getter := ic.GetPluginGetter()
 	if getter == nil {
@@ -114,8 +115,9 @@ func (m *manager) ReleasePool(poolID string) error {
 	return m.call("ReleasePool", &api.ReleasePoolRequest{PoolID: poolID}, &api.ReleasePoolResponse{})
 }
 
-// RequestAddress implements ipamapi.Ipam. The address is nil if the plugin returns none. An unparsable address stays
-// allocated, because it cannot be passed to ReleaseAddress.
+// RequestAddress implements ipamapi.Ipam. It returns a nil address if the plugin returns none. If the plugin returns an
+// address that cannot be parsed, RequestAddress fails. That address stays allocated in the plugin, because it cannot be
+// passed to ReleaseAddress.
 func (m *manager) RequestAddress(poolID string, ip net.IP, options map[string]string) (*net.IPNet, map[string]string, error) {
 	request := &api.RequestAddressRequest{PoolID: poolID, Options: options}
 	if ip != nil {
