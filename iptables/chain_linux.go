@@ -36,8 +36,8 @@ type jump struct {
 	rule  []string
 }
 
-// jumps returns the rules that jump to c. In the nat table they match packets for the host's addresses, and in the
-// filter table packets for the bridge.
+// jumps returns the rules that send traffic to chain c. For a chain in the nat table, they match packets addressed to
+// the host. For a chain in the filter table, they match packets forwarded to the bridge.
 func (c *ChainInfo) jumps(bridgeName string, hairpinMode bool) []jump {
 	if c.Table == Nat {
 		local := []string{"-m", "addrtype", "--dst-type", "LOCAL", "-j", c.Name}
@@ -102,8 +102,8 @@ func (c *ChainInfo) Remove() error {
 	return nil
 }
 
-// Forward adds or deletes the rules that forward a host port to a container, in the chains with c's name in the Nat and
-// Filter tables. An unspecified ip means all host addresses.
+// Forward adds or deletes the rules that forward a host port to a container. It uses the chain named c.Name in both the
+// nat and the filter table. An unspecified ip, such as 0.0.0.0, means all host addresses.
 func (c *ChainInfo) Forward(action Action, ip net.IP, port int, proto, destAddr string, destPort int, bridgeName string) error {
 	host := ip.String()
 	if len(ip) == 0 || ip.IsUnspecified() {

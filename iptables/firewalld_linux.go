@@ -30,7 +30,7 @@ var daemon struct {
 }
 
 // FirewalldInit connects to firewalld, and watches for reloads in order to run the OnReloaded callbacks. It returns an
-// error if firewalld does not answer or refuses the connection, but not if firewalld is not running.
+// error if firewalld does not answer or refuses the connection. It succeeds on a host where firewalld is not running.
 func FirewalldInit() error {
 	daemon.Lock()
 	defer daemon.Unlock()

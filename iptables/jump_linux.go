@@ -17,8 +17,8 @@ func (c *ChainInfo) Prerouting(action Action, args ...string) error {
 	return c.programJump("PREROUTING", action, args)
 }
 
-// Output adds or deletes a rule in OUTPUT of table Nat, which sees locally generated packets. It treats args as
-// Prerouting does.
+// Output adds or deletes a rule in the OUTPUT chain of the nat table, which sees locally generated packets. It
+// interprets args in the same way as ChainInfo.Prerouting.
 func (c *ChainInfo) Output(action Action, args ...string) error {
 	return c.programJump("OUTPUT", action, args)
 }
