@@ -102,7 +102,8 @@ func (d *LegacyDB) Join(members []string) error { return d.NetworkDB.Join(d.ctx,
 // JoinNetwork starts replicating a network's entries.
 func (d *LegacyDB) JoinNetwork(network string) error { return d.NetworkDB.JoinNetwork(d.ctx, network) }
 
-// WalkTable calls fn for each entry until it returns true. Deleted entries are skipped, so deleted is always false.
+// WalkTable calls fn for each entry of the table, and stops when fn returns true. Deleted entries are skipped, so fn's
+// last parameter is always false.
 func (d *LegacyDB) WalkTable(table string, fn func(network, key string, value []byte, deleted bool) bool) error {
 	d.NetworkDB.WalkTable(table, func(e Entry) bool { return fn(e.NetworkID, e.Key, e.Value, false) })
 	return nil

@@ -27,9 +27,9 @@ type Channel struct {
 // Done is closed when the watch is cancelled or the database closed.
 func (c *Channel) Done() <-chan struct{} { return c.done }
 
-// Watch streams the entries of other nodes: first the existing ones, then changes. An empty table, network or key
-// argument matches all, except that NodeTable is reported only if it is named explicitly. The returned function ends
-// the watch.
+// Watch streams events for the entries that other nodes own. It first reports the existing entries, and then each
+// change. The table, network and key parameters filter the events, and an empty one matches everything. Events of
+// NodeTable are reported only if that table is named explicitly. The returned function ends the watch.
 func (d *LegacyDB) Watch(table, network, key string) (*Channel, func()) {
 	ctx, cancel := context.WithCancel(d.ctx)
 	out := make(chan Event)
