@@ -109,8 +109,8 @@ func (e CannotSetFieldError) Error() string {
 // Unwrap makes errors.Is(err, cnm.Invalid) true.
 func (e CannotSetFieldError) Unwrap() error { return cnm.Invalid }
 
-// TypeMismatchError is the error for a value that does not fit its field. Field is
-// empty if the model itself is no struct.
+// TypeMismatchError is the error for a value that cannot be assigned to its struct field. It is also returned, with an
+// empty Field, if the model passed to GenerateFromModel is not a struct.
 type TypeMismatchError struct {
 	Field      string
 	ExpectType string
