@@ -17,8 +17,8 @@ func SetBasePath(path string) { basePath.Store(&path) }
 // GenerateKey returns the sandbox key (the path at which the namespace is mounted) for a container, made from the first
 // 12 characters of its ID.
 //
-// An ID that starts with "-", such as "-abc", is a lookup among numbered keys: GenerateKey returns the existing key
-// with the highest number, such as ".../2-abc", or "" if there is none.
+// If the ID starts with "-", as in "-abc", GenerateKey instead searches the existing keys for numbered names such as
+// "1-abc" and "2-abc". It returns the key with the highest number, or "" if there is none.
 func GenerateKey(containerID string) string {
 	const keyLength = 12
 	dir := "/var/run/docker/netns"

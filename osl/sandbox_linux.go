@@ -29,9 +29,9 @@ type sandbox struct {
 	neighbors          map[string]*netlink.Neigh
 }
 
-// NewSandbox mounts a network namespace at the path key, replacing any that is mounted there. It mounts a new namespace
-// if osCreate is true, and otherwise the host's. If isRestore is true, it instead opens the namespace that is already
-// at key.
+// NewSandbox returns a sandbox whose network namespace is bind-mounted at the path given as key. If isRestore is true,
+// it uses the namespace that is already mounted there. Otherwise it replaces any existing mount: with a new namespace
+// if osCreate is true, and with the host's namespace if not.
 func NewSandbox(key string, osCreate, isRestore bool) (Sandbox, error) {
 	host := fmt.Sprintf("/proc/self/fd/%d", ns.ParseHandlerInt())
 	s := &sandbox{key: key, host: !osCreate}
@@ -100,7 +100,8 @@ func (s *sandbox) enter(operation string, fn func(*netns.Namespace) error) error
 	return nil
 }
 
-// inside runs fn in the namespace, with the lock held. Package netlink opens its sockets in the calling thread's namespace.
+// inside runs fn on a thread in the sandbox's network namespace, with s.mu held. Calls to package netlink from fn
+// therefore act on that namespace, because the package opens its sockets on the calling thread.
 func (s *sandbox) inside(operation string, fn func() error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
