@@ -32,8 +32,8 @@ func ValidName(name string) bool { return plugin.ValidName(name) }
 // MayHaveHappened reports whether the plugin may have carried out a call that failed.
 func MayHaveHappened(err error) bool { return plugin.MayHaveHappened(err) }
 
-// Unsettled marks an error as coming from a call that the plugin may have carried out, so that MayHaveHappened returns
-// true.
+// Unsettled wraps the error of a failed plugin call to say that the plugin may nevertheless have carried out the call.
+// MayHaveHappened returns true for the result.
 func Unsettled(err error) error { return plugin.Uncertain(err) }
 
 // Settled marks an error so that MayHaveHappened returns false. Use it after undoing the failed call.
