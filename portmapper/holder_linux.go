@@ -12,8 +12,8 @@ import (
 	"github.com/docker/libnetwork/internal/portmap/proxy"
 )
 
-// hold binds a host port so that no other process can take it. With relay, it also proxies the port to the container.
-// SCTP ports are not bound.
+// hold binds a host port so that no other process can take it. If the relay parameter is true, it also starts a
+// userland proxy from that port to the container. It does not bind SCTP ports, and cannot proxy them.
 func hold(host, container endpoint, relay bool) (io.Closer, error) {
 	if host.proto == "sctp" {
 		if relay {

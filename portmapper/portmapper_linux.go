@@ -150,8 +150,8 @@ func (pm *PortMapper) publish(m *mapping, useProxy bool) error {
 	return nil
 }
 
-// forward adds or deletes the rules of m. It skips mappings that are not entirely in the chain's IP family, which are
-// left to the proxy. The caller holds mu.
+// forward adds or deletes the iptables rules of mapping m. It does so only if both the host address and the container
+// address are in the chain's IP family. Other mappings are left to the userland proxy. The caller must hold pm.mu.
 func (pm *PortMapper) forward(action iptables.Action, m mapping) error {
 	if pm.chain == nil {
 		return nil
