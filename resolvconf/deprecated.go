@@ -68,8 +68,9 @@ type External struct {
 // String implements fmt.Stringer.
 func (e External) String() string { return resolvconf.External{Addr: e.Addr, Host: e.Host}.String() }
 
-// Internal makes listener the file's only name server, and returns the upstream servers that the listener should
-// forward to. It adds the ndots option if the file has none and the ndots argument is not negative.
+// Internal replaces the file's name servers with the address of an embedded DNS server, given as the listener
+// parameter. It returns the upstream servers to which that server should forward queries. It adds the ndots option if
+// the file has none and the ndots argument is not negative.
 //
 // Deprecated: A controller does this for its sandboxes.
 func (f *File) Internal(listener netip.Addr, ndots int) (upstreams []External) {

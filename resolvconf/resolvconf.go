@@ -34,8 +34,8 @@ type File struct {
 	// Hash is the SHA-256 of Content, in the form "sha256:HEX".
 	Hash string
 
-	// Servers, Search and Options are parsed from Content. The methods edit them and Render writes them;
-	// neither changes Content or Hash.
+	// Servers and the two fields below are parsed from Content. File's methods edit these three fields, and Render
+	// formats them as a file. Content and Hash always keep their original values.
 	Servers []netip.Addr `json:"-"`
 	Search  []string     `json:"-"`
 	Options []string     `json:"-"`
@@ -56,8 +56,9 @@ var lastModified struct {
 	file File
 }
 
-// Path returns the path of the host's resolv.conf whose servers containers can reach. That is /etc/resolv.conf, unless
-// it lists only systemd-resolved's loopback stub; then it is the file with systemd-resolved's upstream servers.
+// Path returns the path of the host's resolv.conf file from which containers should get their name servers. That is
+// normally /etc/resolv.conf. If that file lists only systemd-resolved's loopback stub, which containers cannot reach,
+// Path returns the file that lists systemd-resolved's upstream servers.
 func Path() string { return path(defaultPath, alternatePath) }
 
 func path(usual, alternate string) string {
