@@ -118,8 +118,8 @@ type classified struct{ error }
 // Unwrap returns the wrapped error, which carries the kind and the cause.
 func (c classified) Unwrap() error { return c.error }
 
-// classify wraps err so that it has one of the given error kinds. It keeps err's own kind if that is in the list, and
-// otherwise uses the first.
+// classify wraps err and gives it one of the listed error kinds. If err's own kind is in the list, that kind is kept.
+// Otherwise the result has kinds[0].
 func classify(err error, kinds ...cnm.Kind) classified {
 	kind := kinds[0]
 	if own := cnm.KindOf(err); slices.Contains(kinds, own) {

@@ -49,8 +49,8 @@ func CompareIPNet(a, b *net.IPNet) bool {
 	return a.IP.Equal(b.IP) && bytes.Equal(a.Mask, b.Mask)
 }
 
-// GetMinimalIP returns an IPv4 address in its 4-byte form and anything else as it
-// is. The result shares memory with ip.
+// GetMinimalIP returns the 4-byte form of an IPv4 address. It returns any other address unchanged. The result shares
+// memory with ip.
 func GetMinimalIP(ip net.IP) net.IP {
 	if four := ip.To4(); four != nil {
 		return four
@@ -58,8 +58,8 @@ func GetMinimalIP(ip net.IP) net.IP {
 	return ip
 }
 
-// GetMinimalIPNet returns an IPv4 network with address and mask in 4 bytes, and
-// anything else as it is. The result shares memory with nw.
+// GetMinimalIPNet returns an IPv4 network with its address and mask in their 4-byte forms. It returns any other network
+// unchanged. The result shares memory with nw.
 func GetMinimalIPNet(nw *net.IPNet) *net.IPNet {
 	if nw == nil {
 		return nil
@@ -121,8 +121,8 @@ func combine(what string, ip net.IP, mask net.IPMask, f func(address, mask byte)
 	return out, nil
 }
 
-// minimal returns ip and mask with equal lengths, 4 bytes for IPv4. It reports false if they do not match, as for an
-// IPv4-mapped address with a prefix shorter than 96 bits.
+// minimal converts ip and mask to the same length: 4 bytes for IPv4, and 16 for IPv6. The boolean result is false if
+// that is impossible, as for an IPv4-mapped address with a prefix shorter than 96 bits.
 func minimal(ip net.IP, mask net.IPMask) (net.IP, net.IPMask, bool) {
 	if four := ip.To4(); four != nil {
 		switch {

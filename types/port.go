@@ -103,9 +103,8 @@ func (p *PortBinding) GetCopy() PortBinding {
 	return out
 }
 
-// Equal reports whether both publish the same port in the same way: the 4-byte and
-// 16-byte forms of an IPv4 address are the same, and so are an absent HostPortEnd
-// and one that equals HostPort. Nil equals only nil.
+// Equal reports whether p and o are the same port binding. The 4-byte and 16-byte forms of an IPv4 address compare
+// equal. A zero HostPortEnd is treated as equal to HostPort. A nil binding equals only nil.
 func (p *PortBinding) Equal(o *PortBinding) bool {
 	if p == nil || o == nil {
 		return p == o

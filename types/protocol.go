@@ -37,8 +37,8 @@ func (p Protocol) String() string {
 	}
 }
 
-// ParseProtocol parses a protocol name, in any case, or a number, as String returns them. It returns zero for anything
-// else.
+// ParseProtocol is the inverse of Protocol.String. It accepts a protocol's name, ignoring case, or its number. It
+// returns zero for anything else.
 func ParseProtocol(s string) Protocol {
 	p, err := parseProtocol(s)
 	if err != nil {
