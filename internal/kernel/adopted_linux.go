@@ -15,8 +15,8 @@ import (
 )
 
 // adoptedFrom is a separator in the alias of an adopted link, which is a link that another program created and that we
-// moved into a container. It stands between the ID of the endpoint or other owner, and the link's original name on the
-// host. Neither field contains spaces.
+// moved into a container. The alias holds the ID of the link's owner (such as an endpoint), then this separator, then
+// the link's original name on the host. Neither the ID nor the name contains spaces.
 const adoptedFrom = " from "
 
 // adopt moves a host link into the target namespace and renames it. It sets our alias on the link before the move, so
@@ -94,8 +94,8 @@ func (a *applier) checkAdoptable(host *openNamespace, source rtnl.Link, alias st
 		return err
 	}
 	for _, l := range links {
-		// Deleting a link also deletes the VLAN and macvlan links on top of it, whatever addresses they have. The ends
-		// of a veth pair also refer to each other, but that does not mean that either is in use.
+		// Refuse the parent of a VLAN or macvlan link, even if that child has no addresses, because deleting the parent
+		// would delete the child. Skip veth links: their Peer field names the other end of the pair, not a parent.
 		if l.Kind != string(netstate.Veth) && l.Peer == source.Index && !l.HasPeerNamespace {
 			return refuse(fmt.Sprintf("is the parent of the host's link %q", l.Name))
 		}

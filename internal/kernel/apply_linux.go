@@ -303,8 +303,9 @@ func (a *applier) filter(run netstate.Changes) error {
 	return nil
 }
 
-// blameOldKernel adds "need Linux 5.6" to err if an older kernel refused our firewall rules, which use ranges in
-// concatenated nftables sets. The version is not checked in advance, because distributions backport that feature.
+// blameOldKernel adds "need Linux 5.6" to err if a kernel older than 5.6 refused our firewall rules. The rules use
+// ranges in concatenated nftables sets, which that version introduced. The version is checked only after a failure,
+// because distributions backport the feature.
 func blameOldKernel(err error, release string) error {
 	if atLeast(release, 5, 6) || !errors.Is(err, unix.EOPNOTSUPP) && !errors.Is(err, unix.EINVAL) {
 		return err

@@ -24,8 +24,8 @@ import (
 const inFlightTime = 10 * time.Millisecond
 
 // ipsec returns the namespace's XFRM netlink socket, and opens it on first use. A caller that is about to add SAs sets
-// asked. If asked is false and no process has an XFRM socket in the namespace, ipsec returns nil: no SAs can exist
-// then, and opening a socket would load a kernel module.
+// the asked parameter, which forces the socket to be opened. Without it, ipsec returns nil if no process has an XFRM
+// socket in the namespace: no SAs can exist then, and opening a socket would load a kernel module.
 func (h *host) ipsec(s *openNamespace, asked bool) (conn *rtnl.Conn, err error) {
 	s.ipsecMu.Lock()
 	defer s.ipsecMu.Unlock()
@@ -244,8 +244,8 @@ func lacksESP(err error) error {
 type channelPlan struct {
 	there ipsecTables
 	host  *host
-	// comes holds the requests that install the new SAs and policies. They run first.
-	// goes holds the requests that delete the old SAs and policies. They run afterwards.
+	// The comes field holds the requests that install the new SAs and policies, which run first. The goes field holds
+	// the requests that delete the old SAs and policies, which run afterwards.
 	comes, goes []step
 	// replaces is set if the deletions include SAs that packets in flight may still use.
 	replaces bool
@@ -287,11 +287,11 @@ func (p *channelPlan) addStates(change netstate.Change, wanted, there []rtnl.Sta
 	}
 }
 
-// sameState reports whether two SAs have the same destination and SPI, so that the kernel can hold only one of them.
+// sameState reports whether two SAs have the same destination and SPI. The kernel can hold only one of two such SAs.
 func sameState(a, b rtnl.State) bool { return a.To == b.To && a.SPI == b.SPI }
 
-// leave plans the deletion of obsolete SAs and policies between the channel's two hosts. The last three arguments say
-// what to keep: the outbound SAs, the inbound SAs, and the port of the policy.
+// leave plans the deletion of obsolete SAs and policies between the channel's two hosts. It keeps the outbound SAs
+// listed in sends, the inbound SAs listed in takes, and the policy for the given port.
 func (p *channelPlan) leave(change netstate.Change, c netstate.Channel, sends, takes []rtnl.State, port uint16) {
 	for _, policy := range p.there.policies {
 		if policy.From == c.Local && policy.To == c.Remote && policy.Port != port {

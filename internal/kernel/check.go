@@ -78,8 +78,8 @@ type choiceError struct{ error }
 // Unwrap returns the wrapped error.
 func (e choiceError) Unwrap() error { return e.error }
 
-// Choice strips the description of the failed change from an Apply error, if the error is about a value that the user
-// chose, such as a parent link. Other errors and nil are returned unchanged.
+// Choice shortens an Apply error that is about a value which the user chose, such as a parent link. It returns that
+// error without the description of the failed change. It returns other errors and nil unchanged.
 func Choice(err error) error {
 	var choice choiceError
 	if !errors.As(err, &choice) {

@@ -73,9 +73,9 @@ func (c *connections) follow(changes netstate.Changes) {
 }
 
 // followIngress queues the deletion of stale UDP conntrack entries when a published service port gets its first backend
-// or loses one. Otherwise a client that keeps sending would never be balanced again. An entry is stale unless it points
-// to one of this host's backends. That includes flows that this host forwards to other hosts, and flows that other
-// hosts forward to it.
+// or loses one. Otherwise a client that keeps sending would never be balanced again. Only entries that point to one of
+// this host's backends are kept. Entries of flows that are forwarded between hosts, in either direction, are checked
+// too.
 func (c *connections) followIngress(before, after *netstate.Ingress) {
 	if after == nil {
 		return
@@ -134,9 +134,9 @@ func (c *connections) release(addresses []netip.Addr) {
 	c.order(addresses, func() { c.released = append(c.released, addresses...) }, len(addresses))
 }
 
-// order queues conntrack deletions and starts the worker if needed. The add callback appends the deletions to the
-// queue, with c.mu held; count is their number, and zero makes order do nothing. The addresses stay in c.leading, which
-// delays their reuse, until the worker is done.
+// order queues conntrack deletions and starts the worker if needed. It calls the add callback, with c.mu held, to
+// append the deletions to the queue. The count parameter is their number; if it is zero, order does nothing. The given
+// container addresses cannot be reused until the worker is done (see c.leading).
 func (c *connections) order(addresses []netip.Addr, add func(), count int) {
 	if count == 0 {
 		return
@@ -224,9 +224,10 @@ func (c *connections) local(ctx context.Context) (func(netip.Addr) bool, error) 
 	return func(a netip.Addr) bool { return a.IsLoopback() || own[a] }, err
 }
 
-// waitForForgetting blocks until the queued conntrack deletions are done, if the changes reuse a container address that
-// stale entries still point to, by assigning it or by publishing a port to it. Without the wait, stale entries would
-// send traffic to the address's new container, and a late deletion would cut the port's new connections.
+// waitForForgetting delays changes that reuse a container address to which stale conntrack entries still point. It
+// blocks until the queued deletions are done. A change reuses an address if it assigns the address or publishes a port
+// to it. Without the wait, stale entries would send traffic to the address's new container, and a late deletion would
+// cut the port's new connections.
 func (c *connections) waitForForgetting(ctx context.Context, changes netstate.Changes) error {
 	c.mu.Lock()
 	idle := c.idle

@@ -41,8 +41,8 @@ type clientSocket struct {
 	link    rtnl.Link
 	mac     netstate.MAC
 	packets *os.File
-	// byHost is a raw IP socket, whose broadcasts also reach a DHCP server on this host. It is nil if the host runs
-	// none.
+	// byHost is a raw IP socket, whose broadcasts also reach a DHCP server on this host. It is nil if this host runs no
+	// DHCP server.
 	byHost *os.File
 	// served holds the indexes of the links that byHost sends on.
 	served []int

@@ -40,8 +40,8 @@ func (a *applier) undoDrift(c netstate.Change, existing rtnl.Link, want netstate
 	}
 }
 
-// linkTracker detects changes that other programs make to our host links. It tracks a link only once it is up. We
-// configure links before that, so attaching a container does not trigger a repair.
+// linkTracker detects changes that other programs make to our host links. It starts to track a link when the link comes
+// up. We finish configuring a link before we bring it up, so our own changes do not trigger a repair.
 type linkTracker struct {
 	h     *host
 	links map[int]rtnl.Link // by index

@@ -85,8 +85,9 @@ func (f electionFrames) encode(m netstate.ElectionMessage) [][]byte {
 	case !m.MAC.IsZero():
 		return [][]byte{f.solicitation(m.MAC, f.address.As16(), tag)}
 	}
-	// Send to both the all-nodes group and the address's solicited-node group. Standby hosts have not joined the
-	// solicited-node group, and other machines need only answer solicitations sent to it (RFC 4861 section 7.2.2).
+	// Send to both the all-nodes group and the address's solicited-node group. The first reaches standby hosts, which
+	// have not joined the solicited-node group. The second reaches any other machine that has the address, which need
+	// not answer a solicitation sent to all nodes (RFC 4861 section 7.2.2).
 	a := f.address.As16()
 	return [][]byte{
 		f.solicitation(netstate.MAC{0x33, 0x33, 0, 0, 0, 1}, netip.IPv6LinkLocalAllNodes().As16(), tag),

@@ -98,8 +98,8 @@ func (f *fastPaths) running(ctx context.Context, conn *rtnl.Conn) (programs, err
 }
 
 // yield takes a link off the fast path if another program has deleted its qdisc or filter. Otherwise one direction of
-// its connections would bypass conntrack, which would then treat the other as invalid. Only a repair restores the
-// qdisc, because the other program is probably about to add its own.
+// its connections would bypass conntrack, which would then treat the opposite direction as invalid. It does not restore
+// the qdisc, because the other program is probably about to add its own; a later repair does that.
 func (f *fastPaths) yield(ctx context.Context, links map[int]rtnl.Link) error {
 	s, err := f.h.space("")
 	if err != nil {

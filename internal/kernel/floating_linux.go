@@ -23,9 +23,9 @@ type floating struct {
 
 func (f *firewall) floatingTable() string { return f.table() + "-floating" }
 
-// isFloating reports whether an address is one of this instance's floating addresses. We tag them by their metric,
-// which they do not need for routing. Other tags would not work: kernels before 5.18 store no protocol for addresses,
-// and labels are for IPv4 only.
+// isFloating reports whether an address is one of this instance's floating addresses. We tag these addresses with a
+// particular metric, which has no effect on their routing. Other tags would not work: kernels before 5.18 store no
+// protocol for addresses, and labels are for IPv4 only.
 func (h *host) isFloating(a rtnl.Addr) bool { return a.Metric == h.group && a.Prefix.IsSingleIP() }
 
 // Segments implements Ports. It returns the host's global unicast addresses on Ethernet links that we did not create.

@@ -8,10 +8,10 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// keepAdvertisedRoutes must run before IPv6 forwarding is enabled. At that moment the kernel deletes the
-// routes learned from router advertisements and ignores further ones, except on links with accept_ra=2
-// (rt6_purge_dflt_routers in net/ipv6/route.c). So links that accept advertisements now get that value,
-// as does the default for later links. Our own links lead to containers and are left out.
+// keepAdvertisedRoutes sets accept_ra=2 on the links that accept router advertisements, and as the default for future
+// links. It skips our own links, which lead to containers. It must run before IPv6 forwarding is enabled. At that
+// moment the kernel deletes the routes learned from advertisements and ignores further advertisements, except on links
+// with accept_ra=2 (rt6_purge_dflt_routers in net/ipv6/route.c).
 func (h *host) keepAdvertisedRoutes(ctx context.Context, s *openNamespace) error {
 	keep := func(link string) error {
 		dir := "net/ipv6/conf/" + link + "/"

@@ -41,9 +41,9 @@ func (a *applier) key(name string) netstate.Peer {
 	return netstate.Peer{Namespace: a.space.name, Name: name}
 }
 
-// unknown returns the names of the links that the changes refer to but that are not in the a.known cache, and so must
-// be looked up first: masters, links that may belong to another program, and links to be configured. Links that the
-// changes create are left out, because they are cached on creation.
+// unknown returns the names of the links that must be looked up before the changes can be applied, because they are not
+// in the a.known cache. These can be masters, links that may belong to another program, and links to be configured.
+// Links that the changes create are left out, because they are cached on creation.
 func (a *applier) unknown(run netstate.Changes) []string {
 	var names []string
 	made := make(map[string]bool)

@@ -50,9 +50,10 @@ func tcpPort(table netstate.Ingress, at netip.AddrPort) (out *netstate.IngressPo
 	return out
 }
 
-// departed reports whether a backend has been removed from the published TCP port at the given address. The backend is
-// the remote host with the number host or, if that is zero, the local container address in backend. If the port is no
-// longer published at all, departed is true only for an address in table.Disconnected.
+// departed reports whether a backend has been removed from the published TCP port at the given address. A non-zero host
+// parameter is the cluster number of the remote host that has the backend. If host is zero, the backend parameter is
+// the address of a local container. If the port is no longer published at all, departed reports whether that address is
+// in table.Disconnected.
 func departed(table netstate.Ingress, at netip.AddrPort, host int, backend netip.Addr) bool {
 	p := tcpPort(table, at)
 	if p == nil {

@@ -20,7 +20,7 @@ type Host interface {
 	sys.Host
 	// Apply applies the changes in order. It stops at the first failure and returns an error that names the change;
 	// some later changes in the same namespace may have been applied too. Every verb is idempotent as netstate.Verb
-	// documents, so the caller may apply the list again, or its reverse. When Apply returns, deleted links are no
+	// documents, so the caller may apply the list again, or apply its reverse. When Apply returns, deleted links are no
 	// longer listed, though the kernel may still be freeing them.
 	Apply(context.Context, netstate.Changes) error
 	// Compare checks the [netstate.Table] objects of the desired state, such as load-balancing rules and WireGuard
@@ -31,9 +31,9 @@ type Host interface {
 	// the peer's key and session state, and applies the update that decide returns.
 	Steer(ctx context.Context, link string, decide func(netstate.PublicKey, netstate.Session) netstate.Course) error
 	// Watch calls notify, from one goroutine, whenever one of our links, addresses or routes disappears from the host's
-	// namespace, until ctx is done. It returns once the watch is set up. For a link that was deleted, or changed while
-	// up, notify gets the link's [netstate.Part.Owner]. For a lost address or route it gets an empty string. Removals
-	// by Apply are reported too, and a burst may be reported once.
+	// namespace, until ctx is done. It returns once the watch is set up. The callback gets the [netstate.Part.Owner] of
+	// each link that was deleted, or that was changed while up. It gets an empty string for a lost address or route.
+	// Removals by Apply are reported too, and a burst may be reported once.
 	Watch(ctx context.Context, notify func(owners []string)) error
 	// Firewall returns the host's firewall.
 	Firewall() Firewall
@@ -63,20 +63,21 @@ type Firewall interface {
 	// them.
 	Granted(ctx context.Context) ([]netstate.Grant, error)
 	// GrantsInUse returns those DNS-allowed addresses that a container has sent a packet to within the last
-	// netstate.GrantIdleTime. In each result, Life is the remainder of that time.
+	// netstate.GrantIdleTime. Each result's Life field is the time left until the address has been idle for that long.
 	GrantsInUse(ctx context.Context) ([]netstate.Grant, error)
 	// Hold drops traffic from new ports of another program's bridge until their containers are identified. The host has
-	// at most one such hold: a call starts or extends it, and a nil want ends it.
+	// at most one such hold. A call with a non-nil argument starts or updates the hold, and a call with nil ends it.
 	Hold(ctx context.Context, want *netstate.Hold) error
 	// Track creates conntrack entries on the host for a container whose traffic no longer takes the eBPF fast path, so
-	// that the firewall sees its connections as established. It adds one for each open TCP connection from one of the
-	// addresses to a peer that isNeighbour accepts. It does nothing without br_netfilter.
+	// that the firewall sees its connections as established. It adds an entry for each open TCP connection whose local
+	// address is among the given addresses, and whose remote address isNeighbour accepts. It does nothing without
+	// br_netfilter.
 	Track(ctx context.Context, namespace string, addresses []netip.Addr, isNeighbour func(netip.Addr) bool) error
-	// ConnectionLimit returns the limit on each container's connections (see [netstate.Count]), and how many packets it
-	// has dropped. It returns Unsupported if the kernel cannot enforce the limit.
+	// ConnectionLimit returns the limit on each container's connections (see [netstate.Count]), and how many packets
+	// were dropped for exceeding it. It returns Unsupported if the kernel cannot enforce the limit.
 	ConnectionLimit(ctx context.Context) (netstate.ConnectionLimit, error)
-	// Tracked counts the connections in the conntrack table by source address. It returns nil if the table's size is
-	// below the minimum given in least.
+	// Tracked counts the connections in the conntrack table by source address. It returns nil if the table has fewer
+	// entries than the "least" parameter.
 	Tracked(ctx context.Context, least int) (map[netip.Addr]int, error)
 	// Clean removes our rules from the backends that are not in use.
 	Clean(ctx context.Context) error
@@ -154,8 +155,8 @@ type FirewallOptions struct {
 	// Backend is one of the backend constants, such as NFTables. Empty means nftables if the kernel has it, and
 	// iptables otherwise.
 	Backend string
-	// AcceptMark and AcceptMask admit packets to all networks if their fwmark & AcceptMask equals AcceptMark. A zero
-	// mask admits none.
+	// AcceptMark and AcceptMask make the firewall accept marked packets into all networks. A packet matches if its
+	// fwmark, masked with AcceptMask, equals AcceptMark. A zero mask matches no packet.
 	AcceptMark, AcceptMask uint32
 	// ConnectionLimit is how many connections each container may have open (see [netstate.Count]). Zero means half of
 	// nf_conntrack_max, and a negative value means no limit.

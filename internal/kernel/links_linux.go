@@ -116,9 +116,9 @@ func (a *applier) setMaster(out *rtnl.Attributes, link netstate.Link) error {
 	return nil
 }
 
-// createLink creates a link. It queues the request that sets the link's alias (our ownership mark) and master for the
-// next netlink datagram. If both requests shared a datagram and the name were taken, the creation would fail and the
-// alias would be set on another program's link. The master's index is looked up along with the creation.
+// createLink creates a link. A second request sets the link's alias (our ownership mark) and master, and is queued for
+// the next netlink datagram. The two must not share a datagram: if the name were taken, the creation would fail but the
+// alias would still be set, on another program's link. The master's index is looked up along with the creation.
 func (a *applier) createLink(c netstate.Change, link netstate.Link) error {
 	if !a.marksOnly {
 		if err := a.flush(); err != nil {
@@ -242,8 +242,8 @@ func (a *applier) unmake(link netstate.Link) error {
 	return err
 }
 
-// checkExisting returns an error unless the existing link of that name can be used instead of a new one. adopted is
-// true if the link belongs to another program and must be left unchanged.
+// checkExisting returns an error unless the existing link of that name can be used instead of a new one. The adopted
+// result is true if the link belongs to another program and must be left unchanged.
 func (a *applier) checkExisting(owner string, link netstate.Link) (adopted bool, err error) {
 	if err := a.lookUp([]string{link.Name}); err != nil {
 		return false, err

@@ -22,8 +22,8 @@ func GrowNeighborTables(hostNamespace string) (changed []string, err error) {
 	dir := sysctl.New(nil, host.Do)
 	defer dir.Close() //nolint:errcheck // it has only directories open
 	for _, table := range []string{"net/ipv4/neigh/default/", "net/ipv6/neigh/default/"} {
-		// Raise the hard limit, and then the soft limit, above which idle entries are removed after 5 s. 65,536 entries
-		// take about 32 MB, and suffice for 255 containers that all talk to each other.
+		// Raise the hard limit first, and then the soft limit. Above the soft limit, the kernel removes idle entries
+		// after 5 s. 65,536 entries take about 32 MB, and suffice for 255 containers that all talk to each other.
 		for _, limit := range []struct{ name, initial, raised string }{{"gc_thresh3", "1024", "65536"}, {"gc_thresh2", "512", "32768"}} {
 			value, err := dir.Read(table + limit.name)
 			if err != nil && !errors.Is(err, cnm.NotFound) {

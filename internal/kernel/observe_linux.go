@@ -107,9 +107,9 @@ func (p *peerFinder) identify(ctx context.Context, spaces []*openNamespace) erro
 	return nil
 }
 
-// of returns the peer of a veth link on the host, or the zero Peer unless link is the end that created the pair. The
-// creating end is always on the host. If both ends are, it is the one with the higher index, since the kernel registers
-// the peer first (veth_newlink in drivers/net/veth.c).
+// of returns the peer of a veth link on the host, if link is the end that created the pair. Otherwise it returns the
+// zero Peer. The creating end is always on the host. If both ends are on the host, the creating end has the higher
+// index, because the kernel registers the peer first (veth_newlink in drivers/net/veth.c).
 func (p *peerFinder) of(link rtnl.Link) netstate.Peer {
 	namespace := ""
 	if link.HasPeerNamespace {

@@ -146,8 +146,8 @@ func explainParented(link netstate.Link, err error) error {
 	return errno.Wrap("", err)
 }
 
-// checkParent returns an error that explains why the parent cannot carry child links of the kind and MTU given in load,
-// or nil if it can.
+// checkParent checks that the parent link can carry child links of the kind and MTU that the load parameter gives. If
+// it cannot, the error says why.
 func (a *applier) checkParent(host *openNamespace, parent rtnl.Link, load netstate.Load) error {
 	refuse := func(kind cnm.Kind, format string, values ...any) error {
 		return aboutParent(kind, parent.Name, format, values...)

@@ -53,7 +53,8 @@ func (p *pool) take() *openNamespace {
 		p.ready = p.ready[1:]
 	}
 	p.mu.Unlock()
-	// Signal only after taking one. Otherwise the goroutine could find the pool still full and go back to waiting.
+	// Signal the refilling goroutine only after taking a namespace. Otherwise it could find the pool still full and go
+	// back to waiting.
 	select {
 	case p.taken <- struct{}{}:
 	default: // already signalled

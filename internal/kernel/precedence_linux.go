@@ -17,9 +17,9 @@ import (
 const mainPriority = 32766
 
 // keepPrecedence keeps our routes in effect when another program's routing rule, such as that of a VPN, consults
-// another table before the main one. For each of our subnets, it adds a rule ahead of that rule which looks up the main
-// table. It adds none on other hosts, because each rule slows down all route lookups. A failure is only logged, since
-// networks then work no worse than before.
+// another table before the main one. For each of our subnets, it adds a rule that looks up the main table, ahead of the
+// other program's rule. On a host without such a rule it adds nothing, because each rule slows down all route lookups.
+// A failure is only logged, since networks then work no worse than before.
 func (h *host) keepPrecedence(ctx context.Context) {
 	h.precedence.Lock()
 	defer h.precedence.Unlock()
@@ -88,9 +88,9 @@ func (s *openNamespace) ownSubnets(ctx context.Context) (out []netip.Prefix, err
 	return out, err
 }
 
-// precedingRules returns the routing rules that we need: one for each subnet that another program's rule, with a
-// shorter prefix, diverts from the main table. A rule for exactly that subnet, or for part of it, is taken as the
-// operator's choice and not overridden.
+// precedingRules returns the routing rules that we need. A subnet needs one if another program's rule diverts a wider
+// prefix, which contains the subnet, away from the main table. A rule for exactly that subnet, or for part of it, is
+// taken as the operator's choice and not overridden.
 func precedingRules(rules []rtnl.Rule, subnets []netip.Prefix) (out []rtnl.Rule) {
 	covers := func(wide, narrow netip.Prefix) bool {
 		return wide.Bits() < narrow.Bits() && wide.Contains(narrow.Addr())

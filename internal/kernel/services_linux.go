@@ -30,9 +30,9 @@ func (c container) within(op, namespace string, do func() error) error {
 	return cnm.Wrap(op, s.namespace.Do(do))
 }
 
-// balance writes the load-balancing rules for service VIPs in the calling thread's namespace. It writes only the
-// differences from the previous table, before. If the kernel no longer matches that table, it reads the kernel's rules
-// and corrects them.
+// balance writes the load-balancing rules for service VIPs in the calling thread's namespace. The "before" parameter is
+// the previous table, and only the differences from it are written. If the kernel no longer matches that table, balance
+// reads the kernel's rules and corrects them.
 func (c container) balance(ctx context.Context, want netstate.Balancers, before netstate.Table) error {
 	write := func(was, is map[netip.Addr][]netip.Addr) error {
 		fresh, closeSocket, err := nft.Balance{Table: balanceTable, Targets: is, Was: was}.Apply()
@@ -50,9 +50,10 @@ func (c container) balance(ctx context.Context, want netstate.Balancers, before 
 	return write(nil, want.Except(netstate.Balancers{}))
 }
 
-// acceptOutOfWindow makes a namespace's conntrack translate TCP segments that are outside the window. Otherwise such a segment
-// arrives with the backend's address, and the reset that answers it ends the connection. It is best effort: the setting is missing
-// until conntrack is loaded, and /proc/sys may be read-only.
+// acceptOutOfWindow makes a namespace's conntrack translate TCP segments that are outside the window. Otherwise such a
+// segment reaches the client with the backend's address instead of the VIP. The client then answers with a reset, which
+// ends the connection. This is best effort: the sysctl is missing until conntrack is loaded, and /proc/sys may be
+// read-only.
 func (c container) acceptOutOfWindow(namespace string) {
 	s, err := c.h.space(namespace)
 	if err == nil {

@@ -145,8 +145,8 @@ func (h *host) holds(ctx context.Context, c *netstate.Change, deep bool) (same b
 		}
 		return read(nft.Redirect{Table: redirectTable, UDP: table.UDP, TCP: table.TCP}.Present)
 	case netstate.Gateway:
-		// Also check that the gateway's link to its client still exists. It may be only in this namespace, where no
-		// watcher would notice its deletion.
+		// Also check that the gateway's link to its client still exists. The link may lie entirely inside this
+		// namespace, where no watcher would notice its deletion.
 		if links, err := inside.Statistics(ctx, c.Namespace, []string{table.Link}); len(links) == 0 {
 			return false, err
 		}

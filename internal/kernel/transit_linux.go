@@ -58,9 +58,10 @@ func (f *firewall) enableForwarding(ctx context.Context, s *openNamespace, setti
 	return f.syncTransitFamily(ctx, s, setting.Key, false)
 }
 
-// forwardingValue returns the sysctl value that enables forwarding, normally netstate.ForwardingForContainers. It is 1
-// if the operator has turned our filtering off, and inside Docker Engine, which treats any other value as off and warns
-// every container's user.
+// forwardingValue returns the sysctl value that enables forwarding, normally netstate.ForwardingForContainers. It
+// returns 1 in a user namespace, and if our firewall filters no link of the sysctl's IP family, as when the operator
+// has turned it off. It also returns 1 inside Docker Engine, which treats any other value as off and would print a
+// warning for every container.
 func (f *firewall) forwardingValue(ctx context.Context, key string) (string, error) {
 	if insideDocker || process.InUserNamespace() {
 		return "1", nil
@@ -147,15 +148,15 @@ func (f *firewall) switchForwarding(ctx context.Context, s *openNamespace, key, 
 }
 
 // syncTransit updates the transit tables, which limit forwarding to container traffic, to match the forwarding sysctls
-// and the networks. If release is true, it also turns forwarding off again once no instance has a network left and no
-// other program has enabled it.
+// and the networks. If the release parameter is true, it also turns forwarding off, provided that no instance has a
+// network left and no other program has enabled forwarding.
 func (f *firewall) syncTransit(ctx context.Context, release bool) error {
 	return f.eachForwarding(func(s *openNamespace, key string) error { return f.syncTransitFamily(ctx, s, key, release) })
 }
 
-// cleanTransit removes the transit table and turns forwarding off if no network is left, in case a process was killed
-// while it deleted the last network. If the table is missing, forwarding stays on, because only the table shows whether
-// other instances have networks.
+// cleanTransit cleans up after a process that was killed while it deleted the last network. If no network is left, it
+// removes the transit table and turns forwarding off. If the table is missing, forwarding stays on, because only the
+// table shows whether other instances have networks.
 func (f *firewall) cleanTransit(ctx context.Context) error {
 	return f.eachForwarding(func(s *openNamespace, key string) error {
 		var present bool
