@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// batchSize is the maximum number of requests in one datagram. Their error replies, each charged up to 1.3 KiB,
-	// must fit into the socket's receive buffer.
+	// batchSize is the maximum number of requests in one datagram. The error replies to all of them must fit into the
+	// socket's receive buffer, where each takes up to 1.3 KiB.
 	batchSize = 128
 	// attempts is the maximum number of tries for one netlink exchange.
 	attempts = 20
@@ -49,8 +49,8 @@ func retry(ctx context.Context, exchange func() error) error {
 	return cnm.E("", cnm.Conflict, fmt.Errorf("%d attempts: %w", attempts, err))
 }
 
-// execute sends up to batchSize requests in one datagram. It passes each error to the callback refused, and every other
-// reply to the callback answered.
+// execute sends up to batchSize requests in one datagram. It passes each error reply to the "refused" callback, and
+// each data reply to the "answered" callback.
 func (c *Conn) execute(requests [][]byte, answered func(body []byte), refused func(error)) error {
 	return c.conn.Exchange(requests, func(i int, m nlsocket.Message) {
 		if m.Type != unix.NLMSG_ERROR {

@@ -9,8 +9,8 @@ import (
 
 // filter selects conntrack entries of one address family. Zero fields match anything, and ports need a protocol.
 //
-// It never holds IPv6 addresses, because the kernel inverts their comparison: it skips equal addresses and matches
-// unequal ones (ctnetlink_filter_match_tuple in net/netfilter/nf_conntrack_netlink.c, as of Linux 6.18).
+// A filter never holds IPv6 addresses, because the kernel inverts their comparison: it skips equal addresses and
+// matches unequal ones (ctnetlink_filter_match_tuple in net/netfilter/nf_conntrack_netlink.c, as of Linux 6.18).
 type filter struct {
 	ipv6            bool
 	original, reply tuple
@@ -48,8 +48,8 @@ func arrival(p Publication) filter {
 	return filter{ipv6: f.ipv6, original: f.original}
 }
 
-// common builds a filter for each published port with the like callback, and merges them into the narrowest single
-// filter that matches everything they match. All ports must be of one IP family.
+// common returns the narrowest single filter that covers all the published ports, which must be of one IP family. It
+// gets each port's own filter from the "like" callback, and merges those filters.
 func common(publications []Publication, like func(Publication) filter) filter {
 	out := like(publications[0])
 	for _, p := range publications[1:] {

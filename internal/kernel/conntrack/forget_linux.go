@@ -16,12 +16,13 @@ func (c *Conn) Count(ctx context.Context) (int, error) {
 	return count, cnm.Wrap("conntrack: count entries", err)
 }
 
-// Removed deletes the connections that were DNATed to ports that are no longer published. A connection matches if it
-// was sent to a publication's host port, and host address if set, and its replies come from the publication's target.
+// Removed deletes the connections that were DNATed to ports that are no longer published. A connection matches a
+// publication if it was sent to the publication's host port, and its replies come from the publication's target. If the
+// publication has a host address, the connection must also have been sent to that address.
 //
-// The count is exact unless other connections come and go meanwhile. ctx is checked between exchanges with the kernel.
-// An invalid publication returns Invalid, and nothing is deleted. After other errors, whatever could be deleted is
-// deleted and counted.
+// Removed returns the number of deleted entries, which is exact unless other connections start or end meanwhile. ctx is
+// checked between exchanges with the kernel. If a publication is invalid, Removed returns Invalid and deletes nothing.
+// After other errors, whatever could be deleted is deleted and counted.
 func (c *Conn) Removed(ctx context.Context, publications []Publication) (deleted int, err error) {
 	all, err := byFamily(publications, Publication.normal)
 	if err == nil {
@@ -36,11 +37,11 @@ func (c *Conn) Removed(ctx context.Context, publications []Publication) (deleted
 	return deleted, cnm.Wrap("conntrack: forget connections of removed ports", err)
 }
 
-// Added deletes the UDP flows that started before a port was published. A flow matches if it was sent to a
-// publication's host port and host address, or without one to an address that isLocal accepts, but its replies do not
-// come from the target. A publication with a host address takes precedence over one without. Flows that only pass
-// through the host are kept, unless they match the publication's MarkMask. Other protocols are kept too, since their
-// clients reconnect when they get no answer.
+// Added deletes the UDP flows that started before a port was published. A flow matches a publication if it was sent to
+// the publication's host address and port, but its replies do not come from the publication's target. A publication
+// without a host address covers every address that isLocal accepts. A publication with a host address takes precedence
+// over one without. Flows that only pass through the host are kept, unless they match the publication's MarkMask. Other
+// protocols are kept too, since their clients reconnect when they get no answer.
 //
 // isLocal is called with addresses of the publications' families, and must not use c. A nil isLocal accepts nothing.
 // The count and errors are as for [Conn.Removed].

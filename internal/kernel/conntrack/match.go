@@ -50,8 +50,8 @@ type key struct {
 	address  netip.Addr
 }
 
-// index looks up published ports by protocol, address and host port. Lookups slow down only with the number of
-// publications that share all three.
+// index looks up published ports by protocol, address and host port. The time of a lookup depends only on the number of
+// publications that match all three.
 type index map[key][]span
 
 // span is a published port range in a list that is sorted by HostPort.
@@ -77,8 +77,8 @@ func newIndex(publications []Publication, by func(Publication) netip.Addr) index
 	return x
 }
 
-// visit calls the function each for every publication that has the key k and includes the host port. It stops when the
-// function returns false.
+// visit calls the callback for every publication that has the key k and includes the host port. It stops when the
+// callback returns false.
 func (x index) visit(k key, port uint16, each func(*Publication) bool) {
 	spans := x[k]
 	behind := sort.Search(len(spans), func(i int) bool { return spans[i].HostPort > port })
@@ -142,8 +142,8 @@ func releasedMatcher(addresses []netip.Addr) func(*entry) bool {
 // families holds one list for IPv4 and one for IPv6, in that order.
 type families[T any] [2][]T
 
-// byFamily validates items and groups them by address family. The function normal returns an item's canonical form, and
-// an address that gives its family.
+// byFamily validates items and groups them by address family. The "normal" callback returns an item's canonical form,
+// and an address that gives its family.
 func byFamily[T any](things []T, normal func(T) (T, netip.Addr, error)) (out families[T], err error) {
 	for _, thing := range things {
 		thing, address, err := normal(thing)

@@ -30,8 +30,8 @@ type Tracked struct {
 	Mark    uint32
 }
 
-// Selector reports whether a connection should be reset. It may modify Mark, which sets the conntrack mark that the
-// connection has until the reset.
+// Selector reports whether a connection should be reset. It may also change the connection's Mark field. The new value
+// is then the connection's conntrack mark until the reset.
 type Selector func(*Tracked) bool
 
 // Reset makes the namespace answer the next segment of the selected TCP connections with RST, however late that segment
@@ -39,7 +39,7 @@ type Selector func(*Tracked) bool
 // listen. The entry is established, so stateful firewalls pass the segment and the RST. Entries of unfinished
 // handshakes are deleted, so that the next SYN goes through DNAT again.
 //
-// The own argument lists the namespace's addresses. Only their IP families are searched.
+// The "own" parameter lists the namespace's addresses. Only their IP families are searched.
 func (c *Conn) Reset(ctx context.Context, own []netip.Addr, selected Selector) error {
 	const op = "conntrack: reset connections"
 	all, err := byFamily(own, normalAddress)

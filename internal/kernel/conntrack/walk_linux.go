@@ -92,9 +92,9 @@ func (c *Conn) deleteFiltered(ctx context.Context, filters []filter) (deleted in
 	return max(before-after, 0), err
 }
 
-// read dumps the entries that match the filter, and passes every one to the callback each. It calls restart whenever
-// the dump starts over. An entry is valid only during the callback. Kernels before 5.8, and those that refuse the
-// filter, send all entries of the IP family.
+// read dumps the entries that match the filter, and passes them one by one to the "each" callback. It calls the restart
+// callback before each attempt at the dump. An entry is valid only during the callback. Kernels before 5.8, and those
+// that refuse the filter, send all entries of the IP family.
 func (c *Conn) read(ctx context.Context, f filter, restart func(), each func(*entry)) error {
 	var e entry // reused, to avoid an allocation per entry
 	dump := func(f filter) error {
