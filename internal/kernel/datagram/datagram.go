@@ -16,9 +16,9 @@ const (
 
 // Conn is the UDP socket of a request-response server.
 type Conn interface {
-	// Exchange waits for datagrams, calls the function answer for each, and sends the replies. The function appends its
-	// reply to out; an empty reply is not sent. Datagrams longer than Largest are truncated. After Close, Exchange
-	// returns net.ErrClosed.
+	// Exchange waits for datagrams, calls the answer callback for each one, and sends the replies. The callback appends
+	// its reply to the out buffer; an empty reply is not sent. Datagrams longer than Largest are truncated. After
+	// Close, Exchange returns net.ErrClosed.
 	Exchange(answer func(out, msg []byte, from netip.AddrPort) []byte) error
 	// WriteToUDPAddrPort sends a delayed reply. It may be called from any goroutine.
 	WriteToUDPAddrPort(msg []byte, to netip.AddrPort) (int, error)
@@ -27,8 +27,8 @@ type Conn interface {
 	Close() error
 }
 
-// New wraps a socket in a Conn. Without a file descriptor, or on systems other than Linux, it makes one system call per
-// datagram.
+// New wraps a socket in a Conn. The Conn makes one system call per datagram if the socket has no file descriptor or the
+// system is not Linux.
 func New(conn net.PacketConn) Conn {
 	if c := newBursting(conn); c != nil {
 		return c
