@@ -58,8 +58,9 @@ func (a *attributes) call(command uintptr) (int, error) {
 	}
 }
 
-// withLockedMemory creates a map or a program. Before Linux 5.11 these count against RLIMIT_MEMLOCK, and the kernel refuses with
-// EPERM. The limit is lifted for the call only, since child processes would inherit it.
+// withLockedMemory calls create, which creates a BPF map or program, and retries without RLIMIT_MEMLOCK if it fails
+// with EPERM. Before Linux 5.11, maps and programs count against that limit. The limit is restored afterwards, because
+// child processes would inherit the lifted one.
 func withLockedMemory(create func() (int, error)) (int, error) {
 	fd, err := create()
 	var before unix.Rlimit

@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Version is the name of our tc filters. It must change with the programs or the layout of their maps, so that a daemon
-// replaces those of another release; a test checks that.
+// Version is the name of our tc filters. It must be changed whenever the programs or the layout of their maps change,
+// so that a daemon replaces the filters of another release. A test enforces this rule.
 const Version = "libnetwork-fastpath-1"
 
 // FlowTime is how long a UDP flow takes the fast path before one of its datagrams has to pass the firewall again.
@@ -99,8 +99,9 @@ func zero(offset, length int16) code {
 // unlessHas emits a jump to target if the frame, whose length is in R3, is shorter than length.
 func unlessHas(length int32, target string) code { return code{asm.JLT.Imm(asm.R3, length, target)} }
 
-// copyHeaders copies the start of the frame, and leaves the copy's address in R2 and its length in R3. Reading the
-// frame in place would need bpf_skb_pull_data for headers in pages, which reallocates the headers of every TCP segment.
+// copyHeaders emits code that copies the start of the frame to the stack. The code leaves the copy's address in R2 and
+// the frame's length in R3. Reading the frame in place would need bpf_skb_pull_data for headers in paged memory, and
+// that call would reallocate the headers of every TCP segment.
 func copyHeaders() code {
 	return slices.Concat(zero(atHeaders-2, longest+6), code{
 		asm.LoadMem(asm.R4, skb, skbLength, asm.Word),
