@@ -14,8 +14,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// DefaultTimeout is how long firewalld may take to answer one call. While it starts or reloads it answers nothing, and
-// is allowed reloadFactor times as long.
+// DefaultTimeout is how long firewalld may take to answer one call. The timeout is multiplied by reloadFactor while
+// firewalld starts or reloads, because it answers nothing then.
 const DefaultTimeout = 5 * time.Second
 
 const reloadFactor = 6

@@ -48,7 +48,7 @@ func (c *Client) Remove(ctx context.Context, links ...string) error {
 	return c.whileRunning(ctx, "remove from firewalld", c.takeOut, links)
 }
 
-// whileRunning calls the function do with the links if firewalld is running. It ignores the error if firewalld stops
+// whileRunning passes the links to the callback if firewalld is running. It ignores the error if firewalld stops
 // meanwhile.
 func (c *Client) whileRunning(ctx context.Context, op string, do func(context.Context, ...string) error, links []string) error {
 	if !c.running.Load() {
@@ -78,7 +78,7 @@ func (c *Client) takeOut(ctx context.Context, links ...string) error {
 	return c.each(ctx, "removeInterface", "remove", fine, links)
 }
 
-// each calls a firewalld zone method for each link. It ignores errors whose code is in the list fine.
+// each calls a firewalld zone method for each link. It ignores errors whose code is listed in the "fine" parameter.
 func (c *Client) each(ctx context.Context, method, verb string, fine, links []string) error {
 	var refusals []error
 	for _, link := range links {

@@ -63,7 +63,8 @@ func (c *Client) readRuntime(ctx context.Context) (r runtime, err error) {
 		optional(c.call(ctx, c.timeout, objectPath, directInterface+".getAllPassthroughs", &r.passthroughs)))
 }
 
-// readEach calls the D-Bus method named by list to get names, and then the method named by get for each name.
+// readEach reads all firewalld objects of one kind, and returns them by name. The "list" parameter is the D-Bus method
+// that lists their names, and the "get" parameter is the method that reads one object.
 func readEach[T settings | []string](ctx context.Context, c *Client, list, get string) (map[string]T, error) {
 	var all []string
 	if err := c.call(ctx, c.timeout, objectPath, list, &all); err != nil {

@@ -15,8 +15,8 @@ import (
 // configObject describes a firewalld zone or policy, and the D-Bus methods that list and create it.
 type configObject struct {
 	kind, name string
-	// permanent is the D-Bus method that lists the names of such objects in firewalld's permanent configuration, and
-	// current is the method that lists them in its runtime configuration.
+	// permanent and current are the names of two D-Bus methods that list objects of this kind. The first reads
+	// firewalld's permanent configuration, and the second its runtime configuration.
 	permanent, current string
 	create             string
 	settings           map[string]dbus.Variant
@@ -94,7 +94,8 @@ func (c *Client) create(ctx context.Context, t configObject) error {
 	return c.explain(what, err)
 }
 
-// missing names the first of our zone and policy that is not active, or returns "" if both are.
+// missing returns a description of our firewalld zone if it is not active, or else of our policy if that is not active.
+// It returns "" if both are active.
 func (c *Client) missing(ctx context.Context) (string, error) {
 	for _, t := range things() {
 		var names []string
