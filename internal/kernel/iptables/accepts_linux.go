@@ -35,8 +35,8 @@ type DockerRules struct {
 	clean map[string]bool
 }
 
-// Sync updates our rules in Docker's chains to accept the traffic that the callback want returns. It calls want only if
-// Docker's chains exist.
+// Sync updates our accept rules in Docker's chains. The want callback returns the traffic to accept. It is called only
+// if Docker's chains exist.
 func (d *DockerRules) Sync(ctx context.Context, want func() (DockerAccepts, error)) error {
 	const op = "iptables: pass Docker's rules"
 	var variants []string
@@ -141,9 +141,9 @@ func dropsForDocker(saved string, forward []line) bool {
 		!slices.ContainsFunc(forward, func(l line) bool { return strings.HasPrefix(l.target, "ufw") })
 }
 
-// acceptServices keeps exactly one rule for published services in DOCKER-USER, which jumps to target, or none if target
-// is empty. The rule follows all of the operator's rules, so that these still apply, and precedes the RETURN with which
-// Docker before 28.2 ends the chain.
+// acceptServices ensures that DOCKER-USER has exactly one rule for published services, which jumps to target. If target
+// is empty, it removes the rule. The rule comes after all of the operator's rules, so that they still apply. It comes
+// before the final RETURN that Docker versions before 28.2 add.
 func (s *script) acceptServices(user []line, target string) {
 	comment := commentPrefix + s.options.Instance + " published services"
 	var old []line
@@ -211,7 +211,7 @@ func ConcernsDocker(m nftevents.Message) bool {
 }
 
 // LegacySizes holds the sizes of the IPv4 and IPv6 filter tables of iptables-legacy. That variant sends no events, so
-// comparing sizes is how added or removed rules are noticed.
+// we detect added or removed rules by comparing the sizes.
 type LegacySizes [2]tableInfo
 
 // ReadLegacySizes reads the sizes of the iptables-legacy filter tables in the calling thread's namespace. A table that

@@ -29,8 +29,8 @@ type Filter struct {
 	children children
 
 	mu sync.Mutex // guards the fields below, and is held while a subprocess runs
-	// states caches each family's rules, in the order of families. An element is nil if they are unknown or there are
-	// none.
+	// states caches the installed rules of each IP family, with the same indexes as f.families. A family's state is nil
+	// if its rules are unknown or it has none.
 	states []*state
 	// wanted holds each IP family's desired rules, as applied or observed so far.
 	wanted []map[entry]bool
@@ -114,9 +114,10 @@ func (f *Filter) Close() error {
 }
 
 // Apply adds and removes firewall rules ([netstate.Intent]). A change that has no effect is not an error. The changes
-// to one table are atomic. An IP family's chains are created with its first rule and deleted with its last. Apply also
-// restores rules that another program has deleted from an affected family since they were added or last observed.
-// Publishing a port twice returns Exists, and a rule for a family without iptables commands returns Unsupported.
+// to one table are atomic. An IP family's chains are created with its first rule and deleted with its last. In each
+// family that it changes, Apply also restores the rules that another program has deleted since they were added or last
+// observed. Publishing a port twice returns Exists, and a rule for a family without iptables commands returns
+// Unsupported.
 func (f *Filter) Apply(ctx context.Context, changes netstate.Changes) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -353,8 +354,9 @@ func (f *Filter) loadAll(ctx context.Context) ([]*state, error) {
 	return states, err
 }
 
-// Observe returns the installed firewall rules, grouped by the network or endpoint that they belong to. It returns none
-// for an IP family whose chains or static rules are damaged or from another version, so that they are re-created.
+// Observe returns the installed firewall rules, grouped by the network or endpoint that they belong to. It leaves out
+// an IP family whose chains or static rules are damaged or from another version. The caller then sees that family's
+// rules as missing, and adds them again.
 func (f *Filter) Observe(ctx context.Context) ([]netstate.Part, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -199,8 +199,8 @@ func (f family) jumps(table string, operators bool) []rule {
 // static returns the fixed rules of our chains.
 func (o Options) static(f family) []rule { return slices.Concat(o.filtering(f), o.translating(f)) }
 
-// translating returns the static rules of the nat table. A port published on one address takes precedence over one on
-// all addresses, and that over a range.
+// translating returns the static rules of the nat table. They check ports published on one address first, then ports
+// published on all addresses, and then port ranges.
 func (o Options) translating(f family) []rule {
 	const table, local = tableNAT, "-m addrtype --dst-type LOCAL"
 	var rules []rule

@@ -135,7 +135,8 @@ func (f *Filter) run(ctx context.Context, input, program string, arguments ...st
 	}, program, arguments...)
 }
 
-// execute builds a command with input on its stdin, runs it by calling the function run, and returns its output.
+// execute runs a program with input on its stdin, and returns its output. The run callback must start the prepared
+// command and wait for it.
 func execute(ctx context.Context, input string, run func(*exec.Cmd) error, program string, arguments ...string) (string, error) {
 	var out, complaint bytes.Buffer
 	command := exec.CommandContext(ctx, program, arguments...)

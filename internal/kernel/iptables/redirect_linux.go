@@ -10,9 +10,9 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Redirect describes DNAT rules within a namespace that send traffic for Address:Port to the ports UDP and TCP of the
-// same address. A server can thus answer on Port without binding it, so other processes remain free to bind Port on the
-// wildcard address.
+// Redirect describes DNAT rules within a namespace that send traffic for Address:Port to other ports of the same
+// address. The fields UDP and TCP hold those ports. A server can thus answer on Port without binding it, so other
+// processes remain free to bind Port on the wildcard address.
 type Redirect struct {
 	// Variant selects the iptables variant, as in [Options].
 	Variant string

@@ -69,8 +69,9 @@ type want struct {
 	verb netstate.Verb
 }
 
-// plan writes the commands that apply the additions and removals in wants, and updates the cached state st. If an entry
-// is only partly installed, its remaining iptables rules are deleted, and all are written again if wants adds it.
+// plan writes the commands that apply the additions and removals in wants, and updates the cached state st. It deletes
+// the remaining iptables rules of every entry that is only partly installed. If such an entry is among the additions,
+// all its rules are then written again.
 func (s *script) plan(st *state, wants []want) {
 	gone, come := slices.SortedFunc(maps.Keys(st.broken), entry.compare), []entry(nil)
 	for _, w := range wants {

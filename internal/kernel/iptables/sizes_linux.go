@@ -36,7 +36,7 @@ func (f *Filter) watchSizes(ctx context.Context, notify, done func()) error {
 				continue
 			}
 			// Notify if the table sizes show a change by another program. Our own changes can hide such a change, so
-			// after one of ours, compare the actual rules instead.
+			// compare the actual rules if we have changed the tables since the last check.
 			if nowSeen != seen || nowOwn != own && !f.verify(ctx) {
 				notify()
 			}
