@@ -17,8 +17,8 @@ func NeedLong(t testing.TB) {
 	}
 }
 
-// Count returns long if LIBNETWORK_LONG is set, as by `make long`, and short otherwise. Tests use it for repetition
-// counts.
+// Count chooses between two repetition counts for a test. It returns the long count if LIBNETWORK_LONG is set, as by
+// `make long`, and the short count otherwise.
 func Count(short, long int) int {
 	if os.Getenv("LIBNETWORK_LONG") != "" {
 		return long

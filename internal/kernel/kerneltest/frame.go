@@ -46,7 +46,8 @@ func ethernet(to, from netstate.MAC, kind uint16, payload []byte) []byte {
 	return append(binary.BigEndian.AppendUint16(out, kind), payload...)
 }
 
-// ARPReply returns an ARP reply frame which says that an IPv4 address is at the MAC address given in where.
+// ARPReply returns an ARP reply frame. It says that the IPv4 address in the "address" parameter has the MAC address in
+// the "where" parameter. The "asked" parameter is the IPv4 address of the reply's receiver.
 func ARPReply(to, from, where netstate.MAC, address, asked netip.Addr) []byte {
 	// Hardware type Ethernet, protocol IPv4, address lengths 6 and 4, operation reply (RFC 826).
 	body := append([]byte{0, 1, 8, 0, 6, 4, 0, 2}, where[:]...)
@@ -128,7 +129,7 @@ func Next(frame []byte) (from, to netip.AddrPort, sequence, acknowledge uint32) 
 }
 
 // ip prepends an IPv4 (RFC 791) or IPv6 (RFC 8200) header to a message, and writes the message's checksum at offset. If
-// the last argument is true, the checksum includes the pseudo-header.
+// the addresses parameter is true, the checksum includes the pseudo-header.
 func ip(from, to netip.Addr, protocol byte, message []byte, offset int, addresses bool) []byte {
 	var pseudo []byte
 	if addresses {

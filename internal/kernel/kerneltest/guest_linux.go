@@ -16,8 +16,8 @@ const (
 	NeedsEveryKernel = NeedsGuest + ", also on Linux 5.10"
 )
 
-// NeedGuest skips a test outside a virtual machine of test/guest, which then runs it on Linux 6.12 and 6.1.
-// It is for tests that change what no namespace isolates, such as the loaded modules.
+// NeedGuest skips the test unless it runs in a virtual machine of test/guest. That runner reruns the skipped test on
+// Linux 6.12 and 6.1. NeedGuest is for tests that change what no namespace isolates, such as the loaded modules.
 func NeedGuest(t testing.TB) {
 	t.Helper()
 	RequireRoot(t)
@@ -26,8 +26,8 @@ func NeedGuest(t testing.TB) {
 	}
 }
 
-// NeedEveryKernel skips a test outside a virtual machine of test/guest, which then runs it on Linux 5.10 as well as on
-// the kernels of [NeedGuest].
+// NeedEveryKernel skips the test unless it runs in a virtual machine of test/guest. That runner reruns the skipped test
+// on Linux 5.10 and on the kernels of [NeedGuest].
 func NeedEveryKernel(t testing.TB) {
 	t.Helper()
 	RequireRoot(t)

@@ -71,8 +71,8 @@ func (l *Lan) Route(t testing.TB, namespace, destination, gateway, link string) 
 	}}})
 }
 
-// Expose routes the prefix from the neighbor, and so from the remote machine, to the host. It simulates an attacker who
-// knows or guesses container addresses.
+// Expose gives the neighbor a route to the prefix through the host. The remote machine can then reach the prefix too.
+// It simulates an attacker who knows or guesses container addresses.
 func (l *Lan) Expose(t testing.TB, prefix netip.Prefix) {
 	t.Helper()
 	host := HostIPv4
