@@ -111,7 +111,7 @@ func (n *Namespace) enter() (moved bool, err error) {
 }
 
 // home is the process's own network namespace, to which a thread returns after working in another. The Go runtime
-// discards a thread that cannot return. It is opened only once, because opening takes longer than entering.
+// discards a thread that cannot return. The namespace is opened only once, because opening takes longer than entering.
 var home struct {
 	once          sync.Once
 	fd            int
@@ -128,8 +128,9 @@ func openHome() {
 	home.device, home.inode = stat.Dev, stat.Ino
 }
 
-// onThread runs enter and then fn on a locked thread, and moves the thread back. If that fails, the goroutine exits
-// with the thread locked, so that the runtime discards it.
+// onThread runs fn on a locked thread, which the enter callback first moves into a namespace. Afterwards it moves the
+// thread back. If the thread cannot be moved back, its goroutine exits without unlocking it, so that the runtime
+// discards the thread.
 func onThread(enter func() (moved bool, err error), fn func() error) error {
 	result := make(chan error, 1)
 	go func() {
@@ -150,7 +151,8 @@ func onThread(enter func() (moved bool, err error), fn func() error) error {
 	return <-result
 }
 
-// visit moves the calling thread into a namespace, runs fn and moves it back. back is false if it could not return.
+// visit moves the calling thread into a namespace, runs fn and moves the thread back. The back result is false if the
+// thread could not return to the process's namespace.
 func visit(enter func() (moved bool, err error), fn func() error) (back bool, err error) {
 	if home.once.Do(openHome); home.err != nil {
 		return true, errno.Wrap("open the thread's namespace", home.err)
@@ -163,8 +165,8 @@ func visit(enter func() (moved bool, err error), fn func() error) (back bool, er
 	return !moved || unix.Setns(home.fd, unix.CLONE_NEWNET) == nil, err
 }
 
-// Create creates a namespace, calls the function inside on a thread in it, and bind-mounts it at path. It returns
-// Exists if the path is taken.
+// Create creates a namespace, runs the callback on a thread in that namespace, and bind-mounts the namespace at path.
+// It returns Exists if the path is taken.
 func Create(path string, inside func() error) error {
 	namespace, err := Make(func(*Namespace) error { return inside() })
 	if err != nil {
@@ -173,8 +175,8 @@ func Create(path string, inside func() error) error {
 	return errors.Join(namespace.Pin(path), namespace.Close())
 }
 
-// Make creates a namespace without bind-mounting it, and calls the function inside on a thread in it. If that function
-// fails, the namespace is discarded.
+// Make creates a namespace without bind-mounting it, and runs the callback on a thread in that namespace. If the
+// callback fails, the namespace is discarded.
 func Make(inside func(*Namespace) error) (namespace *Namespace, err error) {
 	err = onThread(unshare, func() error {
 		if namespace, err = Open(threadNamespace); err != nil {
