@@ -22,9 +22,9 @@ type Balance struct {
 	// Targets maps each VIP to its backend addresses, one per slot. A hash of the source address and port picks the
 	// slot. The number of slots must be one of netstate.ServiceSlots.
 	Targets map[netip.Addr][]netip.Addr
-	// Was, if not nil, holds the previous Targets of the VIPs that are changing. Apply then writes only the differences
-	// between Was and Targets, and leaves other VIPs alone. If Was is nil, Apply reads the kernel's table and makes it
-	// match Targets exactly.
+	// Was, if not nil, holds the previous backends of the VIPs that are changing. [Balance.Apply] then writes only the
+	// differences between this field and Targets, and leaves other VIPs alone. If the field is nil, Apply reads the
+	// kernel's table and makes it match Targets exactly.
 	Was map[netip.Addr][]netip.Addr
 }
 
@@ -44,9 +44,11 @@ type slotted struct {
 }
 
 // Apply updates the table in the calling thread's namespace. It returns the VIPs that had no backends before, for which
-// conntrack may still hold untranslated entries. If Was is set but does not match the table, the error is ErrOtherwise.
+// conntrack may still hold untranslated entries. It returns [ErrOtherwise] if b.Was is set but does not match the
+// kernel's table.
 //
-// closeSocket may take 10 ms, so callers run it in the background. It is nil if there is an error.
+// The returned closeSocket function may take 10 ms, so callers run it in the background. It is nil if there is an
+// error.
 func (b Balance) Apply() (fresh []netip.Addr, closeSocket func() error, err error) {
 	opened, err := dial(Options{})
 	if err != nil {
@@ -255,8 +257,8 @@ func (m slotted) elements(targets map[netip.Addr][]netip.Addr) elements {
 	return out
 }
 
-// fill updates one map to match b.Targets. If fresh is true, the map is new and is not read. VIPs that were already in
-// the map are deleted from the set unknown.
+// fill updates one map to match b.Targets. If the fresh parameter is true, the map was just created and is not read.
+// Each VIP that the map already holds is deleted from the "unknown" set, which leaves the caller with the new VIPs.
 func (b Balance) fill(conn *nftables.Conn, m slotted, fresh bool, unknown map[netip.Addr]bool) error {
 	there := make(elements)
 	if !fresh {

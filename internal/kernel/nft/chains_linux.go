@@ -24,9 +24,9 @@ type chain struct {
 type rule struct {
 	comment     string
 	expressions match
-	// when and unless, if set, are the conditions under which the rule is installed or left out; see [rule.onlyFor] and
-	// [rule.exceptFor]. Only rules in a Filter's base chains can be conditional, and their comments must be unique in
-	// the chain.
+	// The "when" field, if set, holds the conditions under which the rule is installed, and the "unless" field those
+	// under which it is left out; see [rule.onlyFor] and [rule.exceptFor]. Only rules in a Filter's base chains can be
+	// conditional, and their comments must be unique in the chain.
 	when, unless needs
 }
 
@@ -75,9 +75,9 @@ func transport() match { return meta(expr.MetaKeyL4PROTO, register1) }
 // service loads a set key of the transport protocol, the destination address and the destination port.
 func (f family) service() match { return f.serviceBy(transport()) }
 
-// trackedProtocol loads the connection's protocol from conntrack. Keys of interval sets use it, or the IP header's
-// protocol field, instead of meta l4proto. For that, nft 1.0.6 compiles a byte swap that newer kernels refuse, so a
-// saved ruleset would not load.
+// trackedProtocol loads the connection's protocol from conntrack. Keys of interval sets use this field, or the IP
+// header's protocol field, instead of meta l4proto. With meta l4proto, nft 1.0.6 compiles a byte swap that newer
+// kernels refuse, so a saved ruleset would not load.
 func trackedProtocol() match { return match{&expr.Ct{Key: expr.CtKeyPROTOCOL, Register: register1}} }
 
 // serviceBy loads a set key of the protocol, the destination address and the destination port. The protocol argument is

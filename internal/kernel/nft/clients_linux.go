@@ -19,7 +19,7 @@ const (
 )
 
 // addClientFilter adds the sets and chains that limit who may connect to a published port. They run after SNAT, so they
-// see the same source address as the container. If the when argument is not zero, the base chain is installed only
+// see the same source address as the container. If the "when" parameter is not zero, the base chain is installed only
 // under that condition.
 func (l *layout) addClientFilter(o Options, when needs, of ...family) {
 	drops := o.verdictLog(netstate.LogClientDrop, expr.MetaKeyOIFNAME)

@@ -18,9 +18,9 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// The per-container connection limit is enforced in the inet guard (anti-spoofing) table. Its base chain is of type
-// nat, so only a connection's first packet traverses it. Within these chains, the packet's priority field holds the
-// number that identifies the sending container, called its account.
+// The per-container connection limit is enforced in the inet guard (anti-spoofing) table. The limit's base chain is of
+// type nat, so only a connection's first packet traverses it. Within these chains, the packet's priority field holds
+// the number that identifies the sending container, called its account.
 
 // Sets and chains of the connection limit.
 const (
@@ -36,8 +36,8 @@ const (
 )
 
 // Name suffixes for the sets and chains of a container's two connection budgets. One budget counts new connections. The
-// other counts TCP connections that conntrack picks up in mid-stream, as after a flush. They are separate so that open
-// connections survive when a container is at its limit, while a flood of ACKs is still bounded.
+// other counts TCP connections that conntrack picks up in mid-stream, as after a flush. With separate budgets, open
+// connections survive when a container is at its limit, and a flood of ACKs is still bounded.
 const (
 	budgetNew     = "new"
 	budgetResumed = "resumed"
@@ -54,8 +54,8 @@ const (
 	// shardSize is the number of connections that one set element (shard) counts when the limit is large. It is small
 	// because the kernel looks up all of a shard's connections before it adds another.
 	shardSize = 32
-	// shardTries is how many shards must be full before a connection is dropped. Connections end unevenly, so a single one may
-	// be full at half of the limit.
+	// shardTries is how many shards must be full before a connection is dropped. Connections end unevenly across the
+	// shards, so one shard may be full when the container has reached only half of its limit.
 	shardTries = 3
 )
 
@@ -74,7 +74,8 @@ func limitShapes() []setShape {
 }
 
 // shards splits a container's connection limit across equal counters (shards), rounding down. It returns the number of
-// shards and the size of each. The number is prime, because one round-robin counter picks the shard for all containers.
+// shards and the size of each. The number of shards is prime because all containers share the round-robin counter that
+// picks a shard. Containers that take turns then still reach all of their shards.
 func shards(limit int) (count, each int) {
 	count = max(int(math.Sqrt(float64(limit))), limit/shardSize, 1)
 	for count > 1 && !big.NewInt(int64(count)).ProbablyPrime(0) {

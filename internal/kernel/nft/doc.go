@@ -2,13 +2,13 @@
 // netlink directly and starts no process.
 //
 // Filtering and NAT are in one table of family inet, which only this package touches. Two more tables, the guard
-// tables, ensure that containers send only from their own addresses; they are used with the iptables backend too. So
-// are the tables for users' network policies, which exist only while there are policies. A few rules, and base chains
-// that have no other rules, are installed only while the host needs them.
+// tables, ensure that containers send only from their own addresses. The tables for users' network policies exist only
+// while there are policies. The guard and policy tables are used with the iptables backend too. A few rules, and base
+// chains that have no other rules, are installed only while the host needs them.
 //
-// Publishing a port changes no rule. It adds an element to a named map or set, so that a port, or a range of ten
-// thousand ports mapped one to one, is one element, and its cost does not grow with the size of the ruleset. Each
-// element's comment names its intent, and the network or endpoint that it belongs to.
+// Publishing a port changes no rule. It adds an element to a named map or set, at a cost that does not grow with the
+// size of the ruleset. A range of ten thousand ports that is mapped one to one is also a single element. Each element's
+// comment names its intent, and the network or endpoint that it belongs to.
 //
 // Operators put their own rules into a separate table, in a chain whose priority comes before ours. A drop there is
 // final, and an accept there does not override our drops. See docs/guides/firewall.md.
@@ -47,7 +47,7 @@ type Options struct {
 	// ConnectionLimit returns how many connections each container may have open (see [netstate.Count]). A nil function
 	// or a result of zero means no limit. It is called at most once, after the kernel has loaded conntrack.
 	ConnectionLimit func() int
-	// Brief suits a process that exits after one operation: the tables are read only if the kernel rejects a change.
-	// Until Observe has been called, adding to a missing table returns NotFound.
+	// Brief is set by a process that exits after one operation. The tables are then read only if the kernel rejects a
+	// change. Until Observe has been called, adding to a missing table returns NotFound.
 	Brief bool
 }

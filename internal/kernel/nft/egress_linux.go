@@ -175,8 +175,8 @@ func (o Options) egressPackets() layout {
 	return l
 }
 
-// addDenied adds the chains that count, log and drop denied packets, or pass them under an audit-only policy. Packets
-// that match the expression quiet are neither counted nor logged.
+// addDenied adds the chains that count, log and drop denied packets, or pass them under an audit-only policy. The quiet
+// parameter matches the packets that are neither counted nor logged.
 func (o Options) addDenied(l *layout, suffix string, quiet match) {
 	policy := types(nftables.TypeClassID)
 	l.shapes = append(l.shapes, setShape{name: setTags + suffix, key: policy}, setShape{name: setAudited + suffix, key: policy},
@@ -249,8 +249,8 @@ func isTag(suffix string) match {
 	return all(meta(expr.MetaKeyPRIORITY, register1), inSet(setTags+suffix))
 }
 
-// tagged returns the chain that dispatches on the tag that our egress rules store in a packet's priority. The more
-// argument adds the rules that differ between the bridge table and the inet table.
+// tagged returns the chain that dispatches on the tag that our egress rules store in a packet's priority. The "more"
+// parameter holds the rules that differ between the bridge table and the inet table.
 func tagged(suffix string, more ...rule) chain {
 	return chain{name: chainTagged, rules: slices.Concat([]rule{
 		static("check for a reply if tagged with a policy", isTag(suffix), goTo(chainReplies)),
@@ -416,9 +416,9 @@ func hearsPorts() chain {
 	})}
 }
 
-// retire queues the addition of removed policies' numbers to setRetired, unless they were audit-only. This closes a
-// race: a packet tagged with a policy's number just before the transaction can be checked after it, and would pass if
-// the number were unknown by then.
+// retire queues commands that add the numbers of removed egress policies to setRetired. It skips audit-only policies.
+// This closes a race: a packet can be tagged with a policy's number just before the policy is removed, and be checked
+// just after. That packet would pass if the number were unknown by then.
 func (f *Filter) retire(gone []entry) (err error) {
 	var numbers []nftables.SetElement
 	for _, e := range gone {

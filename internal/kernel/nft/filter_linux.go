@@ -238,8 +238,9 @@ func (l layout) count(entries []entry) (count int) {
 	return count
 }
 
-// send builds and sends one batch that removes the firewall rules in gone and adds those in come. It also installs the
-// optional rules that the conditions n require. If empty is true, no rule remains and the tables are deleted.
+// send builds and sends one batch of firewall changes. The "gone" parameter lists the rules to remove, and "come" the
+// rules to add. The batch also installs the optional rules that the conditions n require. The "empty" parameter means
+// that no rule remains, in which case the tables are deleted.
 func (f *Filter) send(empty bool, gone, come []entry, n needs) error {
 	left := f.filledAfter(gone, come)
 	for _, l := range f.layouts {

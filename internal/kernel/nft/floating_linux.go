@@ -23,9 +23,9 @@ const (
 	floatingSolicitation, floatingAdvertisement = 135, 136
 )
 
-// GuardFloating replaces the table that closes floating addresses to all but published services, in the namespace of the calling
-// thread. Without addresses it deletes the table. The function closeSocket may take 10 ms, so callers run it in the background; it is
-// nil if there is an error.
+// GuardFloating replaces the table that closes floating addresses to all but published services, in the namespace of
+// the calling thread. Without addresses it deletes the table. The returned closeSocket function may take 10 ms, so
+// callers run it in the background; it is nil if there is an error.
 func GuardFloating(table string, want netstate.Floating) (closeSocket func() error, err error) {
 	opened, err := dial(Options{})
 	if err != nil {

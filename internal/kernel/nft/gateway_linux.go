@@ -18,8 +18,8 @@ const (
 	portDNS      = 53
 )
 
-// Gateway atomically replaces the gateway table in the calling thread's namespace. closeSocket may take 10 ms, so
-// callers run it in the background. It is nil if there is an error.
+// Gateway atomically replaces the gateway table in the calling thread's namespace. The returned closeSocket function
+// may take 10 ms, so callers run it in the background. It is nil if there is an error.
 func Gateway(want netstate.Gateway) (closeSocket func() error, err error) {
 	opened, err := dial(Options{})
 	if err != nil {

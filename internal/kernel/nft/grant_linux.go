@@ -66,8 +66,9 @@ func (f *Filter) grant(grants []netstate.Grant) error {
 	return errno.Wrap("nftables: allow addresses", err)
 }
 
-// sendGrants sends one batch of grants. It deletes and re-adds each element, because Linux before 6.12 cannot update a
-// timeout. It also adds each element first, because deleting a missing one fails the batch.
+// sendGrants sends one batch of grants. It writes an element in three steps: add, delete, and add again. The deletion
+// is needed because Linux before 6.12 cannot update a timeout. The first addition is needed because deleting a missing
+// element would fail the batch.
 func (f *Filter) sendGrants(grants []netstate.Grant) error {
 	keys, kept := make(map[string][]nftables.SetElement), make(map[string][]nftables.SetElement)
 	remove := func(set string, key []byte) { keys[set] = append(keys[set], nftables.SetElement{Key: key}) }
@@ -135,7 +136,7 @@ func (f *Filter) Granted() ([]netstate.Grant, error) {
 }
 
 // GrantsInUse returns the DNS-allowed addresses that packets were sent to within the last netstate.GrantIdleTime. Each
-// one's Life is the remainder of that time.
+// result's Life field is the time left until the address has been idle for that long.
 func (f *Filter) GrantsInUse() ([]netstate.Grant, error) { return f.readOnNewSocket(setUsed) }
 
 // readOnNewSocket reads the sets of DNS-allowed addresses over a separate socket, so that it does not block changes.

@@ -40,8 +40,8 @@ func (o Options) holding(bridge string) (frames, packets layout) {
 	return frames, packets
 }
 
-// Hold starts or updates a hold, which drops traffic from a bridge's unknown ports. A nil want ends it. When the hold
-// starts, the callback ports lists the bridge's existing ports, which count as known.
+// Hold starts or updates a hold, which drops traffic from a bridge's unknown ports. A nil want argument ends the hold.
+// When a hold starts, Hold calls the ports callback to list the bridge's existing ports, which count as known.
 func (f *Filter) Hold(want *netstate.Hold, ports func() ([]string, error)) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -69,8 +69,8 @@ func (c chain) reselect(conn *nftables.Conn, table *nftables.Table, from, to sel
 	}
 }
 
-// causesAfter returns what h.causes will be once the entries in gone are removed and those in come are added. It does
-// not modify h.causes.
+// causesAfter returns what h.causes will be after a change, without modifying it. The "gone" parameter lists the
+// entries that the change removes, and "come" the entries that it adds.
 func (h hooks) causesAfter(gone, come []entry) map[entry]bool {
 	if !slices.ContainsFunc(gone, affectsNeeds) && !slices.ContainsFunc(come, affectsNeeds) {
 		return h.causes
@@ -148,9 +148,10 @@ const (
 	routingBySource
 )
 
-// SetSourceRouting tells the Filter whether any routing rule or route of the host selects by source address. Only in
-// that case does the Filter restore the host's address as the source of replies from published ports before they are
-// routed. Until the first call, new tables assume source routing, and existing tables stay as they are.
+// SetSourceRouting tells the Filter whether any routing rule or route of the host selects by source address. If one
+// does, the Filter rewrites the source of replies from published ports to the host's address before they are routed.
+// Otherwise it leaves that step out. Until the first call, new tables assume source routing, and existing tables stay
+// as they are.
 func (f *Filter) SetSourceRouting(bySource bool) (err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

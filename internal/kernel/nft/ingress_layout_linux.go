@@ -245,8 +245,8 @@ func (f family) writeAddress(offset uint32) match {
 	return match{write}
 }
 
-// over matches packets whose input or output link, as selected by link, is an ingress tunnel. notOver matches all
-// others.
+// over matches packets that pass through an ingress tunnel. The link parameter selects whether the input or the output
+// link is tested. notOver matches all other packets.
 func (l ingressLayout) over(link expr.MetaKey) match { return l.compareLink(link, expr.CmpOpEq) }
 
 func (l ingressLayout) notOver(link expr.MetaKey) match { return l.compareLink(link, expr.CmpOpNeq) }
@@ -268,8 +268,8 @@ const slotSeed = 1
 // slot loads the protocol, the destination port, and a slot number hashed from the source address and port.
 func (l ingressLayout) slot() match { return l.slotBy(destinationPort(behindOne)) }
 
-// slotBy loads a map key of the protocol, the field that second loads, and a slot number hashed from the source address
-// and port.
+// slotBy loads a map key of three fields: the protocol, the value that the given expression loads, and a slot number
+// hashed from the source address and port.
 func (l ingressLayout) slotBy(second match) match {
 	const chooser = unix.NFT_REG32_08 // past the registers of the map's key
 	sourcePort := &expr.Payload{Base: expr.PayloadBaseTransportHeader, Offset: offsetSourcePort, Len: 2, DestRegister: chooser + l.bytes/4}
@@ -311,7 +311,7 @@ func (m markFields) is(value, mask uint32) match {
 	return append(match{&expr.Ct{Key: expr.CtKeyMARK, Register: register1}, and(register1, mask)}, equals(native(value)...)...)
 }
 
-// set writes the value units into our bits of the conntrack mark, and keeps the other bits. The value says where the
+// set writes a number into our bits of the conntrack mark, and keeps the other bits. The number says where the
 // connection's backend or client is; see markFields.
 func (m markFields) set(units uint32) match {
 	return match{

@@ -47,9 +47,10 @@ const (
 )
 
 // Apply updates the tables in the calling thread's namespace, or removes them if want is nil. If check is true, it also
-// looks for rules that other programs have removed. The result made reports whether a table was recreated.
+// looks for rules that other programs have removed. The boolean result reports whether a table was recreated.
 //
-// closeSocket may take 10 ms, so callers run it in the background. It is nil if there is an error.
+// The returned closeSocket function may take 10 ms, so callers run it in the background. It is nil if there is an
+// error.
 func (i *Ingress) Apply(want *netstate.Ingress, check bool) (made bool, closeSocket func() error, err error) {
 	made, closeSocket, err = i.applyFamilies(want, check)
 	if errors.Is(err, cnm.Unsupported) && !i.noZones {

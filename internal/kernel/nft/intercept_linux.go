@@ -88,8 +88,8 @@ func (i Intercept) guard() []rule {
 	return append(out, static("drop queries to the engine's DNS server, which would bypass egress policies", drop()))
 }
 
-// Apply writes the table in the calling thread's namespace, unless it is already correct. closeSocket is as for
-// Redirect.Apply.
+// Apply writes the table in the calling thread's namespace, unless it is already correct. See [Redirect.Apply] for the
+// closeSocket result.
 func (i Intercept) Apply() (closeSocket func() error, err error) {
 	if there, err := i.Present(); there || err != nil {
 		return nil, err

@@ -27,8 +27,9 @@ type layout struct {
 	table  *nftables.Table
 	shapes []setShape
 	chains []chain
-	// only, if set, selects the firewall rules that belong in this table, and makes the table optional: it exists only
-	// while at least one such rule is installed. Tables of the same name must use the same function.
+	// The "only" function, if set, selects the firewall rules that belong in this table. It also makes the table
+	// optional: the table exists only while at least one such rule is installed. Tables of the same name must use the
+	// same function.
 	only func(netstate.Intent) bool
 	// marked, if set, returns the cached result of [layout.mark], which takes milliseconds to compute.
 	marked func() string
@@ -140,8 +141,8 @@ func (l layout) whole(conn *nftables.Conn, socket *netlink.Conn) (bool, error) {
 	return l.inspect(conn, socket, make(map[chainID]selection))
 }
 
-// inspect reports whether the table exists with all its required chains and rules. It records in installed which rules
-// each conditional chain has.
+// inspect reports whether the table exists with all its required chains and rules. It also fills the "installed" map
+// with the rules that each conditional chain has in the kernel.
 func (l layout) inspect(conn *nftables.Conn, socket *netlink.Conn, installed map[chainID]selection) (bool, error) {
 	tables, err := conn.ListTablesOfFamily(l.table.Family)
 	if err != nil {

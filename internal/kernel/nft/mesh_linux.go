@@ -15,7 +15,8 @@ const setTargets = "targets"
 // Mesh replaces a swarm routing mesh table, of family ip, in the calling thread's namespace. The zero Mesh removes it.
 // Open connections keep their targets.
 //
-// closeSocket may take 10 ms, so callers run it in the background. It is nil if there is an error.
+// The returned closeSocket function may take 10 ms, so callers run it in the background. It is nil if there is an
+// error.
 func Mesh(table string, want netstate.Mesh) (closeSocket func() error, err error) {
 	opened, err := dial(Options{})
 	if err != nil {

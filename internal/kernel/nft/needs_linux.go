@@ -9,9 +9,10 @@ import (
 // Every base chain adds a cost to each packet at its hook, whatever its rules are. So some rules are conditional: they
 // are installed only while the host needs them, and a base chain without rules is not installed at all.
 //
-// A packet can see one nftables generation at one hook and the next generation at a later hook. A rule may therefore be
-// conditional only if it matches nothing without the set elements that require it, and it changes in the same batch as
-// they do. A packet that misses the rule then gets the verdict that it would get from an empty set.
+// A packet can see one nftables generation at one hook and the next generation at a later hook. A conditional rule must
+// therefore meet two requirements. It must match nothing unless the set elements that require it exist. It must also be
+// added and removed in the same batch as those elements. A packet that misses the rule then gets the verdict that it
+// would get from an empty set.
 
 // needs is a bit set of conditions on the host, each of which requires some optional rules to be installed.
 type needs uint8

@@ -14,7 +14,8 @@ import (
 )
 
 // Observe returns the installed firewall rules, grouped by the network or endpoint that they belong to. If a table
-// lacks chains or rules, its contents are left out, so that it is re-created. The other tables stay in force.
+// lacks chains or rules, Observe leaves its contents out. The caller then adds them again, which re-creates the table.
+// The other tables stay in force.
 func (f *Filter) Observe(ctx context.Context) ([]netstate.Part, error) {
 	if parts, ok := f.observeUnlocked(); ok {
 		return parts, nil
@@ -28,8 +29,8 @@ func (f *Filter) Observe(ctx context.Context) ([]netstate.Part, error) {
 }
 
 // observeUnlocked reads the installed rules without holding f.mu, because for a thousand containers that takes 50 ms
-// and would block changes. It returns false if the result differs from the cached state in anything but the changes
-// that this Filter made during the read.
+// and would block changes. It returns false if the read fails, or if the kernel's rules differ from the Filter's cached
+// copy. Changes that this Filter made during the read do not count as differences.
 func (f *Filter) observeUnlocked() ([]netstate.Part, bool) {
 	f.observing.Lock()
 	defer f.observing.Unlock()

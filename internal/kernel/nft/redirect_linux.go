@@ -14,9 +14,10 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Redirect describes nftables rules within a namespace that send traffic for Address:Port to the ports UDP and TCP of
-// the same address, and rewrite the replies. A server can thus answer on Port without binding it, so other programs
-// remain free to bind Port on the wildcard address. The ports are rewritten statelessly, without conntrack.
+// Redirect describes nftables rules within a namespace that send traffic for Address:Port to other ports of the same
+// address, and rewrite the replies. The fields UDP and TCP hold those ports. A server can thus answer on Port without
+// binding it, so other programs remain free to bind Port on the wildcard address. The ports are rewritten statelessly,
+// without conntrack.
 type Redirect struct {
 	// Table is the table's name, in family ip.
 	Table   string
@@ -27,8 +28,8 @@ type Redirect struct {
 }
 
 // Apply creates or replaces the table in the calling thread's namespace. It leaves a correct table alone, because
-// replacing one blocks all other changes for 15 ms. closeSocket may take 10 ms, so callers run it in the background. It
-// is nil if nothing was changed, or if there is an error.
+// replacing one blocks all other changes for 15 ms. The returned closeSocket function may take 10 ms, so callers run it
+// in the background. It is nil if nothing was changed, or if there is an error.
 //
 // Newer kernels refuse rules that write into packets in a namespace not owned by the initial user namespace. There
 // Apply falls back to DNAT.

@@ -144,7 +144,7 @@ func setPriority(value uint32) match {
 
 // policyAt loads a set key of two fields: a policy's index (place) and a link's name. The nft program cannot load a
 // constant into a key. As a workaround the rule loads the packet mark, masks it to zero and XORs in the index, which
-// nft accepts only for the first field.
+// nft accepts only for the first field of a key.
 func policyAt(link expr.MetaKey, place int) match {
 	return all(meta(expr.MetaKeyMARK, register1), match{
 		&expr.Bitwise{SourceRegister: register1, DestRegister: register1, Len: 4, Mask: native(0), Xor: native(uint32(place))},
@@ -223,7 +223,7 @@ func isMulticast() match {
 }
 
 // judge returns a chain that tries each of the bridge port's policies, looking up the source address in the named set.
-// If no policy accepts the packet, the chain ends with the verdict passed as otherwise.
+// The "otherwise" parameter is the verdict for a packet that no policy accepts.
 func judge(name, set string, otherwise match) chain {
 	c := chain{name: name}
 	for place := range netstate.MostPolicies {
@@ -303,8 +303,9 @@ func remember(asked string, load func(family) match) []rule {
 	return rememberBy(setAsking, asked, load)
 }
 
-// rememberBy returns rules that refresh a known flow in the set named by asked, or add a new flow to it. The set named
-// by rates holds each bridge port's rate limit for new flows.
+// rememberBy returns rules that refresh a known flow in a set of flows, or add a new flow to that set. The "asked"
+// parameter is the name of the set of flows. The "rates" parameter is the name of the set that holds each bridge port's
+// rate limit for new flows.
 func rememberBy(rates, asked string, load func(family) match) []rule {
 	update := func(set string, expressions ...expr.Any) match { return updateSet(set, answerTime, expressions...) }
 	var known, fresh []rule

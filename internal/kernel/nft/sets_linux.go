@@ -29,7 +29,8 @@ type setShape struct {
 	key      []nftables.SetDatatype
 	data     []nftables.SetDatatype // none for a set
 	interval bool
-	// learned, if not zero, makes the set dynamic and is its maximum size. Rules add its elements, which expire.
+	// learned is the maximum size of a dynamic set, whose elements are added by rules and later expire. It is zero for
+	// other sets.
 	learned uint32
 	// untimed means that a dynamic set has no timeout, because each element's expression removes it.
 	untimed bool

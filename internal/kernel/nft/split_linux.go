@@ -20,10 +20,10 @@ func onlyAllows(e entry) bool {
 	return false
 }
 
-// commitInSteps applies changes that exceed one datagram, which net.core.wmem_max limits in a user namespace. It first
-// removes the old allow rules, then changes everything else in one transaction, and then adds the new allow rules. So
-// no packet passes that both the old and the new state would drop. To keep allowed traffic flowing, a policy that is
-// not yet in force is filled first, and one that is being removed is emptied last.
+// commitInSteps applies changes that are too large for one netlink datagram. In a user namespace, net.core.wmem_max
+// limits a datagram's size. It first removes the old allow rules, then changes everything else in one transaction, and
+// then adds the new allow rules. So no packet passes that both the old and the new state would drop. To keep allowed
+// traffic flowing, a policy that is not yet in force is filled first, and one that is being removed is emptied last.
 //
 // After an error, some steps may have been applied. Applying the reverse changes undoes them.
 func (f *Filter) commitInSteps(gone, come []entry) error {
@@ -44,9 +44,9 @@ func (f *Filter) commitInSteps(gone, come []entry) error {
 		after[e.intent.PolicyNumber] = true
 	}
 	last, revoked := partition(revoked, func(e entry) bool { return e.intent.PolicyNumber != 0 && !after[e.intent.PolicyNumber] })
-	// Add the allow rules of new policies ahead of the atomic batch, unless another version may have left a table
-	// (f.remnant). The first batch replaces such a table, which may still be enforcing a policy, so the atomic batch
-	// must then come first.
+	// Add the allow rules of new policies before the atomic batch. The exception is when another version may have left
+	// a table (f.remnant) that still enforces a policy. Whichever batch comes first replaces that table, so the atomic
+	// batch must then be the first.
 	ahead, granted := partition(granted, func(e entry) bool { return e.intent.PolicyNumber != 0 && !before[e.intent.PolicyNumber] && !f.remnant })
 
 	remove := func(some []entry) error { return f.commitBatch(some, nil) }

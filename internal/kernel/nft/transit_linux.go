@@ -68,8 +68,8 @@ func (t Transit) Present() (bool, error) {
 }
 
 // Apply replaces this instance's links in the table, and returns the total number of links of all instances. If that
-// number is not zero, it re-creates a missing or damaged table. Only in that case does it call routed, which returns
-// the links whose incoming packets may all be forwarded.
+// number is not zero, it re-creates a missing or damaged table. When it re-creates the table, it calls the routed
+// callback to get the links whose incoming packets may all be forwarded.
 func (t Transit) Apply(links []string, routed func() ([]string, error)) (total int, err error) {
 	const op = "nftables: limit forwarding to containers"
 	opened, err := dial(Options{})

@@ -9,9 +9,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Key types for values that the nft program treats as plain integers. It has no name for such a type, and refuses to
-// load a lookup in a set of any other type. A set with one of these is therefore declared with "typeof" and an example
-// expression. The kernel and older nft programs see another type of the same size.
+// Key types for values that the nft program treats as plain integers. The program has no name for an integer type, yet
+// refuses to load a rule that looks up such a value in a set of another type. A set with one of these is therefore
+// declared with "typeof" and an example expression. The kernel and older nft programs see another type of the same
+// size.
 var (
 	// typeTunnelID is the 24-bit VNI of a VXLAN header, followed by a zero byte.
 	typeTunnelID = integerType("tunnel ID", nftables.TypeMark)
