@@ -19,10 +19,10 @@ const (
 	watchBuffer = 16 << 20
 )
 
-// Watch calls notify, from one goroutine, after an event for which the function concerns returns true, or after events
-// were lost. A burst is reported once. The own argument is the port ID of a socket whose changes are ignored, or zero.
-// When ctx is done, Watch stops and calls done. If it returns an error, done is not called. It must be called on a
-// thread in the namespace.
+// Watch calls notify, from one goroutine, after a relevant nf_tables event, or after events were lost. The "concerns"
+// callback reports whether an event is relevant. A burst is reported once. The "own" parameter is the port ID of a
+// socket whose changes are ignored, or zero. When ctx is done, Watch stops and calls done. If it returns an error, done
+// is not called. It must be called on a thread in the namespace.
 func Watch(ctx context.Context, own uint32, concerns func(Message) bool, notify, done func()) error {
 	subscribed, err := Subscribe(watchBuffer, own)
 	if err != nil {
@@ -41,7 +41,7 @@ func Watch(ctx context.Context, own uint32, concerns func(Message) bool, notify,
 }
 
 // Subscribe opens a socket for the nf_tables events of the calling thread's namespace, with a receive buffer of the
-// given size in bytes. The own argument is the port ID of a socket whose changes are left out, or zero.
+// given size in bytes. The "own" parameter is the port ID of a socket whose changes are left out, or zero.
 func Subscribe(buffer int, own uint32) (*nlsocket.Socket, error) {
 	socket, err := nlsocket.Subscribe(nlsocket.Subscription{Protocol: unix.NETLINK_NETFILTER, Groups: 1 << (unix.NFNLGRP_NFTABLES - 1), Buffer: buffer, Ignore: own})
 	return socket, cnm.Wrap("nf_tables events", err)
