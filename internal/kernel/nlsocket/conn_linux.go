@@ -71,10 +71,10 @@ func (c *Conn) Close() error {
 	return transport.Close()
 }
 
-// Exchange sends one or more encoded requests in one datagram, and passes every reply, with the index of its request,
-// to the callback each. An NLMSG_ERROR reply is an error, or the acknowledgement of the last request. The kernel
-// continues after an error. All replies must fit into the receive buffer, by default 208 KiB. A message is valid only
-// during the callback.
+// Exchange sends one or more encoded requests in one datagram, and passes every reply to the callback, with the index
+// of its request. An NLMSG_ERROR reply is an error, or the acknowledgement of the last request. The kernel continues
+// after an error. All replies must fit into the receive buffer, by default 208 KiB. A message is valid only during the
+// callback.
 func (c *Conn) Exchange(requests [][]byte, each func(index int, reply Message)) error {
 	return c.locked(func(buffer []byte) error {
 		first, last := c.sequence+1, len(requests)-1
@@ -98,8 +98,8 @@ func (c *Conn) Exchange(requests [][]byte, each func(index int, reply Message)) 
 	})
 }
 
-// Dump requests a table, and passes the body of every entry to the callback each, until the callback returns an error.
-// A body is valid only during the callback.
+// Dump requests a table, and passes the body of every entry to the callback, until the callback returns an error. A
+// body is valid only during the callback.
 func (c *Conn) Dump(request []byte, each func(body []byte) error) error {
 	return c.locked(func(buffer []byte) error {
 		c.sequence++
