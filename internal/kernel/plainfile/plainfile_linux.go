@@ -24,8 +24,8 @@ type Folder struct{ fd int }
 // Close closes the descriptor.
 func (f Folder) Close() error { return unix.Close(f.fd) }
 
-// Open opens a regular file in the directory. flag is os.O_RDONLY or os.O_RDWR; for the latter, the file must have no
-// other hard link.
+// Open opens a regular file in the directory. The flag parameter is os.O_RDONLY or os.O_RDWR. With os.O_RDWR, the file
+// must have no other hard link.
 func (f Folder) Open(name string, flag int) (*os.File, error) {
 	fd, err := unix.Openat(f.fd, name, unix.O_PATH|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 	if err != nil {
@@ -86,8 +86,8 @@ func reopen(fd int, path string, flag int) (*os.File, error) {
 	return file, nil
 }
 
-// OpenFolder opens the directory at an absolute path that contains no symbolic link. If the second argument is true, it
-// creates missing directories.
+// OpenFolder opens the directory at an absolute path that contains no symbolic link. If the "missing" parameter is
+// true, it creates the directories that do not exist yet.
 func OpenFolder(path string, missing bool) (Folder, error) {
 	if fd, err := openStraight(path); err == nil {
 		return Folder{fd}, nil
@@ -128,7 +128,7 @@ func Straight(path string) bool {
 	return err == nil || errors.Is(err, unix.ENOENT)
 }
 
-// enter opens a subdirectory without following a symbolic link. If the last argument is true, it creates the
+// enter opens a subdirectory without following a symbolic link. If the "missing" parameter is true, it creates the
 // subdirectory if needed.
 func enter(folder int, name string, missing bool) (int, error) {
 	const flags = unix.O_PATH | unix.O_NOFOLLOW | unix.O_CLOEXEC
