@@ -59,8 +59,9 @@ func connect(ctx context.Context) (*dbus.Conn, error) {
 	return conn, err
 }
 
-// Watch calls the callback lost each time systemd-resolved starts, and once if the bus goes away, until stop is called
-// or ctx is done. Without a bus it watches nothing. The stop function waits for a running callback, and is never nil.
+// Watch calls the callback each time systemd-resolved starts, and once if the bus goes away. It watches until the
+// returned stop function is called or ctx is done. Without a bus it watches nothing. The stop function waits for a
+// running callback, and is never nil.
 func Watch(ctx context.Context, lost func()) (stop func(), _ error) {
 	const bus = "org.freedesktop.DBus"
 	ctx, cancel := context.WithCancel(ctx)
