@@ -188,8 +188,8 @@ func hold() error {
 	return syscall.Exec(sleep, []string{"sleep", "infinity"}, os.Environ())
 }
 
-// connect starts pasta for the network namespace of a process, and waits until the namespace has a route. ended is
-// closed when pasta exits.
+// connect starts pasta for the network namespace of a process, and waits until the namespace has a route. The returned
+// channel is closed when pasta exits.
 func connect(pid int) (command *exec.Cmd, ended chan struct{}, err error) {
 	// By default pasta lets containers reach the machine's loopback, both at the gateway's address and by port
 	// forwarding; these options turn that off. UDP ports are not forwarded either: the daemon relays them itself,
@@ -218,9 +218,9 @@ func connect(pid int) (command *exec.Cmd, ended chan struct{}, err error) {
 }
 
 // loopbackForwarding returns the value for pasta's --tcp-ns option: "none", or "auto" for old versions such as Debian
-// 12's. Without "auto", those detect no new listeners in either direction. With it, they forward the machine's ports to
-// the namespace's loopback, which only containers on the host network can reach. Old versions may report no version
-// number, so they are recognised by their lack of the --map-host-loopback option.
+// 12's. Without "auto", old versions detect no new listeners in either direction. With "auto", they also forward the
+// machine's ports to the namespace's loopback, but only containers on the host network can reach that loopback. An old
+// version may report no version number, so it is recognised by its lack of the --map-host-loopback option.
 func loopbackForwarding() string {
 	help, _ := exec.Command("pasta", "--help").CombinedOutput() // old versions exit with an error
 	if strings.Contains(string(help), "--tcp-ns") && !strings.Contains(string(help), "--map-host-loopback") {

@@ -25,8 +25,8 @@ const (
 	nameOfFile = "namespaces"
 )
 
-// Enter re-executes an unprivileged user's command inside that user's namespaces. It returns if that is not needed: for
-// root, and for a command addressed to another daemon. The "daemon" command creates the namespaces if they do not
+// Enter re-executes an unprivileged user's command inside that user's namespaces. It returns nil instead if the user is
+// root, or if the command is addressed to another daemon. The "daemon" command creates the namespaces if they do not
 // exist.
 func Enter(args []string) error {
 	if role := os.Getenv(roleVariable); role != "" {
