@@ -110,8 +110,8 @@ func (c *Conn) exchange(requests []Request, offset int, errs []error) error {
 	})
 }
 
-// Dump requests a whole table and passes every entry to the callback each. If the table changes meanwhile it is read
-// again, so the callback restart is called before each pass.
+// Dump requests a whole table and passes every entry to the "each" callback. If the table changes during the dump, Dump
+// reads it again. It calls the restart callback before each pass, so that the caller can discard earlier entries.
 func (c *Conn) Dump(ctx context.Context, request Request, restart func(), each func(body []byte)) error {
 	for n := 1; n <= dumpAttempts; n++ {
 		if err := ctx.Err(); err != nil {
@@ -138,9 +138,9 @@ const (
 // turn serialises this process's changes to links, addresses and routes; see InTurn.
 var turn sync.Mutex
 
-// InTurn calls do with a process-wide mutex held. It is for functions that take the kernel's RTNL lock: waiting for
-// that lock in the kernel takes CPU time from the thread that holds it, especially for sysctl writes, which the kernel
-// retries in a loop.
+// InTurn calls the given function with a process-wide mutex held. It is for functions that take the kernel's RTNL lock.
+// Waiting for that lock in the kernel takes CPU time from the thread that holds it, especially for sysctl writes, which
+// the kernel retries in a loop.
 func InTurn(do func() error) error {
 	turn.Lock()
 	defer turn.Unlock()

@@ -19,8 +19,9 @@ type Rule struct {
 	Destination netip.Prefix
 	// Ours is set for a rule that AddRule added.
 	Ours bool
-	// Diverts is set if the rule sends packets to a table other than main, local or default, whoever sent them. That is
-	// so if the rule is inverted, or if it does not select by source, fwmark, VRF or a link other than the loopback.
+	// Diverts is set if the rule sends packets from any sender to a table other than main, local or default. A rule
+	// that selects by source, fwmark, VRF or a link other than the loopback applies only to some senders. It does not
+	// count, unless it is inverted.
 	Diverts bool
 	// BySource is set if the rule selects by source address.
 	BySource bool
@@ -93,7 +94,8 @@ func parseRule(body []byte) (rule Rule, ok bool) {
 	if header.Flags&unix.FIB_RULE_INVERT != 0 {
 		rule.Destination, selective = netip.PrefixFrom(all, 0), false
 	}
-	// The header's table field is enough here: for a table above 255 it holds RT_TABLE_COMPAT, which is none of these.
+	// The header's table field is enough here: for a table above 255 it holds RT_TABLE_COMPAT, which differs from the
+	// three tables below.
 	usual := slices.Contains([]uint8{unix.RT_TABLE_MAIN, unix.RT_TABLE_LOCAL, unix.RT_TABLE_DEFAULT}, header.Table)
 	rule.Diverts = !selective && header.Type == unix.FR_ACT_TO_TBL && !usual
 	return rule, rule.Destination.IsValid()
