@@ -101,8 +101,8 @@ func (t *surveyor) chains(context.Context) error {
 	return nil
 }
 
-// drops reports whether a chain drops packets that no rule accepts, by its policy or by an unconditional rule, and says
-// which.
+// drops reports whether a chain drops packets that no rule accepts, either by its policy or by an unconditional rule.
+// The string says which of the two applies.
 func drops(c *nftables.Chain, rules []nftrules.Rule) (bool, string) {
 	if c.Policy != nil && *c.Policy == nftables.ChainPolicyDrop {
 		return true, "its policy is drop"

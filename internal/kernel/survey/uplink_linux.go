@@ -38,7 +38,7 @@ func Bridged(ctx context.Context, host, container string) (out []BridgedLink, er
 				continue
 			}
 			// Check that the host link with the peer's index points back to this link. The real peer may be in a third
-			// namespace, and its index on the host would then be an unrelated link or none.
+			// namespace, and the same index on the host then belongs to an unrelated link, or to no link.
 			if conn.Execute(ctx, rtnl.GetLinkByIndex(link.Peer, &port)) != nil || port.Kind != "veth" || port.Peer != link.Index || port.Master == 0 {
 				continue
 			}

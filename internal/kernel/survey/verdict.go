@@ -8,8 +8,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Packet describes the packet that a chain is evaluated for. A rule that tests anything else counts as a possible
-// match.
+// Packet describes the packet that a chain is evaluated for. A rule that tests a property which Packet does not
+// describe counts as a possible match.
 type Packet struct {
 	// In and Out are link names.
 	In, Out  string
@@ -28,8 +28,8 @@ type Packet struct {
 	Source, Destination netip.Addr
 	// Translated is set if the connection was DNATed, and Service if the packet has netstate.ServiceMark.
 	Translated, Service bool
-	// Managed is true if the packet enters or leaves through one of our links, so that our own iptables chain accepts
-	// it.
+	// Managed is true if the packet enters or leaves through one of our links. Our own iptables chain accepts such a
+	// packet.
 	Managed bool
 
 	traced bool
@@ -167,7 +167,7 @@ type ruleset map[string][]rule
 // rule which drops only particular addresses or ports does not match.
 func (c Chain) Verdict(p Packet) Verdict { return c.evaluation(p).run(c) }
 
-// Trace evaluates the chain for one packet, and returns every possible outcome. The second result names the chain of
+// Trace evaluates the chain for one packet, and returns every possible outcome. The string result names the chain of
 // the last rule that may drop or divert the packet, or the base chain itself if there is no such rule.
 func (c Chain) Trace(p Packet) (v Verdict, by string) {
 	p.traced = true
@@ -230,7 +230,8 @@ func (e *evaluation) chain(name string) (out Verdict) {
 	return out | returned
 }
 
-// apply returns the possible outcomes of one rule for the packet. final means that no later rule sees it.
+// apply returns the possible outcomes of one rule for the packet. The final result is true if no later rule sees the
+// packet.
 func (e *evaluation) apply(chain string, r rule) (v Verdict, final bool) {
 	m := always
 	for _, condition := range r.conditions {

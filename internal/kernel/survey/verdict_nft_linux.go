@@ -26,7 +26,7 @@ type tableReader struct {
 	links []Link
 }
 
-// complete fills in the rules and policy of the base chain out. The rules of our own tables are left out.
+// complete fills in the rules and policy of a base chain, in the out parameter. It skips the rules of our own tables.
 func (t *tableReader) complete(out *Chain, c *nftables.Chain, rules []nftrules.Rule) {
 	if !strings.HasPrefix(out.Table, "libnetwork-") {
 		t.read(c.Name, rules)
