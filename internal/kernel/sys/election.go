@@ -11,7 +11,7 @@ import (
 // Segments gives access to the Ethernet segments that the host is on.
 type Segments interface {
 	// Segments returns the host's global unicast addresses on Ethernet links that this library did not create. If the
-	// argument containing is a valid address, only addresses whose subnet includes it are returned.
+	// "containing" parameter is a valid address, only addresses whose subnet includes it are returned.
 	Segments(ctx context.Context, containing netip.Addr) ([]netstate.Segment, error)
 	// Election opens a packet socket on an Ethernet segment, over which hosts elect the one that takes a floating
 	// address.
@@ -25,7 +25,7 @@ type ElectionSocket interface {
 	// Announce sends a gratuitous ARP or neighbour advertisement that maps the floating address to the given MAC
 	// address.
 	Announce(netstate.MAC) error
-	// Receive waits until a message arrives, the deadline until passes or ctx is done. In each case it returns the
+	// Receive waits until a message arrives, the given deadline passes or ctx is done. In each case it returns the
 	// messages that have arrived so far.
 	Receive(ctx context.Context, until time.Time) ([]netstate.ElectionMessage, error)
 	// IsOwn reports whether the MAC address belongs to any link of this host. Linux answers ARP requests on all of its

@@ -13,8 +13,9 @@ type Namespaces interface {
 	// Create creates a namespace and pins it at path, creating the directory if needed. It returns Exists if the path
 	// is taken. The loopback may be up or down.
 	Create(ctx context.Context, path string) error
-	// Bind pins the namespace at source, such as /proc/PID/ns/net, at path. It returns Exists if the path is taken,
-	// NotFound if source is missing, and Invalid if source is not a network namespace or is the host's own.
+	// Bind pins an existing namespace at path. The source parameter is the namespace's current file, such as
+	// /proc/PID/ns/net. It returns Exists if the path is taken, NotFound if source is missing, and Invalid if source is
+	// not a network namespace or is the host's own.
 	Bind(ctx context.Context, path, source string) error
 	// Delete unpins the namespace at path and closes the host's descriptors for it. A missing path is not an error.
 	Delete(ctx context.Context, path string) error
@@ -51,11 +52,12 @@ type Container interface {
 	Subnets(ctx context.Context, namespace string) ([]netstate.Route, error)
 	// Listen opens UDP and TCP sockets that receive what the namespace's processes send to an IPv4 loopback address and
 	// port. The sockets are bound to other ports, to which a firewall rule redirects the traffic, so those processes
-	// can still bind the given port on other addresses and on the wildcard. With NoFirewall they cannot. Listening
-	// again replaces the earlier redirect. Listen brings the loopback up.
+	// can still bind the given port on other addresses and on the wildcard. With the NoFirewall backend there is no
+	// redirect, and the sockets occupy the given port. Listening again replaces the earlier redirect. Listen brings the
+	// loopback up.
 	Listen(ctx context.Context, namespace string, address netip.AddrPort) (net.PacketConn, net.Listener, error)
-	// Resume restores the redirect to sockets from an earlier Listen, possibly of another process. It returns Invalid
-	// if they belong to another namespace or do not fit the firewall backend.
+	// Resume restores the redirect to sockets from an earlier Listen, which another process may have called. It returns
+	// Invalid if they belong to another namespace or do not fit the firewall backend.
 	Resume(ctx context.Context, namespace string, address netip.AddrPort, packets net.PacketConn, streams net.Listener) error
 	// ListenAhead opens the UDP and TCP sockets of a DNS server that takes queries before the container engine's own
 	// DNS server. It installs no firewall rule: the caller applies a [netstate.Redirect] with a Mode for that.
@@ -81,10 +83,11 @@ type Container interface {
 	// "udp".
 	Dial(ctx context.Context, namespace, network, address string) (net.Conn, error)
 	// Detains reports whether the namespace keeps UDP packets for a destination from leaving through our links, as a
-	// VPN inside the container would. That is so if its firewall drops them, or if a route rejects them or uses another
-	// link; a missing route does not count. If the destination has no address, it stands for the internet, and a route
-	// through another container network's link does not count either. Detains may send an empty datagram with a TTL of
-	// 1.
+	// VPN inside the container would. It reports true if the namespace's firewall drops the packets, if a route rejects
+	// them, or if their route uses a link that is not ours. It reports false if there is no route.
+	//
+	// A destination without an address stands for the internet. In that case, a route through another container
+	// network's link is treated like a route through one of ours. Detains may send an empty datagram with a TTL of 1.
 	Detains(ctx context.Context, namespace string, to netip.AddrPort) (bool, error)
 	// HasIPv6 reports whether IPv6 works in the namespace: whether its loopback, once
 	// up, has the address ::1.

@@ -7,11 +7,12 @@ import (
 )
 
 // PacketLog reports the packets that policies drop or audit, and the first packets on ports with a netstate.Trace. It
-// needs nftables with every firewall backend, and returns Unsupported without.
+// needs nftables with every firewall backend, and its methods return Unsupported if nftables is missing.
 type PacketLog interface {
-	// Read calls deliver, from one goroutine, with logged packets and the number lost before them. It returns once
-	// reading has started. The goroutine calls failed if it ends on an error, and stop waits for it to exit. There can
-	// be only one reader at a time.
+	// Read starts a goroutine that reads logged packets, and returns once reading has started. The goroutine passes
+	// each batch to the deliver callback, with the number of packets that were lost before it. If the goroutine ends on
+	// an error, it calls the "failed" callback. The returned stop function ends the goroutine and waits for it. There
+	// can be only one reader at a time.
 	Read(ctx context.Context, deliver func(packets []netstate.LoggedPacket, lost uint64), failed func(error)) (stop func(), err error)
 	// Counters returns the rules' packet counters, whether or not Read is active.
 	Counters(ctx context.Context) (netstate.VerdictCounters, error)

@@ -16,8 +16,9 @@ type Ports interface {
 	// block.
 	Do(fn func() error) error
 	// Bind reserves a port by binding a socket to it, and returns the socket. No other program can bind the port, and
-	// the socket accepts no traffic until Admit is called. Set admit if that call will follow. Bind returns Exists if
-	// the port is in use, Invalid if the address is not the host's, and Unsupported if the kernel lacks the protocol.
+	// the socket accepts no traffic until Admit is called. The admit parameter must be true if the socket will be
+	// passed to Admit. Bind returns Exists if the port is in use, Invalid if the address is not the host's, and
+	// Unsupported if the kernel lacks the protocol.
 	Bind(ctx context.Context, protocol netstate.Protocol, address netip.AddrPort, admit bool) (*os.File, error)
 	// Admit makes a socket from Bind start accepting connections or datagrams. Bind must have been called with admit
 	// set to true. A second call does nothing.
@@ -42,8 +43,8 @@ type Ports interface {
 	cnm.ClientSockets
 }
 
-// ProbeSocket sends liveness probes through a tunnel. A remote host's kernel answers them, even without a daemon, if
-// its end of the tunnel has netstate.ProbeAddress. It is not safe for concurrent use.
+// ProbeSocket sends liveness probes through a tunnel. If the remote end of the tunnel has netstate.ProbeAddress, the
+// remote kernel answers the probes, even while no daemon runs there. It is not safe for concurrent use.
 type ProbeSocket interface {
 	// Send sends a probe to the host with the given tunnel MAC address. The synced flag tells that host's daemon that
 	// this daemon can reach the cluster store. An error means that the link is gone or down.

@@ -35,9 +35,9 @@ type Host interface {
 	Forget(addresses ...netip.Addr)
 	// SplitDNS makes systemd-resolved, if it is running, send queries for the domains to a server behind a host link.
 	SplitDNS(ctx context.Context, link string, server netip.Addr, domains []string) error
-	// WatchSplitDNS calls the callback lost whenever SplitDNS must be called again, because systemd-resolved has
-	// started or the system bus has gone away. It watches until stop is called or the host is closed. Without a system
-	// bus it does nothing.
+	// WatchSplitDNS calls the callback whenever SplitDNS must be called again, because systemd-resolved has started or
+	// the system bus has gone away. It watches until stop is called or the host is closed. Without a system bus it does
+	// nothing.
 	WatchSplitDNS(lost func()) (stop func(), err error)
 }
 
