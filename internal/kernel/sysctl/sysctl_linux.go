@@ -26,7 +26,7 @@ type Dir struct {
 	areas map[string]*os.File
 }
 
-// New returns a Dir for a namespace. The function enter must run its argument on a thread in that namespace. With a nil
+// New returns a Dir for a namespace. The enter callback must run its argument on a thread in that namespace. With a nil
 // root the Dir uses /proc, which is fast enough for one namespace.
 func New(root *Root, enter func(func() error) error) *Dir {
 	return &Dir{root: root, enter: enter, areas: make(map[string]*os.File)}
