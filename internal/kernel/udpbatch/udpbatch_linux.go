@@ -140,8 +140,9 @@ func (c *Conn) WriteTo(datagram []byte, to net.Addr) (int, error) {
 	return len(datagram), nil
 }
 
-// Send queues a copy of a datagram without blocking, and drops it if it cannot be sent. If alone is true, the datagram
-// is not batched with others, because raw sockets on this host would see a batch as one packet.
+// Send queues a copy of a datagram without blocking, and drops it if it cannot be sent. The "alone" parameter keeps the
+// datagram from being batched with others. Set it if a raw socket on this host must read the datagram, because such a
+// socket sees a batch as one packet.
 func (c *Conn) Send(datagram []byte, path Path, alone bool) {
 	c.mu.Lock()
 	c.queue.add(datagram, path, alone)
