@@ -44,11 +44,11 @@ type Encrypter struct {
 	// WireGuard.
 	busy map[string]chan struct{}
 	// sent holds the endpoint that we last configured for each peer, by link. WireGuard replaces an endpoint with the
-	// address that the peer really sends from, and sent lets us avoid undoing that.
+	// address that the peer really sends from, and this map lets us avoid overwriting that address.
 	sent map[string]map[netstate.PublicKey]netip.AddrPort
 }
 
-// New returns an Encrypter for the links of a namespace. The function inside must run its argument on a thread in that
+// New returns an Encrypter for the links of a namespace. The callback must run its argument on a thread in that
 // namespace.
 func New(inside func(func() error) error) *Encrypter {
 	return &Encrypter{inside: inside, busy: make(map[string]chan struct{}), sent: make(map[string]map[netstate.PublicKey]netip.AddrPort)}
@@ -300,9 +300,10 @@ func difference(there *wgtypes.Device, want netstate.Encryption, sent map[netsta
 	return change, differs || len(change.Peers) > 0
 }
 
-// needsReset reports whether an unreachable peer must be removed and added again before a handshake can succeed. That
-// is so if its last handshake lies in the future, which means that our clock was set back. If the peer's clock was too,
-// WireGuard rejects its new handshakes as replays until it forgets the last one.
+// needsReset reports whether an unreachable peer must be removed and added again before a handshake can succeed. It
+// reports true if the last handshake lies in the future, which means that our clock was set back. The peer's clock may
+// have been set back too. WireGuard then rejects the peer's new handshakes as replays, until it forgets the last
+// handshake.
 func needsReset(p netstate.WireGuardPeer, have *wgtypes.Peer) bool {
 	return p.Down && have.LastHandshakeTime.After(time.Now())
 }
