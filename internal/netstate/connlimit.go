@@ -6,12 +6,13 @@ import (
 )
 
 // Count is the kind of firewall rule that enforces the per-container [ConnectionLimit]. It counts the connections that
-// arrive on the bridge Intent.Link from the source address Intent.MAC, under the container's number, Intent.Account.
-// Once a container has reached the limit, the host drops its new connections.
+// arrive on the bridge Intent.Link from the source address Intent.MAC. They are charged to Intent.Account, a number
+// that identifies the container (see [AccountOf]). Once a container has reached the limit, the host drops its new
+// connections.
 const Count IntentKind = "count"
 
-// AccountOf returns the number under which the firewall counts the connections of all of a sandbox's interfaces. It is
-// never zero.
+// AccountOf returns the number that identifies a sandbox in the firewall's connection limit: a hash of its ID, which is
+// never zero. The connections of all of the sandbox's interfaces count against this one account.
 func AccountOf(sandboxID string) uint32 {
 	hash := fnv.New32a()
 	_, _ = hash.Write([]byte(sandboxID))

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// Diff returns the ordered changes that turn the state from into the state to. from is either the previous desired
-// state or the observed state; to is the new desired state.
+// Diff returns the ordered changes that turn one state into another. The "from" parameter is either the previous
+// desired state or the observed state. The "to" parameter is the new desired state.
 //
 // The order is fixed:
 //
@@ -24,10 +24,11 @@ import (
 // IPsec channels are added before the last step and removed after everything else, so that no frame is sent
 // unencrypted.
 //
-// Deleting a link also deletes its addresses, routes, neighbours and limits, so they are removed individually only from
-// a link with Adopt, which may survive. A link is re-created only if its kind, peer, parent or attachment to that
-// parent differs. Removing an IPv4 address can also remove other addresses of its subnet and routes of its link, so
-// those that should remain are added again; that is a no-op if they still exist.
+// Deleting a link also deletes its addresses, routes, neighbours and limits, so these need no changes of their own. The
+// exception is a link with Adopt set, which may survive its deletion. A link is re-created only if its kind, peer,
+// parent or attachment to that parent differs. Removing an IPv4 address can make the kernel remove other addresses of
+// its subnet, and routes of its link. Diff therefore adds the wanted ones again, which does nothing if they still
+// exist.
 //
 // Objects without an owner are never deleted. They are replaced only where the desired state conflicts with them, such
 // as a route to the same destination.
@@ -210,9 +211,9 @@ func (d *differ) removeRoutes(namespace string) {
 	}
 }
 
-// removable reports whether an unwanted address, route or similar object needs its own Remove change while namespace is
-// being processed. The object must be ours and in that namespace. One on a link that is being deleted needs no Remove,
-// unless the link has Adopt set and so may survive.
+// removable reports whether an unwanted address, route or similar object needs its own Remove change now. The object
+// must be ours, and its namespace (itsNamespace) must be the one being processed (namespace). Its link must also
+// survive: either the link is not being deleted, or it has Adopt set and may belong to another program.
 func (d *differ) removable(owner, itsNamespace, namespace string, link linkKey) bool {
 	return owner != "" && itsNamespace == namespace && (!d.gone[link] || d.from.links.rows[link].object.Adopt)
 }

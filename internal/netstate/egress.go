@@ -10,18 +10,20 @@ import (
 // Kinds of firewall rule for egress policies.
 const (
 	// Egress attaches an egress policy to the bridge port Link. The port may then open only the connections that one of
-	// its policies, or a DNS answer (see [Grant]), allows. PolicyNumber identifies the policy, and Place is its index
-	// among the port's policies. The policy at index 0 must have an Enforce or Audit rule, or be PendingPolicy.
+	// its policies, or a DNS answer (see [Grant]), allows. The field PolicyNumber identifies the policy, and the field
+	// Place is its index among the port's policies. The policy at index 0 must have an Enforce or Audit rule, or be
+	// PendingPolicy.
 	Egress IntentKind = "egress"
 	// Enforce drops disallowed traffic from the bridge ports whose first egress policy (Place 0) is PolicyNumber.
 	Enforce IntentKind = "enforce"
 	// Audit is like Enforce, but only logs the traffic.
 	Audit IntentKind = "audit"
-	// Reach allows a destination in the egress policy PolicyNumber: the container at Target, or any address in Prefix.
-	// Protocol, Port and PortEnd give the ports, as for PermitPorts. Ranges of one protocol must not overlap.
+	// Reach adds an allowed destination to the egress policy that Intent.PolicyNumber identifies. The destination is
+	// either the container at Intent.Target, or any address in Intent.Prefix. The protocol and ports are given as for
+	// [PermitPorts]. Ranges of one protocol must not overlap.
 	Reach IntentKind = "reach"
-	// Resolve lets the bridge port Link query the DNS server Target from the address Source, which identifies the
-	// container to that server.
+	// Resolve lets the container on the bridge port Intent.Link send DNS queries to the server at Intent.Target. The
+	// queries must come from the address Intent.Source, by which the server identifies the container.
 	Resolve IntentKind = "resolve"
 )
 
@@ -83,8 +85,8 @@ type Grant struct {
 	Open, Close []GrantPort
 	// Names are the DNS names that resolved to the address. The firewall stores as many as fit with each port in Open.
 	Names []string
-	// Life is how long, from now, the address stays reachable on all its allowed ports. Zero revokes the grant; Close
-	// must then list its ports.
+	// Life is how long, from now, the address stays reachable on all its allowed ports. Zero revokes the grant; the
+	// Close field must then list all of the grant's ports.
 	Life time.Duration
 }
 

@@ -26,7 +26,7 @@ type FastPath struct {
 	Addresses []netip.Addr `json:"addresses,omitempty"`
 	// TCPOnly keeps UDP off the fast path, so that it goes through the bridge and the firewall.
 	TCPOnly bool `json:"tcpOnly,omitempty"`
-	// Direct lets frames skip the port's transmit queue. Package kernel ignores it for a port that has a qdisc, and
+	// Direct lets frames skip the port's transmit queue. It is ignored for a port that has a qdisc. It is also ignored
 	// before Linux 6.7, where the container's counters would miss those frames.
 	Direct bool `json:"direct,omitempty"`
 	// Damaged, set only in observed parts, means that some of the link's fast path state is missing or stale.
@@ -70,9 +70,9 @@ const (
 	ClearNothing
 )
 
-// Clearance returns which traffic may bypass this firewall rule by taking the eBPF fast path. It uses an allow-list of
-// the rules that do not affect frames between two bridge ports once a connection has started. Any other rule, including
-// one with a new kind or field, disables the fast path for its network or endpoint.
+// Clearance returns which traffic may bypass this firewall rule by taking the eBPF fast path. Only rules on an
+// allow-list may be bypassed. These are the rules that do not affect an established connection between two bridge
+// ports. Any other rule, including one with a new kind or field, disables the fast path for its network or endpoint.
 func (i Intent) Clearance() Clearance {
 	known := Intent{
 		Kind: i.Kind, Link: i.Link, From: i.From, IPv6: i.IPv6, Policy: i.Policy, Prefix: i.Prefix, Source: i.Source, MAC: i.MAC,
@@ -114,8 +114,8 @@ func Clearances(parts []Part) map[string]Clearance {
 }
 
 // FastPaths returns the desired fast path state for the eligible host links in parts. The clearance callback says which
-// traffic of a network or endpoint may take the fast path. It must consider all of that owner's firewall rules, not
-// only those in parts.
+// traffic of a network or endpoint may take the fast path. The callback must consider all of that owner's firewall
+// rules, not only those in parts.
 func FastPaths(parts []Part, clearance func(owner string) Clearance) (out []Part) {
 	for _, p := range parts {
 		if p.Namespace != "" || len(p.Links) == 0 {
@@ -142,8 +142,8 @@ func FastPaths(parts []Part, clearance func(owner string) Clearance) (out []Part
 // link.
 //
 // With br_netfilter, a container can reach another by DNAT, and the replies must then pass conntrack. So an IP family
-// is included only if it has a Hairpin rule, which sends such replies to the host, or a Confine rule, with which
-// nothing is forwarded at all.
+// is included only if it has a Hairpin rule or a Confine rule. Hairpin sends such replies through the host, and Confine
+// lets the host forward nothing at all.
 func (p Part) bridgeFastPaths(bridge string) []FastPath {
 	if !slices.Contains(p.Intents, Intent{Kind: Allow, From: bridge, Link: bridge}) || !slices.Contains(p.Intents, Intent{Kind: Guard, Link: bridge}) {
 		return nil

@@ -2,8 +2,9 @@ package netstate
 
 import "net/netip"
 
-// Gateway is the firewall of a namespace that forwards the connections of one client into networks, with SNAT. Nothing else is
-// forwarded: no connection to the client, and none between the networks.
+// Gateway is the firewall of a namespace that connects one client to container networks. The namespace forwards the
+// client's connections into the networks, with SNAT. It forwards no connection to the client, and none between the
+// networks.
 type Gateway struct {
 	// Link is the interface towards the client, and Address is the namespace's IPv4 address on it.
 	Link    string
@@ -17,8 +18,8 @@ type Gateway struct {
 }
 
 // HostGateway returns the next-hop addresses, with their prefix lengths, through which the host's processes reach
-// networks that have host access enabled. The host's own end of that link uses the next higher address in each subnet.
-// The IPv4 next hop is also the DNS server address that users put into their configuration.
+// networks that have host access enabled. On the link to these next hops, the host itself has the next higher address
+// in each subnet. The IPv4 next hop is also the DNS server address that users put into their configuration.
 func HostGateway() (four, six netip.Prefix) {
 	return netip.MustParsePrefix("169.254.53.53/30"), netip.MustParsePrefix("fd48:abaf:743a::1/126")
 }

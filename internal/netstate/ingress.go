@@ -23,8 +23,8 @@ type Ingress struct {
 	// Hosts are the other hosts of the cluster.
 	Hosts []IngressHost
 	Ports []IngressPort
-	// Disconnected lists the addresses of local backends that have left their networks since the previous table, and
-	// whose published TCP port was removed with them.
+	// Disconnected lists the addresses of local backends that have left their networks since the previous table. It has
+	// only those backends whose TCP port stopped being published at the same time.
 	Disconnected []netip.Addr
 	// Filters are the FilterClients and AllowClients rules, which restrict the clients that may reach this host's
 	// backends.
@@ -63,8 +63,9 @@ type IngressPort struct {
 	// Closed is true if another program has bound the port on this host. The host then accepts only connections
 	// forwarded by other hosts.
 	Closed bool
-	// Addresses restricts the port to these host addresses; empty means all. If it includes 127.0.0.1, the restriction
-	// does not apply to processes on the host, because the userland proxy that serves 127.0.0.1 is one of them.
+	// Addresses restricts the port to these host addresses; empty means all. If the list includes 127.0.0.1, the host's
+	// own processes may connect at any host address. The userland proxy that serves 127.0.0.1 is such a process, and
+	// needs that exemption.
 	Addresses  []netip.Addr
 	IPv4, IPv6 []IngressSlot
 	// Backends lists every backend that may keep its existing UDP flows and TCP connections, including draining and

@@ -14,7 +14,8 @@ import (
 // if there were no firewall.
 type Intent struct {
 	Kind IntentKind `json:"kind"`
-	// Link is a network's bridge or, for Bound and Sender, a bridge port. Masquerade, Publish and Open have none.
+	// Link is the name of a network's bridge. For the kinds Bound and Sender, it names a bridge port instead. The kinds
+	// Masquerade, Publish and Open leave it empty.
 	Link string `json:"link,omitempty"`
 	// From, for Allow, is the link that packets come from.
 	From string `json:"from,omitempty"`
@@ -25,8 +26,8 @@ type Intent struct {
 	Policy Policy `json:"policy,omitempty"`
 	// Prefix is the subnet of Hairpin and Masquerade.
 	Prefix netip.Prefix `json:"prefix,omitzero"`
-	// Source, for Masquerade, is the SNAT address; zero means the address of the outgoing interface. For Sender, it is
-	// an address that Link may send from.
+	// Source is the SNAT address of a Masquerade rule, where zero means the address of the outgoing interface. In a
+	// Sender rule, it is an address that the bridge port may send from.
 	Source netip.Addr `json:"source,omitzero"`
 	// MAC, for Sender, is the MAC address that belongs with Source.
 	MAC MAC `json:"mac,omitzero"`
@@ -34,14 +35,14 @@ type Intent struct {
 	Protocol Protocol `json:"protocol,omitempty"`
 	// Host, for Publish, is the host address; unspecified (0.0.0.0 or ::) means any address of that family.
 	Host netip.Addr `json:"host,omitzero"`
-	// Port and PortEnd, inclusive, are the host's ports for Publish, and the container's
-	// for Open. Both are set, also for a single port.
+	// Port and PortEnd are the first and last port of a range: host ports in a Publish rule, and container ports in an
+	// Open rule. For a single port, both fields hold that port.
 	Port    uint16 `json:"port,omitempty"`
 	PortEnd uint16 `json:"portEnd,omitempty"`
 	// Target is the container's address for Publish and Open.
 	Target netip.Addr `json:"target,omitzero"`
-	// TargetPort, for Publish, is the container port that the host's Port maps to. A range is mapped one to one, and
-	// TargetPort then equals Port.
+	// TargetPort is the container port to which a Publish rule maps the host port. A port range always maps each port
+	// to the same number, so TargetPort then equals Port.
 	TargetPort uint16 `json:"targetPort,omitempty"`
 	// TunnelID, for Tunneled and Admit, is a VXLAN network identifier.
 	TunnelID int `json:"tunnelID,omitempty"`
@@ -52,8 +53,8 @@ type Intent struct {
 	Channeled bool `json:"channeled,omitempty"`
 	// PolicyNumber, for Restrict, Permit and PermitPorts, identifies a network policy.
 	PolicyNumber uint32 `json:"policyNumber,omitempty"`
-	// Place, for the kinds Restrict and Egress, is the policy's index among the policies of Link, from 0 to
-	// MostPolicies - 1 without gaps.
+	// Place is the index of a policy among the policies of one bridge port. The kinds Restrict and Egress use it. A
+	// port's indexes start at 0, have no gaps, and are below MostPolicies.
 	Place int `json:"place,omitempty"`
 	// Account, for the kind Count, identifies the container whose connections are counted; see [AccountOf].
 	Account uint32 `json:"account,omitempty"`
@@ -68,18 +69,20 @@ const (
 	Inbound IntentKind = "inbound"
 	// Confine drops all forwarded packets of a family that come from Link, unless an Allow accepts them.
 	Confine IntentKind = "confine"
-	// Allow accepts traffic forwarded from the link From to Link, overriding Inbound. If both are the same bridge, its
-	// containers may talk to each other.
+	// Allow accepts traffic that is forwarded from Intent.From to Intent.Link, even if an Inbound rule would drop it.
+	// If both fields name the same bridge, its containers may talk to each other.
 	Allow IntentKind = "allow"
-	// Separate drops packets forwarded from Link back to Link, even to published ports, which isolates its containers
-	// from each other. Such a link has no Allow to itself.
+	// Separate isolates the containers on the bridge Intent.Link from each other. It drops packets that the host
+	// forwards from the bridge back to the same bridge, even to published ports. Such a bridge has no Allow rule for
+	// traffic within itself.
 	Separate IntentKind = "separate"
 	// Loopback lets the host reach published ports through 127.0.0.0/8, by masquerading such packets to the address of
 	// the bridge Link. To keep containers from reaching the host's loopback in turn, packets from Link to 127.0.0.0/8
 	// are dropped.
 	Loopback IntentKind = "loopback"
-	// Hairpin lets containers in Prefix behind Link reach a neighbour's published ports, by masquerading such packets
-	// to the address of Link. Other traffic from Prefix that stays on Link is not masqueraded.
+	// Hairpin lets containers reach published ports of other containers on the same bridge, Intent.Link. It masquerades
+	// such packets to the bridge's address if their source is in Intent.Prefix. Other traffic that stays on the bridge
+	// is not masqueraded.
 	Hairpin IntentKind = "hairpin"
 	// Masquerade applies source NAT to packets from Prefix.
 	Masquerade IntentKind = "masquerade"
@@ -89,17 +92,18 @@ const (
 	// policy is Opened, and to DNATed traffic on other programs' bridges.
 	Open IntentKind = "open"
 	// Guard drops packets from the bridge Link that spoof a host address as their source. It also makes the host route
-	// replies from published ports by the address that the client connected to, as it does for its own servers. A host
-	// with two uplinks thus replies on the one that the request arrived on.
+	// each reply from a published port as if it came from the host address that the client connected to. A host with
+	// two uplinks thus replies on the one that the request arrived on.
 	Guard IntentKind = "guard"
 	// Bound is anti-spoofing for the bridge port Link: it drops IPv4, ARP, IPv6 and neighbour discovery packets unless
 	// a Sender rule for the port allows their source. It also drops router advertisements, redirects, DHCP server
 	// replies and all other protocols.
 	Bound IntentKind = "bound"
-	// Sender allows the source address pair MAC and Source on the bridge port Link, as an exception to its Bound
-	// (anti-spoofing) rule.
+	// Sender lets the bridge port Intent.Link send from one pair of source addresses, Intent.MAC and Intent.Source. It
+	// is an exception to the port's Bound (anti-spoofing) rule.
 	Sender IntentKind = "sender"
-	// Tunneled drops VXLAN packets for the VNI TunnelID on UDP port Port, unless an Admit rule allows the sending host.
+	// Tunneled drops the VXLAN packets of one tunnel, unless an Admit rule allows the sending host. Intent.TunnelID is
+	// the tunnel's VNI, and Intent.Port is its UDP port.
 	Tunneled IntentKind = "tunneled"
 	// Admit accepts VXLAN packets for the VNI TunnelID from the host Source.
 	Admit IntentKind = "admit"
@@ -108,22 +112,24 @@ const (
 	// Relay lets unicast IP packets that arrived on the bridge port Link be sent back out of it once. Their TTL is
 	// reduced, so that two hosts that forward to each other cannot loop them. The port must have Link.Hairpin set.
 	Relay IntentKind = "relay"
-	// Isolate drops frames between the bridge port Link and other ports that have an Isolate rule. Unlike
-	// Link.Isolated, it passes frames that were sent to the host and turned back into the bridge by DNAT, which
-	// br_netfilter does without routing.
+	// Isolate drops frames between the bridge port Link and other ports that have an Isolate rule. Unlike the kernel's
+	// port isolation (Link.Isolated), it passes frames that were sent to the host and that DNAT then redirected to the
+	// same bridge. With br_netfilter, such frames are bridged instead of routed.
 	Isolate IntentKind = "isolate"
 	// Restrict attaches the ingress policy PolicyNumber to the bridge port Link. The port then receives only what one
 	// of its policies permits, and replies to its own traffic. A port without such a rule receives everything that
 	// reaches the bridge.
 	Restrict IntentKind = "restrict"
-	// Permit adds an allowed source to the ingress policy PolicyNumber: either the container with the address Source on
-	// the same bridge, or any address in Prefix, from any interface.
+	// Permit adds an allowed source to the ingress policy that Intent.PolicyNumber identifies. The source is either the
+	// container at Intent.Source on the same bridge, or any address in Intent.Prefix on any interface.
 	Permit IntentKind = "permit"
-	// PermitPorts adds allowed destination ports to the ingress policy PolicyNumber: Port to PortEnd of Protocol, or
-	// all of ICMP. A zero Protocol allows all protocols and ports.
+	// PermitPorts adds allowed destination ports to the ingress policy that Intent.PolicyNumber identifies. It allows
+	// the range from Intent.Port to Intent.PortEnd for the rule's protocol. For ICMP it allows all messages. A zero
+	// protocol allows all protocols and ports.
 	PermitPorts IntentKind = "ports"
-	// FilterClients drops new connections that DNAT forwards to Target from the host ports Port to PortEnd of Protocol,
-	// unless an AllowClients rule matches.
+	// FilterClients drops new connections to a published port, unless an AllowClients rule matches the client. It
+	// applies to connections that DNAT forwards to the container at Intent.Target. The rule's protocol and port range
+	// select the host ports.
 	FilterClients IntentKind = "filter"
 	// AllowClients exempts sources in Prefix from the FilterClients rule that has the same Protocol, ports and Target.
 	AllowClients IntentKind = "clients"

@@ -6,10 +6,10 @@ import "net/netip"
 // swarm. The zero Mesh translates nothing.
 type Mesh struct {
 	// Link is the namespace's interface in the swarm's ingress network; empty if it has none. On this link, a task
-	// accepts only connections to Ports.
+	// accepts only connections to the ports listed in Ports.
 	Link string
-	// Balancer is true if the namespace is the host's load balancer. It accepts connections to Ports on its other
-	// links, and forwards them through Link with SNAT.
+	// Balancer is true if the namespace is the host's load balancer. The namespace then accepts connections to the
+	// published ports on its other links, and forwards them into the ingress network with SNAT.
 	Balancer bool
 	Ports    []MeshPort
 	// Direct maps service VIPs to the namespace's own addresses. It is used with direct server return, where load

@@ -86,8 +86,8 @@ func (p LinkPatterns) Match(link string) bool {
 	})
 }
 
-// NFTRules returns nft rules that accept the links for each key, "iifname" or "oifname".
-// Each link has a rule of its own because older versions of nft take no wildcards in sets.
+// NFTRules returns nft rules that accept traffic on the links in p. Each key is "iifname" or "oifname", and yields one
+// rule per link. The links are not combined in a set, because older versions of nft allow no wildcards in sets.
 func (p LinkPatterns) NFTRules(keys ...string) (rules []string) {
 	for _, link := range p {
 		if strings.Contains(link, `"`) {

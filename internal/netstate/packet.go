@@ -2,8 +2,8 @@ package netstate
 
 import "net/netip"
 
-// Trace is a kind of firewall rule that logs the first packet of each connection from or to the bridge port Link. It is
-// removed when the process that added it exits.
+// Trace is a kind of firewall rule that logs the first packet of each connection from or to the bridge port Link. The
+// rule is removed when the process that added it exits.
 const Trace IntentKind = "trace"
 
 // OtherPorts is the wildcard Link of a Trace rule that covers all bridge ports without a Trace rule of their own. Only

@@ -94,8 +94,8 @@ const (
 	WireGuard Kind = "wireguard"
 	// IFB is a link that queues what another link receives, for a Limit.
 	IFB Kind = "ifb"
-	// Adopted is a link that another program created on the host under the name Source. It is moved and renamed as
-	// wanted, and moved back when the endpoint that uses it is deleted.
+	// Adopted is a link that another program created on the host under the name in Link.Source. It is moved into the
+	// container and renamed, and is moved back when the endpoint that uses it is deleted.
 	Adopted Kind = "adopted"
 	// Existing is a link that we neither create nor remove, such as the loopback. It is brought up, but never marked as
 	// ours.
@@ -119,8 +119,8 @@ type Link struct {
 	// MTU is in bytes. Zero means DefaultMTU, the Parent's MTU for a link with a Parent, or no change for a link that
 	// another program created.
 	MTU int `json:"mtu,omitempty"`
-	// Isolated keeps a port of a bridge from the other isolated ports of that bridge: it
-	// reaches only the bridge itself and ports that are not isolated.
+	// Isolated keeps a bridge port from reaching other isolated ports. The port can reach only the bridge itself and
+	// ports that are not isolated.
 	Isolated bool `json:"isolated,omitempty"`
 	// Hairpin lets the bridge send frames back out of the port that they arrived on. With br_netfilter, a container
 	// needs that to reach its own published port.
@@ -148,16 +148,17 @@ type Link struct {
 	// Carries describes the child links that this link, as their parent, must be able to support. Bringing the link up
 	// fails if it cannot. It is zero in observed links.
 	Carries Load `json:"carries,omitzero"`
-	// Adopt, for a Bridge, uses another program's existing bridge of that name unchanged, and never deletes it; if
-	// there is none, the bridge is created as usual. For a VLAN it accepts any link of that name.
+	// Adopt allows the use of an existing link that another program created. For the kind Bridge, an existing bridge of
+	// that name is used unchanged and never deleted. If there is none, the bridge is created as usual. For the kind
+	// VLAN, an existing link of any kind is accepted.
 	Adopt bool `json:"adopt,omitempty"`
 	// Handover is true if another program moves the link into the container and manages it from then on. We create the
 	// link and mark it as ours, but never bring it up.
 	Handover bool `json:"handover,omitempty"`
 	// Down is true only in observed links.
 	Down bool `json:"down,omitempty"`
-	// Drift is set in observed links that another program has reconfigured. It names the changed attributes, among
-	// those that we always set to a fixed value and that therefore have no field in Link.
+	// Drift is set in observed links that another program has reconfigured. It names the changed attributes. It covers
+	// only attributes that we always set to a fixed value, which have no field in Link.
 	Drift string `json:"drift,omitempty"`
 }
 
@@ -296,8 +297,8 @@ const (
 // LongestBurst bounds the burst of a Limit, in seconds at its rate.
 const LongestBurst = 270
 
-// Sysctl is one value under /proc/sys in a namespace. It is not reset when its network, endpoint or sandbox is deleted,
-// unless After is set, because it usually belongs to a link that is deleted too.
+// Sysctl is one value under /proc/sys in a namespace. By default it is not reset when its network, endpoint or sandbox
+// is deleted, because it usually belongs to a link that is deleted too. Set the After field to have it reset.
 type Sysctl struct {
 	// Key is a slash-separated path, for instance net/ipv4/conf/eth0/forwarding.
 	Key   string `json:"key"`
@@ -321,11 +322,11 @@ const (
 )
 
 // ForwardingForContainers is the value written to Forwarding4 and Forwarding6 while only container networks need
-// forwarding. The kernel treats it like 1. Other programs do not, so Docker still sets its DROP policy, and a later
-// value of 1 shows that another program needs forwarding.
+// forwarding. The kernel treats it like 1. Other programs do not treat it as enabled, so Docker still sets its DROP
+// policy. If the value later becomes 1, we know that another program needs forwarding.
 const ForwardingForContainers = "2"
 
 // ServiceSlots returns the allowed numbers of load-balancing slots for a service, in ascending order. Each slot holds a
-// backend, and a hash of the client's port selects the slot. Each number needs its own firewall rule, so there are only
-// a few. One slot is used if each client always uses the same backend.
+// backend, and a hash of the client's port selects the slot. Only a few numbers are allowed, because each needs its own
+// firewall rule. A service has a single slot if each client always uses the same backend.
 func ServiceSlots() []int { return []int{1, 16, 128, 2048} }

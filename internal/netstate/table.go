@@ -29,7 +29,8 @@ type BalancerGroup struct {
 	Slots map[netip.Addr][]netip.Addr
 }
 
-// Except returns the VIPs of b that are missing from o or have different backends there, each with its backends in b.
+// Except returns the VIPs of b that are missing from o or have different backends in o. It maps each of them to its
+// backends in b.
 func (b Balancers) Except(o Balancers) map[netip.Addr][]netip.Addr {
 	out := slotsOutside(b.Groups, o.Groups)
 	for vip, slots := range slotsOutside(o.Groups, b.Groups) {
@@ -40,7 +41,7 @@ func (b Balancers) Except(o Balancers) map[netip.Addr][]netip.Addr {
 	return out
 }
 
-// slotsOutside returns the backends, by VIP, of all groups in the first list that are not in the second. Groups are
+// slotsOutside returns the backends, by VIP, of those groups that are not also in the "others" list. Groups are
 // compared by pointer.
 func slotsOutside(groups, others []*BalancerGroup) map[netip.Addr][]netip.Addr {
 	known := make(map[*BalancerGroup]bool, len(others))

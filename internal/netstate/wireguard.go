@@ -90,8 +90,8 @@ type Session struct {
 // Course is an update to a WireGuard peer from NAT traversal. The zero Course changes nothing.
 type Course struct {
 	Endpoint netip.AddrPort
-	// Restart begins a new handshake at once. Otherwise WireGuard would wait 5 s after a handshake that it sent to a
-	// wrong endpoint.
+	// Restart begins a new handshake at once. Without it, WireGuard would wait 5 s before it retries a handshake that
+	// went to a wrong endpoint.
 	Restart bool
 	// Keepalive holds the peer's NAT mappings open, once there has been a handshake.
 	Keepalive bool
