@@ -99,8 +99,8 @@ func (n Network) Intents() []netstate.Intent {
 }
 
 // IsolatesByRule reports whether containers must be isolated from each other by a firewall rule on each bridge port
-// (netstate.Isolate), because the kernel's port isolation would block hairpin NAT. The inbound policy must then drop
-// packets that containers route to each other.
+// (netstate.Isolate). The rule replaces the kernel's port isolation where that would block hairpin NAT. The inbound
+// policy must then drop packets that containers route to each other.
 func (n Network) IsolatesByRule() bool {
 	return n.Hairpin && !n.InterContainer && n.Guarded && n.IPv4.onlyPublished() && n.IPv6.onlyPublished()
 }
