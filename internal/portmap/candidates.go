@@ -22,8 +22,8 @@ type candidates struct {
 	row int
 }
 
-// candidates returns the host ports to try for a group of bindings that must share one port. It looks at the group's
-// first binding that has a host address.
+// candidates returns the host ports to try for a group of bindings that must share one port. The first binding that has
+// a host address determines them. If no binding has one, there are no candidates.
 func (m *Mapper) candidates(ctx context.Context, group []cnm.PortBinding) (*candidates, error) {
 	i := slices.IndexFunc(group, func(b cnm.PortBinding) bool { return b.HostIP.IsValid() })
 	if i < 0 {
@@ -73,7 +73,7 @@ func (m *Mapper) advancePast(c *candidates, port uint16) {
 }
 
 // exhausted returns the error to report when none of a binding's candidate host ports was free. If there was only one
-// candidate, it returns the busy argument, which says who is using that port.
+// candidate, it returns the error in the "busy" parameter, which says who is using that port.
 func (c *candidates) exhausted(b cnm.PortBinding, busy error) error {
 	if c.first == c.last && busy != nil {
 		return busy

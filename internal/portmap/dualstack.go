@@ -12,7 +12,8 @@ import (
 
 // DualStack reports whether another program has bound an IPv6 binding's first host port with a dual-stack socket, which
 // occupies the IPv4 port too. It reports false if the port is free, if one of the mapper's proxies has bound it, or if
-// it cannot tell. Reserve then takes the port or explains why it cannot.
+// it cannot tell. In those cases a later [Mapper.Reserve] either takes the port or returns an error that explains the
+// conflict.
 func (m *Mapper) DualStack(ctx context.Context, b cnm.PortBinding) bool {
 	six := &claim{protocol: netstate.Protocol(b.Protocol), address: b.HostIP, ports: netstate.PortRange{First: b.HostPort, Last: b.HostPort}, proxied: b.Proxy}
 	four := &claim{protocol: six.protocol, address: netip.IPv4Unspecified(), ports: six.ports}

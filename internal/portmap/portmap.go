@@ -1,8 +1,8 @@
 // Package portmap reserves host ports for containers, and proxies the traffic that the firewall cannot DNAT.
 //
-// A port is reserved by binding a socket that answers nothing, so that no other program on the host can take it. Wide
-// ranges are only checked against the existing sockets. Reservations are not stored: after a restart the same requests
-// are made again, with the ports that they had.
+// A port is reserved by binding a socket that answers nothing, so that no other program on the host can take it. A
+// large port range gets no sockets, and is only checked for conflicts with existing ones. Reservations are not stored:
+// after a restart, callers reserve the same ports again.
 package portmap
 
 import (
@@ -27,9 +27,9 @@ import (
 type Sockets interface {
 	// Do runs fn in the host's network namespace, so that calls to Bind and InUse in fn need not switch namespaces.
 	Do(fn func() error) error
-	// Bind returns a socket bound to the port, which accepts no traffic yet. Set admit if the socket will be passed to
-	// Admit. Bind returns Exists if the port is in use, Invalid if the address is not the host's, and Unsupported if
-	// the kernel lacks the protocol.
+	// Bind returns a socket bound to the port, which accepts no traffic yet. The admit parameter must be true if the
+	// socket will be passed to Admit. Bind returns Exists if the port is in use, Invalid if the address is not the
+	// host's, and Unsupported if the kernel lacks the protocol.
 	Bind(ctx context.Context, protocol netstate.Protocol, address netip.AddrPort, admit bool) (*os.File, error)
 	// Admit makes a socket from Bind start accepting connections or datagrams. Bind's admit argument must have been
 	// true.
@@ -106,9 +106,9 @@ type held struct {
 // and HostPortEnd is zero.
 func (r *Reservation) Bindings() []cnm.PortBinding { return r.bindings }
 
-// Reserve reserves host ports for the bindings. All bindings in one element of groups get the same host ports. A
-// binding without a host address needs no port. Reserve returns Exists, naming the container or process, if a port is
-// in use, and Exhausted if the requested range has no free port.
+// Reserve reserves host ports for the bindings. The bindings come in groups, and all bindings of one group get the same
+// host ports. A binding without a host address needs no port. Reserve returns Exists, naming the container or process,
+// if a port is in use, and Exhausted if the requested range has no free port.
 func (m *Mapper) Reserve(ctx context.Context, holder Holder, groups [][]cnm.PortBinding) (*Reservation, error) {
 	return m.reserve(ctx, &Reservation{mapper: m, holder: holder}, groups)
 }
@@ -249,8 +249,8 @@ func (m *Mapper) claimGroup(ctx context.Context, r *Reservation, group []cnm.Por
 	return taken, nil
 }
 
-// claim reserves a port range on one host address: first in the mapper's table, and then, unless assumed is set, by
-// binding sockets.
+// claim reserves a port range on one host address. It records the range in the mapper's table, and then binds sockets
+// to the ports. If the "assumed" parameter is true, it binds no sockets.
 func (m *Mapper) claim(ctx context.Context, wanted claim, assumed bool) (*claim, error) {
 	m.mu.Lock()
 	taken, shared, err := m.claims.take(wanted)
@@ -269,8 +269,8 @@ func (m *Mapper) claim(ctx context.Context, wanted claim, assumed bool) (*claim,
 // much, since each socket takes a descriptor and about 1 KiB of kernel memory.
 const widest = 256
 
-// bind binds a socket to each port in c. It binds none if the kernel lacks the protocol, since other programs cannot
-// take the port either.
+// bind binds a socket to each port in c. It binds none if the kernel lacks the protocol, because other programs then
+// cannot bind the ports either.
 func (m *Mapper) bind(ctx context.Context, c *claim) error {
 	if c.wide() {
 		return m.checkFree(ctx, c)

@@ -11,8 +11,9 @@ import (
 	"github.com/docker/libnetwork/internal/portmap/proxy"
 )
 
-// ClientCheck reports whether the ingress policies allow a proxy's client to reach a container port, of which only
-// Protocol, IP and Port are set. The result restricted is true if any policy applies to the port.
+// ClientCheck reports whether the ingress policies allow a proxy's client to reach a container port. In the port
+// parameter, only the fields Protocol, IP and Port are set. The "restricted" result is true if any policy applies to
+// the port.
 type ClientCheck func(port cnm.PortBinding, client netip.Addr) (allowed, restricted bool)
 
 // route returns the function for proxy.Options.Route, which applies r.Check to each client of one container port and

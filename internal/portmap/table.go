@@ -20,8 +20,8 @@ type claim struct {
 
 	// users counts the reservations that share the claim; the table guards it.
 	users int
-	// sockets are bound to the ports, in order. The list is empty for a range that is too long for that (see widest),
-	// or a protocol that the kernel has no sockets for.
+	// sockets holds one bound socket for each port, in order. It is empty if the range is too long to bind every port
+	// (see widest), or if the kernel has no sockets for the protocol.
 	sockets []*os.File
 }
 
@@ -63,8 +63,8 @@ type slot struct {
 
 func newTable() table { return table{narrow: make(map[slot][]*claim)} }
 
-// take adds a port reservation to the table. If the same container already has an identical one, take returns that with
-// shared set. Any other overlap is an error.
+// take adds a port reservation to the table. If the same container already has an identical one, take returns the
+// existing reservation, and the "shared" result is true. Any other overlap is an error.
 func (t *table) take(wanted claim) (taken *claim, shared bool, err error) {
 	if other := t.meeting(&wanted); other != nil {
 		if other.same(&wanted) {
@@ -83,8 +83,9 @@ func (t *table) take(wanted claim) (taken *claim, shared bool, err error) {
 	return taken, false, nil
 }
 
-// meeting returns a reservation in the table whose ports and address overlap c's, or nil. Reservations never overlap
-// each other, so if one is identical to c, that is the one returned.
+// meeting returns a reservation in the table that overlaps c in both ports and address, or nil if there is none. If the
+// table has a reservation identical to c, meeting always returns that one, because reservations never overlap each
+// other.
 func (t *table) meeting(c *claim) *claim {
 	meets := func(other *claim) bool {
 		return other.protocol == c.protocol && other.ports.First <= c.ports.Last && c.ports.First <= other.ports.Last &&
