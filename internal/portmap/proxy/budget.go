@@ -9,8 +9,8 @@ import (
 )
 
 // Constants that determine the size of a [Budget]. Proxies may use half of the process's file descriptors. Each client
-// counts as two: a TCP connection needs one socket to the client and one to the container, although a UDP flow needs
-// only one. maxClients limits memory use, at about 10 KiB per connection.
+// counts as two descriptors, because a TCP connection needs one socket to the client and one to the container. A UDP
+// flow counts the same, although it needs only one. maxClients limits memory use, at about 10 KiB per connection.
 const (
 	keptBack   = 2
 	perClient  = 2
@@ -35,8 +35,8 @@ type Budget struct {
 type BudgetStatistics struct {
 	// Clients is the current number of connections and UDP flows, and Size the maximum.
 	Clients, Size int
-	// Refused counts the connections that were reset for lack of a slot. Displaced counts the connections and UDP flows
-	// that evicted another.
+	// The Refused field counts the connections that were reset for lack of a slot. The Displaced field counts the
+	// connections and UDP flows that got a slot by evicting another.
 	Refused, Displaced int64
 }
 
@@ -45,7 +45,8 @@ func (b *Budget) Statistics() BudgetStatistics {
 	return BudgetStatistics{Clients: b.all.Used(), Size: b.size, Refused: b.refused.Load(), Displaced: b.displaced.Load()}
 }
 
-// NewBudget returns the budget for a process with the given descriptor limit (RLIMIT_NOFILE), or 0 if that is unknown.
+// NewBudget returns the budget for a process with the given descriptor limit (RLIMIT_NOFILE). Pass 0 if the limit is
+// unknown.
 func NewBudget(descriptors int) *Budget {
 	size := maxClients
 	if descriptors > 0 {
@@ -58,7 +59,8 @@ func NewBudget(descriptors int) *Budget {
 func (b *Budget) Size() int { return b.size }
 
 // reserveSlot reserves a connection slot for a client, and counts evictions and refusals. It returns nil if the client
-// is refused. The callback end is called if the slot is later evicted.
+// is refused. The crowded result is true if the client was refused or evicted another. The callback is called if the
+// slot is later evicted.
 func (p *Proxy) reserveSlot(from netip.Addr, order connlimit.Order, end func()) (place *connlimit.Place, crowded bool) {
 	budget := p.options.Quota.budget
 	place, displaced := p.port.Enter(from, order, end)

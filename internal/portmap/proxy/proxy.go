@@ -1,5 +1,5 @@
 // Package proxy relays TCP connections and UDP datagrams from host ports to containers, where the firewall cannot DNAT
-// them: between IP versions, and from loopback addresses if that is configured.
+// them. That covers traffic between IP versions and, if so configured, traffic from loopback addresses.
 //
 // A [Proxy] is a handful of goroutines. TCP data is copied between two connections, and each direction is closed when
 // its peer closes. io.Copy would use splice, which is no faster and costs a pipe of two descriptors per direction. UDP
@@ -27,8 +27,9 @@ import (
 )
 
 // Defaults for zero values in [Options]. The timeouts follow nf_conntrack (nf_conntrack-sysctl.rst), so that a port
-// behaves the same with DNAT and with a proxy: 60 s of silence after one side has closed (tcp_timeout_close_wait), and
-// for UDP 120 s minus a margin, so that no NAT mapping on the way to the container expires before the proxy's.
+// behaves the same with DNAT and with a proxy. A half-closed TCP connection may be silent for 60 s
+// (tcp_timeout_close_wait). A UDP flow may be silent for 120 s minus a margin. The margin makes the proxy's flow expire
+// before any NAT mapping on the way to the container.
 const (
 	defaultIdleUDP        = 90 * time.Second
 	defaultIdleHalfClosed = 60 * time.Second
@@ -36,8 +37,8 @@ const (
 	defaultDialTimeout    = 10 * time.Second
 )
 
-// Buffer sizes in bytes. maxDatagram fits the largest UDP payload: 65535 minus headers of 20 and 8 bytes over IPv4 (RFC
-// 791, RFC 768), and 20 more over IPv6. A larger streamBuffer is no faster.
+// Buffer sizes in bytes. maxDatagram fits the largest UDP payload: over IPv4 that is 65535 minus headers of 20 and 8
+// bytes (RFC 791, RFC 768), and over IPv6 it is 20 bytes larger. A larger streamBuffer is no faster.
 const (
 	streamBuffer = 32 << 10
 	maxDatagram  = 1<<16 - 1
@@ -90,8 +91,8 @@ type Statistics struct {
 	Received, Sent int64
 	// DialErrors counts the failed connections to the target.
 	DialErrors int64
-	// Refused counts the connections that were reset for lack of a slot, and Displaced the connections and UDP flows
-	// that evicted another.
+	// The Refused field counts the connections that were reset for lack of a slot. The Displaced field counts the
+	// connections and UDP flows that got a slot by evicting another.
 	Refused, Displaced int64
 }
 
