@@ -15,7 +15,7 @@
 //
 // A container may control such a file's directory, and put symbolic links there that lead root to host files. So the
 // file itself is never reached through a link, and only [Resolve], and with it [Write], follows links among its
-// directories. A path that is stored is resolved once, when the user names it.
+// directories. Callers that store a path resolve it only once, when the user supplies it.
 package atomicfile
 
 import (
@@ -69,10 +69,10 @@ func WriteResolved(path string, content []byte, mode fs.FileMode) error {
 	return wrap(op, errors.Join(overwrite(file, content, info.Size()), file.Close()))
 }
 
-// Edit replaces a file's contents with the result of edit, which gets the old contents, or nil if the file is missing.
-// Nothing is written if the result is the same, and an error from edit is returned unchanged. A file over limit bytes
-// is left alone, with an Invalid error that wraps [ErrTooLarge]. path must come from Resolve. Otherwise Edit is like
-// Write.
+// Edit rewrites a file with the contents that the edit callback returns. The callback gets the old contents, or nil if
+// the file is missing. Nothing is written if the contents stay the same, and an error from the callback is returned
+// unchanged. A file longer than limit bytes is left alone, with an Invalid error that wraps [ErrTooLarge]. The path
+// must come from [Resolve]. In other respects Edit behaves like [Write].
 func Edit(path string, limit int, mode fs.FileMode, edit func(content []byte) ([]byte, error)) error {
 	op := fmt.Sprintf("edit file %q", path)
 	folder, file, err := open(path, os.O_RDWR)
@@ -193,8 +193,8 @@ func readAll(file *os.File, limit int) ([]byte, error) {
 	return content.Bytes(), nil
 }
 
-// mostCovered limits how many bytes of a file's old contents are overwritten with newlines before it is truncated,
-// because a container can make its file arbitrarily long as a sparse file.
+// mostCovered limits how many bytes of a file's old contents are overwritten with newlines before it is truncated. The
+// limit is needed because a container can turn its file into a sparse file of any length.
 const mostCovered = 1 << 20
 
 func overwrite(file *os.File, content []byte, size int64) error {
