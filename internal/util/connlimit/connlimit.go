@@ -13,13 +13,13 @@ import (
 )
 
 // Level is a node in a tree whose siblings compete for connection slots. From the top, the levels might be a process,
-// its containers and their ports. Under the level on which Enter is called, levels for client subnets and addresses are
-// added automatically. A Level is safe for concurrent use.
+// its containers and their ports. [Level.Enter] adds further levels below its receiver, for the client's subnets and
+// address. A Level is safe for concurrent use.
 type Level struct {
 	lock   *sync.Mutex // guards the whole tree
 	parent *Level
-	// used is the number of slots taken at this level and below. The field most is the limit on used, or 0 for no
-	// limit.
+	// used is the number of slots taken at this level and below. The "most" field is the limit on that number, or 0 for
+	// no limit.
 	used, most int
 	// children is a heap of the child levels that hold slots.
 	children byUse
@@ -50,12 +50,13 @@ func (l *Level) Used() int {
 type Order int
 
 const (
-	// NewestFirst evicts a client's newest slot first. It suits TCP connections, whose end is known, and where a
+	// NewestFirst evicts a client's newest slot first. It suits TCP connections, because they close explicitly and a
 	// long-lived one is worth more than a new one. When no slot is free, a client that already has as many as the
 	// others is refused.
 	NewestFirst Order = iota
 	// SilentFirst evicts the least recently used slot first. It suits UDP flows, which may fall silent for good. A new
-	// flow is always admitted, and evicts a slot of a busier client, or one of its own client's.
+	// flow is always admitted, even when no slot is free. It then evicts a slot of a busier client or, if there is
+	// none, of its own client.
 	SilentFirst
 )
 
@@ -70,8 +71,8 @@ type Place struct {
 // call with a zero address counts as a different client. The end callback is called if this slot is later evicted, and
 // must block until its connection is closed.
 //
-// If no slot is free, Enter may evict another connection, by calling that connection's callback. The result displaced
-// reports whether it did.
+// If no slot is free, Enter may evict another connection, by calling that connection's callback. The boolean result
+// reports whether Enter evicted a connection.
 func (l *Level) Enter(from netip.Addr, order Order, end func()) (p *Place, displaced bool) {
 	l.lock.Lock()
 	client := l.client(from)
@@ -157,9 +158,9 @@ func (l *Level) full() *Level {
 	return nil
 }
 
-// victim returns the slot below l to evict in favour of client, or nil if there is none. With NewestFirst, it takes a
-// slot only from a subtree that then still has at least as many as the client's subtree, so that two clients do not
-// keep evicting each other.
+// victim returns the slot below l to evict in favour of client, or nil if there is none. With NewestFirst, it evicts
+// only from a subtree that has at least two slots more than the client's subtree. Otherwise two clients would keep
+// evicting each other.
 func (l *Level) victim(client *Level, order Order) *Place {
 	ahead := 1
 	if order == SilentFirst {
