@@ -60,8 +60,9 @@ func open(path string) *watcher {
 	return w
 }
 
-// way resolves path and returns what to watch: the directories that hold its symbolic links or its last element, and
-// the file itself if it exists. paths lists the names whose events matter.
+// way resolves path and returns two lists. The first holds the files to watch: each directory that contains one of the
+// path's symbolic links or its last element, and the file itself if it exists. The second holds the names whose events
+// matter.
 func way(path string) (watched, paths []string) {
 	at, rest := string(filepath.Separator), split(path)
 	for links := 0; len(rest) > 0 && links < mostLinks; {
