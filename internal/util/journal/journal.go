@@ -47,12 +47,12 @@ func (l *Log[E]) Close() {
 	}
 }
 
-// Read yields the entries whose sequence numbers are greater than the argument after, and then new entries as they are
-// added, until ctx is done or the log is closed. If that argument is zero, Read starts with the oldest entry and
-// reports no gap. If it is beyond the newest entry, Read starts with the next one added.
+// Read yields the stored entries that follow the given sequence number, and then new entries as they are added. It
+// stops when ctx is done or the log is closed. If the number is zero, Read starts with the oldest entry and reports no
+// gap. If the number is beyond the newest entry, Read starts with the next entry that is added.
 //
-// Where entries are missing, because they were overwritten or the number came from another log, Read yields missed(n),
-// where n is the last missing number.
+// Entries can be missing because they were overwritten, or because the given number came from another log. For each
+// such gap, Read calls the "missed" callback with the last missing number, and yields the result.
 func (l *Log[E]) Read(ctx context.Context, after uint64, missed func(last uint64) E) iter.Seq[E] {
 	return func(yield func(E) bool) {
 		next := l.start(after)
@@ -95,8 +95,9 @@ func (l *Log[E]) start(after uint64) uint64 {
 	return after + 1
 }
 
-// from returns the stored entries whose sequence numbers are at least number, and the sequence number of the first. If
-// there are none, the caller can wait on grown, which is nil if the log is closed.
+// from returns the stored entries that start at the given sequence number, and the sequence number of the first of
+// them. If there are none, the caller can wait on the returned channel for a new entry. The channel is nil if the log
+// is closed.
 func (l *Log[E]) from(number uint64) (batch []E, first uint64, grown <-chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
