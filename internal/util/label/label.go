@@ -79,7 +79,8 @@ func (d *Decoder) String(name string) string {
 	return d.values[name]
 }
 
-// Bool returns the option's value as a boolean. If the option was not given, it returns the last argument.
+// Bool returns the option's value as a boolean. If the option was not given, it returns the default in the "otherwise"
+// parameter.
 func (d *Decoder) Bool(name string, otherwise bool) bool {
 	if !d.Has(name) {
 		return otherwise
@@ -92,8 +93,8 @@ func (d *Decoder) Bool(name string, otherwise bool) bool {
 	return value
 }
 
-// Int returns the option's value as an integer, which must be from lowest to highest. If the option was not given, it
-// returns the last argument.
+// Int returns the option's value as an integer, which must lie within the given inclusive bounds. If the option was not
+// given, it returns the default in the "otherwise" parameter.
 func (d *Decoder) Int(name string, lowest, highest, otherwise int) int {
 	if !d.Has(name) {
 		return otherwise

@@ -15,7 +15,8 @@ import (
 // generic is the key under which an option map nests the driver's own options.
 const generic = "com.docker.network.generic"
 
-// Flatten merges an option map with the driver options nested in it. given may be any map with string keys, or nil.
+// Flatten merges an option map with the driver options nested in it. The argument may be any map with string keys, or
+// nil.
 func Flatten(given any) (map[string]any, error) {
 	all, err := anyMap(given)
 	if err != nil {
