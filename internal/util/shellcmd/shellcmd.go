@@ -29,8 +29,8 @@ func New(start literal, operands ...string) Command {
 	return Command{start: start, operands: operands}
 }
 
-// Line returns a command line that consists of start, such as "dnet network rm", and the quoted operands. Use [New] if
-// the command also needs flags with variable values.
+// Line returns a command line that consists of a fixed beginning, such as "dnet network rm", and the quoted operands.
+// Use [New] if the command also needs flags with variable values.
 func Line(start literal, operands ...string) string { return New(start, operands...).String() }
 
 // Flag adds the flag once for each value that is not empty.
