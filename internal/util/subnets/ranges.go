@@ -27,8 +27,8 @@ func Last(p netip.Prefix) netip.Addr {
 }
 
 // Covering returns the CIDR prefix that is equivalent to the address range from first to last, and whether there is one
-// within pool. A range counts as the whole pool even if it omits the network and broadcast addresses, and the first
-// usable address, which is usually the gateway.
+// within pool. A range still counts as the whole pool if it omits any of three addresses: the network address, the
+// broadcast address, and the first usable address, which is usually the gateway.
 func Covering(first, last netip.Addr, pool netip.Prefix) (netip.Prefix, bool) {
 	for bits := pool.Bits(); bits <= pool.Addr().BitLen(); bits++ {
 		p := netip.PrefixFrom(first, bits).Masked()

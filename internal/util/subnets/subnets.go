@@ -30,8 +30,8 @@ func unusable() []special {
 	}
 }
 
-// Check returns an Invalid error, which does not name the subnet, if the subnet contains addresses that no host can
-// have. It accepts the zero Prefix, and a /0 prefix, which stands for a network without its own addresses.
+// Check returns an Invalid error if the subnet contains addresses that no host can have. The error does not name the
+// subnet. Check accepts the zero Prefix, and a /0 prefix, which stands for a network without its own addresses.
 func Check(pool netip.Prefix) error {
 	if !pool.IsValid() || pool.Bits() == 0 {
 		return nil
@@ -44,8 +44,9 @@ func Check(pool netip.Prefix) error {
 	return nil
 }
 
-// Taken returns one of the host's routes (reached) that overlaps the subnet pool, and whether there is one. It ignores
-// on-link routes through the bridge that the subnet is meant for, whose name is passed as own.
+// Taken returns a route of the host that overlaps the given subnet, and reports whether there is one. The "reached"
+// parameter lists the host's routes. The "own" parameter names the bridge that the subnet is meant for; on-link routes
+// through that bridge are ignored.
 func Taken(pool netip.Prefix, own string, reached []netstate.Route) (by netstate.Route, taken bool) {
 	for _, r := range reached {
 		if !r.Destination.Overlaps(pool) || r.Link == own && !r.Gateway.IsValid() {
@@ -59,10 +60,10 @@ func Taken(pool netip.Prefix, own string, reached []netstate.Route) (by netstate
 	return by, taken
 }
 
-// WithoutWider returns the host's routes (reached) without those that have a shorter prefix than the subnet pool, such
-// as a VPN's 172.16.0.0/12. Such a route does not conflict with the subnet, because the rest of it keeps working. There
-// are two exceptions: routes to the subnets of the host's own addresses are kept, and all routes are kept if pool
-// contains the next hop of any.
+// WithoutWider returns the given host routes, minus those whose prefix is shorter than the subnet's. Such a route, for
+// example a VPN's 172.16.0.0/12, does not conflict with the subnet: it keeps working for all addresses outside the
+// subnet. There are two exceptions. Routes to the subnets of the host's own addresses are always kept. All routes are
+// kept if the subnet contains the next hop of any route.
 func WithoutWider(pool netip.Prefix, reached []netstate.Route, host []netstate.Part) []netstate.Route {
 	if slices.ContainsFunc(reached, func(r netstate.Route) bool { return pool.Contains(r.Gateway) }) {
 		return reached
