@@ -193,10 +193,10 @@ func addBalanceChain(conn *nftables.Conn, table *nftables.Table, maps []slotted,
 		// Do not balance packets from other containers on the VIP's network. They could otherwise reach a backend
 		// through this namespace, although their policies were checked only against the VIP and not against the
 		// backend.
-		hook, rules = nftables.ChainHookPrerouting, []rule{static("neighbours on the VIP's network do their own balancing", routedBack(), accept())}
+		hook, rules = nftables.ChainHookPrerouting, []rule{static("skip packets from the VIP's own network, whose containers balance for themselves", routedBack(), accept())}
 	}
 	for _, m := range maps {
-		rules = append(rules, static("to a backend of the VIP", m.is(), m.target(), match{
+		rules = append(rules, static("DNAT to a backend of the VIP", m.is(), m.target(), match{
 			&expr.NAT{Type: expr.NATTypeDestNAT, Family: uint32(m.protocol), RegAddrMin: register1},
 		}))
 	}

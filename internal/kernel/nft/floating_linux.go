@@ -69,20 +69,21 @@ func floatingLayout(table string, want netstate.Floating) layout {
 		if a.Address.Is6() {
 			f = families()[1]
 		}
-		input.rules = append(input.rules, static("a floating address", toSubnet(netip.PrefixFrom(a.Address, a.Address.BitLen())), goTo(chainFloatingHost)))
-		translations.rules = append(translations.rules, static("a container's port at a floating address", f.is(), f.originalDestination(), equals(a.Address.AsSlice()...), drop()))
+		input.rules = append(input.rules, static("check packets to a floating address", toSubnet(netip.PrefixFrom(a.Address, a.Address.BitLen())), goTo(chainFloatingHost)))
+		translations.rules = append(translations.rules, static("drop connections to a container's published port at a floating address",
+			f.is(), f.originalDestination(), equals(a.Address.AsSlice()...), drop()))
 	}
 	return layout{table: &nftables.Table{Name: table, Family: tableFamily}, chains: []chain{
 		{name: chainFloatingHost, rules: []rule{
-			static("replies to the host's own connections", match{&expr.Ct{Key: expr.CtKeyDIRECTION, Register: register1}}, equals(reply), accept()),
-			static("ping", transport(), equals(unix.IPPROTO_ICMP), transportByte(0), equals(floatingEcho4), accept()),
-			static("ping", icmp6(floatingEcho6), accept()),
-			static("neighbour discovery", icmp6Between(floatingSolicitation, floatingAdvertisement), accept()),
-			static("the host's own programs", drop()),
+			static("accept replies to the host's own connections", match{&expr.Ct{Key: expr.CtKeyDIRECTION, Register: register1}}, equals(reply), accept()),
+			static("accept ping", transport(), equals(unix.IPPROTO_ICMP), transportByte(0), equals(floatingEcho4), accept()),
+			static("accept ping", icmp6(floatingEcho6), accept()),
+			static("accept neighbour discovery", icmp6Between(floatingSolicitation, floatingAdvertisement), accept()),
+			static("drop other traffic to the host, because a floating address serves only published services", drop()),
 		}},
 		translations, input,
 		base("forward", nftables.ChainHookForward, nftables.ChainPriorityFilter, nftables.ChainTypeFilter,
-			static("new connections that were translated, but not to a service", bits(expr.CtKeySTATE, stateNew), translated(), markFields{want.Mask}.is(0, want.Mask),
+			static("check new DNATed connections that are not for a published service", bits(expr.CtKeySTATE, stateNew), translated(), markFields{want.Mask}.is(0, want.Mask),
 				goTo(chainFloatingNAT))),
 	}}
 }

@@ -41,7 +41,7 @@ func gatewayLayout(want netstate.Gateway) layout {
 		if !server.IsValid() {
 			continue
 		}
-		queries.rules = append(queries.rules, static("the client's DNS queries",
+		queries.rules = append(queries.rules, static("DNAT the client's DNS queries to dnet's DNS server",
 			fromClient, v4.is(), v4.address(v4.destination, register1), equals(want.Address.AsSlice()...),
 			transport(), equals(byte(protocol)), destinationPort(register1), equals(port(portDNS)...),
 			match{
@@ -50,18 +50,19 @@ func gatewayLayout(want netstate.Gateway) layout {
 			}))
 	}
 	forward := base(chainGateway, nftables.ChainHookForward, nftables.ChainPriorityFilter, nftables.ChainTypeFilter,
-		static("open connections", answers(), accept()))
+		static("accept established connections", answers(), accept()))
 	for _, address := range want.Except {
-		forward.rules = append(forward.rules, static("the host's own address in a network", toSubnet(netip.PrefixFrom(address, address.BitLen())), drop()))
+		forward.rules = append(forward.rules, static("drop packets to the host's own address in a network", toSubnet(netip.PrefixFrom(address, address.BitLen())), drop()))
 	}
 	for _, subnet := range want.Subnets {
-		forward.rules = append(forward.rules, static("the client's connections into a network", fromClient, bits(expr.CtKeySTATE, stateNew), toSubnet(subnet), accept()))
+		forward.rules = append(forward.rules, static("accept the client's new connections into a network",
+			fromClient, bits(expr.CtKeySTATE, stateNew), toSubnet(subnet), accept()))
 	}
-	forward.rules = append(forward.rules, static("all other traffic", drop()))
+	forward.rules = append(forward.rules, static("drop all other traffic", drop()))
 	return layout{table: &nftables.Table{Name: gatewayTable, Family: tableFamily}, chains: []chain{
 		queries, forward,
 		base("postrouting", nftables.ChainHookPostrouting, nftables.ChainPriorityNATSource, nftables.ChainTypeNAT,
-			static("networks see the endpoint's address", fromClient, masquerade())),
+			static("masquerade the client's traffic to the gateway's address in the network", fromClient, masquerade())),
 	}}
 }
 

@@ -29,12 +29,12 @@ func (o Options) holding(bridge string) (frames, packets layout) {
 		table:  &nftables.Table{Name: o.Table + holdSuffix, Family: nftables.TableFamilyBridge},
 		shapes: []setShape{{name: setKnown, key: types(nftables.TypeIFName)}},
 		chains: []chain{base("prerouting", nftables.ChainHookPrerouting, priorityOffset(bridgeFilter(), 3), nftables.ChainTypeFilter,
-			static("ports whose containers are known", meta(expr.MetaKeyIIFNAME, register1), inSet(setKnown), priority(0), setPriority(knownPriority)))},
+			static("tag frames from ports whose containers are identified", meta(expr.MetaKeyIIFNAME, register1), inSet(setKnown), priority(0), setPriority(knownPriority)))},
 	}
 	packets = layout{
 		table: &nftables.Table{Name: o.Table + holdSuffix, Family: tableFamily},
 		chains: []chain{base("prerouting", nftables.ChainHookPrerouting, priorityOffset(nftables.ChainPriorityConntrack, -1), nftables.ChainTypeFilter,
-			static("from a known port", priority(knownPriority), pass()),
+			static("accept packets from identified containers, and clear their tag", priority(knownPriority), pass()),
 			static("drop packets from containers that may have egress policies", meta(expr.MetaKeyIIFNAME, register1), equals(linkName(bridge)...), priority(0), drop()))},
 	}
 	return frames, packets

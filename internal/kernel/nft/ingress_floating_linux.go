@@ -40,20 +40,20 @@ func (l *ingressLayout) addFloating() {
 	key := l.serviceBy(trackedProtocol())
 	tagged := all(key, inMap(setFloatingTags), match{&expr.Meta{Key: expr.MetaKeyPRIORITY, SourceRegister: true, Register: register1}})
 	first := map[string]rule{
-		chainDecide: static("ports at a floating address that this host holds", key, inSet(setFloating), toHost(), tagged, goTo(chainFloatingTake)),
-		chainBack:   static("ports at floating addresses", tagged, goTo(chainFloatingBack)),
+		chainDecide: static("pick a backend for ports published on a floating address of this host", key, inSet(setFloating), toHost(), tagged, goTo(chainFloatingTake)),
+		chainBack:   static("use a local backend for ports published on a floating address", tagged, goTo(chainFloatingBack)),
 	}
 	for i, c := range l.chains {
 		if r, is := first[c.name]; is {
 			l.chains[i].rules = slices.Insert(c.rules, 0, r)
 		} else if c.name == chainReturning {
-			l.chains[i].rules = append(c.rules, static("this host's own connections to a floating address, handed back to a backend here",
+			l.chains[i].rules = append(c.rules, static("use a separate conntrack zone for the host's own connections to a floating address that return through a tunnel",
 				l.serviceBy(l.nextHeader()), inSet(setFloating), isLocal(&expr.Fib{FlagSADDR: true}), setOriginalZone(returningZone)))
 		}
 	}
 	take := chain{name: chainFloatingTake, rules: []rule{
-		static("another host takes it", l.rangeSlot(), verdictMap(setRangeFront)),
-		static("this host takes it", l.mark.set(hereUnits), goTo(chainFloatingBack)),
+		static("forward to the host of the client's slot", l.rangeSlot(), verdictMap(setRangeFront)),
+		static("otherwise use a local backend", l.mark.set(hereUnits), goTo(chainFloatingBack)),
 	}}
 	// Insert the new chains early: a chain must exist before the rules that jump to it.
 	l.chains = slices.Insert(l.chains, slices.IndexFunc(l.chains, func(c chain) bool { return c.name == chainBack }), l.floatingBack(), take)
@@ -69,9 +69,10 @@ func (l ingressLayout) floatingBack() chain {
 	out := chain{name: chainFloatingBack}
 	// Use one rule per protocol: the nft program cannot load a port translation without a protocol match.
 	for _, protocol := range []netstate.Protocol{netstate.TCP, netstate.UDP, netstate.SCTP} {
-		out.rules = append(out.rules, static("to another port of a backend", transport(), equals(byte(protocol)), l.rangeSlot(), inMap(setShiftedBack), shifted, to(register2)))
+		out.rules = append(out.rules, static("DNAT to a local backend that listens on a different port",
+			transport(), equals(byte(protocol)), l.rangeSlot(), inMap(setShiftedBack), shifted, to(register2)))
 	}
-	out.rules = append(out.rules, static("to the same port of a backend", l.rangeSlot(), inMap(setRangeBack), to(0)))
+	out.rules = append(out.rules, static("DNAT to a local backend, keeping the port", l.rangeSlot(), inMap(setRangeBack), to(0)))
 	return out
 }
 

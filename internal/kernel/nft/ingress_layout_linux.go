@@ -97,7 +97,7 @@ func (l ingressLayout) sparingTooBig() []rule {
 	if l.suffix != ipv6 {
 		return nil
 	}
-	return []rule{static("Packet Too Big keeps its source", icmp6(icmp6TooBig), bits(expr.CtKeySTATE, stateRelated), isOriginal(), leave())}
+	return []rule{static("keep the source address of ICMPv6 Packet Too Big", icmp6(icmp6TooBig), bits(expr.CtKeySTATE, stateRelated), isOriginal(), leave())}
 }
 
 // back returns the chain that applies DNAT to the local backend in the connection's load-balancing slot.
@@ -116,9 +116,10 @@ const returningZone = 0x6c6e
 func (l ingressLayout) returning() chain {
 	rules := []rule{
 		static("skip packets that come from no tunnel", l.notOver(expr.MetaKeyIIFNAME), accept()),
-		static("separate conntrack zone for the host's own connections that return through a tunnel",
+		static("use a separate conntrack zone for the host's own connections that return through a tunnel",
 			transport(), destinationPort(behindOne), inSet(setPorts), isLocal(&expr.Fib{FlagSADDR: true}), setOriginalZone(returningZone)),
-		static("the same for ranges", l.nextHeader(), destinationPort(behindOne), inSet(setRanges), isLocal(&expr.Fib{FlagSADDR: true}), setOriginalZone(returningZone)),
+		static("use a separate conntrack zone for the host's own connections to port ranges that return through a tunnel",
+			l.nextHeader(), destinationPort(behindOne), inSet(setRanges), isLocal(&expr.Fib{FlagSADDR: true}), setOriginalZone(returningZone)),
 	}
 	if l.suffix == ipv6 {
 		// To check whether an ICMPv6 error concerns a local client, fib must look up the destination of the packet
@@ -129,7 +130,8 @@ func (l ingressLayout) returning() chain {
 			return match{&expr.Payload{Base: expr.PayloadBaseTransportHeader, Offset: icmpHeader + offset, Len: l.bytes, DestRegister: register1}}
 		}
 		rules = append(rules,
-			static("the same zone for Packet Too Big about their replies", icmp6(icmp6TooBig), quoted(l.destination), l.writeAddress(l.destination), toHost(), setOriginalZone(returningZone)),
+			static("use the separate conntrack zone for Packet Too Big about replies to the host's own connections",
+				icmp6(icmp6TooBig), quoted(l.destination), l.writeAddress(l.destination), toHost(), setOriginalZone(returningZone)),
 			static("restore the destination of Packet Too Big", icmp6(icmp6TooBig), quoted(l.source), l.writeAddress(l.destination)))
 	}
 	return base(chainReturning, nftables.ChainHookPrerouting, nftables.ChainPriorityRaw, nftables.ChainTypeFilter, rules...)
@@ -138,9 +140,9 @@ func (l ingressLayout) returning() chain {
 // decide returns the chain that matches new connections to published ports.
 func (l ingressLayout) decide() chain {
 	return chain{name: chainDecide, rules: []rule{
-		static("ports published on all addresses", transport(), destinationPort(behindOne), inSet(setServices), goTo(chainTake)),
-		static("ports published on this address", l.service(), inSet(setAddresses), goTo(chainTake)),
-		static("published ranges", l.serviceBy(trackedProtocol()), inSet(setRangeAddresses), goTo(chainTake)),
+		static("pick a backend for ports published on all addresses", transport(), destinationPort(behindOne), inSet(setServices), goTo(chainTake)),
+		static("pick a backend for ports published on this address", l.service(), inSet(setAddresses), goTo(chainTake)),
+		static("pick a backend for published port ranges", l.serviceBy(trackedProtocol()), inSet(setRangeAddresses), goTo(chainTake)),
 	}}
 }
 
@@ -149,7 +151,7 @@ func (l ingressLayout) take() chain {
 	return chain{name: chainTake, rules: []rule{
 		static("skip packets to other addresses than the host's", isNotLocal(&expr.Fib{FlagDADDR: true}), leave()),
 		static("forward to the host of the client's slot", l.slot(), verdictMap(setFront)),
-		static("the same for ranges", tagRange(), l.rangeSlot(), verdictMap(setRangeFront)),
+		static("forward connections to a port range to the host of the client's slot", tagRange(), l.rangeSlot(), verdictMap(setRangeFront)),
 		static("otherwise use a local backend", l.mark.set(hereUnits), goTo(chainBack)),
 	}}
 }
@@ -160,12 +162,13 @@ func (l ingressLayout) deciding() []chain {
 	return []chain{
 		base(chainDecideIn, nftables.ChainHookPrerouting, priorityOffset(nftables.ChainPriorityNATDest, -1), nftables.ChainTypeNAT,
 			static("DNAT for connections that another host forwards here", l.over(expr.MetaKeyIIFNAME), jump(chainBack)),
-			static("drop them if there is no local backend", l.over(expr.MetaKeyIIFNAME), drop()),
+			static("drop connections that another host forwards here if there is no local backend", l.over(expr.MetaKeyIIFNAME), drop()),
 			static("look up published services for other incoming connections", goTo(chainDecide))),
 		base("decide-out", nftables.ChainHookOutput, priorityOffset(nftables.ChainPriorityNATDest, -1), nftables.ChainTypeNAT,
 			static("leave loopback connections to the userland proxy", l.toLoopback(), accept()),
-			static("ports published on the loopback, which the proxy connects to", transport(), destinationPort(behindOne), inSet(setHostOnly), goTo(chainTake)),
-			static("the same for ranges", trackedPort(), inSet(setRangeHostOnly), goTo(chainTake)),
+			static("pick a backend for the userland proxy's connections to ports published on the loopback",
+				transport(), destinationPort(behindOne), inSet(setHostOnly), goTo(chainTake)),
+			static("pick a backend for the userland proxy's connections to port ranges published on the loopback", trackedPort(), inSet(setRangeHostOnly), goTo(chainTake)),
 			static("look up published services for the host's own connections", goTo(chainDecide))),
 	}
 }
@@ -182,12 +185,12 @@ func (l ingressLayout) routing() []chain {
 		{name: in, rules: []rule{to,
 			static("reply directly once the client's packets arrive here without a tunnel", l.mark.is(0, l.mark.value(1)), isOriginal(), l.mark.set(hereUnits))}},
 		{name: out, rules: []rule{
-			static("encapsulated packets keep the client's socket, which the guard table would drop", setPriority(netstate.TunnelPriority)), to}},
+			static("tag the host's own packets, so that the guard table accepts them once they are encapsulated", setPriority(netstate.TunnelPriority)), to}},
 		base("route-in", nftables.ChainHookPrerouting, priorityOffset(nftables.ChainPriorityNATDest, 1), nftables.ChainTypeFilter,
-			static("packets that another host forwards here", l.over(expr.MetaKeyIIFNAME), goTo(chainCame)),
-			static("connections to published services", l.marked(), goTo(in))),
+			static("handle packets that another host forwards here", l.over(expr.MetaKeyIIFNAME), goTo(chainCame)),
+			static("route incoming packets of published services", l.marked(), goTo(in))),
 		base("route-out", nftables.ChainHookOutput, priorityOffset(nftables.ChainPriorityNATDest, 1), nftables.ChainTypeRoute,
-			static("connections to published services", l.marked(), goTo(out))),
+			static("route the host's own packets of published services", l.marked(), goTo(out))),
 	}
 }
 
@@ -219,11 +222,11 @@ func (l ingressLayout) restoring(mtu int) []chain {
 			static("restore the client as the destination of replies", l.originalSource(), l.writeAddress(l.destination)),
 		}},
 		base("forward", nftables.ChainHookForward, nftables.ChainPriorityRaw, nftables.ChainTypeFilter,
-			static("connections to published services", l.marked(), goTo(forward))),
+			static("handle forwarded packets of published services", l.marked(), goTo(forward))),
 		base("input", nftables.ChainHookInput, nftables.ChainPriorityRaw, nftables.ChainTypeFilter,
 			static(fromTunnel, l.marked(), l.over(expr.MetaKeyIIFNAME), goTo(chainTrue))),
 		base("leave", nftables.ChainHookPostrouting, priorityOffset(nftables.ChainPriorityNATSource, 1), nftables.ChainTypeFilter,
-			static("connections to published services", l.marked(), goTo(leaving))),
+			static("handle outgoing packets of published services", l.marked(), goTo(leaving))),
 	}
 }
 

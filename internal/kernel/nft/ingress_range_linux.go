@@ -63,10 +63,10 @@ func (l ingressLayout) rangeBack() []rule {
 	var out []rule
 	// Use one rule per protocol: the nft program cannot load a port translation without a protocol match.
 	for _, protocol := range []netstate.Protocol{netstate.TCP, netstate.UDP, netstate.SCTP} {
-		out = append(out, static("a range with other ports at its backends", transport(), equals(byte(protocol)),
+		out = append(out, static("DNAT a port range to a local backend that listens on different ports", transport(), equals(byte(protocol)),
 			backend(setShiftedBack), meta(expr.MetaKeyL4PROTO, register2), destinationPort(behindOneAnd16), shifted, to(register2)))
 	}
-	return append(out, static("a range that keeps its ports", backend(setRangeBack), to(0)))
+	return append(out, static("DNAT a port range to a local backend, keeping the port", backend(setRangeBack), to(0)))
 }
 
 // addRange adds the set elements for a published port range.

@@ -47,7 +47,7 @@ func (i Intercept) layouts() [][]baseChain {
 // engine's DNS server. A container could forge that priority but gains nothing: where this rule is used, the container
 // may query that server anyway.
 func ownQueries() rule {
-	return static("queries that dnet passes to the engine's DNS server", meta(expr.MetaKeyPRIORITY, register1), equals(native(CheckedPriority)...), accept())
+	return static("accept queries that dnet forwards to the engine's DNS server", meta(expr.MetaKeyPRIORITY, register1), equals(native(CheckedPriority)...), accept())
 }
 
 // steering returns the tproxy rules that divert DNS queries to our sockets after the container engine's DNAT. tproxy
@@ -56,7 +56,7 @@ func (i Intercept) steering() []rule {
 	v4 := families()[0]
 	out := []rule{static("accept packets to other addresses", v4.address(v4.destination, register1), differs(i.Address.AsSlice()...), accept()), ownQueries()}
 	for _, s := range i.servers() {
-		out = append(out, static("to dnet's DNS server, if it is listening", isProtocol(byte(s.protocol)),
+		out = append(out, static("divert queries to dnet's DNS server, if it is listening", isProtocol(byte(s.protocol)),
 			match{&expr.Ct{Key: expr.CtKeyDIRECTION, Register: register1}}, equals(0),
 			match{&expr.Ct{Key: expr.CtKeyPROTODST, Register: register1}}, equals(port(i.Port)...),
 			match{
@@ -71,7 +71,7 @@ func (i Intercept) steering() []rule {
 // port that the engine's DNAT chose, so conntrack translates its replies.
 func (i Intercept) replies() []rule {
 	v4 := families()[0]
-	return []rule{static("replies come from the port that was asked",
+	return []rule{static("rewrite the source port of replies to the port that the client queried",
 		v4.address(v4.source, register1), equals(i.Address.AsSlice()...), isProtocol(unix.IPPROTO_UDP),
 		match{transportPort(offsetSourcePort)}, equals(port(i.UDP)...),
 		match{&expr.Notrack{}, immediate(port(i.Port)), writePort(offsetSourcePort, offsetChecksumUDP)})}

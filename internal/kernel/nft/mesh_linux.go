@@ -53,7 +53,7 @@ func meshLayout(table string, want netstate.Mesh) (layout, elements) {
 	}}}
 	var first []rule
 	for virtual, own := range want.Direct {
-		first = append(first, static("the address of a service is this task's", v4.address(v4.destination, register1), equals(virtual.AsSlice()...),
+		first = append(first, static("DNAT a service's VIP to this task's own address", v4.address(v4.destination, register1), equals(virtual.AsSlice()...),
 			match{immediate(own.AsSlice()), &expr.NAT{Type: expr.NATTypeDestNAT, Family: unix.NFPROTO_IPV4, RegAddrMin: register1}}))
 	}
 	by := func(link expr.MetaKey) match { return all(meta(link, register1), equals(linkName(want.Link)...)) }
@@ -61,15 +61,15 @@ func meshLayout(table string, want netstate.Mesh) (layout, elements) {
 	l.chains = []chain{published}
 	if want.Balancer {
 		first = append(first,
-			static("tasks only answer", by(expr.MetaKeyIIFNAME), drop()),
-			static("what the host sends on", goTo(published.name)))
+			static("drop new connections from the ingress network", by(expr.MetaKeyIIFNAME), drop()),
+			static("look up published ports for connections that the host forwards here", goTo(published.name)))
 		l.chains = append(l.chains,
 			base("forward", nftables.ChainHookForward, nftables.ChainPriorityFilter, nftables.ChainTypeFilter,
-				static("what would pass untranslated", invalid(), drop())),
+				static("drop invalid packets, which would be forwarded without NAT", invalid(), drop())),
 			base("postrouting", nftables.ChainHookPostrouting, nftables.ChainPriorityNATSource, nftables.ChainTypeNAT,
-				static("tasks answer to this host", by(expr.MetaKeyOIFNAME), masquerade())))
+				static("masquerade connections to tasks, so that replies return through this host", by(expr.MetaKeyOIFNAME), masquerade())))
 	} else if want.Link != "" {
-		first = append(first, static("what load balancers send", by(expr.MetaKeyIIFNAME), goTo(published.name)))
+		first = append(first, static("look up published ports for connections from load balancers", by(expr.MetaKeyIIFNAME), goTo(published.name)))
 	}
 	l.chains = append(l.chains, base("prerouting", nftables.ChainHookPrerouting, nftables.ChainPriorityNATDest, nftables.ChainTypeNAT, first...))
 	return l, targets
@@ -85,12 +85,12 @@ func meshPorts(ports []netstate.MeshPort) (chain, elements) {
 		for turn, to := range p.Targets {
 			targets.put(join(to.Addr().AsSlice(), port(to.Port())), []byte{byte(p.Protocol)}, port(p.Port), native(uint32(turn)))
 		}
-		out.rules = append(out.rules, static("to the next target of the port",
+		out.rules = append(out.rules, static("DNAT to the port's next target, in round-robin order",
 			transport(), equals(byte(p.Protocol)), destinationPort(register1), equals(port(p.Port)...),
 			transport(), destinationPort(behindOne),
 			match{&expr.Numgen{Register: behindTwo, Type: unix.NFT_NG_INCREMENTAL, Modulus: uint32(len(p.Targets))}}, inMap(setTargets),
 			match{&expr.NAT{Type: expr.NATTypeDestNAT, Family: unix.NFPROTO_IPV4, RegAddrMin: register1, RegProtoMin: behindOne}}))
 	}
-	out.rules = append(out.rules, static("what is not published", drop()))
+	out.rules = append(out.rules, static("drop connections to ports that are not published or have no target", drop()))
 	return out, targets
 }

@@ -103,7 +103,7 @@ func (r Redirect) translation() []rule {
 	v4 := families()[0]
 	var out []rule
 	for _, p := range r.servers() {
-		out = append(out, static("to the server, where it is",
+		out = append(out, static("redirect queries to the port that dnet's DNS server listens on",
 			v4.address(v4.destination, register1), equals(r.Address.AsSlice()...),
 			meta(expr.MetaKeyL4PROTO, register1), equals(byte(p.protocol)),
 			match{transportPort(offsetDestinationPort)}, equals(port(r.Port)...),
@@ -137,7 +137,7 @@ func (r Redirect) servers() []server {
 func (r Redirect) rules() []rule {
 	v4 := families()[0]
 	loopback := append(meta(expr.MetaKeyOIFNAME, register1), &expr.Cmp{Op: expr.CmpOpNeq, Register: register1, Data: linkName("lo")})
-	out := []rule{static("what leaves the container is none of it", loopback, accept())}
+	out := []rule{static("skip packets that leave the container", loopback, accept())}
 	for _, p := range r.servers() {
 		change := func(comment string, address, offset uint32, from, to uint16) {
 			out = append(out, static(comment,
@@ -146,8 +146,8 @@ func (r Redirect) rules() []rule {
 				match{transportPort(offset)}, equals(port(from)...),
 				match{&expr.Notrack{}, immediate(port(to)), writePort(offset, p.checksum)}))
 		}
-		change("to the server, where it is", v4.destination, offsetDestinationPort, r.Port, p.port)
-		change("from the server, as from the port that was asked", v4.source, offsetSourcePort, p.port, r.Port)
+		change("redirect queries to the port that dnet's DNS server listens on", v4.destination, offsetDestinationPort, r.Port, p.port)
+		change("rewrite the source port of replies to the port that the client queried", v4.source, offsetSourcePort, p.port, r.Port)
 	}
 	return out
 }

@@ -82,12 +82,12 @@ func (o Options) tracing() layout {
 		return f.conversation(received.link, f.source, offsetSourcePort, offsetDestinationPort)
 	}))
 	traced := func(v verdictLog) rule {
-		return static("a container whose connections are recorded", meta(v.link, register1), inSet(setTraced), jump(string(v.reason)))
+		return static("log new connections of containers whose flows are being recorded", meta(v.link, register1), inSet(setTraced), jump(string(v.reason)))
 	}
 	priority := nftables.ChainPriorityRef(tracePriority)
 	l.chains = append(l.chains,
 		base("input", nftables.ChainHookInput, priority, nftables.ChainTypeFilter, traced(sent),
-			static("a container whose port is not known yet", meta(expr.MetaKeyPROTOCOL, register1), inSet(setOthers),
+			static("log new connections from bridge ports that are not identified yet", meta(expr.MetaKeyPROTOCOL, register1), inSet(setOthers),
 				meta(other.link, register1), notInSet(setTraced), jump(string(other.reason)))),
 		base("forward", nftables.ChainHookForward, priority, nftables.ChainTypeFilter, traced(sent), traced(received)),
 		base("output", nftables.ChainHookOutput, priority, nftables.ChainTypeFilter, traced(received)))
@@ -104,20 +104,21 @@ func firstPackets(v verdictLog, flow func(family) match) []chain {
 	datagrams, fresh := chain{name: string(v.reason) + "-datagrams"}, []rule(nil)
 	for _, f := range families() {
 		known, refresh := setLogged+f.suffix, all(flow(f), updateSet(setLogged+f.suffix, knownTime))
-		datagrams.rules = append(datagrams.rules, static("a known flow, or its reply", etherType(f.etherType()), flow(f), inSet(known), refresh, leave()))
-		fresh = append(fresh, static("a new one, if there is room to remember it", etherType(f.etherType()), refresh, v.log()))
+		datagrams.rules = append(datagrams.rules, static("refresh a flow that is already logged, in either direction",
+			etherType(f.etherType()), flow(f), inSet(known), refresh, leave()))
+		fresh = append(fresh, static("record and log a new flow, unless the set is full", etherType(f.etherType()), refresh, v.log()))
 	}
 	datagrams.rules = append(datagrams.rules, fresh...)
 	return []chain{datagrams, {name: string(v.reason), rules: []rule{
-		static("TCP, but for the first segment", is(netstate.TCP), masked(tcpFlags, tcpSyn|tcpAck),
+		static("skip TCP other than the initial SYN", is(netstate.TCP), masked(tcpFlags, tcpSyn|tcpAck),
 			match{&expr.Cmp{Op: expr.CmpOpNeq, Register: register1, Data: []byte{tcpSyn}}}, accept()),
-		static("broadcasts and multicasts", isMulticast(), accept()),
-		static("the first segment", is(netstate.TCP), v.log()),
-		static("once is enough, also between two recorded containers", is(netstate.TCP), accept()),
-		static("UDP", is(netstate.UDP), goTo(datagrams.name)),
-		static("SCTP", is(netstate.SCTP), goTo(datagrams.name)),
-		static("ping", etherType(unix.ETH_P_IP), is(netstate.ICMP), transportByte(0), equals(icmpEchoRequest), v.log()),
-		static("ping", etherType(unix.ETH_P_IPV6), icmp6(icmp6EchoRequest), v.log()),
+		static("skip broadcasts and multicasts", isMulticast(), accept()),
+		static("log the initial SYN", is(netstate.TCP), v.log()),
+		static("stop here, so that a SYN between two recorded containers is logged only once", is(netstate.TCP), accept()),
+		static("check for a new UDP flow", is(netstate.UDP), goTo(datagrams.name)),
+		static("check for a new SCTP flow", is(netstate.SCTP), goTo(datagrams.name)),
+		static("log ping requests", etherType(unix.ETH_P_IP), is(netstate.ICMP), transportByte(0), equals(icmpEchoRequest), v.log()),
+		static("log ping requests", etherType(unix.ETH_P_IPV6), icmp6(icmp6EchoRequest), v.log()),
 	}}}
 }
 

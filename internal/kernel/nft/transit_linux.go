@@ -51,12 +51,12 @@ func (t Transit) layout() layout {
 				static("flag traffic that involves no container network",
 					in, notInSet(setTransitLinks), out, notInSet(setTransitLinks), in, notInSet(setTransitOpen), setMark(transitMark, transitMark))),
 			base("postrouting", nftables.ChainHookPostrouting, priorityOffset(nftables.ChainPriorityNATSource, last), nftables.ChainTypeFilter,
-				static("not flagged", mark(0, transitMark), accept()),
+				static("skip packets that are not flagged", mark(0, transitMark), accept()),
 				static("clear the flag", setMark(0, transitMark)),
-				static("translated by another program", bits(expr.CtKeySTATUS, statusSNAT|statusDNAT), accept()),
+				static("accept connections that another program has translated", bits(expr.CtKeySTATUS, statusSNAT|statusDNAT), accept()),
 				// Drop only routed packets. Bridged frames, which br_netfilter also passes to this hook, have no input
 				// link.
-				static("forwarding is enabled for containers only; set the sysctl to 1 to forward everything", routed, drop())),
+				static("drop, because forwarding is enabled for containers only; set the sysctl to 1 to forward everything", routed, drop())),
 		},
 	}
 }
