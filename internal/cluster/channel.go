@@ -67,7 +67,7 @@ func SortKeys(keys []Key) ([]Key, error) {
 }
 
 // association returns the IPsec security association from one host to another. The SPI is a hash of both addresses and
-// the key's time, and also serves as the salt.
+// key.Time. The SPI is also appended to the secret as the cipher's salt.
 func association(from, to netip.Addr, key Key) netstate.Association {
 	sum := fnv.New32a()
 	source, destination := from.As16(), to.As16()

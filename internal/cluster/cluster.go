@@ -13,13 +13,13 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Versions of the records that hosts share, which are separate from those of local records. A record is written with the lowest
-// version that expresses it.
+// Format versions of the records that hosts share. They are numbered separately from the versions of local records. Each
+// record is written with the lowest version that can represent its contents.
 const (
 	// FirstVersion is the lowest record version, the only one that the release at commit 5e3af66 reads.
 	FirstVersion = 1
 	// RecordVersion is the highest version written while the cluster has hosts that run the release at commit bd2ecaa.
-	// They treat any record of a higher version as deleted.
+	// Those hosts treat any record of a higher version as deleted.
 	RecordVersion = 3
 	// EgressVersion is the record version of a network with egress policies.
 	EgressVersion = 4
@@ -104,8 +104,8 @@ type Question struct {
 	To []string `json:"to,omitempty"`
 	// Text is the request's payload. The table does not interpret it.
 	Text json.RawMessage `json:"text,omitempty"`
-	// Once is true if the request changes state on the receiving host, which must then not carry it out after the sender
-	// has withdrawn it.
+	// Once is true if the request changes state on the receiving host. The receiver must not carry out such a request
+	// after the sender has withdrawn it.
 	Once bool `json:"once,omitempty"`
 }
 

@@ -74,17 +74,17 @@ type OwnKey struct {
 	Made time.Time `json:"made"`
 }
 
-// Keys holds this host's WireGuard keys. A rotation takes three steps and loses no packets. First the host accepts
-// traffic for the new key. Once all other hosts know that key, it sends with it. Once no host uses the old key, it
-// deletes that one.
+// Keys holds this host's WireGuard keys. A rotation takes three steps and loses no packets. First, this host starts to
+// accept traffic for the new key. Once all other hosts know the new key, this host starts to send with it. Once no host
+// uses the old key, this host deletes the old key.
 type Keys struct {
 	Schema int `json:"schema"`
 	// Own is the key that the host sends with.
 	Own OwnKey `json:"own"`
 	// Next is the key that will replace Own. It is set while a rotation waits for all other hosts to learn it.
 	Next *OwnKey `json:"next,omitempty"`
-	// Last is the key that Own has replaced. It is set while a rotation waits for other hosts to stop using it, and so
-	// never together with Next.
+	// Last is the previous value of Own. It is set while a rotation waits for other hosts to stop using that old key.
+	// Last and Next are never both set.
 	Last *OwnKey `json:"last,omitempty"`
 	// Rotation is the number of the latest cluster-wide key rotation request that this host has acted on. On a new host
 	// it is 0 until the host has learned the current number.

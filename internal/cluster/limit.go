@@ -10,16 +10,16 @@ import (
 // defaultMarkBits is the number of connection mark bits that published services use by default.
 const defaultMarkBits = 8
 
-// MostHosts returns the maximum number of hosts in a cluster, given the mask of the connection mark bits that published
-// services may use. Each connection's mark must encode a host and a direction. A mask that is zero or narrower than the
-// default gives the default limit.
+// MostHosts returns the maximum number of hosts in a cluster, which depends on serviceMask, the conntrack mark bits that
+// published services may use. Those bits must encode a host and a direction for each connection. A mask that is zero or
+// narrower than the default gives the default limit.
 func MostHosts(serviceMask uint32) int {
 	const widest = 30 // fits a 32-bit int
 	return 1 << (min(max(bits.OnesCount32(serviceMask), defaultMarkBits), widest) - 1)
 }
 
-// CheckRoom returns a Forbidden error if a cluster with the given number of hosts has reached the limit in the second
-// argument. A limit of zero means no limit.
+// CheckRoom returns a Forbidden error if a cluster is full. The hosts parameter is the current number of hosts, and the
+// most parameter is the maximum, or zero for no limit.
 func CheckRoom(hosts, most int) error {
 	if most == 0 || hosts < most {
 		return nil

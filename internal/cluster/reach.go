@@ -20,7 +20,8 @@ type Reach struct {
 	Translated bool `json:"translated,omitempty"`
 	// Testing is true while a host that has just joined waits for replies to its UDP pings.
 	Testing bool `json:"testing,omitempty"`
-	// Blocked is true if those pings got no reply, so UDP to the other hosts is assumed to be blocked.
+	// Blocked is true if the host's UDP pings to the other hosts got no reply. Its UDP traffic is then assumed to be
+	// blocked.
 	Blocked bool `json:"blocked,omitempty"`
 	// Detour is true if the host reaches etcd only through another host.
 	Detour bool `json:"detour,omitempty"`
