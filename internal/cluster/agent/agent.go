@@ -81,8 +81,8 @@ type Agent struct {
 	following   keylock.Mutex // guards the fields below, and is held while networks are synced with the store
 	// left is true once the host has left the cluster. It then stops copying networks from the store.
 	left bool
-	// unsettled has the outbox messages for network changes in the cluster store that the previous run of the daemon
-	// left incomplete.
+	// unsettled holds outbox messages left by the previous run of the daemon. Each describes a network change that was
+	// not completed in the cluster store.
 	unsettled []*cnm.Message
 }
 
@@ -105,7 +105,8 @@ func New(ctx context.Context, o Options) (*Agent, error) {
 }
 
 // openStore sets up the local copy of the cluster store, the liveness monitor and the tracking of this host's addresses.
-// An engine that exits after one operation caches nothing on disk, and so works only while the store is reachable.
+// A transient engine, which exits after one operation, caches nothing on disk. It therefore works only while the store
+// is reachable.
 func (a *Agent) openStore(ctx context.Context) (err error) {
 	o := a.options
 	if o.Site != nil {
@@ -162,8 +163,8 @@ func (a *Agent) Load(ctx context.Context, messages []*cnm.Message) {
 	}
 }
 
-// Start tells the rest of the engine about the other hosts' endpoints in all networks. It then starts the agent's
-// background loops, each through the given callback.
+// Start copies the known hosts and their endpoints into this host's in-memory records. It then passes each of the
+// agent's background loops to run, which must start the loop in a goroutine.
 func (a *Agent) Start(run func(func(context.Context))) {
 	a.learn(true, a.core.View().Networks())
 	if a.Member != nil {
@@ -183,9 +184,9 @@ func (a *Agent) Start(run func(func(context.Context))) {
 
 // followStore watches the cluster store and probes the other hosts until ctx is done.
 func (a *Agent) followStore(ctx context.Context) {
-	// Enforce the cluster's host limit only if this host is new to the cluster. It is not new if it has NAT traversal
-	// (Options.Site), which means that another host has admitted it. Nor is it new if it has a cached copy of the store
-	// or a cluster network, even if the store has lost its record.
+	// Enforce the cluster's host limit only on a new host: one with no NAT traversal (Options.Site), no cluster network
+	// and no cached copy of the store. Any of these shows that the host joined earlier, even if the store has since lost
+	// its record. NAT traversal shows it because only an admitted host has it.
 	if networks, _ := a.clusterNetworks(); a.options.Site == nil && len(networks) == 0 && a.Table.Others() == nil {
 		a.Table.AwaitRoom(ctx, cluster.MostHosts(a.options.ServiceMask))
 	}

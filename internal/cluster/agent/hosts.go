@@ -53,8 +53,8 @@ func (a *Agent) handleHandshakes() {
 	})
 }
 
-// rotating reports whether a key rotation is in progress on this host, or on another host that is not down. Such a host
-// has two WireGuard keys, and probes use only one of them.
+// rotating reports whether a key rotation is in progress on this host, or on another host that is not down. During a
+// rotation a host has two WireGuard keys, but liveness probes test only one of them.
 func rotating(v *cnm.View) bool {
 	return len(v.Self().WireGuard) > 1 ||
 		v.Cluster() != nil && slices.ContainsFunc(v.Cluster().Nodes, func(n cnm.Node) bool { return len(n.Peers) > 1 && !n.Peers[0].Down })
@@ -93,8 +93,8 @@ func (a *Agent) lost(n *cnm.Network, node string) bool {
 	return a.monitor.Lost(liveness.Path{Node: node, Encrypted: a.options.Drivers.PlanOf(n).Encrypted})
 }
 
-// Fences reports whether this host blocks the given host's traffic in a network. It does so after reusing an address
-// although that host has not yet acknowledged that the address's previous endpoint is gone.
+// Fences reports whether this host blocks traffic from the host node in a network. Such a block is set when this host
+// reuses an address before node has acknowledged that the address's previous endpoint is gone.
 func (a *Agent) Fences(networkID, node string) bool { return a.claims.Fences(networkID, node) }
 
 // Peer is another host's record, with its reachability from this host.

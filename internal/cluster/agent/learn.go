@@ -11,8 +11,8 @@ import (
 // into this host's in-memory records.
 
 // learnQueued copies the remote endpoints of the given networks into this host's in-memory records. If one of the IDs is
-// empty, it also refreshes the list of hosts. It is the queue handler for local.KindLearn, and blocks only on concurrent
-// calls of learn.
+// empty, it also refreshes the list of hosts. It is the queue handler for local.KindLearn, and waits for nothing except
+// other calls of Agent.learn.
 func (a *Agent) learnQueued(_ context.Context, ids []string) map[string]error {
 	hosts, v := slices.Contains(ids, ""), a.core.View()
 	var networks []*cnm.Network
@@ -58,8 +58,9 @@ func (a *Agent) learn(hosts bool, networks []*cnm.Network) {
 	a.core.Learn(change)
 }
 
-// remote returns the record of the other hosts' endpoints in a network; n is this host's copy of the network, or nil. It
-// returns nil if the endpoints are not known yet, or if there are none and n is nil.
+// remote returns the record of the other hosts' endpoints in the network with the given ID. The parameter n is this
+// host's copy of that network, or nil if it has none. The result is nil until the endpoints are known. It is also nil if
+// n is nil and the network has no remote endpoints.
 func (a *Agent) remote(id string, n *cnm.Network) *cnm.Elsewhere {
 	out := &cnm.Elsewhere{NetworkID: id, Down: make(map[string]bool), Fenced: make(map[string]bool), Lost: make(map[string]bool)}
 	clustered := n != nil && a.Table != nil
@@ -85,7 +86,7 @@ func (a *Agent) remote(id string, n *cnm.Network) *cnm.Elsewhere {
 
 // Places returns the other hosts' endpoints in a network, read directly from the copies of the cluster store and of the
 // gossip state. It includes records that only reserve a name, and returns nil until the endpoints are known. If both
-// sources have an endpoint, the first wins.
+// sources have an endpoint, the one from the cluster store is returned.
 func (a *Agent) Places(networkID string) (all map[string]*cnm.Remote) {
 	for _, table := range a.tables {
 		there := table.Places(networkID)

@@ -10,9 +10,9 @@ import (
 	"github.com/docker/libnetwork/internal/core"
 )
 
-// This file moves an endpoint without a container to another host. The host that has it deletes the endpoint and sends
-// its record to the other host, which creates it. If that is not confirmed, an outbox message recreates the endpoint
-// here, even after a restart.
+// This file moves an endpoint that has no container from one host to another. The old host deletes the endpoint and
+// sends its record to the new host, which creates the endpoint. If the new host does not confirm the move, an outbox
+// message recreates the endpoint on the old host, even after a restart.
 
 // moveTimeout is how long the other host has to create the endpoint and to confirm that.
 const moveTimeout = 20 * time.Second

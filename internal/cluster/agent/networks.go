@@ -83,9 +83,9 @@ func unlessDeleted(id string, err error) error {
 	return err
 }
 
-// missing handles a cluster network that this host has but the cluster store does not. If it is unused, the local copy
-// is deleted. If it is in use, it is written to the store again: either the store was restored from an older backup, or
-// a container started on it without quorum.
+// missing handles a cluster network that this host has but the cluster store lacks. It deletes the local copy of an
+// unused network, and writes a network that is in use back to the store. The latter is needed if the store was restored
+// from an older backup, or if a container started in the network during a loss of quorum.
 func (a *Agent) missing(ctx context.Context, id string) error {
 	if a.core.View().InUse(id) {
 		if err := a.Table.ForgetTaken(ctx); err != nil { // another host may have deleted its services
@@ -137,8 +137,8 @@ func (a *Agent) reclaim(ctx context.Context, n *cnm.Network) error {
 	return nil
 }
 
-// eachPool calls the callback for each of a network's subnets in the cluster's address space. It first allocates the
-// subnet to the network in the cluster store, if necessary, and fails if another network has it.
+// eachPool calls the do function for each subnet of n, provided that n uses the cluster's address space. Before each
+// call it makes sure that the cluster store assigns the subnet to n. It fails if another network has the subnet.
 func (a *Agent) eachPool(ctx context.Context, n *cnm.Network, do func(cnm.Subnet) error) error {
 	_, space, err := a.pools.AddressSpaces(ctx)
 	if err != nil || n.IPAM.Driver != "default" || n.IPAM.AddressSpace != space {

@@ -51,9 +51,9 @@ func (a *Agent) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.
 	return a.catchUp(ctx, u, after, c)
 }
 
-// catchUp delays this host's first container in an overlay network until the local copy of the cluster store is up to
-// date. In a stale copy, a reused address would still have the DNS names and policy permissions of the container that
-// had it before.
+// catchUp makes the start of this host's first container in an overlay network wait until the local copy of the cluster
+// store is up to date. In a stale copy, a reused address would still have the DNS names and policy permissions of the
+// container that had it before.
 func (a *Agent) catchUp(ctx context.Context, u *undo.Stack, after *cnm.View, c *cnm.Change) error {
 	for _, p := range c.Endpoints {
 		if !cnm.Joins(p) {
@@ -85,7 +85,7 @@ func (a *Agent) catchUp(ctx context.Context, u *undo.Stack, after *cnm.View, c *
 }
 
 // heldElsewhere reports whether the local copy of the cluster store still shows another host's endpoint at one of ep's
-// addresses. That copy can be stale in this way if the address was reallocated to ep just before or after an outage.
+// addresses. This can happen if the address was reallocated to ep just before or after an outage.
 func (a *Agent) heldElsewhere(ep *cnm.Endpoint) bool {
 	return slices.ContainsFunc(cnm.Addresses(ep), func(address netip.Addr) bool {
 		p := a.Table.Holder(ep.NetworkID, address)

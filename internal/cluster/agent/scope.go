@@ -10,7 +10,7 @@ import (
 )
 
 // MayCreate returns an error if this host cannot create the network, for example because it has global scope and the
-// host is in no cluster. The tunnel argument is true if the network's driver connects hosts.
+// host is in no cluster. The tunnel argument is true if the network's driver tunnels traffic between hosts.
 func (a *Agent) MayCreate(ctx context.Context, network *cnm.Network, tunnel bool) error {
 	switch {
 	case network.Scope == cnm.Global && a.Table == nil && (a.Member == nil || !a.Member.Clustered()):
