@@ -41,8 +41,9 @@ func (k *Keeper) inherit(ctx context.Context, n *cnm.Network, poolID, node strin
 			if err != nil {
 				return err
 			}
-			// A host never waits for its own acknowledgement of a release. So first apply the deletion of the removed
-			// host's endpoints to this host's kernel, and save it to disk.
+			// Other hosts acknowledge a release before the address is reused, but this host does not wait for itself. It
+			// must therefore first remove the departed host's endpoints from its own kernel, and save that state to
+			// disk.
 			if err := errors.Join(k.applyFences(ctx, n.ID), k.Table.Save(ctx)); err != nil {
 				return err
 			}
@@ -62,9 +63,9 @@ func (k *Keeper) inherit(ctx context.Context, n *cnm.Network, poolID, node strin
 	return nil
 }
 
-// inheritFence handles a blocked host that could never be unblocked, because the address release that it must
-// acknowledge was made by a host that has since left the cluster. It makes the block depend on a new release by this
-// host instead, and reports whether it did.
+// inheritFence repairs a fence that could never be lifted. A fence blocks a host until that host acknowledges an address
+// release, which is impossible once the releasing host has left the cluster. In that case inheritFence makes f wait for
+// a new release by this host, and returns true.
 func (k *Keeper) inheritFence(ctx context.Context, f fence) (bool, error) {
 	if f.Node == k.Node || k.Core.View().Network(f.NetworkID) == nil {
 		return false, nil

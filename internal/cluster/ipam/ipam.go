@@ -60,8 +60,8 @@ type Ledger struct {
 	// verified is true once this host's address claims have been compared with the cluster store. swept is true once
 	// SweepPools has run.
 	verified, swept bool
-	// exposed is true if the list of spare addresses on disk is out of date: it may include an address that other hosts
-	// are about to see in use.
+	// exposed is true if the list of spare addresses on disk is out of date: it may still list an address whose endpoint
+	// is about to be published to other hosts.
 	exposed bool
 }
 
@@ -168,7 +168,7 @@ type record struct {
 }
 
 // Load restores this host's address claims after a restart, from the local records and the cached copy of the cluster
-// store. The callback reports whether a network takes its addresses from the cluster's pools.
+// store. The shared function reports whether a network takes its addresses from the cluster's pools.
 func (k *Keeper) Load(ctx context.Context, shared func(*cnm.Network) bool) error {
 	var r record
 	err := k.Disk.View(ctx, func(tx cnm.Tx) error {

@@ -8,10 +8,11 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Isolate blocks all other hosts from a network on this host, until the local copy of the cluster store has caught up.
-// Call it when a container starts without quorum. It acts only for this host's first container in the network: until
-// then, other hosts did not wait for this host before reusing addresses, so its copy may map an address to the wrong
-// container.
+// Isolate blocks all other hosts' traffic in a network until the local copy of the cluster store has caught up. Call it
+// when a container starts without quorum. It does nothing if this host already has a container in the network.
+//
+// Hosts reuse addresses without waiting for a host that has no container in the network. The local copy on such a host
+// may therefore map an address to the wrong container.
 func (k *Keeper) Isolate(ctx context.Context, networkID string) error {
 	if k.Table.Listed(networkID) {
 		return nil

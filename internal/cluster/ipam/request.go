@@ -90,8 +90,8 @@ func (k *Keeper) claimed(at key, r cnm.AddressRequest) {
 	k.claims[at] = &claim{endpoint: r.Endpoint, stored: &shared.Idle{}}
 }
 
-// take marks as used the lowest address in the request's pool whose claim satisfies fits, and returns it. If there is
-// none, busy reports whether a matching claim is being updated in the store.
+// take finds the lowest address in the request's pool for which the fits function returns true, marks it as used, and
+// returns it. It skips claims that are being updated in the store. The busy result is true if only such claims matched.
 func (k *Keeper) take(n *cnm.Network, r cnm.AddressRequest, fits func(*claim) bool) (address netip.Addr, busy bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -146,7 +146,8 @@ func (k *Keeper) takeBack(ctx context.Context, n *cnm.Network, r cnm.AddressRequ
 	return netip.Addr{}, nil
 }
 
-// write assigns claim c to this host with the given idle state. It returns false if another host holds c.
+// write makes this host the owner of the address claim c, and sets c.Idle, which marks an address as spare or released.
+// It changes nothing and returns false if another host owns c.
 func (k *Keeper) write(c *shared.Claim, idle shared.Idle) bool {
 	if c.Node != "" && c.Node != k.Node {
 		return false
@@ -160,8 +161,9 @@ func (k *Keeper) takeSpare(n *cnm.Network, r cnm.AddressRequest) netip.Addr {
 	return address
 }
 
-// contend tries to take over a spare or resting address. It is used when that specific address was requested, or the
-// pool has no free one. If it finds no such address, it returns refusal, the error of the failed allocation.
+// contend tries to take over an address that is claimed but unused: a spare, or one that was recently released. Call it
+// after an allocation has failed because the requested address is claimed or the pool is full. The refusal parameter is
+// that allocation's error, which is returned if no address can be taken over.
 func (k *Keeper) contend(ctx context.Context, n *cnm.Network, r cnm.AddressRequest, refusal error) (cnm.Address, error) {
 	for start := time.Now(); ; {
 		if k.inUse(key{r.PoolID, r.Address}) {
@@ -200,8 +202,9 @@ func (k *Keeper) inUse(at key) bool {
 	return k.claims[at] != nil && k.claims[at].state == used
 }
 
-// takeIdle takes a spare or resting address. If none is available, it returns the hosts whose answer or acknowledgement
-// is still missing. start is when the request began.
+// takeIdle takes over a spare or recently released address from claims, and returns it. If none is available yet, the
+// unaware result lists the hosts whose answer or acknowledgement is missing. The start parameter is the time at which
+// the address request began.
 func (k *Keeper) takeIdle(ctx context.Context, n *cnm.Network, r cnm.AddressRequest, claims []shared.Claim, start time.Time) (_ netip.Addr, unaware []string, _ error) {
 	claims = slices.DeleteFunc(claims, func(c shared.Claim) bool {
 		wanted := r.Address == c.Address || !r.Address.IsValid() && automatic(n, r.PoolID).Contains(c.Address)

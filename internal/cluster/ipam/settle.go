@@ -172,7 +172,8 @@ func (k *Keeper) settleClaims(ctx context.Context) error {
 type acknowledged map[string]int64
 
 // rest frees a released address once all hosts have acknowledged that its endpoint is gone. Until then it marks the
-// address in the cluster store as resting (unused, but not yet reusable), for hosts that may need it.
+// address in the cluster store as resting (unused, but not yet reusable), so that a host that needs the address can find
+// it.
 func (k *Keeper) rest(ctx context.Context, n *cnm.Network, at key, c claim, acks acknowledged) error {
 	if c.release == nil {
 		release, done, err := k.Table.Acks.Released(ctx, n.ID, c.endpoint, at.Address)
@@ -210,8 +211,8 @@ func (k *Keeper) rest(ctx context.Context, n *cnm.Network, at key, c claim, acks
 }
 
 // update marks an address as spare or resting (released, but not yet reusable) in the cluster store, or frees it if idle
-// is nil. It does nothing if the in-memory claim is being written already, or has changed since the caller took the copy
-// that it passes.
+// is nil. The seen parameter is the caller's copy of the in-memory claim. Nothing is done if the claim has changed since
+// that copy was made, or is already being written.
 func (k *Keeper) update(ctx context.Context, at key, seen claim, idle *shared.Idle) error {
 	k.mu.Lock()
 	c := k.claims[at]

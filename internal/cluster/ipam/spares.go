@@ -15,19 +15,20 @@ import (
 
 const (
 	// baseSpares is how many addresses a host claims in advance per network, so that this many new containers can start
-	// without quorum. It claims one more for each Docker, Podman or CNI container, which may look like a new container
-	// when it restarts.
+	// without quorum. The host claims one more address for each Docker, Podman or CNI container, because such a
+	// container may look like a new one after a restart.
 	baseSpares = 4
-	// Spares are taken from the end of a range, skipping the top topGap addresses, which people like to assign by hand.
-	// Only the first 2^mostBits addresses of a range count, and a range with fewer than 2^leastBits gets no spares.
+	// Spare addresses are taken from the end of a range, but not from its last topGap addresses, which people like to
+	// assign by hand. A range with more than 2^mostBits addresses is treated as ending after that many. A range with
+	// fewer than 2^leastBits addresses gets no spares.
 	topGap              = 16
 	mostBits, leastBits = 16, 6
 )
 
 // stock keeps spare addresses claimed in the first pool of each network and IP family, so that containers can start
 // without quorum. All hosts together take at most a quarter of a pool, and none once it is half full. No spares are kept
-// while the cluster has hosts of earlier releases, because those could not take over a spare address that a user
-// requests.
+// while the cluster has hosts of earlier releases, because such a host cannot take over another host's spare when a user
+// requests that address.
 func (k *Keeper) stock(ctx context.Context) error {
 	hosts := len(k.Table.Others()) + 1
 	wanted := hosts > 1 && len(k.Table.Legacy()) == 0
@@ -57,10 +58,12 @@ func (k *Keeper) stock(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// Withdraw removes the given endpoints' addresses from the list of spare addresses on disk. Call it before the endpoints
-// are written to the cluster store: other hosts will then allow those addresses in their policies, so they must not
-// become spares again, even after a crash. During a store outage it fails if any endpoint has a spare address. It also
-// notes the hash of each endpoint's names and labels, which ReleaseAddress needs.
+// Withdraw removes the addresses of the given endpoints from the list of spare addresses on disk. Call it before writing
+// the endpoints to the cluster store. After that write, other hosts' policies allow the addresses, so the addresses must
+// not become spares again, even after a crash.
+//
+// The outage parameter is non-nil while the store is unreachable. Withdraw then fails if any endpoint has a spare
+// address. Withdraw also records the hash of each endpoint's names and labels, for use by ReleaseAddress.
 func (l *Ledger) Withdraw(ctx context.Context, places map[string]*cnm.Remote, outage *store.Outage) error {
 	v := l.Core.View()
 	records := make(map[key]string) // the store key of each address's endpoint, which ends with its ID

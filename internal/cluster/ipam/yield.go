@@ -23,8 +23,9 @@ type yieldAnswer struct {
 	Handled bool `json:"handled"`
 }
 
-// askToYield asks another host to free a spare address. If that host runs an earlier release, which cannot, mustSeize is
-// true: its answer shows that it is connected to the store, where it will see the claim change hands.
+// askToYield asks the host that owns the spare address c to free it. The mustSeize result is true if that host answered
+// but runs a release too old to free spares. The caller must then take over the claim in the store. That is safe because
+// the answer shows that the owner is connected to the store and will see the change.
 func (k *Keeper) askToYield(ctx context.Context, c shared.Claim) (answered, mustSeize bool) {
 	ctx, cancel := context.WithTimeout(ctx, yieldTime)
 	defer cancel()
