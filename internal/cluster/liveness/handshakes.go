@@ -15,8 +15,8 @@ const (
 	// sessionTime is how long WireGuard uses a session (REJECT_AFTER_TIME).
 	sessionTime = 3 * time.Minute
 	// The host with the greater public key restarts an unfinished handshake after restartFirst. The other host does so
-	// after restartSecond, in case its peer's daemon is stopped or of an older release. Both delays are longer than a
-	// round trip, and shorter than WireGuard's own retry.
+	// after restartSecond, in case the first host's daemon is stopped or is too old to restart handshakes. Both delays
+	// are longer than a round trip, and shorter than WireGuard's own retry.
 	restartFirst, restartSecond = time.Second, 2500 * time.Millisecond
 )
 
@@ -37,8 +37,8 @@ type attempt struct {
 	met time.Time
 	// received is the number of bytes that had been received from the peer when its session was found expired.
 	received int64
-	// since is when further bytes were first seen from the peer, which can only be a handshake initiation. It is zero
-	// until then.
+	// since is the time at which the peer's byte count first rose after its session expired, or zero until then. Such
+	// bytes can only be a handshake initiation.
 	since time.Time
 }
 

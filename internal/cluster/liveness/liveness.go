@@ -19,12 +19,12 @@ import (
 const (
 	// idleTicks is the pause between answered probes to a host that has no service backends.
 	idleTicks = 12
-	// These delay the first probe on a new path, so that containers' packets, not probes, start the WireGuard handshake.
-	// The delay is firstTicks, or firstIdleTicks if the host has no service backends. The host with the higher ID waits
-	// staggerTicks longer, because simultaneous handshakes both fail and are retried only after 5 s.
+	// These tick counts delay the first probe on a new path, so that containers' packets, not probes, start the
+	// WireGuard handshake. The delay is firstTicks, or firstIdleTicks if the host has no service backends. The host with
+	// the higher ID waits staggerTicks longer, because simultaneous handshakes both fail and are retried only after 5 s.
 	firstTicks, firstIdleTicks, staggerTicks = 4, 25, 2
-	// downTicks is the interval at which the caller is asked, through Result.Unanswered, to check the WireGuard
-	// handshake of a path that is down.
+	// downTicks is the number of ticks between checks of the WireGuard handshake of a path that is down. The monitor
+	// requests each check by setting Result.Unanswered.
 	downTicks = 2
 )
 
@@ -124,7 +124,7 @@ func (m *Monitor) close(encrypted bool) {
 type Result struct {
 	// Changed has the hosts with a path that has gone down or come up.
 	Changed []string
-	// Heard lists the hosts from which a probe arrived that says that their daemon can reach the cluster store.
+	// Heard lists the hosts that have reported, in a probe, that their daemon can reach the cluster store.
 	Heard []string
 	// Unanswered is true if an encrypted path is down or has not answered yet. The caller should then check the
 	// WireGuard handshakes.
@@ -132,9 +132,9 @@ type Result struct {
 }
 
 // Tick reads the replies and sends the probes that are due. Call it once per probe interval. It counts probes rather
-// than time, so a stall of this process marks no host down. The peers map has the hosts that support probes, mapped to
-// true if they have service backends. The synced flag is sent in the probes, and tells peers that this host reaches the
-// cluster store.
+// than time, so a stall of this process marks no host down. The keys of peers are the IDs of the hosts to probe, and a
+// value is true if that host has service backends. The synced flag is sent in each probe to tell the peer whether this
+// host can reach the cluster store.
 func (m *Monitor) Tick(ctx context.Context, peers map[string]bool, synced bool) (out Result) {
 	m.ticks++
 	tunnels := make(map[bool]bool)

@@ -19,7 +19,7 @@ const lostPings = 1 + int(LostAfter/PingInterval)
 // LostAfter.
 func lostMisses() int { return intervals.Get().Misses + 1 + int(LostAfter/intervals.Get().Probe) }
 
-// Lost reports whether a path has been down for at least [LostAfter], so that connections to the host's backends are
+// Lost reports whether a path has been down for at least [LostAfter]. Connections to the backends of a lost host are
 // reset.
 func (m *Monitor) Lost(p Path) bool {
 	m.mu.Lock()
@@ -28,7 +28,8 @@ func (m *Monitor) Lost(p Path) bool {
 	return m.unanswered[p.Node] >= lostPings || known != nil && known.misses >= lostMisses()
 }
 
-// noteLost logs a path and adds its host to out.Changed, once, at the moment when the path has been down for LostAfter.
+// noteLost logs a warning and adds the path's host to out.Changed if the path has now been down for exactly LostAfter.
+// This happens once per outage.
 func (m *Monitor) noteLost(p *path, out *Result) {
 	if p.misses == lostMisses() {
 		m.log.Warn("a host is still down; connections to its backends are reset", "host", cluster.ShortNode(p.Node), "encrypted", p.Encrypted, "after", LostAfter)
