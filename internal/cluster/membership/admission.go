@@ -33,8 +33,8 @@ var ErrRemoved = errors.New(`this host was removed from the cluster; to join it 
 // Admission is the store record that allows a host to use the built-in etcd. It includes the host's role.
 type Admission = record.Admission
 
-// listedAdmission decodes another host's admission. A decoding error counts only for an administrator's record, because
-// a worker can write anything to its own.
+// listedAdmission decodes another host's admission record. It ignores a decoding error in a worker's record, because a
+// worker can write anything to its own record.
 func listedAdmission(entry cnm.KeyValue) (Admission, error) {
 	a, err := record.DecodeAdmission(entry.Value)
 	if err != nil && !a.Worker {
@@ -53,8 +53,9 @@ func admissionOf(certificate *x509.Certificate, name string) (*Admission, error)
 	return &Admission{Admission: cluster.Admission{Schema: cluster.RecordVersion, ID: owner.ID, Name: name, Address: owner.Address, KeySum: sum[:]}, Worker: owner.Worker}, nil
 }
 
-// Identify returns the host that a certificate was issued to, and reports whether value, the host's encoded Admission
-// record, has the same ID and key. Pass an empty value if the host has no such record.
+// Identify returns the host that a certificate was issued to. The value parameter is that host's encoded Admission
+// record, or empty if it has none. The admitted result is true if the record has the same host ID and public key as the
+// certificate.
 func Identify(certificate *x509.Certificate, value []byte) (owner ca.Host, admitted bool) {
 	own, err := admissionOf(certificate, "")
 	there, decodeErr := record.DecodeAdmission(value)
@@ -82,14 +83,14 @@ func Admissions(ctx context.Context, store cnm.Store) (map[string]Admission, err
 }
 
 // Admit stores the admission record of the host that a certificate was issued to, under the given name. It refuses a
-// host whose ID or address collides with another's. If the last argument is true, the host is starting a new store, so a
-// colliding record must come from a backup and is replaced instead.
+// host whose ID or address collides with another's. Set the begins parameter if the host is starting a new store. A
+// colliding record can then only come from a backup, so Admit replaces that record instead of refusing the host.
 func Admit(ctx context.Context, store cnm.Store, certificate []byte, name string, begins bool) error {
 	return admitAmong(ctx, store, certificate, name, begins, 0)
 }
 
 // admitAmong stores the admission record of the host that a certificate was issued to, like [Admit], but refuses a new
-// host if the cluster is full. The last argument is the maximum number of hosts, or zero for no limit.
+// host if the cluster is full. The most parameter is the maximum number of hosts, or zero for no limit.
 func admitAmong(ctx context.Context, store cnm.Store, certificate []byte, name string, begins bool, most int) error {
 	parsed, err := ca.ParseCertificate(certificate)
 	if err != nil {
@@ -115,9 +116,9 @@ func Move(ctx context.Context, store cnm.Store, certificate *x509.Certificate, n
 	})
 }
 
-// writeAdmission stores the admission record of the host that a certificate was issued to. The callback compares the new
-// record with each existing one, and returns true to have the existing one deleted. The limit on the number of hosts
-// (most) applies only if this host has no record yet.
+// writeAdmission stores the admission record of the host that a certificate was issued to. It calls meet with the new
+// record and each existing one, and deletes the existing one if meet returns true. The most parameter limits the number
+// of hosts, and applies only to a host that has no record yet.
 func writeAdmission(ctx context.Context, store cnm.Store, certificate *x509.Certificate, name string, most int, meet func(own, other *Admission) (replaced bool, err error)) error {
 	own, err := admissionOf(certificate, name)
 	if err != nil {
@@ -205,7 +206,7 @@ func (d *JoinServer) withStore(ctx context.Context, do func(context.Context, cnm
 }
 
 // serveProof listens at address and sends a random proof string to every client, until stop is called. A joining host
-// uses it to prove that it owns address when its requests come from a different one.
+// calls it to prove ownership of that address when its join request has a different source address.
 func serveProof(n Network, address netip.Addr) (proof string, stop func(), err error) {
 	if !IsLocal(n, address) { // behind 1:1 NAT
 		address = netip.IPv4Unspecified()

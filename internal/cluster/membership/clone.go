@@ -18,7 +18,8 @@ import (
 // A host that boots with a different address has either moved or is a clone of another host's disk. This file finds out
 // which.
 
-// identityName is the TLS server name for which every host presents its own certificate at JoinPort. Older releases do not.
+// identityName is the TLS server name (SNI) that makes a host present its own certificate at JoinPort. Hosts of older
+// releases do not support it.
 const identityName = "host.dnet.invalid"
 
 // probeTime is the timeout of the search for another running machine with a host's identity, such as the original of a
@@ -98,9 +99,9 @@ func (c Client) FindOriginal(ctx context.Context, host *Host) (netip.Addr, error
 	return netip.Addr{}, err
 }
 
-// probe checks whether another instance of the requesting host is running. It tests both the daemon and the WireGuard
-// tunnel, since a host may be up with its daemon stopped. Both must prove the host's keys, since another machine may
-// have its address now.
+// probe checks whether another instance of the requesting host is running. It tries both that host's daemon and its
+// WireGuard tunnel, because a host may be up with its daemon stopped. An answer counts only if it is authenticated by
+// the host's keys, because an unrelated machine may have the host's address now.
 func (d *JoinServer) probe(w http.ResponseWriter, r *http.Request, owner ca.Host) {
 	control := http.NewResponseController(w)
 	_, _ = control.SetReadDeadline(time.Time{}), control.SetWriteDeadline(time.Now().Add(probeTime))

@@ -202,9 +202,9 @@ func ask(ctx context.Context, conn *tls.Conn, path string, limit time.Duration, 
 	return nil
 }
 
-// reachStore checks that the new host can connect to an etcd member. Failing that is not an error if the host reached
-// the join server at an address that belongs to no member, for example through NAT or over the other IP family. It then
-// sets Detour, so that etcd is reached through a join server.
+// reachStore checks that the new host can connect to an etcd member. If the host reached the join server at an address
+// that no member has, for example through NAT or over the other IP family, the members may be unreachable. That is not
+// an error: reachStore then sets Host.Detour, which tunnels etcd connections through a join server.
 func (a *Joined) reachStore(ctx context.Context, n Network) error {
 	if h := &a.Host; h.NAT {
 		return nil

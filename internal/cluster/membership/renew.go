@@ -19,9 +19,9 @@ func (f Directory) Due(at time.Time) (bool, error) {
 	return ca.Due(certificate, at), nil
 }
 
-// Renew gets a new certificate for the host's existing key, signed locally or by a host that has the CA key. It writes
-// the certificate file, which clients and servers reread. If moved is true, the certificate is for the host's new
-// address.
+// Renew gets a new certificate for the host's existing key. This host signs it if it has the CA key, and otherwise asks
+// a host that does. Renew writes the certificate file, which clients and servers reread. Set the moved parameter if the
+// host's IP address has changed, so that the certificate is issued for the new one.
 func (c Client) Renew(ctx context.Context, moved bool) error {
 	const op = "renew the certificate of this host"
 	key, err := os.ReadFile(c.KeyFile())

@@ -27,8 +27,9 @@ func (f Directory) Owns(b *Backup) error {
 	return err
 }
 
-// BeginRestore makes a host without an etcd member the only member of a new, empty store. Until EndRestore is called,
-// Tidy rolls this back, because the host would take an empty store to mean that all networks were deleted.
+// BeginRestore makes a host without an etcd member the only member of a new, empty store. If the restore is interrupted
+// before EndRestore, [Directory.Tidy] rolls it back. Otherwise the host would conclude from the empty store that all
+// networks had been deleted.
 func (f Directory) BeginRestore(host Host, b *Backup) error {
 	before, err := os.ReadFile(f.file(hostFile))
 	if err == nil {

@@ -111,8 +111,9 @@ type JoinServer struct {
 	// Traverses returns an error unless all hosts support NAT traversal. If the function is nil, hosts that accept no
 	// inbound connections are refused.
 	Traverses func() error
-	// AdmitsOlder returns an error if the cluster uses an option that a joining host would mishandle, given the older
-	// record format version that it supports. If the function is nil, such hosts are admitted.
+	// AdmitsOlder returns an error if the cluster uses an option that a joining host of an older release would
+	// mishandle. The format parameter is the highest record version that the joining host reads. If AdmitsOlder is nil,
+	// such hosts are admitted.
 	AdmitsOlder func(format int) error
 	// MostHosts is the maximum number of hosts in the cluster. Zero means no limit.
 	MostHosts int
@@ -359,8 +360,8 @@ func CheckAddress(a netip.Addr) error {
 	return nil
 }
 
-// Bound limits the number of concurrent connections that a listener accepts; most is the limit. At the limit, a
-// connection of the client that has the most connections is closed.
+// Bound returns a listener that keeps at most the given number of connections open. At that limit, it closes a
+// connection of the client that has the most connections.
 func Bound(l net.Listener, most int) net.Listener {
 	return &boundedListener{Listener: l, level: connlimit.New(most)}
 }
