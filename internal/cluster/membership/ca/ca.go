@@ -101,8 +101,8 @@ func FingerprintOf(c *x509.Certificate) (out Fingerprint) {
 }
 
 // ServerTLS returns the TLS configuration for a server that clients identify by the CA's fingerprint. A client
-// certificate is optional, but must be signed by this CA. The server must check its dates itself, so that a host can
-// renew a certificate whose dates came from a wrong clock.
+// certificate is optional, but must be signed by this CA. The handshake ignores the certificate's validity period, so
+// that a host can renew a certificate that was dated by a wrong clock. The request handler must check that period.
 func (a *Authority) ServerTLS() *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13, ClientAuth: tls.RequestClientCert, ClientCAs: a.pool(),
@@ -190,8 +190,8 @@ func Owner(certificate *x509.Certificate) (Host, error) {
 	return Host{}, cnm.E("certificate", cnm.Invalid, errors.New("is not a host certificate"))
 }
 
-// Issue signs a host certificate for h. The request only supplies the public key and proves possession of the private
-// key; its other fields are ignored.
+// Issue signs a host certificate for h. The request parameter is a PEM certificate signing request. Only its public key
+// and signature are used.
 func (a *Authority) Issue(request []byte, h Host) (certificate []byte, err error) {
 	const op = "sign host certificate"
 	der, err := decode(request, requestType)
