@@ -11,8 +11,9 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// chosenAddress returns this host's cluster address as chosen by the user: the address or name in a request, or else
-// the address in the settings. It returns the zero Addr if there is none.
+// chosenAddress returns the cluster address that the user chose for this host, or the zero Addr if the user chose none.
+// A request may give either an IP address (the asked parameter) or a name to resolve. Without either, the address comes
+// from the settings.
 func (m *Manager) chosenAddress(ctx context.Context, asked netip.Addr, name string) (netip.Addr, error) {
 	switch {
 	case asked.IsValid() && name != "":
@@ -58,8 +59,8 @@ func (r *reconciler) reconnect(ctx context.Context) error {
 }
 
 // followAddress updates the cluster when this host's address has changed. The all argument is the etcd member list, or
-// nil if etcd is unreachable. An etcd member can move only if there are other members, which remove it and add it again
-// at the new address.
+// nil if etcd is unreachable. A host that runs an etcd member can change its address only if there are other members,
+// because they must remove its member and add it again at the new address.
 func (r *reconciler) followAddress(ctx context.Context, all []members.Member) error {
 	was, server := r.state()
 	address := r.sourceAddress(ctx)

@@ -34,9 +34,9 @@ func (m *Manager) recordBoot() {
 	}
 }
 
-// displaced reports whether this host may be a clone. That is so if it has just booted, and either lacks its cluster
-// address or has been replaced by a copy of itself at another address, which is then the second result. A replacement is
-// noticed only if the store answers quickly, since a boot must not wait for it.
+// displaced reports whether this host may be a clone. It returns true if the host has just booted and either lacks its
+// cluster address or has been replaced in the cluster by a copy of itself. In the second case, successor is the copy's
+// address. A replacement is detected only if the store answers quickly, because a boot must not wait for the store.
 func (m *Manager) displaced(host *membership.Host) (displaced bool, successor netip.Addr) {
 	if _, err := os.Stat(filepath.Join(m.ExecRoot, bootFile)); err == nil {
 		return false, successor
@@ -106,8 +106,8 @@ func (m *Manager) setHeld(why error) {
 	}
 }
 
-// seekOriginal repeatedly asks peers whether another machine with this host's identity is running. Once none is, this
-// host is not a clone, and it closes the given channel.
+// seekOriginal repeatedly asks peers whether another machine with this host's identity is running. Once the peers find
+// no such machine, this host is not a clone, and seekOriginal closes the cleared channel.
 func (m *Manager) seekOriginal(ctx context.Context, host *membership.Host, cleared chan<- struct{}) {
 	var seen time.Time
 	for {

@@ -18,8 +18,8 @@ func (m *Manager) Configure(c *engine.Config) (err error) {
 	case host == nil:
 		return nil
 	case held:
-		// A possible clone must not start tunnels. The engine restores its cached tunnels only if it has the address at
-		// which it cached them.
+		// A possible clone must not start tunnels. Do not give the engine this host's old address, because the engine
+		// restores its cached tunnels when its address is unchanged.
 		c.Address, c.Toward = successor, m.current.Toward
 	case host.Local.IsValid(): // behind NAT, no interface has the configured address
 		c.Address, c.Toward = netip.Addr{}, m.current.Toward

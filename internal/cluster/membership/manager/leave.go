@@ -43,8 +43,9 @@ func (m *Manager) Leave(ctx context.Context, force bool) (out httpapi.ClusterLef
 	return out, cnm.Wrap(op, err)
 }
 
-// retire removes this host's etcd member, if it has one. It reports whether that is the only member, in which case
-// leaving ends the cluster. Unless force is true, it changes nothing while the cluster needs this host.
+// retire removes this host's etcd member, if it has one. The result named last is true if this host runs the only
+// member, in which case leaving ends the cluster. Unless force is true, it changes nothing while the cluster needs this
+// host.
 func (m *Manager) retire(ctx context.Context, force bool) (last bool, err error) {
 	e := m.engine().Cluster()
 	if !force {
@@ -103,9 +104,9 @@ func (m *Manager) deleteRecords(ctx context.Context, host *membership.Host) (war
 	return "the cluster store does not answer, and keeps this host's names and addresses; to free them, run on another host: " + remove
 }
 
-// Expel implements httpserver.Membership. It removes another host from the cluster: first that host's etcd member, and
-// then, through the callback, its records. The etcd leader would remove the member anyway a few seconds later, but until
-// then it would receive every write.
+// Expel implements httpserver.Membership. It removes another host from the cluster: it removes that host's etcd member,
+// and then calls the remove function to delete that host's records. The etcd leader would drop the member anyway a few
+// seconds later, but until then the member would receive every write.
 func (m *Manager) Expel(ctx context.Context, address netip.Addr, remove func(context.Context) error) error {
 	op := "remove host at " + address.String()
 	host, access := m.current.Credentials()

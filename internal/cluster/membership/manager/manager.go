@@ -97,7 +97,8 @@ func New(o Options) *Manager {
 	return &Manager{Options: o, clusterClient: client, dir: membership.Client{Directory: membership.In(o.DataDir), Network: o.Network}}
 }
 
-// Start resumes the stored membership, and calls open to open the first engine. The membership does not change until that returns.
+// Start resumes the stored cluster membership, and calls the open function to open the first engine. Membership changes
+// are blocked until that function returns.
 func (m *Manager) Start(open func() error) error {
 	m.changing.Lock()
 	defer m.changing.Unlock()

@@ -37,7 +37,8 @@ type reconciler struct {
 	certificateChecked time.Time
 	// address is the source address of the client's connections.
 	address netip.Addr
-	// refused is the last new address that this host could not move to. It is kept to log the error only once.
+	// refused is the most recent new IP address of this host that could not become its cluster address. It is kept so
+	// that the error is logged only once.
 	refused netip.Addr
 	// wait is the pause before the next round.
 	wait time.Duration
@@ -179,8 +180,9 @@ func (m *Manager) syncMember(all []members.Member) (*membership.Host, error) {
 	}
 	slices.SortFunc(is.Stores, netip.AddrPort.Compare)
 	slices.SortFunc(peers, netip.Addr.Compare)
-	// Replace the local etcd member if its membership or ID has changed, or if its peers changed before its first start,
-	// when it must know all of them. An old ID of zero is no change: the cluster's first member learns its ID only here.
+	// Replace the local etcd member if this host joins or leaves the member list, or if its member ID has changed. Also
+	// replace a member that has not started yet if its peers have changed, because its first start needs the exact list.
+	// An ID that was zero has not changed: the cluster's first member learns its ID only here.
 	replace := is.Member != was.Member || was.MemberID != 0 && is.MemberID != was.MemberID ||
 		is.Member && !started && was.Peers != nil && !slices.Equal(peers, was.Peers)
 	if !replace && is.MemberID == was.MemberID && slices.Equal(is.Stores, was.Stores) {
@@ -251,8 +253,8 @@ func (r *reconciler) candidates(ctx context.Context) (out []members.Host, err er
 		}
 		alive := !silent[h.ID]
 		// When choosing new members, check a candidate directly by its TLS identity. A host that passes counts as alive
-		// even without heartbeats. Hosts of older releases cannot pass, which keeps them from becoming members in a
-		// cluster with workers, to which they would give full access.
+		// even without heartbeats. Hosts of older releases fail the check, and so never become members in a cluster with
+		// workers. As members, they would give the workers full access.
 		if choosing && (!alive || workers > 0) && !slices.Contains(voters, h.Address) {
 			alive = r.dir.Answers(ctx, ca.Host{ID: h.ID, Address: h.Address})
 		}

@@ -91,7 +91,8 @@ func (m *Manager) newJoinServer() (*membership.JoinServer, error) {
 }
 
 // listen (re)opens the join port. It serves join requests, or only proves the host's identity if server is nil. Unless
-// the user chose the host's address, it also listens on the other IP family, for hosts that have only that one.
+// the user chose the host's address, it also listens on the other IP family, for joining hosts that have only that
+// family.
 func (r *reconciler) listen(ctx context.Context, server *membership.JoinServer, host *membership.Host) {
 	r.stopListening()
 	if host.NAT {
