@@ -73,8 +73,8 @@ func (c *Client) closeOwn() {
 	}
 }
 
-// leads reports whether this host's member is the etcd leader. It runs every few seconds, so unlike status it reuses a
-// connection to avoid a TLS handshake.
+// leads reports whether this host's member is the etcd leader. It runs every few seconds, so unlike Client.status it
+// reuses a connection to avoid a TLS handshake.
 func (c *Client) leads(ctx context.Context, own netip.Addr) bool {
 	ctx, cancel := context.WithTimeout(ctx, connectTime)
 	defer cancel()
@@ -211,9 +211,9 @@ func voters(members []Member, own netip.Addr) (out []netip.AddrPort) {
 	return out
 }
 
-// Retire removes a host's etcd member, and waits until the remaining members have applied the removal; until then they
-// still count its vote. It retries, because etcd refuses a removal that would lose quorum, and also for a few seconds
-// after a member starts.
+// Retire removes the etcd member at the given address, and waits until the remaining members have applied the removal.
+// Until then they still count its vote. Retire retries until ctx is done, because etcd refuses a removal in two cases:
+// when it would lose quorum, and during the first few seconds after a member starts.
 func (c *Client) Retire(ctx context.Context, own netip.Addr) error {
 	const op = "retire this host's etcd member"
 	for {

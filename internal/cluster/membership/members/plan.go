@@ -10,7 +10,7 @@ import (
 	"slices"
 )
 
-// Enough is the target number of etcd members. A cluster has that many once it has at least as many hosts.
+// Enough is the number of etcd members in a cluster that has at least that number of hosts.
 const Enough = 3
 
 // Host is a host that is or could become an etcd member.

@@ -21,15 +21,15 @@ type Space struct {
 	// Quota is the size limit of the member's database, in bytes.
 	Quota int64
 
-	// floor is the size of the database file after space was last reclaimed. reclaimed is the revision up to which it
-	// was then compacted.
+	// floor is the size of the database file right after the last compaction. reclaimed is the revision up to which that
+	// compaction ran.
 	floor, reclaimed int64
 	// earlier is the revision at the previous check. Compacting only up to it does not break running transactions.
 	earlier int64
 }
 
-// Check compacts and defragments the database if it has grown by half of the quota that was free after the last
-// compaction, or if the NOSPACE alarm is raised. It reports whether it cleared the alarm. It writes nothing if there is
+// Check compacts and defragments the database if the NOSPACE alarm is raised, or if half of the space that was free
+// after the last compaction has been used up. It reports whether it cleared the alarm. It writes nothing if there is
 // nothing to do.
 func (s *Space) Check(ctx context.Context) (cleared bool, err error) {
 	now, err := s.Client.Status(ctx, s.Endpoint)
