@@ -155,8 +155,9 @@ func (c *commit) host(id string, w remotestore.Write) error {
 	return c.amongHosts(is)
 }
 
-// rotationLead is how far a worker's key rotation number may exceed that of all other hosts, as it can after a restore.
-// It is limited because all hosts permanently adopt the highest number, so a huge one would prevent further rotations.
+// rotationLead is the most by which a worker's key rotation number may exceed the highest number of any other host. A
+// worker can be ahead after a restore. The lead is limited because all hosts permanently adopt the highest number, and a
+// huge number would prevent further rotations.
 const rotationLead = 1 << 16
 
 // amongHosts checks that the worker's host record does not copy another host's address or WireGuard key, and that its
