@@ -28,8 +28,8 @@ type Options struct {
 	Address netip.Addr
 	// These flags are the initial values of the cluster.Reach fields of the same names.
 	NAT, Translated, Detour, Relay, Testing, Blocked bool
-	// Entry is the address at which the host joined the cluster. It may be a member's public address that the member
-	// itself does not know.
+	// Entry is the IP address that this host contacted to join the cluster. It may be a public address of an etcd member
+	// that is unknown to the member itself.
 	Entry netip.Addr
 	// Members returns the addresses of the etcd members.
 	Members func() []netip.Addr

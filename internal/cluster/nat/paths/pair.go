@@ -124,7 +124,8 @@ func (p *pair) learn(now int64, at netip.AddrPort, r rank) *candidate {
 }
 
 // due returns the candidates to ping at this tick, and counts those pings. While the current path answers, only it and
-// better candidates are pinged, plus the recorded endpoint if recorded is true.
+// better candidates are pinged, unless the recorded parameter is true, which adds the endpoint in the peer's host
+// record.
 func (p *pair) due(now int64, recorded bool) (out []*candidate) {
 	healthy := p.current.within(now, suspectTicks)
 	for _, c := range p.candidates {
@@ -149,8 +150,8 @@ func (p *pair) due(now int64, recorded bool) (out []*candidate) {
 	return out
 }
 
-// choose makes the best working candidate current, and reports whether that is a change. It keeps a current candidate
-// of equal rank.
+// choose sets p.current to the best candidate that answers pings, and reports whether p.current has changed. In a tie,
+// the current candidate stays.
 func (p *pair) choose(now int64) (changed bool) {
 	before := p.current
 	if !p.current.alive(now) {
@@ -165,7 +166,8 @@ func (p *pair) choose(now int64) (changed bool) {
 }
 
 // steer decides whether to change a WireGuard peer's endpoint or restart its handshake. WireGuard may have roamed the
-// peer to wherever the other host last sent from. leads is true if this host is the first to restart a handshake.
+// peer to wherever the other host last sent from. The two hosts take turns to restart handshakes, and the leads
+// parameter is true if this host goes first.
 func (p *pair) steer(now int64, s netstate.Session, r rank, leads bool) (course netstate.Course) {
 	if s.Met {
 		p.restarts, p.restart = 0, 0

@@ -41,7 +41,7 @@ func (s *search) publish() {
 }
 
 // currentPaths returns the path to each peer that needs NAT traversal, for the WireGuard links that the two hosts
-// currently send with. It logs the paths that differ from before.
+// currently send with. It logs each path that differs from the previous result, which is passed as the before parameter.
 func (s *search) currentPaths(before map[string]cluster.Path) map[string]cluster.Path {
 	out := make(map[string]cluster.Path)
 	for _, p := range s.peers {
@@ -57,8 +57,8 @@ func (s *search) currentPaths(before map[string]cluster.Path) map[string]cluster
 }
 
 // mappings returns the NAT mappings to publish, one per WireGuard port and IP family, as observed by hosts outside the
-// NAT. A NAT with random ports shows each host a different mapping, so a published one is kept while any host still
-// sees it, or no host sees any.
+// NAT. A NAT with random ports shows each host a different mapping. To keep the record stable, a published mapping is
+// replaced only when hosts observe other mappings and none observes that one.
 func (s *search) mappings(published []cluster.Mapping) (out []cluster.Mapping) {
 	if !s.self.BehindNAT() {
 		return nil
@@ -91,8 +91,9 @@ func (s *search) mappings(published []cluster.Mapping) (out []cluster.Mapping) {
 }
 
 // judge reports whether this host's connectivity test is still running, and whether its direct UDP is blocked. UDP
-// counts as open once some peer answers at its published endpoint, and no peer needs a different path because of this
-// host. A host that does not answer at all proves nothing, since it may be down.
+// counts as open when two conditions hold: some peer answers at its published endpoint, and every peer that answers only
+// at another endpoint has itself reported blocked UDP. A host that does not answer at all proves nothing, since it may
+// be down.
 func (s *search) judge(was cluster.Reach) (testing, blocked bool) {
 	if !was.Testing && !was.Blocked {
 		return false, false

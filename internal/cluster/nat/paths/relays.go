@@ -62,7 +62,8 @@ func (s *search) relayConfig() *relay.Config {
 	return c
 }
 
-// serve adds a relay server on this host to c. It accepts all other hosts as clients, and this host too.
+// serve configures c to run a relay server on this host. The server accepts every host of the cluster as a client,
+// including this host.
 func (s *search) serve(c *relay.Config) {
 	loopback := netip.AddrFrom4([4]byte{127, 0, 0, 1})
 	own, _ := agree(s.Key, s.Key.Public()) // cannot fail with this host's own key

@@ -230,8 +230,8 @@ func (s *search) addressesOf(h cluster.Host) []netip.Addr {
 	return slices.DeleteFunc(slices.Compact(out), func(a netip.Addr) bool { return !s.links.usable(a) })
 }
 
-// listen opens or closes the raw socket. It is open only when needed, because the kernel passes every UDP packet for
-// this host to its filter.
+// listen opens or closes the raw socket. The socket is kept open only while needed, because the kernel runs the socket's
+// filter on every UDP packet that this host receives.
 func (s *search) listen(wanted bool) (err error) {
 	if wanted && s.socket == nil {
 		if s.socket, err = rawudp.Open(rawudp.Filter{First: cluster.OtherPort, Last: cluster.EncryptedPort, Magic: magic}); err != nil {
