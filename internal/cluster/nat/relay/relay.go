@@ -116,7 +116,8 @@ func (d Directory) Write(c Config) error {
 	return atomicfile.Write(d.File(), text, 0o600)
 }
 
-// Start starts dnet-relay unless it is running. If the program logged an error before this call, Start returns that.
+// Start starts dnet-relay unless it is already running. If the program had logged an error before this call, Start
+// returns the first line of the log as an error.
 func (d Directory) Start() error {
 	complaint, _ := os.ReadFile(d.log())
 	err := singleton.Start(d.log(), func() (*exec.Cmd, error) {
