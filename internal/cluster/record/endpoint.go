@@ -38,11 +38,12 @@ func unconfirmed(format string, args ...any) error {
 	return &UnconfirmedError{fmt.Sprintf(format, args...)}
 }
 
-// CheckEndpoint validates the endpoint record p, stored at key. The last argument is the previous valid version of the
-// record, or nil. The names and addresses in that version stay valid even if the records that reserve them (claims) are
-// missing, as after a restore, unless another endpoint has them too.
+// CheckEndpoint validates the endpoint record p, stored at key. The was parameter is the previous valid version of the
+// record, or nil.
 //
-// Only a worker's records are compared with the claims, because an administrator could write any claim.
+// A worker's names and addresses must be reserved by claim records in the store. Those of the previous version need no
+// claim unless another endpoint has them too, because a restore can lose claims. An administrator's records are not
+// compared with the claims, because an administrator could write any claim.
 func CheckEndpoint(state State, key string, p, was *cluster.Place) error {
 	networkID, id, _ := strings.Cut(strings.TrimPrefix(key, Endpoints), "/")
 	if p.NetworkID != networkID || cnm.CheckID(networkID) != nil || cnm.CheckID(id) != nil {

@@ -44,8 +44,8 @@ func Decode[R cnm.Network | cluster.Place | cluster.Host](value []byte) (*R, err
 	return record, nil
 }
 
-// Outline returns the host, network and name of an endpoint record, whatever its version and its other fields are. It is enough to
-// count or delete the record. Fields that cannot be read are empty.
+// Outline decodes only the host, network, name and two flags of an endpoint record, and accepts any record version.
+// Callers need no more than these fields to count or delete records. Fields that cannot be read are empty.
 func Outline(key string, value []byte) *cluster.Place {
 	var head struct {
 		Node       string `json:"node"`
@@ -62,7 +62,7 @@ func Outline(key string, value []byte) *cluster.Place {
 type Admission struct {
 	cluster.Admission
 	// Worker is true if the host has the worker role. The role is also in the host's certificate, but a CA of an older
-	// release drops it from there on renewal.
+	// release omits the role when it renews the certificate.
 	Worker bool `json:"worker,omitempty"`
 }
 
