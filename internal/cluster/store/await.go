@@ -19,13 +19,14 @@ const (
 	// because large clusters take longer and their hosts need the store too.
 	firstPause = 3 * time.Millisecond
 	lastPause  = 25 * time.Millisecond
-	// sampleSize is how many of the hosts that have not acknowledged are polled. All acknowledgements are reread only
-	// once those hosts have answered.
+	// sampleSize is how many hosts are polled at a time, out of those that have not acknowledged a new endpoint. The
+	// acknowledgements of all hosts are reread only after the polled hosts have acknowledged it.
 	sampleSize = 4
 )
 
-// Await waits until every host with containers in a network forwards traffic to a local endpoint. A host that times out
-// is not waited for again until it acknowledges something new.
+// Await waits until every host with containers in a network has acknowledged the local endpoint with the given ID, and
+// can therefore forward traffic to it. A host that times out is not waited for again until it acknowledges something
+// new.
 func (a *Acks) Await(ctx context.Context, networkID, id string) {
 	var left known
 	var sample []string
@@ -60,7 +61,8 @@ func (a *Acks) Await(ctx context.Context, networkID, id string) {
 }
 
 // awaitPublished waits, for at most awaitTime, until a local endpoint has been written to the cluster store. Other hosts
-// cannot acknowledge it before that, and a slow store must not use up the time that they are given.
+// cannot acknowledge the endpoint until then. This wait has its own timeout so that a slow store does not shorten the
+// time that they have to acknowledge.
 func (a *Acks) awaitPublished(networkID, id string) {
 	for end := time.Now().Add(awaitTime); a.publishedAs(networkID, id) == 0 && time.Now().Before(end); time.Sleep(time.Millisecond) {
 		if a.table.Away() || len(a.withContainers(networkID, a.table.Node)) == 0 {

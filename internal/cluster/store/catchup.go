@@ -57,8 +57,8 @@ func (t *Table) Claiming(networkID string) bool {
 	return false
 }
 
-// hasOwn reports whether the table has been read from the store, and has a local endpoint in the network for which
-// match returns true. It calls match with mu held.
+// hasOwn reports whether the match function returns true for any of this host's endpoints in a network. It returns false
+// until the table has been read from the store. It calls match with mu held.
 func (t *Table) hasOwn(networkID string, match func(id string, p *cluster.Place) bool) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -96,16 +96,17 @@ func (t *Table) MarkStarting(ctx context.Context, ep *cnm.Endpoint) (release fun
 	return release, err
 }
 
-// CatchUp waits until the local copy of the cluster store includes all of a network's address releases from before other
-// hosts began waiting for this host's acknowledgements. It fails with cnm.Unavailable without quorum, and with
-// cnm.Timeout if the store answers but its changes do not arrive.
+// CatchUp waits until the local copy of the cluster store includes every address release in a network that did not wait
+// for this host's acknowledgement. It fails with cnm.Unavailable if there is no quorum, and with cnm.Timeout if the
+// store answers but its changes do not arrive.
 func (t *Table) CatchUp(ctx context.Context, networkID string) error {
 	starting := func(id string, p *cluster.Place) bool {
 		return p.MAC == startingMAC() && t.claimed[placeKey(networkID, id)] > 0
 	}
 	return t.awaitView(ctx, func() (bool, error) {
-		// If our own "starting" record has come back through the watch, so have all earlier releases. Check that first,
-		// because the release counters compared below may never match while containers keep stopping.
+		// If the watch has delivered the record that MarkStarting wrote, it has also delivered all earlier address
+		// releases. Check that first, because the release counters compared below may never match while containers keep
+		// stopping.
 		if t.hasOwn(networkID, starting) {
 			return true, nil
 		}

@@ -82,8 +82,9 @@ func nameOwner(tx cnm.Tx, networkID, name string) (id string, err error) {
 	return id, err
 }
 
-// rival returns the other host's endpoint for which a name is reserved, or nil if the reservation is stale. A
-// reservation by one of this host's endpoints counts as stale, since the local records already keep their names unique.
+// rival returns the endpoint of another host that holds a name, or nil if the name's reservation is stale. The owner
+// parameter is the endpoint ID in that reservation. A reservation by one of this host's endpoints counts as stale,
+// because the local records already keep this host's names unique.
 func (t *Table) rival(tx cnm.Tx, networkID, name, owner string) (*storedPlace, error) {
 	if owner == "" {
 		return nil, nil
@@ -181,8 +182,8 @@ func (t *Table) ClaimEndpoint(ctx context.Context, u *undo.Stack, n *cnm.Network
 	return release, nil
 }
 
-// nameFree returns an error if the cached view has a remote endpoint with the name. It replaces claimName during an
-// outage.
+// nameFree returns an error if the local copy of the cluster store has a remote endpoint with the given name. It is used
+// instead of claimName while the store is unreachable.
 func (t *Table) nameFree(networkID, name string) error {
 	for _, p := range t.Places(networkID) {
 		if p.Name == name {

@@ -63,10 +63,10 @@ func (t *Table) report(ctx context.Context) error {
 	return nil
 }
 
-// quiet reports whether this host can stop writing heartbeats, which only add history to the store. It can if every
-// other host either receives its liveness probes, which show that its daemon is running, or is switched off. When such a
-// host comes back and writes its record, heartbeats resume. The second result has the sorted IDs of the hosts that
-// answer no probes.
+// quiet reports whether this host can stop writing heartbeats, which needlessly grow the store's history. It can stop if
+// every other host is either switched off or reached by this host's liveness probes, which already show that this daemon
+// is running. Heartbeats resume when a switched-off host returns and writes its record. The unreached result lists,
+// sorted, the IDs of the hosts that answer no probes.
 func (t *Table) quiet() (quiet bool, unreached []string) {
 	quiet = t.Live() && len(t.Legacy()) == 0
 	for _, h := range t.Others() {
@@ -207,8 +207,8 @@ func (t *Table) Cluster() *cnm.Cluster {
 	return out
 }
 
-// noteHosts applies changes to host records, and returns the records that it read. Most changes are mere heartbeats.
-// Real changes are saved to disk before they take effect, so that a restart cannot bring back a replaced key.
+// noteHosts applies changes to host records, and returns the records that it read. Most changes are only heartbeats. All
+// other changes are saved to disk before they take effect, so that a restart cannot bring back a replaced key.
 func (t *Table) noteHosts(ctx context.Context, first bool, changes []cnm.StoreChange) []cluster.Host {
 	t.mu.Lock()
 	address, dirty := t.recorded, make(map[string][]byte)
@@ -243,8 +243,8 @@ func sameHost(a, b cluster.Host) bool {
 		slices.Equal(a.Segments, b.Segments) && slices.Equal(a.Candidacies, b.Candidacies)
 }
 
-// setHosts applies changes of host records to t.others, and adds them to dirty, the entries to save to disk. A mere
-// heartbeat does not count as a change, and takes constant time. The caller holds mu.
+// setHosts applies changes of host records to t.others, and adds them to the dirty map, which holds the entries to save
+// to disk. A heartbeat alone does not set the changed result, and is handled in constant time. The caller holds mu.
 func (t *Table) setHosts(first bool, changes []cnm.StoreChange, dirty map[string][]byte) (read []cluster.Host, changed bool) {
 	before, now := t.others, time.Now()
 	if changed = first; first {
@@ -289,8 +289,8 @@ func (t *Table) setHosts(first bool, changes []cnm.StoreChange, dirty map[string
 	return read, changed
 }
 
-// vetHost decodes and checks a host record. It returns nil on failure, with bad = true if the check failed. A record
-// that cannot be decoded leaves the previous version in effect. The caller holds mu.
+// vetHost decodes and validates a host record, and returns nil if either step fails. The bad result is true only if
+// validation failed. If decoding failed, the caller keeps the previous version of the record. The caller holds mu.
 func (t *Table) vetHost(change cnm.StoreChange) (_ *cluster.Host, bad bool) {
 	id := strings.TrimPrefix(change.Key, keyHost)
 	h, err := record.Decode[cluster.Host](change.Value)
@@ -383,8 +383,9 @@ func (t *Table) complete(out []cluster.Host, places []*cluster.Place) []cluster.
 		case is:
 			h.Seen = heard
 		case t.listening.IsZero():
-		// Count the host as seen when we began watching if its timestamp is later than that, or if it has stopped
-		// writing heartbeats and its first liveness probes may not have arrived yet.
+		// Treat the host as last seen at the time when we began watching, in two cases. Either its own timestamp is
+		// later than that time, or it has stopped writing heartbeats and its first liveness probes may not have arrived
+		// yet.
 		case h.Seen.After(t.listening), h.Quiet && time.Since(t.listening) < intervals.Get().Overdue:
 			h.Seen = t.listening
 		}

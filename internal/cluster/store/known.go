@@ -14,8 +14,8 @@ import (
 
 const (
 	// keyKnown is the key prefix of the record in which a host acknowledges the policies that it has applied in a
-	// network. The network ID and host ID follow. The record also acknowledges other hosts' endpoints, unless all hosts
-	// support separate records for that (see keyReceipt).
+	// network. The rest of the key is the network ID and the host ID. The record also acknowledges other hosts'
+	// endpoints, unless all hosts support separate records for that (see keyReceipt).
 	keyKnown = "global/known/"
 	// knownVersion is the entry that holds the format version of a keyKnown record. The first format, 0, omits it.
 	knownVersion = "version"
@@ -25,8 +25,9 @@ const (
 // (cluster.Place.Published) of that host's latest endpoint record that has been applied.
 type known map[string]int64
 
-// advances reports whether k acknowledges anything that before does not. A decrease of an address release counter or a
-// policy revision also qualifies, as happens after a restore.
+// advances reports whether k acknowledges anything new compared with the earlier acknowledgements in the before
+// parameter. Any change of an address release counter or a policy revision counts as new, because a restore can decrease
+// them.
 func (k known) advances(before known) bool {
 	for key, value := range k {
 		if value > before[key] || value != before[key] && strings.Contains(key, "/") {
@@ -60,9 +61,9 @@ func newAcks(t *Table) *Acks {
 	return &Acks{table: t, applied: make(map[string]known), silent: make(known), receipts: make(map[string]receipt)}
 }
 
-// Cursor returns how far the local copy of the cluster store has got in a network's changes: for each other host, the
-// sequence number of its latest endpoint record, and its counter of address releases. Pass it to Applied once that state
-// is in the kernel. It returns nil until the store has been read.
+// Cursor returns the position of the local copy of the cluster store in a network's changes. For each other host, it
+// holds the sequence number of that host's latest endpoint record, and that host's counter of address releases. Pass the
+// result to Applied once that state is in the kernel. The result is nil until the store has been read.
 func (a *Acks) Cursor(networkID string) map[string]int64 {
 	a.table.mu.Lock()
 	defer a.table.mu.Unlock()
@@ -121,8 +122,8 @@ func (a *Acks) toAcknowledge() map[string]known {
 	return wanted
 }
 
-// acknowledge writes this host's acknowledgements for the networks in which it has containers. Other hosts wait only
-// for those.
+// acknowledge writes this host's acknowledgements for the networks in which it has containers. In any other network, no
+// host waits for its acknowledgements.
 func (a *Acks) acknowledge(ctx context.Context) error {
 	wanted := a.toAcknowledge()
 	if wanted == nil {

@@ -33,9 +33,9 @@ func (t *Table) Legacy() (names []string) {
 	return slices.Compact(names)
 }
 
-// AdmitsLegacy returns an error if the cluster uses something that a joining host of an old release (see [Table.Legacy])
-// would mishandle: a host behind NAT, a network with host access or egress policies, or a service published on one
-// address, which it would publish on all addresses.
+// AdmitsLegacy returns an error if the cluster uses a feature that a joining host of an old release (see [Table.Legacy])
+// would mishandle. These features are hosts behind NAT, host access, egress policies, and services published on a single
+// address. An old host would publish such a service on all addresses.
 func (t *Table) AdmitsLegacy() error {
 	refuse := func(format, name string) error {
 		return cnm.E("", cnm.Forbidden, fmt.Errorf(format+", which this host's release does not support; upgrade it before it joins", name))
@@ -71,8 +71,8 @@ func (t *Table) isLegacy(node string) bool {
 	return node != t.Node && !t.others[keyHost+node].Current()
 }
 
-// needsCurrent returns an Unsupported error if the given host runs an old release (see [Table.Legacy]). The last
-// argument names the action that it cannot do, for the error message.
+// needsCurrent returns an Unsupported error if the given host runs an old release (see [Table.Legacy]). The what
+// parameter names the unsupported action in the error message.
 func (t *Table) needsCurrent(node, what string) error {
 	if !t.isLegacy(node) {
 		return nil
@@ -81,8 +81,8 @@ func (t *Table) needsCurrent(node, what string) error {
 }
 
 // legacyKnows guesses whether a host of an old release, which sends no acknowledgements, has seen a change made at the
-// given time. It returns true if the host has sent a heartbeat since. If urgent is true, it also returns true from one
-// second after the change, unless the host's heartbeat is overdue.
+// given time. It returns true if the host has sent a heartbeat since then. With the urgent flag, it also returns true if
+// the change is more than one second old and the host's heartbeat is not overdue.
 func (t *Table) legacyKnows(node string, changed time.Time, urgent bool) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -96,7 +96,8 @@ func (t *Table) compare(ctx context.Context) (found findings, err error) {
 		stored := there[key]
 		if delete(there, key); !held[key] && (stored == nil || !stored.Equal(p)) {
 			// Derive the sequence number from the clock, so that it keeps growing across restarts. If the clock was set
-			// back, other hosts seem to have acknowledged the record already, and Await merely does not wait for them.
+			// back, other hosts seem to have acknowledged the record already. The only effect is that Await does not
+			// wait for them.
 			t.published = max(t.published+1, time.Now().UnixNano())
 			p.Schema, p.Published, changed[key] = placeVersion(p), t.published, p
 		}
@@ -151,9 +152,9 @@ func (t *Table) writeAll(ctx context.Context, changed map[string]*cluster.Place,
 	return nil
 }
 
-// snapshot returns the inputs for one sync with the cluster store: the cached store records of this host's endpoints
-// that may be out of date, the keys that running operations are changing, and the keys marked as stale (nil means all).
-// It clears those marks.
+// snapshot returns the inputs for one sync of this host's endpoints with the cluster store, and clears t.stale. The
+// stale result has the keys that may be out of date in the store, or is nil if all may be. The first result has the
+// cached store records for those keys. The held result has the keys that running operations are changing.
 func (t *Table) snapshot() (there map[string]*cluster.Place, held, stale map[string]bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -11,9 +11,9 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// keyReceipt is the key prefix of the records in which one host acknowledges another's endpoints. The IDs of the
-// network, the acknowledged host and the writer follow. There is one record per pair of hosts, so the traffic that a new
-// container causes on each host does not grow with the size of the cluster.
+// keyReceipt is the key prefix of the records in which one host acknowledges another's endpoints. The rest of the key is
+// the IDs of the network, the acknowledged host and the acknowledging host. There is one record per pair of hosts, so
+// the traffic that a new container causes on each host does not grow with the size of the cluster.
 const keyReceipt = "global/receipt/"
 
 // receipt is one host's acknowledgement of another's endpoints in a network.
@@ -108,7 +108,8 @@ func (a *Acks) usesReceipts() bool {
 	return true
 }
 
-// receiptFor extracts from k the acknowledgements that concern the given host, as the record for that pair of hosts.
+// receiptFor returns a receipt, the acknowledgement record for one pair of hosts, with the entries of k that concern the
+// given host.
 func (k known) receiptFor(node string) receipt {
 	return receipt{Schema: cluster.FirstVersion, Published: k[node], Released: k[knownReleased+node]}
 }

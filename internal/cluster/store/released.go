@@ -35,8 +35,8 @@ type Release struct {
 }
 
 // Released returns the [Release] that other hosts must acknowledge before one of this host's addresses is reused. The
-// second result is false while the cluster store still has an endpoint with the address. The id argument is the ID of
-// the address's last endpoint, or empty if unknown.
+// done result is false while the cluster store still has an endpoint of this host with the address. The id argument is
+// the ID of the address's last endpoint, or empty if unknown.
 func (a *Acks) Released(ctx context.Context, networkID, id string, address netip.Addr) (r Release, done bool, err error) {
 	if p := a.table.Holder(networkID, address); !a.table.Live() || p != nil && p.Node == a.table.Node {
 		return r, false, nil

@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// keyAnswer is the key prefix of the answers to requests between hosts. The IDs of the asking and the answering host
-	// follow.
+	// keyAnswer is the key prefix of the answers to requests between hosts. The rest of the key is the IDs of the asking
+	// host and the answering host.
 	keyAnswer = "global/answer/"
 	// answersAtOnce is how many requests a host answers at a time. It leaves the others unanswered.
 	answersAtOnce = 64
@@ -72,8 +72,8 @@ func newRequests(t *Table) *Requests {
 }
 
 // Handle registers a handler for requests that have the given top-level JSON field, and passes it that field's value.
-// The handler for the empty field gets all requests that no other matches. from is the ID of the sending host, which is
-// untrusted. Handlers run concurrently.
+// The handler registered for the field "" gets all requests that match no other handler. A handler's from parameter is
+// the ID of the sending host, which must not be trusted. Handlers run concurrently.
 func Handle[Request, Answer any](q *Requests, field string, handle func(ctx context.Context, from string, request Request) Answer) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -110,9 +110,9 @@ func (q *Requests) pending() []cluster.Question {
 // readTime bounds one read of the answers. It outlasts an election in the store.
 const readTime = 5 * time.Second
 
-// Ask sends a request to the hosts whose IDs are listed first, or to all hosts if that list is empty. It returns the
-// answers by host ID once all the expected hosts have answered or ctx is done. A host that failed to answer an earlier
-// request is not waited for until it answers again.
+// Ask sends the request in text to the hosts with the IDs in the to parameter, or to all hosts if that is empty. It
+// waits until all hosts in the expected list have answered or ctx is done, and returns the answers by host ID. A host
+// that failed to answer an earlier request is not waited for until it answers again.
 func (q *Requests) Ask(ctx context.Context, to []string, text any, expected []string) (map[string]json.RawMessage, error) {
 	return q.ask(ctx, &cluster.Question{To: to}, text, expected)
 }
@@ -156,9 +156,9 @@ func (q *Requests) ask(ctx context.Context, own *cluster.Question, text any, exp
 	}
 }
 
-// AskOne asks one host to make a change, and waits for it even if it was unresponsive before. If no answer arrives
-// before ctx is done, AskOne withdraws the request and returns nil; the host will then never act on it. If that cannot
-// be guaranteed, it returns an error.
+// AskOne asks one host to make a change, and waits for the answer even if the host was unresponsive before. If no answer
+// arrives before ctx is done, AskOne withdraws the request. It then returns a nil answer if the host will never act on
+// the request, or an error if the host still might.
 func (q *Requests) AskOne(ctx context.Context, host string, text any) (json.RawMessage, error) {
 	q.mu.Lock()
 	delete(q.silent, host)
@@ -205,7 +205,7 @@ func (q *Requests) accept(ctx context.Context, asker string, serial int64) (aske
 }
 
 // awaits reports whether any of the expected hosts has yet to answer, ignoring those already marked as unresponsive. If
-// the last argument is true, the wait is over, and the hosts that have not answered are marked as unresponsive.
+// the end parameter is true, the wait is over, and the hosts that have not answered are marked as unresponsive.
 func (q *Requests) awaits(serial int64, answers map[string]json.RawMessage, expected []string, end bool) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -44,8 +44,8 @@ func (t *Table) Save(ctx context.Context) error {
 }
 
 // writeView writes the changed entries of the cluster store's local copy to disk. If the copy on disk was deleted for
-// lack of space, the map holds all entries; the write is then tried only periodically, and a full disk is not an error.
-// The caller holds t.saving.
+// lack of space, the dirty map holds all entries. In that state the write is tried only periodically, and a full disk is
+// not an error. The caller holds t.saving.
 func (t *Table) writeView(ctx context.Context, dirty map[string][]byte, whole bool) error {
 	dropped := !t.dropped.IsZero()
 	if dropped {
@@ -61,7 +61,8 @@ func (t *Table) writeView(ctx context.Context, dirty map[string][]byte, whole bo
 	case errors.Is(err, cnm.Exhausted):
 		t.dropped = time.Now()
 		return nil
-	// After success or any other error, the disk may have the entries again, so stop treating the saved copy as deleted.
+	// Unless the disk was still full, the write may have stored the entries, even if it returned an error. Stop treating
+	// the saved copy as deleted.
 	default:
 		if t.dropped = (time.Time{}); err == nil {
 			t.log.Info("the view of the cluster is on disk again")
@@ -70,9 +71,9 @@ func (t *Table) writeView(ctx context.Context, dirty map[string][]byte, whole bo
 	return err
 }
 
-// drop frees disk space by deleting the saved copy of the cluster store, and adds its entries to the given map of
-// unsaved entries. If that fails too, it returns the last argument, the original disk-full error. The caller holds
-// t.saving.
+// drop frees disk space by deleting the saved copy of the cluster store. It adds the deleted entries to the dirty map,
+// so that they are saved again later. If the deletion fails, it returns the full parameter, which is the original
+// disk-full error. The caller holds t.saving.
 func (t *Table) drop(ctx context.Context, dirty map[string][]byte, full error) error {
 	entries, err := deleteView(ctx, t.disk)
 	for _, entry := range entries { // even on error: the commit may have been applied
@@ -91,7 +92,7 @@ func (t *Table) drop(ctx context.Context, dirty map[string][]byte, full error) e
 }
 
 // saveView writes the changed entries of the table to a transaction on the local store. It writes the version key only
-// once the copy is complete; without that key, Load loads nothing.
+// if the whole parameter is true, meaning that the saved copy is now complete. Without that key, Load loads nothing.
 func saveView(tx cnm.Tx, dirty map[string][]byte, whole bool) error {
 	for _, key := range slices.Sorted(maps.Keys(dirty)) {
 		before, err := get(tx, keyView+"/"+key)

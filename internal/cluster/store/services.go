@@ -33,9 +33,9 @@ func dropExecCheck(p *cluster.Place) {
 	}
 }
 
-// HandOver transfers a service to another host, which adopts it on seeing the change. The callback transfers the VIPs in
-// the same commit. The service's current host must run a release that supports transfers, unless it is being removed
-// from the cluster (removed is true).
+// HandOver transfers a service to another host, which adopts the service when it sees the change. The move function must
+// transfer the VIPs in the same transaction. The service's current host must run a release that supports transfers,
+// unless the removed parameter says that it is being removed from the cluster.
 func (t *Table) HandOver(ctx context.Context, networkID, id, to string, removed bool, move func(cnm.Tx, *cluster.Place) error) error {
 	return t.store.Update(ctx, func(tx cnm.Tx) error {
 		p, err := getPlace(tx, placeKey(networkID, id))
@@ -95,7 +95,7 @@ func (t *Table) ForgetTaken(ctx context.Context) error {
 			return fmt.Errorf("service %q, which another host has taken over: %w", idOf(entry.Key), err)
 		}
 		// Wait for any running sync with the cluster store before deleting the takeover notice. That sync may still have
-		// the deleted service's record, and the notice keeps it from writing the record again.
+		// the deleted service's record, and only the notice keeps the sync from writing that record to the store again.
 		unlock, err := t.lockPublishing(ctx)
 		if err != nil {
 			return err

@@ -32,7 +32,8 @@ type vetting struct {
 	refused map[string]*refusal
 	// reads maps an endpoint's store key to the keys that its validation read.
 	reads map[string][]string
-	// readers is the reverse of reads. When a key changes, only the endpoints listed for it are validated again.
+	// readers maps each store key to the keys of the endpoints whose validation read it. When a key changes, only those
+	// endpoints are validated again.
 	readers map[string]map[string]bool
 	// admissionsRead, hostsRead, networksRead and claimsRead fire when those records have first been read from the
 	// store. claimsNeeded fires when a check first needs the claims.
@@ -199,9 +200,10 @@ func (t *Table) offer(key string, value []byte, u *update) {
 	}
 }
 
-// judge validates the endpoint record at key. If a newer version is waiting to take effect, it checks that one;
-// otherwise it rechecks the version in effect. If the newer version fails only because its name or address reservation
-// has not arrived, the version in effect is kept. The caller holds mu.
+// judge validates the endpoint record at key. The waiting parameter is a newer version that has not taken effect yet, or
+// nil. A valid newer version replaces the current one. An invalid one removes the current version, unless it failed only
+// because its name or address reservation has not arrived. A current version that remains is validated again. The caller
+// holds mu.
 func (t *Table) judge(key string, waiting *refusal, u *update) {
 	q, was := &inquiry{t: t}, t.placeAt(key)
 	check := func(p *cluster.Place) error {
@@ -239,8 +241,8 @@ func (t *Table) judge(key string, waiting *refusal, u *update) {
 }
 
 // judgeHolders revalidates an endpoint that has just taken effect, together with other hosts' endpoints that share one
-// of its addresses. The address's reservation in the cluster store decides which is valid, just as the name's
-// reservation does for a service. The caller holds mu.
+// of its addresses. The address's reservation in the cluster store decides which of them is valid. A service is always
+// revalidated, against the reservation of its name. The caller holds mu.
 func (t *Table) judgeHolders(p *cluster.Place, u *update) {
 	keys := []string{t.keys[p]}
 	for _, address := range p.Addresses {

@@ -114,8 +114,8 @@ func (t *Table) publish(ctx context.Context) error {
 	return err
 }
 
-// watch calls do with each batch of changes under a prefix. The first batch has all existing keys. During an outage, do
-// is not called.
+// watch passes each batch of changes under a key prefix to the do function. The first batch has all existing keys. The
+// function is not called during an outage.
 func (t *Table) watch(ctx context.Context, prefix string, do func(first bool, changes []cnm.StoreChange)) {
 	first := true
 	for changes, err := range t.store.(watched).Store.(cnm.Watcher).Watch(ctx, prefix) {
