@@ -57,8 +57,9 @@ type paths struct {
 	patience time.Time
 }
 
-// narrowest returns the smallest path MTU that is below this host's link MTU, or zero if there is none. The argument is
-// the previous result. Until all paths have been measured, a nonzero previous result is never exceeded.
+// narrowest returns the smallest path MTU that is below this host's link MTU, or zero if there is none. The before
+// parameter is the previous result. If it is nonzero, it is an upper limit on the result until all paths have been
+// measured.
 func (p *paths) narrowest(before int) (mtu int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -33,8 +33,9 @@ type search struct {
 
 func newSearch(ceiling int) *search { return &search{size: ceiling, limit: ceiling, ceiling: ceiling} }
 
-// advance updates the search after a round. The long and short arguments tell which of the two pings were answered, and
-// reported is the kernel's path MTU. It reports whether the search has ended.
+// advance updates the search after a round. A round sends one ping of the size under test and one small ping, and the
+// parameters long and short tell whether each was answered. The reported parameter is the kernel's path MTU. The result
+// is true if the search has ended.
 func (s *search) advance(long, short bool, reported int) (ended bool) {
 	switch {
 	case long && s.size > s.limit && s.size < s.ceiling: // the limit no longer holds

@@ -127,8 +127,9 @@ func (u *Underlay) sourceAndMTU(ctx context.Context) (own netip.Addr, mtu int) {
 	}
 }
 
-// toward returns a destination whose route shows how this host reaches the others, even if a VPN has replaced the
-// default route. It may return this host's own address, or the zero Addr if none is known.
+// toward returns a destination address to look up in the routing table, in order to learn how this host reaches the
+// other hosts. The default route cannot tell that, because a VPN may have replaced it. The result may be this host's own
+// address, or the zero Addr if no destination is known.
 func (u *Underlay) toward(outside netip.Addr) (lowest netip.Addr) {
 	if u.Address.IsValid() {
 		return u.Address
@@ -172,8 +173,8 @@ func hasAddress(link net.Interface, address netip.Addr) bool {
 	})
 }
 
-// find returns this host's current underlay address and MTUs. Values that cannot be determined are copied from the
-// previous result, which is passed as argument.
+// find returns this host's current underlay address and MTUs. Values that cannot be determined are copied from the was
+// parameter, which is the previous result.
 func (u *Underlay) find(ctx context.Context, was cnm.Underlay) cnm.Underlay {
 	out := was
 	if u.Address.IsValid() {
