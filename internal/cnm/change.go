@@ -54,8 +54,9 @@ type Change struct {
 	// Repair marks a change that leaves the records as they are and reconciles the kernel with them, as after a
 	// restart. A failed step is logged and retried at the next repair; the other steps continue.
 	Repair bool
-	// Found, if not nil, is given the desired kernel state and returns the state actually observed in the kernel. The
-	// commit diffs against that instead of the state derived from the old records.
+	// Found, if not nil, is a function that takes the desired kernel state and returns the state actually observed in
+	// the kernel. The commit then starts from the observed state, instead of from the state derived from the old
+	// records.
 	Found func(wanted []netstate.Part) []netstate.Part
 	// Keep lists kernel state that is shared with other records and must survive a rollback of this change.
 	Keep []netstate.Part
@@ -197,14 +198,14 @@ func dropUnchanged[R any](pairs []Pair[R]) {
 	}
 }
 
-// Since returns a change that holds only c.Networks[networks:] and c.Endpoints[endpoints:], the pairs that were
-// appended since the slices had those lengths.
+// Since returns a sub-change with only the networks and endpoints that were appended to c after a certain point. The
+// parameters are the lengths that c.Networks and c.Endpoints had at that point.
 func (c *Change) Since(networks, endpoints int) *Change {
 	return &Change{Networks: slices.Clip(c.Networks[networks:]), Endpoints: slices.Clip(c.Endpoints[endpoints:]), Repair: c.Repair}
 }
 
-// Take copies into c the callbacks, outbox messages, health records and Keep entries that were added to part, a
-// sub-change returned by [Change.Since].
+// Take merges a sub-change returned by [Change.Since] back into c. It copies the sub-change's callbacks, outbox
+// messages, health records and Keep entries.
 func (c *Change) Take(part *Change) {
 	c.Messages = append(c.Messages, part.Messages...)
 	c.Health = append(c.Health, part.Health...)

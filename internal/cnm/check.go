@@ -123,8 +123,8 @@ func checkServers(servers []string) error {
 	return nil
 }
 
-// checkHost validates the name and IP address of a hosts file entry. Instead of an address, ip may be the keyword passed
-// as the last argument, such as HostGateway.
+// checkHost validates the name and IP address of a hosts file entry. The word parameter is a keyword, such as
+// HostGateway, that is accepted in place of an address.
 func checkHost(name, ip, word string) error {
 	if err := CheckHostName(name); err != nil {
 		return err
@@ -189,9 +189,9 @@ func (b PortBinding) check() error {
 	return nil
 }
 
-// checkIngressPorts validates and returns the service ports that are published on all hosts. Up to mostIngressPorts
-// ports are returned as one binding each, because hosts of an earlier release do not understand ranges. If there are
-// more, consecutive ports are merged into ranges.
+// checkIngressPorts validates and returns the service ports that are published on all hosts. If there are at most
+// mostIngressPorts ports, each gets its own binding, because hosts of an earlier release do not understand ranges.
+// Otherwise consecutive ports are merged into ranges.
 func (e *Endpoint) checkIngressPorts() ([]PortBinding, error) {
 	var out []PortBinding
 	count := 0
@@ -275,8 +275,8 @@ const mostIngressPorts = 64
 // loopback address. The userland proxy that serves that address needs a socket for each port.
 const MostProxiedPorts = 256
 
-// follows reports whether b's container and host ports directly follow those of the binding passed as argument, so that
-// the two can be merged into one range.
+// follows reports whether b can be appended to the binding in the before parameter to form one port range. Both its
+// container port and its host port must be the next ones after that binding's.
 func (b PortBinding) follows(before PortBinding) bool {
 	count := uint16(before.Count())
 	return b.HostPort != 0 && b.HostPortEnd == 0 && before.HostPortEnd == 0 &&

@@ -77,8 +77,8 @@ type PoolRequest struct {
 	Avoid []netip.Prefix
 	// Holder names the requester, for error messages: `network "web"`.
 	Holder string
-	// Creating is true if the requesting network is being created. If another host has already allocated a pool under
-	// the same Holder name, that pool then belongs to a different network and is not reused.
+	// Creating is true if the requesting network is being created. In that case, a pool that another host has already
+	// allocated under the same Holder name must belong to a different network, and is not reused.
 	Creating bool
 	// Segment is the LAN segment that the network's endpoints will be attached to.
 	Segment Segment

@@ -66,8 +66,9 @@ func EgressOf(v *View, sb *Sandbox) (out Confinement) {
 			switch p := &n.Policies[i]; {
 			case p.Egress == nil:
 			case !Selected(p.To, withImageLabels(labels)):
-				// Labels that have not arrived yet might still match. A runtime reports them together with the
-				// container's name, but reports aliases later, so a selector by name stays undecided for longer.
+				// The policy may still match once the container's labels arrive. A runtime reports the labels together
+				// with the container's name, so a label selector is decided once the name is known. Aliases arrive
+				// later, so a selector by name stays undecided for longer.
 				_, byName := p.To[LabelName]
 				out.Pending = out.Pending || !p.Egress.Audit && labels[LabelRuntimeLabels] == LabelsPending && (byName || sb.Runtime.Name == "")
 			case p.Egress.Audit:
@@ -79,8 +80,8 @@ func EgressOf(v *View, sb *Sandbox) (out Confinement) {
 			}
 		}
 	}
-	// A policy that matches only through an untrusted label of the container's image applies only if no other policy
-	// does. It can then restrict the container, but never add to what other policies allow.
+	// Apply the policies that match only through an untrusted image label only if no other policy applies. Such a label
+	// can thus restrict the container, but never add to what other policies allow.
 	if !out.Selected() {
 		out.Policies = byImage
 	}
@@ -216,8 +217,9 @@ func (n *Network) egressWarnings(p *Policy, containers []map[string]string) (out
 	return out
 }
 
-// PublicAddress reports whether address is a public Internet address. Allowing a DNS name in an egress policy allows
-// connections only to such addresses. The first result is the address itself or, for NAT64, the embedded IPv4 address.
+// PublicAddress reports, in its second result, whether address is a public Internet address. The first result is the
+// address itself or, for NAT64, the embedded IPv4 address. A DNS name in an egress policy allows connections only to
+// public addresses.
 func PublicAddress(address netip.Addr) (netip.Addr, bool) {
 	bytes := address.AsSlice()
 	switch {

@@ -5,8 +5,9 @@ package cnm
 type FlatNamespace struct {
 	// Key and Identity are Namespace.Path and Namespace.Identity.
 	Key, Identity string
-	// Each of these flags is derived from Namespace.Kind. Host is true for HostNamespace, Handover for Handover, Foreign
-	// for Given, External for Awaited and Bound, and Ready for every kind except Awaited.
+	// These flags are derived from Namespace.Kind. The flags Host and Handover are true for the kinds HostNamespace and
+	// Handover respectively. The flag Foreign is true for the kind Given. The flag External is true for the kinds
+	// Awaited and Bound. The flag Ready is true for every kind except Awaited.
 	Host, Handover, Foreign, External, Ready bool
 }
 

@@ -85,8 +85,8 @@ func (v *View) HostsBelow(format int) []string {
 	return slices.Compact(names)
 }
 
-// Require returns an Unsupported error, naming the outdated hosts, if any host is too old for one of the requirements in
-// the first list. Requirements that are also in the second list are already in use and are skipped, so that a downgraded
+// Require returns an Unsupported error, naming the outdated hosts, if any host is too old for a requirement in the
+// wanted list. It skips requirements that are also in the existing list, which are already in use, so that a downgraded
 // host does not block unrelated changes.
 func (v *View) Require(wanted, existing []Requirement) error {
 	for _, r := range wanted {

@@ -53,8 +53,8 @@ func ServiceCheck(v *View, networkID, name string) (check string, exists bool) {
 }
 
 // serviceCheck returns the health check of the service with the given name. If several services have that name, it
-// returns the check that sorts last, so any check wins over none. Otherwise an automatically created service, named like
-// another service's alias, could disable that service's check.
+// returns the check that sorts last, so a service with a check wins over one without. This keeps an automatically
+// created service from disabling another service's check when its name is one of that service's aliases.
 func (r *Records) serviceCheck(key nameKey) (check string, exists bool) {
 	for _, service := range r.services[key] {
 		check, exists = max(check, service.HealthCheck), true
@@ -75,8 +75,8 @@ func HealthOf(v *View, endpointID, service string) *Health {
 	return v.records.health[healthKey{endpointID, service}]
 }
 
-// drainEnded reports whether a backend's drain is over and its connections have been reset. Clients must not delete
-// their conntrack entries earlier: without the NAT mapping they would not recognize the RST.
+// drainEnded reports whether a backend's drain is over and its connections have been reset. Until then, the conntrack
+// entries in the clients' namespaces must be kept, because a client cannot recognize the RST without its NAT mapping.
 func (v *View) drainEnded(ep *Endpoint) bool {
 	v.records.mu.RLock()
 	defer v.records.mu.RUnlock()
@@ -84,9 +84,9 @@ func (v *View) drainEnded(ep *Endpoint) bool {
 	return is && until.Equal(ep.DrainUntil)
 }
 
-// Backends returns the local endpoints whose records are unchanged, but which may have become ready or unready as
-// backends. The cause can be a health check, a runtime's report, the end of a drain, or a service that was created,
-// deleted or given another health check. The list is set when the change is committed.
+// Backends returns the local service backends whose readiness the change may have altered without changing their
+// endpoint records. The cause can be a health check, a runtime's report or the end of a drain. It can also be a service
+// that was created, deleted or given another health check. The list is set when the change is committed.
 func (c *Change) Backends() []*Endpoint { return c.backends }
 
 // backendChanges collects, during Records.Put, the service names and endpoint IDs whose readiness may have changed.

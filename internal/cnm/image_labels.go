@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// ImageLabels records which of a container's labels come from its image. Runtimes merge image and container labels, so
-// a label that the operator set to the image's value counts as the image's.
+// ImageLabels records which of a container's labels come from its image. Runtimes merge image and container labels, so a
+// container label with the same key and value as an image label counts as coming from the image.
 type ImageLabels struct {
 	// Known is true if the image could be inspected; Keys then lists its label keys. Otherwise any label may come from
 	// the image.

@@ -45,7 +45,8 @@ type Lease struct {
 	MTU int `json:"mtu,omitempty"`
 	// Server is the DHCP server identifier.
 	Server netip.Addr `json:"server,omitzero"`
-	// Renew is when to renew with the same server (T1). It, Rebind and End are zero for an infinite lease.
+	// Renew is when to ask the same server for a renewal (T1). For an infinite lease, the fields Renew, Rebind and End
+	// are all zero.
 	Renew time.Time `json:"renew,omitzero"`
 	// Rebind is when to ask any server for a renewal (T2).
 	Rebind time.Time `json:"rebind,omitzero"`
@@ -63,10 +64,11 @@ func (l *Lease) Ended(now time.Time) bool { return !l.End.IsZero() && !now.Befor
 // only gateway requests.
 type Lender interface {
 	IPAM
-	// Lease acquires or renews a DHCP lease, and returns it as the server granted it. If the argument's Server is unset,
-	// it requests a new lease, asking for its Address if that is valid. Otherwise it renews the lease; once the Rebind
-	// time has passed, it may return a different address if no server knows the lease any more. A Forbidden error means
-	// that the client must not use the address, and a Timeout error that no server answered.
+	// Lease acquires or renews a DHCP lease, and returns it as the server granted it. If the given lease has no Server,
+	// a new lease is requested, for the given Address if that is set. Otherwise the given lease is renewed. After its
+	// Rebind time, a renewal may return a different address if no server knows the lease any more.
+	//
+	// A Forbidden error means that the client must not use the address. A Timeout error means that no server answered.
 	Lease(context.Context, Lease) (Lease, error)
 	// Return releases the lease (DHCPRELEASE). There is no reply; if the message is lost, the lease simply expires.
 	Return(context.Context, Lease) error

@@ -38,9 +38,9 @@ type Message struct {
 // Claim identifies the kind of a pending change to a network in the cluster store.
 type Claim string
 
-// Kinds of Claim. An interrupted operation is resolved in favour of this host's local records. If they do not show the
-// network's creation or deletion, it is undone in the cluster store. For ClaimPolicies, the local policies are written
-// to the cluster store.
+// Kinds of Claim. After an interrupted operation, the cluster store is corrected to match this host's local records. A
+// creation or deletion of a network is undone there unless the local records show it too. For ClaimPolicies, the local
+// policies are written to the cluster store.
 const (
 	ClaimCreate   Claim = "create"
 	ClaimDelete   Claim = "delete"

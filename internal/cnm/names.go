@@ -49,8 +49,8 @@ func (n Named) Equal(o Named) bool {
 		slices.Equal(n.Names, o.Names) && slices.Equal(n.Addresses, o.Addresses) && n.ServiceOptions.Equal(o.ServiceOptions) && maps.Equal(n.Withheld, o.Withheld)
 }
 
-// ServedBy reports whether the given endpoint is a backend of the service n. If it is, but gets no new connections, the
-// second result is the reason.
+// ServedBy reports whether member is a backend of the service n. If it is a backend that gets no new connections, the
+// withheld result gives the reason.
 func (n Named) ServedBy(member Named) (is bool, withheld string) {
 	for _, name := range n.Names {
 		if !member.Service && slices.Contains(member.Names, name) {

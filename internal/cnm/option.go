@@ -127,8 +127,9 @@ func (s *Sandbox) SetNamespace(n Namespace) error {
 	return nil
 }
 
-// ParsePoolConfig parses a subnet and its range of automatic addresses in CIDR form, a gateway, and named auxiliary
-// addresses. The IPAM driver chooses those left empty. Host bits are ignored in the range, as in Docker, and refused in the subnet.
+// ParsePoolConfig parses the address settings of a subnet: the subnet (pool) and the range for automatic addresses
+// (subPool), both in CIDR form, the gateway, and the auxiliary addresses by name. The IPAM driver chooses any value that
+// is left empty. Host bits are an error in pool, but are ignored in subPool, as in Docker.
 func ParsePoolConfig(pool, subPool, gateway string, aux map[string]string) (out PoolConfig, err error) {
 	if out.Pool, err = parsePrefix("subnet", pool); err != nil {
 		return out, err

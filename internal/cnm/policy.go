@@ -43,8 +43,8 @@ type PolicyPeer struct {
 	Everybody bool `json:"everybody,omitempty"`
 	// Labels matches containers in the same network that have all of these labels.
 	Labels map[string]string `json:"labels,omitempty"`
-	// Network matches containers that are also attached to the named network, and any source address in its subnets.
-	// The policy's own network matches just its containers.
+	// Network names a network as the source. It matches the containers that are attached to that network, and any source
+	// address in its subnets. If it names the policy's own network, it matches only the containers.
 	Network string `json:"network,omitempty"`
 	// Prefix matches any source address in this prefix.
 	Prefix netip.Prefix `json:"prefix,omitzero"`
@@ -65,7 +65,8 @@ const (
 	policyPing      = "icmp"
 )
 
-// ErrNoPorts is the error for an empty port list in a declaration, which looks like "no ports" but would allow all.
+// ErrNoPorts is the error for an empty port list in a declaration. Such a list is refused because it looks like "no
+// ports" but would allow all ports.
 var ErrNoPorts = invalid("the list of ports is empty; omit it to allow all ports, or write from: [none] to allow nothing")
 
 // ParsePolicy reads the sources and ports of a policy. Policy.Check validates the result.
@@ -355,7 +356,9 @@ func (p *Policy) Names(labels map[string]string, networks []string) bool {
 	})
 }
 
-// Selected reports whether a selector matches a container: whether every label in the first map is also in the second.
+// Selected reports whether a selector (the by parameter) matches a container's labels (the has parameter). Every label
+// of the selector must be present with the same value. For LabelName, it is enough that one line of the container's
+// value is equal.
 func Selected(by, has map[string]string) bool {
 	for key, value := range by {
 		there, is := has[key]

@@ -11,9 +11,9 @@ import (
 	"slices"
 )
 
-// Selecting returns the network's ingress policies that select a container with these labels. Until the runtime has
-// reported the container's labels, any ingress policy might select it. If none does so far, the result is therefore a
-// placeholder policy, with Number zero, that denies everything.
+// Selecting returns the network's ingress policies that select a container with these labels. While the runtime has not
+// reported the container's labels, any ingress policy might still select it. In that state, if the network has ingress
+// policies but none matches yet, the result is one placeholder policy that has Number zero and denies everything.
 func Selecting(n *Network, labels map[string]string) (out []*Policy) {
 	ingress := false
 	for i := range n.Policies {
@@ -53,9 +53,10 @@ func MergePorts(ports []PolicyPorts) (out []PolicyPorts) {
 	return out
 }
 
-// InheritedFrom returns the other endpoints of a container whose ingress policies also apply when published-port traffic
-// arrives through the given entry endpoint. These are the earliest-joined endpoint with external access, and the
-// endpoints on overlay networks. This ensures that connecting the container to another network never opens a port.
+// InheritedFrom returns the endpoints whose ingress policies also apply to published-port traffic that enters a
+// container through the entry endpoint. The members parameter lists the container's endpoints. The result has the first
+// one that joined with external access, and those on overlay networks, but never entry itself. Applying their policies
+// ensures that connecting the container to another network never opens a port.
 func InheritedFrom(members []*Endpoint, entry *Endpoint) (out []*Endpoint) {
 	first := true
 	for _, ep := range slices.SortedStableFunc(slices.Values(members), func(a, b *Endpoint) int { return cmp.Compare(a.Order, b.Order) }) {

@@ -270,8 +270,8 @@ type PortBinding struct {
 	IP netip.Addr `json:"ip,omitzero"`
 	// HostIP is the host address to bind. Zero means the default binding address.
 	HostIP netip.Addr `json:"hostIP,omitzero"`
-	// HostPort is the port on the host; zero means any free port. If HostPortEnd is not zero, one free port between the
-	// two is chosen for a single container port.
+	// HostPort is the port on the host; zero means any free port. If HostPortEnd is not zero, the host port is one free
+	// port from the range HostPort to HostPortEnd. That applies only to a single container port, not to a range.
 	HostPort    uint16 `json:"hostPort,omitempty"`
 	HostPortEnd uint16 `json:"hostPortEnd,omitempty"`
 	// Sandbox is true if the binding was requested for the whole sandbox, and false if it was requested for one
@@ -300,7 +300,7 @@ func (b PortBinding) HostPorts() netstate.PortRange {
 	return netstate.PortRange{First: b.HostPort, Last: b.HostPort + uint16(b.Count()-1)}
 }
 
-// Slice returns the binding for a sub-range of a service's ports: count ports, starting offset ports into the range.
+// Slice returns a binding for part of b's port range. It skips the first offset ports, and covers the next count ports.
 func (b PortBinding) Slice(offset, count int) PortBinding {
 	b.Port, b.PortEnd, b.HostPort = b.Port+uint16(offset), 0, b.HostPort+uint16(offset)
 	if count > 1 {

@@ -39,8 +39,8 @@ type Remote struct {
 	Published int64 `json:"published,omitzero"`
 	// Service is true if the endpoint is a service. Its backends are the endpoints that have its name in Names.
 	Service bool `json:"service,omitempty"`
-	// IngressPorts are the ports that all hosts publish for a service: this endpoint if it is a service, and otherwise
-	// the service named by MemberOf.
+	// IngressPorts are the ports that all hosts publish for a service. That service is this endpoint if Service is true,
+	// and otherwise the one named by MemberOf.
 	IngressPorts []PortBinding `json:"ingressPorts,omitempty"`
 	MemberOf     string        `json:"memberOf,omitempty"`
 	// Reached4 and Reached6 are true if the endpoint's host can forward external IPv4 or IPv6 traffic to it.

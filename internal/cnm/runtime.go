@@ -20,7 +20,8 @@ type Runtime struct {
 	Labels map[string]string `json:"labels,omitempty"`
 	// Image records which of the labels come from the container's image.
 	Image ImageLabels `json:"image,omitzero"`
-	// Health is "starting" or "unhealthy" while the runtime's health check does not pass, or "paused" or "stopped"; otherwise empty.
+	// Health is the container's state if it is not ready: "starting" or "unhealthy" while the runtime's health check
+	// does not pass, "paused", or "stopped". It is empty for a ready container.
 	Health string `json:"health,omitempty"`
 	// Namespace is the path of the running container's network namespace. It is set for sandboxes whose interfaces the
 	// runtime moves and configures itself (kind Handover).
@@ -68,7 +69,8 @@ const (
 // ports. An empty value or "false" has no effect. Unlike most labels that start with "dnet.", users may set it.
 const LabelFullPath = "dnet.fullpath"
 
-// WantsFullPath reports whether an endpoint or its sandbox, which may be nil, has LabelFullPath. The endpoint's value comes first.
+// WantsFullPath reports whether an endpoint or its sandbox opts out of the eBPF fast path with LabelFullPath. The
+// endpoint's label overrides the sandbox's. The sandbox may be nil.
 func WantsFullPath(ep *Endpoint, sb *Sandbox) bool {
 	value := ep.Labels[LabelFullPath]
 	if value == "" && sb != nil {

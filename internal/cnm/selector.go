@@ -33,8 +33,9 @@ func FormatSelector(labels map[string]string) string {
 	return strings.Join(out, ",")
 }
 
-// CheckSelector refuses labels that have no key=value form, and the operators of other selector languages. Taken literally
-// they would match no container, which leaves the intended ones unprotected.
+// CheckSelector returns an error for a selector that is not a plain list of key=value labels, for example one that uses
+// an operator such as "!=". Taken literally, such a selector would match no container, and leave the intended containers
+// unprotected.
 func CheckSelector(labels map[string]string) error {
 	for _, key := range slices.Sorted(maps.Keys(labels)) {
 		value, problem := labels[key], ""

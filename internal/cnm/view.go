@@ -247,8 +247,9 @@ func (v *View) Endpoints() []*Endpoint {
 	return v.endpoints(func(r *Records) []*Endpoint { return slices.Collect(maps.Values(r.endpoints)) }, func(*Endpoint) bool { return true })
 }
 
-// endpoints returns a list of endpoints with the view's uncommitted changes applied. The first callback copies the
-// committed list, under the read lock. The second reports whether a new or changed endpoint belongs in the list.
+// endpoints returns a list of endpoints with the view's uncommitted changes applied. The index function must return a
+// copy of the committed list, and is called under the read lock. The belongs function reports whether a new or changed
+// endpoint is to be in the list.
 func (v *View) endpoints(index func(*Records) []*Endpoint, belongs func(*Endpoint) bool) []*Endpoint {
 	v.records.mu.RLock()
 	out := index(v.records)
