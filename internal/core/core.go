@@ -276,10 +276,11 @@ func markNoWait(change *cnm.Change) {
 	}
 }
 
-// recordFirst reports whether the store must be written before the kernel is changed. There are two reasons. If the
-// change removes something, a store write that fails on a full disk must not disrupt a container first. And if it
-// creates something in a container that no new veth pair leads to, a restart could not find that object without the
-// record, because only links on the host are marked as ours.
+// recordFirst reports whether the store must be written before the kernel is changed. That is needed in two cases.
+//
+// One is a change that removes something: if the store write fails, as on a full disk, the container must not have been
+// disrupted already. The other is a change that creates something in a container, other than on the end of a new veth
+// pair. Only links on the host are marked as ours, so a restart could not find that object without its record.
 func recordFirst(change *cnm.Change) bool {
 	pairs := make(map[netstate.Peer]bool)
 	for _, c := range change.Applied {

@@ -287,8 +287,8 @@ func (p *planner) editNetwork(d *DeclaredNetwork, was *cnm.Network) {
 	}
 }
 
-// refuseOthers records an error if an object that this declaration did not create differs from how it is declared. Such
-// an object may be used as it is, but never changed.
+// refuseOthers records an error if an existing object differs from the declaration and was created manually or by
+// another declaration. A declaration may use such an object as it is, but never change it.
 func (p *planner) refuseOthers(where string, step Step, labels map[string]string, differences []difference) {
 	if len(differences) == 0 {
 		return

@@ -107,8 +107,8 @@ func (p *planner) container(step Step, sb *cnm.Sandbox, was cnm.Addition, c Decl
 	}
 }
 
-// missingPorts returns those wanted bindings that publish at least one port that is not covered yet, either by the
-// existing bindings or by an earlier entry of the wanted list.
+// missingPorts returns the bindings in the wanted list that add at least one new port. A port is new unless an existing
+// binding (the has parameter) or an earlier wanted binding publishes it.
 func missingPorts(has, wanted []cnm.PortBinding) (out []cnm.PortBinding) {
 	seen := make(map[cnm.PortBinding]bool)
 	for i, b := range slices.Concat(has, wanted) {

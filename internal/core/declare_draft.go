@@ -93,8 +93,9 @@ func (d *Declared) checkPeers(v *cnm.View) error {
 	return nil
 }
 
-// CheckPeers returns an error if policy p names a network that is not in the list all, because a mistyped name would
-// silently allow no traffic. A cluster network's policy may name only cluster networks.
+// CheckPeers returns an error if policy p names a network that does not exist, because a mistyped name would silently
+// allow no traffic. The parameter "all" lists the existing networks, and "of" is the network that has the policy. A
+// cluster network's policy may name only cluster networks.
 func CheckPeers(of *cnm.Network, p *cnm.Policy, all []*cnm.Network) error {
 	named := p.NamedNetworks()
 	for _, peer := range p.From {

@@ -39,8 +39,9 @@ func (p *planner) removes(subject, path, source string) bool {
 	return false
 }
 
-// sourceAfter returns the source file to record for a declared object, given the one recorded now. The declaration's
-// file is used if none is recorded, or if Owner was given explicitly.
+// sourceAfter returns the path of the source file to record for a declared object. The source parameter is the path that
+// is recorded now. It is replaced by the declaration's own file if it is empty, or if the user set Declared.Owner
+// explicitly. A rollback never replaces it.
 func (p *planner) sourceAfter(source string) string {
 	if p.Source == "" || p.Rollback || source != "" && p.DefaultOwner {
 		return source

@@ -18,8 +18,8 @@ import (
 
 // This file defines the basic operations on records. The features allocate whatever the new records need.
 
-// CreateNetwork creates a network from a draft; a global-scope network is created on all hosts. If the argument here is
-// true, another host created the network, and only this host's copy is added.
+// CreateNetwork creates a network from a draft; a global-scope network is created on all hosts. Set the parameter named
+// "here" to add only this host's copy of a network that another host has created.
 func (c *Core) CreateNetwork(ctx context.Context, draft *cnm.Network, here bool) error {
 	_, err := c.Do(ctx, Operation{Locks: lock(OfNetwork(draft)), Try: here, Edit: func(v *cnm.View) (*cnm.Change, error) {
 		if here && v.Network(draft.ID) != nil {
@@ -31,7 +31,7 @@ func (c *Core) CreateNetwork(ctx context.Context, draft *cnm.Network, here bool)
 }
 
 // DeleteNetwork deletes a network that has no endpoints except the one for host access. A global-scope network is
-// deleted from all hosts; if the argument here is true, only this host's copy is deleted.
+// deleted from all hosts. Set the parameter named "here" to delete only this host's copy.
 func (c *Core) DeleteNetwork(ctx context.Context, id string, here bool) error {
 	deletion := func(v *cnm.View) (*cnm.Change, error) {
 		change, n := &cnm.Change{Here: here}, v.Network(id)
@@ -81,9 +81,9 @@ func sortPolicies(all []cnm.Policy) {
 	slices.SortFunc(all, func(a, b cnm.Policy) int { return strings.Compare(a.Name, b.Name) })
 }
 
-// TakePolicies updates this host's copy of a network with the policies, Source and HostAccess of the cluster's record,
-// which the callback fetches. If the callback returns nil, nothing changes. It runs with the network locked, so that the
-// fetched record cannot be older than a change made by this host.
+// TakePolicies copies the policies and the fields Source and HostAccess from a network's record in the cluster store to
+// this host's copy. The read function must fetch that record; if it returns nil, nothing changes. That function runs
+// with the network locked, so that the fetched record cannot be older than a change made by this host.
 func (c *Core) TakePolicies(ctx context.Context, id string, read func(own *cnm.Network) (*cnm.Network, error)) error {
 	return c.setPolicies(ctx, id, true, func(draft *cnm.Network) error {
 		there, err := read(draft)
@@ -392,9 +392,9 @@ func (c *Core) WithEndpoint(ctx context.Context, ep *cnm.Endpoint, do func() err
 // on a healthy machine.
 const deletionTime = 5 * time.Second
 
-// AfterDeletion checks whether err was caused by a concurrent deletion of sb, which removes the namespace first and so
-// makes readers fail. It waits for any such deletion to finish, and returns NotFound if the sandbox is then gone.
-// Otherwise it returns err.
+// AfterDeletion replaces err with a NotFound error if sb was being deleted concurrently, and otherwise returns err. It
+// waits for any running deletion to finish. Call it after a failure to read from a sandbox's namespace: a deletion
+// removes the namespace before the record, and so causes such failures.
 func (c *Core) AfterDeletion(ctx context.Context, sb *cnm.Sandbox, err error) error {
 	ctx, cancel := context.WithTimeout(ctx, deletionTime)
 	defer cancel()
@@ -447,7 +447,7 @@ func (c *Core) Rename(ctx context.Context, sandboxID, name string) error {
 }
 
 // SetNamespace provides the network namespace for a sandbox that is still waiting for one (cnm.Awaited). It bind-mounts
-// the namespace file named by the last argument at the sandbox's own namespace path.
+// the namespace file at the path source onto the sandbox's own namespace path.
 func (c *Core) SetNamespace(ctx context.Context, sandboxID, source string) error {
 	return c.EditSandbox(ctx, sandboxID, func(_ *cnm.View, sb *cnm.Sandbox) (*cnm.Change, error) {
 		switch sb.Namespace.Kind {

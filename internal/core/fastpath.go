@@ -31,9 +31,9 @@ func (c *Core) fastPaths(v *cnm.View, parts []netstate.Part) []netstate.Part {
 	return out
 }
 
-// withFastPaths adds the eBPF fast path configuration to a change's old and new kernel state. A change such as a new
-// policy can move networks and endpoints on or off the fast path without including their links, so the fast path
-// configuration of those is computed too.
+// withFastPaths adds the eBPF fast path configuration to a change's old kernel state (the there parameter) and to its
+// new one (the wanted parameter). It also covers networks and sandboxes that are not in the change, because a change
+// such as a new policy can move them on or off the fast path.
 func (c *Core) withFastPaths(before, after *cnm.View, change *cnm.Change, there, wanted []netstate.Part) (from, to []netstate.Part, err error) {
 	if change.Repair { // the observed state already includes fast paths
 		return there, append(wanted, c.fastPaths(after, wanted)...), nil

@@ -74,7 +74,7 @@ func (f *found) of(owners []string, wanted []netstate.Part) []netstate.Part {
 }
 
 // addForeign finds the observed host links that are in the desired state p but are not marked as ours, such as an
-// adopted bridge. It appends them, with their addresses and fast path state, to the first argument.
+// adopted bridge. It appends them, with their addresses and fast path state, to the foreign parameter.
 func (f *found) addForeign(foreign *netstate.Part, p netstate.Part) {
 	for _, wanted := range p.Links {
 		link, ok := f.hostLinks[wanted.Name]

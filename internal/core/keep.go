@@ -86,9 +86,10 @@ func (h *holdings) kinds(id string) []string {
 
 func ofScope(s Scope) Lock { return Lock{scopeLock, s.Kind + "/" + s.ID, s.Kind} }
 
-// Keep writes the rule sets returned by the callback to the kernel, and from then on monitors them and restores them if
-// they are changed. s identifies the rule sets: only the difference from the previous call with the same s is written.
-// Such calls are serialized, so the newest state is applied last. The callback must not start an operation.
+// Keep writes the rule sets that the describe function returns to the kernel. From then on it monitors them, and
+// restores them if another program changes them. The scope s identifies the rule sets: only the difference from the
+// previous call with the same scope is written. Calls with the same scope are serialized, so the newest state is applied
+// last. The describe function must not start an operation.
 func (c *Core) Keep(ctx context.Context, s Scope, describe func(*cnm.View) (Kept, error)) error {
 	release, err := c.locks.acquire(ctx, true, []Lock{ofScope(s)})
 	if err != nil {
@@ -121,13 +122,14 @@ const (
 	comparePause = 5 * time.Second
 	// compareShare limits the time spent checking the monitored tables to 1/compareShare of the elapsed time.
 	compareShare = 200
-	// compareCost caps the time per namespace that counts as the cost of a check, from which the next pause is computed.
+	// compareCost is the most time per namespace that is counted when measuring how long a check of the tables took.
+	// That duration determines the pause before the next check.
 	compareCost = 2 * time.Millisecond
 )
 
 // compare returns the kernel changes needed to restore the monitored tables of the given sandbox, or of the host if id
-// is empty. The callback, if not nil, is called for each group of tables (Scope) that differs, under that group's lock.
-// Unless deep is true, tables that are being written are skipped.
+// is empty. The found function, if not nil, is called for each group of tables (Scope) that differs, under that group's
+// lock. Unless the deep parameter is true, tables that are being written are skipped.
 func (c *Core) compare(ctx context.Context, id string, deep bool, found func(Scope, holding, netstate.Changes) error) (all netstate.Changes, err error) {
 	if id != "" && c.View().Sandbox(id) == nil {
 		if !c.UnderWay(id) && c.View().Sandbox(id) == nil { // Keep ran after the sandbox was deleted
@@ -238,8 +240,9 @@ func (c *Core) pollKept(ctx context.Context) {
 	}
 }
 
-// pollPause returns the pause after checking the given number of namespaces. The cost is capped, because on a busy host
-// most of the elapsed time is spent waiting for the CPU, which is no reason to delay repairs.
+// pollPause returns how long to wait before the next check of the tables, given how many namespaces the last check
+// covered and how long it took. A slower check gives a longer pause. The time counted per namespace is capped, because
+// on a busy host most of it is spent waiting for the CPU, which is no reason to delay repairs.
 func pollPause(namespaces int, elapsed time.Duration) time.Duration {
 	return min(max(comparePause, compareShare*min(elapsed, time.Duration(namespaces)*compareCost)), lastPause)
 }

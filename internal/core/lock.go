@@ -85,8 +85,8 @@ func (l *locks) put(one Lock, h *held) {
 	}
 }
 
-// acquire takes all wanted locks in the global order, or none. If ctx ends first, the error is Timeout. If wait is
-// false and a lock is held, it is Conflict.
+// acquire takes all wanted locks in the global order, or none of them. It returns a Timeout error if ctx ends first. If
+// the wait parameter is false, it returns a Conflict error instead of waiting for a lock that is held.
 func (l *locks) acquire(ctx context.Context, wait bool, wanted []Lock) (release func(), err error) {
 	slices.SortFunc(wanted, Lock.compare)
 	wanted = slices.CompactFunc(wanted, func(a, b Lock) bool { return a.compare(b) == 0 })

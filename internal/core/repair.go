@@ -113,8 +113,8 @@ func (c *Core) Repair(ctx context.Context, r *Repair) error {
 // RepairSome reconciles the kernel with the records of the given networks and sandboxes only.
 func (c *Core) RepairSome(ctx context.Context, r *Repair, networks []*cnm.Network, sandboxes []*cnm.Sandbox) error {
 	defer c.underWay.follow()()
-	// Pass an empty snapshot, so that each object's kernel state is read under its lock. That suits a single object: it
-	// is often locked by an operation that deletes it, and then nothing needs reading.
+	// With an empty snapshot, each object's kernel state is read under its lock. That is best for a single object,
+	// because it is often being deleted, and then nothing needs reading.
 	s := &observation{}
 	if len(networks)+len(sandboxes) > 1 {
 		if all, _, err := c.look(ctx, sandboxes); err == nil { // fails if a sandbox is terminating
@@ -176,9 +176,9 @@ func (c *Core) repairAll(ctx context.Context, r *Repair, s *observation, network
 	return joinKinds(errs)
 }
 
-// repairBlocked retries the sandboxes whose repair failed because a resource was taken, and clears their errors on success.
-// That happens if a process was killed while a published port was moving between containers. It first tries them all in one
-// change, because two of them may have swapped ports.
+// repairBlocked retries the sandboxes whose repair failed because a resource was taken, as after a crash while a
+// published port was moving between containers. It clears their entries in errs on success. It first tries them all in
+// one change, because two of them may have swapped ports.
 func (c *Core) repairBlocked(ctx context.Context, r *Repair, sandboxes []*cnm.Sandbox, errs []error) {
 	var blocked []int
 	for i, err := range errs {
@@ -278,9 +278,9 @@ func (c *Core) owners() map[string]any {
 	return out
 }
 
-// repairOne repairs the objects in one change. It reads the kernel again if the snapshot s may be stale: if their
-// records have changed since, or if an operation on them was running at the time. (A failed operation leaves the records
-// unchanged, but s may show it half done.)
+// repairOne repairs the objects in one change. It rereads the kernel if their records have changed since the snapshot s,
+// or if an operation on them was running when s was taken. The second test is needed because s may show a failed
+// operation half done, although the records are unchanged.
 func (c *Core) repairOne(ctx context.Context, r *Repair, s *observation, locks func(*cnm.View) []Lock, edit func(*cnm.View) *cnm.Change) error {
 	change, err := c.Do(ctx, Operation{Locks: locks, Try: r.Try, Edit: func(v *cnm.View) (*cnm.Change, error) {
 		change := edit(v)
@@ -383,8 +383,8 @@ func (c *Core) deleteDead(ctx context.Context, r *Repair) error {
 	return joinKinds(errs)
 }
 
-// sweep deletes kernel objects that are marked as ours but have no record. It skips the objects of any record that an
-// operation changed during the observation or is changing now.
+// sweep deletes kernel objects that are marked as ours but have no record. It skips the objects of records that are
+// being changed, or were changed while the kernel was being read.
 func (c *Core) sweep(ctx context.Context, observed []netstate.Part, since func() map[string]bool, r *Repair) error {
 	known, whole := c.wantedOwners()
 	changed := since()
@@ -414,8 +414,8 @@ func (c *Core) sweep(ctx context.Context, observed []netstate.Part, since func()
 	return c.host.Apply(ctx, changes)
 }
 
-// claimUnmarked adds a tag (netstate.Unmarked plus the link name) for each desired host link to the set of known owner
-// tags. A link that has lost the alias that marks it as ours is then not deleted as garbage.
+// claimUnmarked protects the desired host links from being deleted as garbage if they have lost the alias that marks
+// them as ours. For each link, it adds the tag netstate.Unmarked+name to the known owner tags.
 func (c *Core) claimUnmarked(known map[string]bool) {
 	v := c.View()
 	parts, _ := c.Parts(v, All(v)) // on error, unmarked links are deleted and created again

@@ -16,9 +16,10 @@ const (
 	kindResize   = "the MTU of a container's interface"
 )
 
-// queueStale queues repairs if this host's address or MTU changed during a commit; the last argument is the host's
-// record from before it. If the commit itself changed them, all other overlay networks and all their containers need a
-// repair. Otherwise it raced with such a change, which may have missed only the containers in this commit.
+// queueStale queues repairs if this host's address or MTU changed during a commit. The was parameter is the host's
+// record from before the commit. If this commit changed the address or MTU, all other overlay networks and all
+// containers on overlay networks are repaired. If a concurrent commit did, only this commit's containers are repaired,
+// because the other commit may have missed them.
 func (c *Core) queueStale(change *cnm.Change, was *cnm.Self) {
 	v := c.View()
 	if v.Self().SameLinks(was) {

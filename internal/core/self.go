@@ -76,9 +76,10 @@ func (c *Core) RepairWithSelf(ctx context.Context, edit func(*cnm.Self), entries
 	return errors.Join(readErr, err)
 }
 
-// SetUnderlay commits a new underlay address or MTU of this host. The host has already changed, so its record (cnm.Self)
-// is updated even if the commit fails. Each network is then repaired separately in the background, and the error only
-// means that the given entries may not be stored. Containers are always updated in the background.
+// SetUnderlay commits a new underlay address or MTU of this host. Because the real address or MTU has already changed,
+// the host's record (cnm.Self) is updated even if the commit fails. After such a failure, each network is repaired
+// separately in the background, and the returned error only means that the given entries may not be stored. Containers
+// are always updated in the background.
 func (c *Core) SetUnderlay(ctx context.Context, edit func(*cnm.Self), entries ...cnm.KeyValue) error {
 	commit := c.RepairWithSelf
 	if pair := selfChange(c.View(), edit).Self; pair.Is.SameLinks(pair.Was) {

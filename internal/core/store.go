@@ -39,8 +39,8 @@ func (b *batch) put(key string, record any) {
 	b.puts = append(b.puts, cnm.KeyValue{Key: key, Value: value})
 }
 
-// write adds the new record of each pair to the batch or, for a rollback (back is true), the old one. Records are always
-// written in the current schema, even if they were read in an older one.
+// write adds the new record of each pair to the batch. For a rollback, set the back parameter to add the old record
+// instead. The today function converts each record to the current schema, because it may have been read in an older one.
 func write[R any](b *batch, pairs []cnm.Pair[R], back bool, key func(*R) string, today func(R) *R) {
 	for _, p := range pairs {
 		if back {

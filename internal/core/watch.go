@@ -27,8 +27,8 @@ const (
 	lastPause  = time.Minute
 )
 
-// Watch watches for other programs' changes to the kernel and queues their repair, until ctx is done. It returns once
-// it is watching, and starts its goroutine with run.
+// Watch starts watching for other programs' changes to the kernel, and queues their repair until ctx is done. It returns
+// as soon as the watches are set up. The run function must start its argument in a goroutine.
 func (c *Core) Watch(ctx context.Context, run func(func(context.Context))) {
 	run(c.pollKept)
 	c.Queue.Handle(KindFirewall, c.restoreFirewall)
