@@ -60,7 +60,8 @@ func New(store Store, deliver Deliver, log *slog.Logger) *Outbox {
 type Call struct {
 	// Do makes the call, and Undo reverses it.
 	Do, Undo func(context.Context) error
-	// Open reports whether an error from Do, such as a timeout, leaves it unknown whether the call took effect.
+	// Open reports whether the call's outcome is unknown after the given error from Do. After a timeout, for example,
+	// the call may or may not have taken effect.
 	Open func(error) bool
 	// Back is the outbox message that reverses the call, like Undo. It is stored before Do runs, and deleted when the
 	// change commits.
