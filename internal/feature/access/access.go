@@ -52,8 +52,8 @@ const (
 	kindPeers = "WireGuard peers"
 )
 
-// Keys (core.Scope.Kind) that identify an access sandbox's firewall rules and its WireGuard configuration to
-// [core.Core.Keep], which writes them to the kernel and restores them if they change.
+// Values of core.Scope.Kind for an access sandbox's firewall rules and for its WireGuard configuration. [core.Core.Keep]
+// writes both to the kernel, and restores them if another program changes them.
 const (
 	kindGateway = "the gateway of a client"
 	kindKey     = "the key of a peer"
@@ -75,7 +75,8 @@ func New(options Options) *Feature {
 	return f
 }
 
-// Close deletes all WireGuard peers, and keeps this process from creating the sandboxes for peers and host access again.
+// Close deletes the stored list of WireGuard peers. After Close, this process creates no more sandboxes for peers or for
+// host access.
 func (f *Feature) Close(ctx context.Context) error {
 	f.changing.Lock()
 	defer f.changing.Unlock()
