@@ -130,8 +130,8 @@ func (f *Feature) queueReleases(c *cnm.Change, allocations []*cnm.Message) {
 	}
 }
 
-// replay calls the callback, which requests the recorded addresses of a network or endpoint from IPAM again. A failure
-// is logged, and retried at the next repair.
+// replay runs the do function, which must request the recorded addresses of a network or endpoint from IPAM again. A
+// failure is logged, and retried at the next repair.
 func (f *Feature) replay(ctx context.Context, owner string, do func(context.Context) error) {
 	if err := do(ctx); err != nil {
 		f.Log.Error("cannot restore addresses; retrying at the next repair", "owner", owner, "error", err)
@@ -175,7 +175,7 @@ func (f *Feature) Follow(ctx context.Context, v *cnm.View, c *cnm.Change) {
 }
 
 // release returns pools and addresses to their IPAM drivers. If a driver is unreachable, the release is retried later.
-// If the last argument is true, plugins are called in the background, so that deleting a swarm container does not wait
+// If the soon parameter is true, plugins are called in the background, so that deleting a swarm container does not wait
 // for them.
 func (f *Feature) release(ctx context.Context, allocations []*cnm.Message, soon bool) {
 	for _, m := range allocations {
@@ -247,8 +247,9 @@ func (f *Feature) ofEndpoint(n *cnm.Network, ep *cnm.Endpoint) []*cnm.Message {
 	return out
 }
 
-// ofNetwork returns the outbox messages that would release a network's pools and addresses. If the last argument is
-// true, only this host's copy of the network is being deleted, and only this host's own addresses are included.
+// ofNetwork returns the outbox messages that would release a network's pools and addresses. Set the parameter named
+// "here" if only this host's copy of the network is being deleted. The messages then release only this host's own
+// addresses.
 func (f *Feature) ofNetwork(n *cnm.Network, here bool) []*cnm.Message {
 	var out []*cnm.Message
 	for _, subnet := range slices.Concat(n.Subnets4, n.Subnets6) {

@@ -157,8 +157,9 @@ func (a *allocator) subnet(ctx context.Context, conf cnm.PoolConfig, ipv6 bool) 
 	return subnet, nil
 }
 
-// pool requests a pool. An automatically chosen pool avoids this host's routes. It also avoids other hosts' routes,
-// unless they leave no room, as a VPN's routes might.
+// pool requests an address pool from IPAM. An automatically chosen subnet never overlaps this host's routes. For a
+// cluster network it also avoids the other hosts' routes, unless no subnet would be left, as can happen with a VPN's
+// broad routes.
 func (a *allocator) pool(ctx context.Context, request cnm.PoolRequest) (cnm.Pool, error) {
 	if request.Pool.IsValid() && !request.Pool.Addr().IsUnspecified() {
 		return a.manager.RequestPool(ctx, request)

@@ -70,8 +70,9 @@ func (l *leases) linger(lease cnm.Lease, now time.Time) {
 	l.gone[lease.ClientID] = gone{lease, now}
 }
 
-// again renews and returns the DHCP lease of a recently deleted endpoint that had the same client ID. It returns
-// NotFound if there is no such lease, or if its MAC, segment or address differs from the requested one.
+// again reuses the DHCP lease of a recently deleted endpoint that had the same client ID as the wanted lease. It renews
+// that lease and returns it. It returns NotFound if there is no such lease, or if its MAC address, segment or IP address
+// is not the wanted one.
 func (l *leases) again(ctx context.Context, lender cnm.Lender, wanted cnm.Lease) (cnm.Lease, error) {
 	l.mu.Lock()
 	had, is := l.gone[wanted.ClientID]

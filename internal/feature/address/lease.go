@@ -124,7 +124,7 @@ func (f *Feature) lender(n *cnm.Network) (cnm.Lender, error) {
 }
 
 // renewed asks the server to renew an endpoint's lease. If the server refuses the address, it requests a new lease
-// instead. Forbidden means that no address usable in the network was offered.
+// instead. It returns a Forbidden error if that request yields no address that is usable in the network.
 func (f *Feature) renewed(ctx context.Context, lender cnm.Lender, n *cnm.Network, ep *cnm.Endpoint) (cnm.Lease, error) {
 	lease, err := lender.Lease(ctx, *ep.Lease)
 	if !errors.Is(err, cnm.Forbidden) {
