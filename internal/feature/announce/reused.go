@@ -8,8 +8,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// maxReleased limits the growth of a network's IP-to-MAC history: it may hold this many addresses more than were in use
-// when it started. Without a limit it would grow forever, because an IPv6 subnet never runs out of new addresses.
+// maxReleased is how many addresses a network's IP-to-MAC history may gain beyond those that were in use when the
+// history began. Without a limit the history would grow forever, because an IPv6 subnet never runs out of new addresses.
 const maxReleased = 1 << 14
 
 // history holds the last MAC address of each IP address in a network. It includes released addresses, which this host's
@@ -17,10 +17,10 @@ const maxReleased = 1 << 14
 type history struct {
 	macs map[netip.Addr]netstate.MAC
 	// older holds the IDs of local endpoints that joined before the history started, for example before a daemon
-	// restart. They may have cached addresses that are not in it.
+	// restart. Their neighbour caches may hold addresses that the history lacks.
 	older map[string]bool
-	// limit is the number of addresses at which the history is discarded; zero until the addresses in use have been
-	// added by seed.
+	// limit is the size, in addresses, at which the history is discarded. It is zero until the history has been seeded
+	// with the addresses that are in use.
 	limit int
 }
 
@@ -64,9 +64,10 @@ func (a announcements) add(bridge string, address netip.Addr, mac netstate.MAC) 
 	a[bridge][address] = mac
 }
 
-// announceReused announces, on the bridge, IP addresses that have moved to a different MAC address. It covers the
-// containers whose own announcements would not reach this host's containers: remote ones, because a bridge passes no ARP
-// or neighbour discovery over its VXLAN link, and those in a runtime's namespace, from which we send nothing.
+// announceReused announces, on the bridge, IP addresses that have moved to a different MAC address. This is needed for
+// two kinds of container. Announcements from containers on other hosts do not arrive, because a bridge passes no ARP or
+// neighbour discovery over its VXLAN link. Containers whose namespace a runtime manages make no announcements, because
+// we send nothing from such a namespace.
 func (f *Feature) announceReused(ctx context.Context, v *cnm.View, c *cnm.Change) {
 	for bridge, macs := range f.reused(v, c) {
 		if err := f.container.AnnounceOnBridge(ctx, bridge, macs); err != nil && ctx.Err() == nil {
