@@ -9,7 +9,8 @@ import (
 
 // accounts returns the firewall rules that count a container's connections, by source MAC address, against its
 // connection limit. A bridge port without anti-spoofing rules gets no such rule, because its MAC address could be
-// forged. The daemon's own sandboxes get none either, because they carry the connections of many clients.
+// forged. The daemon's own sandboxes (ingress, host access and WireGuard peers) get none either, because they carry the
+// connections of many clients.
 func accounts(sb *cnm.Sandbox, parts []netstate.Part) (out []netstate.Part) {
 	if sb.Ingress || sb.Access.Kind != "" {
 		return nil

@@ -31,8 +31,8 @@ func (p Paths) Namespace(sandboxID string) string {
 }
 
 // Fill sets the path of the sandbox's namespace, and default paths for its hosts and resolv.conf files. It sets nothing
-// for the host's namespace or a caller-provided one, and no file paths if a runtime manages the namespace and so the
-// files too.
+// for the host's namespace or a caller-provided one. If a runtime manages the namespace, Fill sets only the namespace
+// path, because that runtime also manages the files.
 func (p Paths) Fill(sb *cnm.Sandbox) {
 	if sb.Namespace.Kind == cnm.Given || sb.Namespace.Kind == cnm.HostNamespace {
 		return
@@ -67,8 +67,8 @@ func (f *Feature) DraftSandbox(ctx context.Context, draft cnm.Sandbox) (*cnm.San
 	return &draft, nil
 }
 
-// ResolvePaths resolves the symbolic links in the file paths that the caller gave. No link is followed later, because
-// the directories may belong to the container. Paths listed in known were already resolved.
+// ResolvePaths resolves the symbolic links in the file paths that the caller gave. They are resolved only this once,
+// because the directories may belong to the container. Paths in the known list are already resolved, and are skipped.
 func ResolvePaths(sb *cnm.Sandbox, known ...string) error {
 	for _, path := range []struct {
 		at      *string

@@ -95,8 +95,8 @@ func (f *Feature) checkParents(v *cnm.View, n *cnm.Network, parts []netstate.Par
 	return nil
 }
 
-// checkLoads returns an error if a new network's child links, described by the first argument, cannot share a parent
-// link with the existing child links, described by the second.
+// checkLoads returns an error if a new network's child links cannot share a parent link with the existing child links.
+// The load parameter describes the new links, and the parameter named "there" the existing ones.
 func checkLoads(load, there netstate.Load) error {
 	switch {
 	case load.Kind != there.Kind:

@@ -146,8 +146,9 @@ func (f *Feature) Sandbox(v *cnm.View, sb *cnm.Sandbox) ([]netstate.Part, error)
 	return append(out, own), nil
 }
 
-// sendersAcross returns the anti-spoofing exceptions that let an endpoint send from the addresses of the sandbox's
-// other endpoints, because replies from those addresses leave by the default route.
+// sendersAcross returns the anti-spoofing exceptions that let an endpoint send from the addresses of the sandbox's other
+// endpoints. They are needed because replies from any of the sandbox's addresses leave through the endpoint with the
+// default route.
 func sendersAcross(ep *cnm.Endpoint, parts []netstate.Part, members []*cnm.Endpoint) []netstate.Intent {
 	var out []netstate.Intent
 	for _, part := range parts {
