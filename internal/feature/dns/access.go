@@ -40,8 +40,8 @@ func (f *Feature) hostUpstreams() []resolver.Upstream {
 }
 
 // servesHost reports whether the address is one of the DNS servers that we run for the host's own processes. Containers
-// must skip such a server, because it knows the names in networks that they are not on. They lose nothing by that: it
-// only forwards other queries to the host's remaining servers.
+// must skip such a server, because it knows the names in networks that they are not on. Skipping it loses nothing,
+// because it only forwards all other queries to the host's remaining servers.
 func (f *Feature) servesHost(server netip.Addr) bool {
 	gateway, _ := netstate.HostGateway()
 	return server.Unmap() == gateway.Addr() || server.Unmap() == f.Outside.Unmap()

@@ -88,10 +88,10 @@ func (f *Feature) steered(v *cnm.View, c *cnm.Change) (out []*sandboxDNS) {
 	return out
 }
 
-// reserveRedirects arranges for the firewall rules that redirect Docker containers' DNS queries to be written before the
-// new records become visible, so that no query is checked against records newer than those rules. If a container under
-// an egress policy would keep access to Docker's DNS server, the change fails, unless it is a repair or comes from
-// another host.
+// reserveRedirects schedules the update of the firewall rules that redirect Docker containers' DNS queries. The rules
+// are written before the new records become visible, so that no query is checked against records that are newer than the
+// rules. The change fails if a container under an egress policy would keep access to Docker's DNS server. Repairs and
+// changes from other hosts never fail for this reason.
 func (f *Feature) reserveRedirects(u *undo.Stack, before, after *cnm.View, c *cnm.Change) {
 	boxes := f.steered(after, c)
 	if len(boxes) == 0 {
@@ -154,8 +154,9 @@ func (b *sandboxDNS) steer(ctx context.Context, view func() *cnm.View) error {
 	return cnm.Wrap("confine the DNS queries of container "+sb.ContainerID, err)
 }
 
-// behind changes our DNS server's options so that it forwards to Docker's server. Queries that an egress policy allows
-// are still sent to the upstream servers from the host's namespace.
+// behind edits the options of our DNS server so that it forwards queries to Docker's DNS server, in the namespace at
+// path. Queries that an egress policy allows are an exception: they are sent from the host's namespace to the upstream
+// servers.
 func (b *sandboxDNS) behind(path string, o *resolver.Options) {
 	docker := []resolver.Upstream{{
 		Address: netip.AddrPortFrom(resolverAddress(), dnsPort), Key: b.id,

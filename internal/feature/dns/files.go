@@ -38,8 +38,8 @@ const largestFile = 1 << 20
 type containerFiles struct {
 	// due is true while the files are out of date with respect to the records.
 	due atomic.Bool
-	// written is the change that created the sandbox, if that change already wrote the files completely, so that they
-	// need no second write after its commit.
+	// written points to the change that created the sandbox, if that change has already written both files in full. The
+	// files then need no second write after that change is committed.
 	written atomic.Pointer[cnm.Change]
 
 	mu sync.Mutex // guards what follows, and is held while the files are written
@@ -254,8 +254,9 @@ func (b *sandboxDNS) writeHosts(v *cnm.View, sb *cnm.Sandbox, ipv6 bool) error {
 	})
 }
 
-// writeResolvConf writes the sandbox's resolv.conf. If served is true, it points the file at the embedded DNS server
-// and sets that server's upstreams. A file that the user has edited is left alone.
+// writeResolvConf writes the sandbox's resolv.conf. The served parameter is true if the sandbox has an embedded DNS
+// server. The file then names that server, and the server's upstreams are set too. A file that the user has edited is
+// left alone.
 func (b *sandboxDNS) writeResolvConf(v *cnm.View, sb *cnm.Sandbox, ipv6, served bool) error {
 	if sb.ResolvConfPath == "" && !served {
 		return nil

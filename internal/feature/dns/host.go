@@ -18,8 +18,8 @@ func HostNames() resolvconf.File {
 	return resolvconf.Parse(content)
 }
 
-// FollowHost watches the host's resolv.conf and updates running containers when it changes, until ctx is done. The
-// argument known is the content that the containers currently use.
+// FollowHost watches the host's resolv.conf and updates running containers when it changes, until ctx is done. The known
+// parameter is the version of the host's file from which the containers were last configured.
 func (f *Feature) FollowHost(ctx context.Context, known resolvconf.File) {
 	changes, done := make(chan struct{}, 1), make(chan struct{})
 	go func() {

@@ -107,8 +107,9 @@ func records(all cnm.Names, networkName string) (out []resolver.Record) {
 	return out
 }
 
-// ports returns the SRV records for services' named ports. They point to the service's name, or to its backends if it
-// has no VIP or outside is true.
+// ports returns the SRV records for services' named ports. A record normally points to the service's name. It points to
+// the backends instead if the service has no VIP, or if the outside parameter is true, meaning that the client cannot
+// reach VIPs.
 func ports(all cnm.Names, networkName string, outside bool) (out []resolver.Service) {
 	for _, service := range all {
 		if !service.Service || len(service.ServicePorts) == 0 {

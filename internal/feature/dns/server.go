@@ -260,8 +260,8 @@ func (b *sandboxDNS) nameServers() []resolver.Upstream {
 	return nil
 }
 
-// place describes the container's connectivity for package resolvconf: its address families, and which servers are
-// local to the host.
+// place returns the facts about the container that package resolvconf needs: its address families, and functions that
+// tell whether a DNS server's address is on this host.
 func (b *sandboxDNS) place(v *cnm.View) resolvconf.Container {
 	place := resolvconf.Container{Local: b.f.hasAddress, Ours: b.f.servesHost}
 	for _, ep := range v.Members(b.id) {
