@@ -17,9 +17,9 @@ const (
 	// claims is how many broadcast probes must go unanswered before a host takes the address (PROBE_NUM, RFC 5227
 	// section 1.1). claimPause is the wait after each.
 	claims, claimPause = 3, 250 * time.Millisecond
-	// alertPause is the shorter interval that replaces watchPause and claimPause once the daemon on the host with the
-	// address has stopped, in case that host is shutting down. It applies for alertTime, which is longer than systemd's
-	// default stop timeout.
+	// alertPause is the probe interval that standby hosts use, instead of watchPause and claimPause, after the daemon on
+	// the host with the address has stopped. It is short because that host may be shutting down. It applies for
+	// alertTime, which is longer than systemd's default stop timeout.
 	alertPause, alertTime = 20 * time.Millisecond, 2 * time.Minute
 	// holdPause is the interval between the ElectionHold messages of the host that has the address.
 	holdPause = time.Second
@@ -27,12 +27,12 @@ const (
 	memory = 3 * holdPause
 	// announcements is how many gratuitous ARPs or neighbour advertisements a host sends after taking the address.
 	announcements = 4
-	// mostConflicts is how many of this host's ElectionHold messages in a row another machine must answer, showing that
-	// it has the address too, before this host gives the address up. If that machine runs our daemon, the election
-	// settles the conflict sooner.
+	// mostConflicts is the number of consecutive conflicts after which this host gives up the address. A conflict is
+	// another machine's answer to this host's ElectionHold message, which shows that it has the address too. If that
+	// machine runs our daemon, the election settles the conflict sooner.
 	mostConflicts = 3
-	// mostCutOff is how many holdPause intervals in a row a host may be unable to reach any other host before it gives
-	// the address up. It does so only if a standby host can reach others.
+	// mostCutOff is the number of consecutive holdPause intervals after which a host that reaches no other cluster host
+	// gives up the address. An interval counts only if a standby on the LAN reports that it does reach other hosts.
 	mostCutOff = 5
 )
 
@@ -59,7 +59,8 @@ type election struct {
 	// alertUntil is the time until which this host probes at the faster rate of alertPause.
 	alertUntil time.Time
 
-	// watched is when a standby last probed this host, and watchedFit when a standby that reaches other hosts last did.
+	// watched is the time of the last probe from any standby host. watchedFit is the time of the last probe from a
+	// standby that can reach other cluster hosts.
 	watched, watchedFit time.Time
 	// rival is the MAC address of another machine that has answered for the address since the last tick; zero if none.
 	rival netstate.MAC
@@ -102,8 +103,8 @@ func (e *elector) tick(ctx context.Context) {
 }
 
 // hearAsStandby handles an election message while this host does not have the address. If two machines have the address,
-// as when a partition heals, this host keeps probing the same one for as long as it answers. The machine that standbys
-// are probing then wins the conflict.
+// as when a partition heals, this host does not switch between them: it keeps probing one machine for as long as that
+// machine answers. The conflict is then won by the machine that the standby hosts are probing.
 func (e *elector) hearAsStandby(m netstate.ElectionMessage) {
 	open := m.MAC == e.holder || e.holder.IsZero() || e.claimed > 0
 	switch m.Kind {
@@ -185,9 +186,9 @@ func (e *elector) hearAsHolder(ctx context.Context, m netstate.ElectionMessage) 
 	}
 }
 
-// outranks reports whether the sender of m, which claims or also has the address, takes precedence over this host. If
-// both have the address, the one that standby hosts are probing wins. Failing that, the one with the later term wins, so
-// that the address does not move back.
+// outranks reports whether the sender of m takes precedence over this host when both claim the address or both have it.
+// If both have it, the host that the standbys are probing wins. If that does not decide, the host with the later term
+// wins, so that the address does not move back.
 func (e *elector) outranks(m netstate.ElectionMessage) bool {
 	own := e.message(m.Kind, e.segment.MAC)
 	switch {

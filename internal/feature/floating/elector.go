@@ -94,8 +94,8 @@ func (e *elector) step(ctx context.Context) {
 		_ = backoff.Sleep(ctx, time.Until(e.locateAt)) // the caller checks ctx
 		return
 	}
-	// Run the timer only after a read that began once it was due. Otherwise a stall of this process would look like
-	// silence from the host that has the address.
+	// Act on the timer only if it had already expired before the read below began. Otherwise a stall of this process
+	// would look like silence from the host that has the address.
 	due := !time.Now().Before(e.next)
 	messages, err := e.socket.Receive(ctx, e.next)
 	if ctx.Err() != nil {

@@ -40,8 +40,8 @@ func (f *Feature) Reserve(ctx context.Context, _ *undo.Stack, v *cnm.View, c *cn
 	return nil
 }
 
-// checkEndpoint validates the floating addresses that a change adds to an endpoint. If the last argument is true, the
-// change also edits the list of hosts that publish the service, and the service's existing floating addresses are
+// checkEndpoint validates the floating addresses that a change adds to an endpoint. Set the limited parameter if the
+// change also edits the list of hosts that publish the service. The service's existing floating addresses are then
 // validated too.
 func (f *Feature) checkEndpoint(ctx context.Context, after *cnm.View, ep *cnm.Endpoint, added []netip.Addr, limited bool) error {
 	all, _ := declared(after)
