@@ -32,8 +32,8 @@ func (f *Feature) withIPsec(v *cnm.View) []*cnm.Network {
 }
 
 // protect commits the IPsec SAs for all hosts in encrypted swarm networks. It must run before any forwarding entry
-// points to those hosts. The argument lists the IDs of the networks being updated. For each of those that uses IPsec,
-// the result holds the commit's error, or nil.
+// points to those hosts. The due parameter lists the IDs of the networks being updated. The result maps each of those
+// IDs whose network uses IPsec to the commit's error, which is nil on success.
 func (f *Feature) protect(ctx context.Context, due []string) map[string]error {
 	v, errs, hosts := f.Core.View(), make(map[string]error), make(map[netip.Addr]time.Time)
 	networks := f.withIPsec(v)

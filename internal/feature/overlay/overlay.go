@@ -132,8 +132,9 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 // kind names the background work (core.Scope.Kind) that updates a network's forwarding entries.
 const kind = "the entries for other hosts"
 
-// Start registers the queue handler that programs the kernel for other hosts' endpoints, and then acknowledges them
-// through the given copy of the cluster store. In a Docker Swarm, which has no such store, the argument is nil.
+// Start registers the queue handler that programs the kernel for other hosts' endpoints. That handler acknowledges the
+// endpoints through table, the local copy of the cluster store. Pass a nil table in a Docker Swarm, which has no such
+// store.
 func (f *Feature) Start(table *store.Table) {
 	f.table = table
 	f.Core.Queue.HandleTogether(kind, f.apply)

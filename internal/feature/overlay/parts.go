@@ -153,8 +153,9 @@ func tunnelTo(n *cnm.Network, tunnels []netstate.Link, p *cnm.Remote) string {
 	return tunnels[0].Name
 }
 
-// carries returns a function that reports whether a network's tunnel can send to a host address. The kernel rejects
-// entries of the other IP family, and an address outside WireGuard would expose an encrypted network's frames.
+// carries returns a function that reports whether a network's tunnel can send to a host address. The address must be of
+// the tunnel's IP family, because the kernel rejects other entries. For an encrypted network it must also be reached
+// through WireGuard, or the frames would be sent in the clear.
 func (f *Feature) carries(v *cnm.View, n *cnm.Network) func(netip.Addr) bool {
 	plan := f.Drivers.PlanOf(n)
 	links, _ := f.Drivers.NetworkParts(v, n) // the method entries reports this error

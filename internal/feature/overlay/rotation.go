@@ -139,8 +139,8 @@ func (r *rotation) reportPending(ctx context.Context, waits string) {
 
 var errNotDue = errors.New("the key is not due")
 
-// due returns what the next rotation step is waiting for, or "" if it can be taken. It returns errNotDue if no rotation
-// is needed.
+// due returns a message that says what the next step of the key rotation is waiting for, or "" if the step can be taken
+// now. It returns errNotDue if no rotation is needed.
 func (r *rotation) due(ctx context.Context) (waits string, err error) {
 	hosts, keys := r.table.Others(), r.keys
 	switch {
@@ -204,8 +204,8 @@ func (r *rotation) commit(ctx context.Context, keys *cluster.Keys) error {
 	return err
 }
 
-// awaitHandshakes describes the hosts that this host reaches with its old key but not yet with the new one. It returns
-// "" if there are none.
+// awaitHandshakes returns a message that lists the hosts that this host reaches with its old key but not yet with the
+// new one. It returns "" if there are none. It does not wait for the handshakes.
 func (r *rotation) awaitHandshakes(ctx context.Context, hosts []cluster.Host) (string, error) {
 	links := r.Core.View().Self().WireGuard
 	old, err := r.kernel.Met(ctx, links[0].Name)
@@ -230,7 +230,7 @@ func (r *rotation) awaitHandshakes(ctx context.Context, hosts []cluster.Host) (s
 }
 
 // waitsFor reports whether the key rotation must wait for host h, because h may still be using this host's old key. The
-// map has the time of the old key's last handshake with each peer.
+// handshakes map holds, for each peer, the time of its last handshake with that old key.
 func (r *rotation) waitsFor(h cluster.Host, handshakes map[cluster.PublicKey]time.Time) bool {
 	age := r.keys.Age()
 	if time.Since(h.Seen) > daemonTime && age > longestRotation {
@@ -240,8 +240,8 @@ func (r *rotation) waitsFor(h cluster.Host, handshakes map[cluster.PublicKey]tim
 	return age < handshakeTime || slices.ContainsFunc(h.Keys, connected)
 }
 
-// awaitDrain describes the hosts that may still send to the old key. If there are none, it waits for packets in flight
-// and returns "".
+// awaitDrain returns a message that lists the hosts that may still send to this host's old key. If there are none, it
+// sleeps for drainTime to let packets in flight arrive, and returns "".
 func (r *rotation) awaitDrain(ctx context.Context, hosts []cluster.Host) (string, error) {
 	last := r.Core.View().Self().WireGuard[1]
 	old, err := r.kernel.Met(ctx, last.Name)
