@@ -23,8 +23,8 @@ type gates struct {
 // whole is the semaphore weight of a policy change, which excludes everything else. Other operations have weight 1.
 const whole = math.MaxInt64
 
-// enter locks the networks whose IDs are the map's keys. A true value means that the network's policies change, and
-// takes its lock exclusively.
+// enter locks the networks whose IDs are the keys of the map. A network's value is true if its policies are changing.
+// Its lock is then exclusive, and otherwise shared.
 func (g *gates) enter(ctx context.Context, networks map[string]bool) (release func(), err error) {
 	var taken []func()
 	release = sync.OnceFunc(func() {

@@ -60,8 +60,8 @@ type port struct {
 	sources []netip.Addr
 	// policies is the number of policies in the network.
 	policies int
-	// These are lists of policy numbers. The first (by) has the policies that restrict traffic to this container, and
-	// the second (as) those that allow it as a source.
+	// The field "by" has the numbers of the policies that restrict traffic to this container. The field "as" has the
+	// numbers of the policies that allow this container as a source.
 	by, as []uint32
 }
 

@@ -39,8 +39,8 @@ func (p hostPort) compare(o hostPort) int {
 }
 
 // ServiceFilter returns the firewall rules that apply the policies of a backend's network to the service's published
-// ports b. The target is the container address that the ports are forwarded to. No rules are needed if that is the
-// backend's own address in the network.
+// ports b. The target is the container address that the ports are forwarded to. No rules are needed if the target is the
+// backend's own address in the service's network.
 func ServiceFilter(v *cnm.View, backend *cnm.Endpoint, target netip.Addr, b cnm.PortBinding) (out []netstate.Intent) {
 	r := cnm.RulesOf(v, backend)
 	if len(r) == 0 || target == backend.IPv4.Addr() || target == backend.IPv6.Addr() {
@@ -73,14 +73,14 @@ func atBridge(v *cnm.View, ep *cnm.Endpoint) cnm.Rules {
 	return append(own, cnm.RulesOf(v, slices.DeleteFunc(v.Members(ep.SandboxID), func(other *cnm.Endpoint) bool { return !other.SeeksGateway })...)...)
 }
 
-// inherited returns the policies of the container's other networks that also apply to its published ports when traffic
-// arrives through the endpoint entry.
+// inherited returns the policies of a container's other networks that also apply to published-port traffic that enters
+// the container through the given endpoint.
 func inherited(v *cnm.View, entry *cnm.Endpoint) cnm.Rules {
 	return cnm.RulesOf(v, cnm.InheritedFrom(v.Members(entry.SandboxID), entry)...)
 }
 
-// portFilter returns the firewall rules that apply the policies of the container's other networks to the ports
-// published through the endpoint entry.
+// portFilter returns the firewall rules that apply the policies of the container's other networks to the ports published
+// through the given endpoint.
 func portFilter(v *cnm.View, entry *cnm.Endpoint) []netstate.Intent {
 	all := inherited(v, entry)
 	if len(all) == 0 || gateway.IsGateway(v, entry) { // for a gateway endpoint, the bridge enforces them
@@ -99,8 +99,8 @@ func atUplink(v *cnm.View, sb *cnm.Sandbox) []netstate.Intent {
 	if len(all) == 0 {
 		return nil
 	}
-	// Here the runtime's bridge is an ordinary network of the container, and these policies must not restrict the other
-	// containers on it. So filter only the published ports.
+	// Filter only the published ports. In this case the runtime's bridge is one of the container's ordinary networks,
+	// and these policies must not restrict traffic from the other containers on that bridge.
 	var published []cnm.PortBinding
 	for _, address := range uplink.Addresses() {
 		for _, b := range uplink.Ports {
@@ -140,9 +140,9 @@ func filterPorts(v *cnm.View, r cnm.Rules, published []cnm.PortBinding) (out []n
 	return out
 }
 
-// Proxied reports whether ingress policies allow a client of the userland proxy to connect; the firewall cannot check
-// that, because it does not see the client's address. The binding b must be for a single port. The second result reports
-// whether any policy applies.
+// Proxied reports whether ingress policies allow a client of the userland proxy to connect. The firewall cannot check
+// that, because the proxy hides the client's address. The binding b must be for a single port. The restricted result is
+// true if any policy applies.
 func Proxied(v *cnm.View, entry *cnm.Endpoint, b cnm.PortBinding, client netip.Addr) (allowed, restricted bool) {
 	own, others := atBridge(v, entry), cnm.Rules(nil)
 	if b.Sandbox {
