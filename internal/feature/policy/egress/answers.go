@@ -106,8 +106,8 @@ func (c gate) observe(r *rules, a resolver.Answer) {
 	}
 }
 
-// learn records the CNAME aliases in a DNS answer. It returns the answer's addresses that the firewall may allow, each
-// with the policy-allowed names that resolved to it.
+// learn records the CNAME aliases in a DNS answer. It returns those addresses in the answer that the firewall may allow.
+// Each is mapped to the DNS names that resolved to it and that a policy allows.
 func (c *container) learn(r *rules, a resolver.Answer) map[netip.Addr]holders {
 	out, now := make(map[netip.Addr]holders), time.Now()
 	for _, origin := range c.origins(r, a.Name) {
@@ -165,8 +165,9 @@ func (c *container) open(fresh map[netip.Addr]holders) error {
 	return err
 }
 
-// renewed merges new DNS results into the container's allowed addresses, without storing anything. It returns the new
-// state of each address that would change, and the total number of ports of those addresses.
+// renewed computes the effect of new DNS results (the fresh parameter) on the container's allowed addresses, without
+// storing anything. It returns the new state of each address that would change, and the total number of ports of those
+// addresses.
 func (c *container) renewed(r *rules, fresh map[netip.Addr]holders) (next map[netip.Addr]grant, size int) {
 	next = make(map[netip.Addr]grant)
 	for _, address := range slices.SortedFunc(maps.Keys(fresh), netip.Addr.Compare) {

@@ -17,9 +17,10 @@ import (
 // eighth of them are dropped, those that expire soonest.
 const mostGrants = 1 << 15
 
-// commit updates the firewall to the given new state of each DNS-allowed address. If the container's bridge ports have
-// changed, it also moves all other allowed addresses to the new ports. It may add entries to the map. If rewrite is
-// true, it also writes the entries that should already be in the firewall. The caller holds c.writing.
+// commit updates the firewall entries of addresses that DNS answers have allowed. The next parameter maps each address
+// to its new state, and commit may add entries to it. If the container's bridge ports have changed, all other allowed
+// addresses are moved to the new ports too. With the rewrite flag, entries that the firewall should already have are
+// written again. The caller holds c.writing.
 func (c *container) commit(ctx context.Context, r *rules, next map[netip.Addr]grant, rewrite bool) error {
 	if !slices.Equal(c.links, r.links) {
 		c.reconsider(r, next)
@@ -50,8 +51,9 @@ func (c *container) commit(ctx context.Context, r *rules, next map[netip.Addr]gr
 	return nil
 }
 
-// after returns the firewall update that takes a DNS-allowed address from its previous state to the state g, and whether
-// an update is needed. It returns no update if g allows no ports.
+// after returns the firewall update that takes a DNS-allowed address from its previous state (the was parameter) to the
+// state g. The differs result is false if no update is needed, or if g allows no ports. With the rewrite flag, ports
+// that are already open are written again.
 func (g grant) after(was grant, rewrite bool, now time.Time) (out netstate.Grant, differs bool) {
 	if len(g.ports) == 0 {
 		return out, false
@@ -85,8 +87,8 @@ func (c *container) store(r *rules, next map[netip.Addr]grant) {
 	}
 }
 
-// reconsider re-evaluates the container's DNS-allowed addresses under the policies r, and adds their new states to the
-// map. It skips addresses that are already in the map.
+// reconsider re-evaluates, under the policies r, the addresses that DNS answers have allowed for the container. It adds
+// each address's new state to the map named next, unless that map already has the address.
 func (c *container) reconsider(r *rules, next map[netip.Addr]grant) {
 	for address, was := range c.grants {
 		if _, decided := next[address]; !decided {
@@ -104,8 +106,9 @@ func (c *container) decide(r *rules, address netip.Addr, all holders) grant {
 	return r.grantOf(all)
 }
 
-// evict makes room if the pending updates in the map would take the container beyond mostGrants. It marks the
-// DNS-allowed addresses that expire soonest for removal, sparing those in the map as long as possible.
+// evict keeps the container within mostGrants. If the pending updates in the map named next would exceed that limit, it
+// adds removals to the map for the allowed addresses that expire soonest. Addresses that have a pending update are
+// evicted last.
 func (c *container) evict(next map[netip.Addr]grant) {
 	size := c.size
 	for address, is := range next {
@@ -175,8 +178,8 @@ func (f *Feature) adopt(ctx context.Context) error {
 	return errors.Join(append(errs, f.Firewall.Grant(ctx, orphans))...)
 }
 
-// adopt imports the DNS-allowed addresses that were read from the firewall for this container's bridge ports, and
-// deletes those ports from the given map.
+// adopt imports this container's DNS-allowed addresses from the found map, which holds the firewall's entries by bridge
+// port as they were at the given time. It deletes the container's ports from that map.
 func (c *container) adopt(ctx context.Context, found map[string][]netstate.Grant, then time.Time) error {
 	c.learns.Store(true)
 	c.writing.Lock()

@@ -70,7 +70,8 @@ func (r *rules) keepOpen(name string) time.Duration {
 	return longest
 }
 
-// covers reports whether the list already has h's name with times within slack of h's, so that adding h is unnecessary.
+// covers reports whether adding h to the list is unnecessary. That is so if the list has an entry for the same DNS name
+// whose times are no earlier than h's times minus the constant slack.
 func (all holders) covers(h holder) bool {
 	return slices.ContainsFunc(all, func(has holder) bool {
 		return has.name == h.name && has.forgeable == h.forgeable && !has.used.Add(slack).Before(h.used) && !has.valid.Add(slack).Before(h.valid)

@@ -60,8 +60,8 @@ func describe(sb *cnm.Sandbox, c cnm.Confinement, problem string) string {
 	return fmt.Sprintf("container %q: egress policy %q selects it, but %s", sb.Called(), c.Policies[0].Title(), problem)
 }
 
-// unfiltered returns the enforcement problems that the records alone reveal: too many policies, or interfaces that
-// bypass the host's bridges.
+// unfiltered returns a description of each problem in enforcing a container's egress policies that can be found without
+// reading the kernel. It checks for too many policies, and for interfaces that bypass the host's bridges.
 func (f *Feature) unfiltered(v *cnm.View, sb *cnm.Sandbox, c cnm.Confinement) (out []string, _ error) {
 	if len(c.Policies) > netstate.MostPolicies {
 		out = append(out, fmt.Sprintf("so do %d more, and the limit is %d; list several destinations in one policy", len(c.Policies)-1, netstate.MostPolicies))

@@ -136,8 +136,8 @@ type rules struct {
 	indexes []*index
 	// links lists the container's bridge ports.
 	links []string
-	// unlabelled is the sandbox's record if its runtime has not reported its labels yet and they might match a policy in
-	// audit mode; otherwise nil.
+	// unlabelled is the sandbox's record while the container's labels are unknown and might match a policy in audit
+	// mode. It is nil otherwise, and once the runtime has reported the labels.
 	unlabelled *cnm.Sandbox
 }
 
@@ -254,9 +254,9 @@ type gate struct {
 	observer Observer
 }
 
-// Ask decides whether and how a container's query for name is forwarded. If an egress policy is enforced, the host
-// sends the upstream query: the container could forge answers in its own namespace, and can reach no other DNS server
-// from there.
+// Ask decides whether and how a container's query for name is forwarded. If an egress policy is enforced, the upstream
+// query is sent from the host's namespace. In the container's namespace, the container could forge the answer, and the
+// policy blocks other DNS servers.
 func (c gate) Ask(name string) resolver.Verdict {
 	r := c.rules()
 	switch {

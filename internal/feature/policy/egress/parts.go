@@ -115,8 +115,8 @@ func inForce(c cnm.Confinement) []cnm.EgressPolicy {
 	return c.Policies[:min(len(c.Policies), netstate.MostPolicies)]
 }
 
-// sourceCheck returns anti-spoofing rules for Docker's gateway port, like those the drivers add for our own ports. With
-// a neighbour's address, a container could use that neighbour's open connections.
+// sourceCheck returns anti-spoofing rules for Docker's gateway port, like those the drivers add for our own ports.
+// Without them, a container could spoof a neighbour's address and use that neighbour's open connections.
 func sourceCheck(uplink cnm.Uplink, members []*cnm.Endpoint) []netstate.Intent {
 	if uplink.Gateway == "" || uplink.MAC.IsZero() {
 		return nil

@@ -69,8 +69,8 @@ type newcomer struct {
 	observer Observer
 }
 
-// Ask defers the query while its sender may still turn out to be a recorded or audited container. Once the sender is
-// known, that container's policies decide. It implements resolver.Gate.
+// Ask implements resolver.Gate. It delays the query while the unknown sender may still turn out to be a container whose
+// traffic is recorded or audited. Once the sender is identified, its egress policies decide.
 func (n newcomer) Ask(name string) resolver.Verdict {
 	m := n.f.now.Load()
 	id, known := m.clients()[n.client]
