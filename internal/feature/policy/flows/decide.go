@@ -54,16 +54,16 @@ func (f *Feature) deciding(s sighting) []string {
 	if verdict.By != "" {
 		return append([]string{verdict.By}, allowing...)
 	}
-	// The container may have exited since, so that the DNS answer that allowed the flow is forgotten. If it had only one
-	// enforced policy, that one must have allowed it.
+	// If the container has exited since, the DNS answer that allowed the flow is no longer known. But if the container
+	// had only one enforced policy, that policy must have allowed the flow.
 	if enforced := f.egress(sender.Container, Dropped); !verdict.Selected() && len(enforced) == 1 {
 		return append(enforced, allowing...)
 	}
 	return allowing
 }
 
-// egress returns the names of a container's egress policies that give disallowed traffic this verdict: Dropped for
-// enforcing ones, Audited for audits.
+// egress returns the names of a container's egress policies in one mode. Pass the verdict Dropped for the enforcing
+// policies, or Audited for those in audit mode.
 func (f *Feature) egress(c *Container, verdict Verdict) (names []string) {
 	for _, m := range c.memberships {
 		n := f.Core.View().Network(m.networkID)

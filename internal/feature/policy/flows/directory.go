@@ -25,8 +25,8 @@ type directory struct {
 	byLink    map[string]attachment
 	byAddress map[netip.Addr]attachment
 	departed  []departure
-	// peers caches which container or machine has an IP address. It is cleared after any commit, that is, when
-	// Feature.generation differs from the field generation.
+	// peers caches which container or machine has an IP address. The cache is cleared after any commit. A commit is
+	// detected by comparing the generation field below with Feature.generation.
 	peers      map[peerKey]End
 	generation uint64
 }

@@ -27,8 +27,8 @@ const (
 // Flow aggregates the connections from one source to one destination port that had the same verdict.
 type Flow struct {
 	From, To End
-	// Protocol is the transport protocol. It is zero if the flow is a DNS lookup: either of a name that policies do not
-	// allow, or of records of type RecordType.
+	// Protocol is the transport protocol, or zero if the flow is a DNS lookup. A lookup is a flow only if policies do
+	// not allow the name, or if it returned non-address records, whose type is in RecordType.
 	Protocol   netstate.Protocol
 	Port       uint16
 	RecordType string

@@ -117,9 +117,9 @@ func (f *Feature) Reserve(_ context.Context, u *undo.Stack, v *cnm.View, c *cnm.
 	}
 	current := f.current()
 	for _, id := range c.SandboxIDs() {
-		// Switch the sandbox to the current recordings only if that is safe. A repair diffs against the kernel, so it
-		// always is. Any other change diffs against the previous desired state, so the switch must not add or remove
-		// logging rules.
+		// Switch the sandbox to the current recordings only if that is safe. It is always safe in a repair, which starts
+		// from the kernel's actual state. Any other change starts from the previous desired state, and may switch only
+		// if that adds or removes no logging rules.
 		if was := f.appliedTo(id); len(was)+len(current) > 0 && (c.Found != nil && c.Repair || !f.outdated(v, id, current)) {
 			f.setApplied(id, current)
 			u.Push("roll back the flow recording", func(context.Context) error { f.setApplied(id, was); return nil })

@@ -92,9 +92,9 @@ func (t *table) add(owner string, f Flow, now time.Time) *entry {
 	return e
 }
 
-// describe replaces a container's old description with the new one in all recorded flows, once its runtime has reported
-// its name and labels. For flows that were dropped or audited before the labels were known, the callback returns the
-// egress policies to attribute them to.
+// describe replaces a container's old description (the was parameter) with its new one in all recorded flows. Call it
+// once the runtime has reported the container's name and labels. For flows that were dropped or audited before the
+// labels were known, the policies function must return the egress policies that were responsible.
 //
 // The old description is kept if the container has meanwhile left all its networks, or all its multi-host networks,
 // because filters would otherwise hide its flows.
