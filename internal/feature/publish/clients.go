@@ -9,8 +9,8 @@ import (
 )
 
 // clientCheck returns the function with which the userland proxies of one endpoint or sandbox check their clients
-// against ingress policies. Proxies start before their change is committed; until then the function uses the given view,
-// which includes that change.
+// against ingress policies. Proxies start before the change that publishes their ports is committed. Until the commit,
+// the function reads the draft view, which already includes that change.
 func (f *Feature) clientCheck(draft *cnm.View, holder portmap.Holder, entry *cnm.Endpoint) portmap.ClientCheck {
 	return func(port cnm.PortBinding, client netip.Addr) (allowed, restricted bool) {
 		port.Sandbox = holder.ID != entry.Owner()

@@ -11,9 +11,9 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// leaveToRuntime adapts the driver's bindings for a host port that the container runtime binds itself. The userland
-// proxy cannot listen on the same port, so bindings that need the proxy are left out. It is an error if no binding
-// remains, unless the change takes an endpoint out of its sandbox, which must not fail.
+// leaveToRuntime adapts the driver's bindings for a host port that the container runtime binds itself. It omits the
+// bindings that need the userland proxy, because the proxy cannot listen on the same port. It returns an error if no
+// binding remains, except in a change that takes an endpoint out of its sandbox, because such a change must not fail.
 //
 // If no host address is given, the runtime binds IPv4 only (podman 5), or both families with one socket (podman 6).
 func (f *Feature) leaveToRuntime(ctx context.Context, c *cnm.Change, n *cnm.Network, ep *cnm.Endpoint, asked cnm.PortBinding, group []cnm.PortBinding) ([]cnm.PortBinding, error) {

@@ -35,8 +35,9 @@ func sandboxPorts(v *cnm.View, sandboxID string) []cnm.PortBinding {
 	return slices.Concat(sb.PortBindings, without(overlayPorts(v, sandboxID), sb.PortBindings))
 }
 
-// portsChanged reports whether the ports that an endpoint must publish change while it stays in its sandbox. CNI runtimes
-// pass the same ports for each network, so an overlay endpoint that joins or leaves can cause that too.
+// portsChanged reports whether the ports that an endpoint must publish change while it stays in its sandbox. That can
+// also happen when an overlay endpoint joins or leaves the sandbox. CNI runtimes request the same ports for each
+// network, and ports that an overlay endpoint requests are not published a second time.
 func portsChanged(v, after *cnm.View, was, is *cnm.Endpoint) bool {
 	if !slices.Equal(was.PortBindings, is.PortBindings) {
 		return true
@@ -45,9 +46,9 @@ func portsChanged(v, after *cnm.View, was, is *cnm.Endpoint) bool {
 		!slices.Equal(without(is.PortBindings, overlayPorts(v, is.SandboxID)), without(is.PortBindings, overlayPorts(after, is.SandboxID)))
 }
 
-// noteOverlayChange reports whether a change alters the ports that a sandbox's overlay endpoints request. If the sandbox
-// or one of its endpoints may have to give up host ports as a result, it adds an entry to the map, from that record's
-// owner tag (such as "endpoint/ID") to the sandbox ID.
+// noteOverlayChange reports whether a change alters the ports that a sandbox's overlay endpoints request. The sandbox or
+// its endpoints may have to give up host ports as a result. Each such record is added to the leaves map, with its owner
+// tag (such as "endpoint/ID") as the key and the sandbox ID as the value.
 func noteOverlayChange(v, after *cnm.View, sandboxID string, leaves map[string]string) bool {
 	sb := v.Sandbox(sandboxID)
 	if sb == nil || slices.Equal(overlayPorts(v, sandboxID), overlayPorts(after, sandboxID)) {

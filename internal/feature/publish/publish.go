@@ -35,8 +35,8 @@ type Feature struct {
 	held map[string][]*portmap.Reservation
 }
 
-// New returns the feature. If assume is true, as in processes that exit after one operation, host ports are not held
-// with sockets.
+// New returns the feature. If the assume parameter is true, host ports are assumed to stay free instead of being held
+// with sockets. Set it in a process that exits after one operation.
 func New(view *cnm.View, ports *portmap.Mapper, drivers *providers.Set, assume bool, log *slog.Logger) *Feature {
 	return &Feature{ports: ports, drivers: drivers, view: view, assume: assume, log: log, held: make(map[string][]*portmap.Reservation)}
 }
@@ -64,9 +64,9 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 	return nil
 }
 
-// releaseEarly frees the host ports that a change stops publishing before the commit instead of after it. It does so
-// only if the change also publishes endpoint ports, since those may be the same host ports. The firewall keeps
-// forwarding to the old containers until it switches to the new ones.
+// releaseEarly frees the host ports that a change stops publishing, without waiting for the commit. It does so only if
+// the change also publishes endpoint ports, because those may need the same host ports. The firewall keeps forwarding to
+// the old containers until it switches to the new ones.
 func (f *Feature) releaseEarly(u *undo.Stack, v *cnm.View, c *cnm.Change) {
 	after, takes := v.With(c), false
 	leaves := make(map[string]string) // sandbox IDs by owner tag
@@ -139,8 +139,8 @@ func (f *Feature) reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 	return checkOverlays(v.With(c), overlays)
 }
 
-// move republishes the sandbox's ports when they change, or through another endpoint when the default route changes.
-// The host ports stay the same.
+// move publishes the sandbox's own ports again if the requested ports have changed, or if another endpoint now has the
+// default route. Ports that were already published keep their host ports.
 func (f *Feature) move(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change, sb *cnm.Sandbox) error {
 	after := v.With(c)
 	from, to := core.Publishing(v, v.Members(sb.ID)), core.Publishing(after, after.Members(sb.ID))
@@ -246,8 +246,8 @@ func (f *Feature) serve(v *cnm.View, sb *cnm.Sandbox) error {
 	return nil
 }
 
-// withPorts returns the requested bindings with the previously reserved host ports filled in. The last argument selects
-// which earlier reservations to use: the sandbox's if true, and otherwise the endpoint's.
+// withPorts returns the requested bindings with the previously reserved host ports filled in. If the sandbox parameter
+// is true, it uses the reservations made for the whole sandbox, and otherwise those made for the endpoint.
 func withPorts(asked, reserved []cnm.PortBinding, sandbox bool) []cnm.PortBinding {
 	out := slices.Clone(asked)
 	used := make(map[uint16]bool)

@@ -20,8 +20,8 @@ func without(asked, others []cnm.PortBinding) []cnm.PortBinding {
 	return out
 }
 
-// subtract returns the ports of b that other does not cover: all of b, nothing, or the sub-ranges below and above
-// other.
+// subtract returns the binding b without the ports that the other binding also publishes. The result is all of b,
+// nothing, or the sub-ranges of b below and above the overlap.
 func subtract(b, other cnm.PortBinding) []cnm.PortBinding {
 	if b == other {
 		return nil
