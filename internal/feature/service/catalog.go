@@ -141,8 +141,8 @@ func (u *update) put(id string, is cnm.Named) {
 	}
 }
 
-// noteEnd records an endpoint that can no longer serve its open connections, or the previous names of a changed
-// service.
+// noteEnd examines the change of one endpoint, from its old state to its new one. For a service, it adds the old names
+// to u.retired. For a container that can no longer serve its open connections, it adds the old state to u.ended.
 func (u *update) noteEnd(was, is cnm.Named) {
 	switch {
 	case was.Service:

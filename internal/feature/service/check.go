@@ -13,7 +13,8 @@ const (
 	// checkTimeout is the timeout of one health check, and also the longest pause between two checks of a failing
 	// backend.
 	checkTimeout = time.Second
-	// readyPause is the pause between two checks of a ready backend. It leaves time to tell all clients of a failure within a second.
+	// readyPause is the pause between two checks of a ready backend. It is short enough that all clients learn of a
+	// backend's failure within a second.
 	readyPause = 7 * checkTimeout / 10
 	// firstPause is the delay after the first failed check, while the backend is starting. Each further delay is 50%
 	// longer.

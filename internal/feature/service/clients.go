@@ -102,8 +102,9 @@ func (f *Feature) writeVIPs(ctx context.Context, sandboxID string) error {
 	return cnm.Wrap(fmt.Sprintf("container %q", sb.ContainerID), err)
 }
 
-// client returns a sandbox's load-balancing state, or nil if it needs no VIP rules and had none. It also takes the
-// backend addresses whose conntrack entries have yet to be deleted, and returns them through the last argument.
+// client returns a sandbox's load-balancing state, or nil if it needs no VIP rules and had none. It also moves the
+// state's list of former backend addresses into *departed. The caller must delete the conntrack entries for those
+// addresses.
 func (f *Feature) client(id string, sb *cnm.Sandbox, own []*cnm.Endpoint, departed *sys.Departed) *client {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -125,8 +126,8 @@ func (f *Feature) client(id string, sb *cnm.Sandbox, own []*cnm.Endpoint, depart
 	return c
 }
 
-// exceptServing returns the given addresses without those that belong to a ready backend again. New connections to such
-// an address must not be reset, and the new backend resets the old connections itself.
+// exceptServing filters a list of former backend addresses, dropping those that a ready backend has since taken. New
+// connections to such an address must not be reset, and the new backend resets the old connections itself.
 func (f *Feature) exceptServing(own []*cnm.Endpoint, addresses []netip.Addr) []netip.Addr {
 	f.catalogMu.Lock()
 	defer f.catalogMu.Unlock()

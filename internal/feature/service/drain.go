@@ -14,8 +14,8 @@ const (
 	// drainPollInterval is the interval at which a draining backend's connections are counted.
 	drainPollInterval = 50 * time.Millisecond
 	// quietHere is how long a backend in a single-host network must have no connections to count as drained, once all
-	// local clients have stopped using it. quietElsewhere is the longer time for multi-host networks, whose other hosts
-	// learn of the drain later.
+	// local clients have stopped using it. quietElsewhere is the same for a multi-host network. It is longer because
+	// other hosts learn of the drain later.
 	quietHere, quietElsewhere = 100 * time.Millisecond, time.Second
 )
 

@@ -11,8 +11,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// groupCount is the number of groups that a network's VIPs are divided into. Changing a service copies one group and
-// compares pointers to the rest; for 10,000 services, that is cheapest with about 100 groups.
+// groupCount is the number of groups that a network's VIPs are divided into. A change of one service copies its group,
+// and compares each other group only by pointer. For 10,000 services, that is cheapest with about 100 groups.
 const groupCount = 128
 
 func groupOf(vip netip.Addr) int {
@@ -66,7 +66,8 @@ func (g *group) set(vip netip.Addr, is backendSet) {
 func (g *group) sticky() bool { return len(g.behind) > len(g.shared.Slots) }
 
 // of returns the group's load-balancing tables for the client that has the given endpoints. Each service with session
-// affinity gets a single backend. The callback returns the backend that the client has used for a VIP so far.
+// affinity gets a single backend. The function in the before parameter must return the backend that the client has used
+// for a VIP so far.
 func (g *group) of(own []*cnm.Endpoint, before func(vip netip.Addr) netip.Addr) *netstate.BalancerGroup {
 	out := &netstate.BalancerGroup{Slots: maps.Clone(g.shared.Slots)}
 	for vip, b := range g.behind {

@@ -40,8 +40,9 @@ func slots(members []netip.Addr, count int) []netip.Addr {
 	}
 }
 
-// perMember is the minimum number of load-balancing slots per backend, if a large enough table exists. Slots cannot
-// always be divided evenly: with three backends, the busiest then gets 20% more connections than the others.
+// perMember is the minimum number of load-balancing slots per backend, if a large enough table exists. It limits the
+// imbalance when slots cannot be divided evenly. With three backends, for example, the busiest gets 20% more connections
+// than the others.
 const perMember = 5
 
 // enough returns the smallest slot table size that gives each backend perMember slots, or the largest size available.
