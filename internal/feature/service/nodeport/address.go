@@ -41,7 +41,7 @@ func (a Answer) Serves(address netip.Addr, fromHost bool) bool {
 }
 
 // checkHosts returns an error if hosts that run an earlier release would not publish the ports as requested. The
-// argument before lists the ports that the service already has.
+// parameter named "before" lists the ports that the service already has.
 func checkHosts(v *cnm.View, n *cnm.Network, ports, before []cnm.PortBinding) error {
 	if n == nil || n.Scope != cnm.Global {
 		return nil

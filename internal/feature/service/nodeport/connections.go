@@ -41,8 +41,8 @@ func (m member) addresses(v *cnm.View) []netip.Addr {
 	return out
 }
 
-// disconnected returns the addresses of the local backends that have left their sandbox, for each TCP port or range that
-// was published before and has now been removed or resized.
+// disconnected returns the addresses of the local backends that have left their sandbox. It considers only the backends
+// of TCP ports and ranges that were removed or resized between the old and the new map of published ports.
 func disconnected(v *cnm.View, before, after map[portKey]publication) (out []netip.Addr) {
 	for key, p := range before {
 		if key.protocol != uint8(netstate.TCP) || after[key].count == p.count {

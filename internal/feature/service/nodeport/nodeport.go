@@ -106,8 +106,8 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	if c.Cluster != nil {
 		f.Core.Queue.Add(Kind, "")
 	}
-	// If a backend leaves or is disabled, or a policy changes, make the operation wait for the refresh. By the time it
-	// returns, the policy is then in force, and no port is forwarded to a disabled backend or to an address that a
+	// If a backend leaves or is disabled, or a policy changes, make the operation wait for the refresh. When the
+	// operation returns, the new policy is in force, and no port forwards to a disabled backend or to an address that a
 	// backend has given up.
 	if f.followBackends(v, c) && (slices.ContainsFunc(c.Endpoints, cnm.Leaves) || slices.ContainsFunc(c.Endpoints, cnm.ChangesMembership)) ||
 		slices.ContainsFunc(policy.Changed(v, c), f.publishes) {

@@ -59,8 +59,8 @@ func joinRanges(parts map[portKey]publication) map[portKey]publication {
 	return out
 }
 
-// find returns the service that is published on a host port, possibly as part of a range, with the backend port that
-// corresponds to that host port.
+// find returns the service that is published on a host port, possibly as part of a range. The result's port field is set
+// to the backend port to which that host port forwards.
 func find(all map[portKey]publication, asked portKey) (publication, bool) {
 	for key, p := range all {
 		if offset := int(asked.port) - int(key.port); key.protocol == asked.protocol && key.floating == asked.floating && offset >= 0 && offset < p.count {

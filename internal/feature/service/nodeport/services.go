@@ -150,7 +150,8 @@ func (f *Feature) member(v *cnm.View, one cnm.Named, elsewhere *cnm.Remote) memb
 type portKey struct {
 	protocol uint8
 	port     uint16
-	// floating is set for a port at a floating address, which is independent of the same port at other addresses.
+	// floating is the floating address at which the port is published, or the zero Addr if there is none. Such a port is
+	// independent of the same port number at other addresses.
 	floating netip.Addr
 }
 
