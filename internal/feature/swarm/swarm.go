@@ -145,8 +145,8 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	}
 }
 
-// Kinds of work (core.Scope.Kind). The first reconciles a swarm network, given its ID. The second identifies a sandbox's
-// routing mesh rules, together with the sandbox ID.
+// Values of core.Scope.Kind. The constant kind is for the queued work that reconciles a swarm network, and is used with
+// a network ID. The constant kindRules identifies a sandbox's routing mesh rules, and is used with a sandbox ID.
 const (
 	kind      = "the swarm's services"
 	kindRules = "the routing mesh of a container"
@@ -175,8 +175,8 @@ func (f *Feature) reconcile(ctx context.Context, networkID string) error {
 }
 
 // syncTasks registers this host's containers that name a swarm service as tasks of that service. It turns them back into
-// plain backends when the service has no tasks from the swarm left, because the swarm managers may then reassign its
-// VIP.
+// plain backends once the swarm itself runs no more tasks of the service, because the swarm managers may then reassign
+// its VIP.
 func (f *Feature) syncTasks(ctx context.Context, n *cnm.Network, places map[string]*cnm.Remote) error {
 	services := make(map[string]*cnm.Task)
 	for _, p := range places {
