@@ -111,8 +111,8 @@ func (d *Daemon) checkAnnouncements() error {
 	return nil
 }
 
-// CheckPath returns an error unless name is empty or an absolute path. The argument "what" is the name of the setting,
-// for the error message.
+// CheckPath returns an error unless name is empty or an absolute path. The parameter called what holds the name of the
+// setting being checked, for use in the error message.
 func CheckPath(what, name string) error {
 	switch {
 	case name == "":
@@ -223,8 +223,8 @@ func parsePrefix(text string) (netip.Prefix, error) {
 }
 
 // ParseMark parses Daemon.AcceptMark, a firewall mark in the form "mark" or "mark/mask". A packet matches if its own
-// mark, ANDed with the mask, equals the given mark. An omitted mask means all bits, and empty text gives 0 for both
-// results. Errors are of kind Invalid.
+// mark, ANDed with the mask, equals the given mark. If the mask is omitted, all its bits are set. For an empty text,
+// ParseMark returns 0 for both mark and mask. Errors are of kind Invalid.
 func ParseMark(text string) (mark, mask uint32, err error) {
 	if text == "" {
 		return 0, 0, nil

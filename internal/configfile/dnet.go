@@ -43,8 +43,8 @@ type Dnet struct {
 	// TokenFile is the path of a file with the token that TCP clients must send. Only its owner may have access to it.
 	// Empty means no token.
 	TokenFile string
-	// Insecure allows TCP listeners on loopback addresses without TLS or a token. Every local user then has root's
-	// rights on the daemon.
+	// Insecure allows TCP listeners on loopback addresses without TLS or a token. Every local user can then control the
+	// daemon, as root can.
 	Insecure bool
 	// LogFormat is LogText or LogJSON; empty means LogText.
 	LogFormat string
@@ -69,8 +69,8 @@ type Dnet struct {
 	// DefaultBindingIP is the host address for containers' published ports when neither the
 	// port nor its network names one. Empty means all addresses.
 	DefaultBindingIP string
-	// UserlandProxy serves published ports on the IPv4 loopback through the proxy instead of
-	// DNAT. Publishing a port without firewall rules requires it.
+	// UserlandProxy makes the userland proxy, instead of DNAT, serve published ports on the IPv4 loopback address. It
+	// must be set in order to publish ports where firewall rules are turned off.
 	UserlandProxy bool
 	// DisableIPForwarding leaves the host's IP forwarding sysctls unchanged.
 	DisableIPForwarding bool

@@ -143,8 +143,9 @@ func (f *File) SetDataDir(dir string) {
 	f.Daemon.DataDir = dir
 }
 
-// Override replaces settings with command-line flags. The argument is a struct whose fields are named like the
-// settings. Zero fields are skipped, so a flag whose zero value is meaningful must be a pointer.
+// Override replaces settings with the values of command-line flags. The flags parameter is a struct whose fields have
+// the same names as the settings. Fields with a zero value are skipped, so a flag that can be set to zero needs a
+// pointer field.
 func (f *File) Override(flags any) {
 	given := reflect.ValueOf(flags)
 	if dir := given.FieldByName("DataDir").String(); dir != "" {

@@ -11,8 +11,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/spelling"
 )
 
-// Size limits above which locate does not look up line numbers for error messages. It decodes the file once per line,
-// which takes quadratic time.
+// Limits on the size of a file for which error messages include line numbers. They are needed because locate, which
+// finds the numbers, decodes the file once per line and so takes quadratic time.
 const (
 	maxLines = 500
 	maxBytes = 1 << 16
