@@ -60,8 +60,8 @@ type Store struct {
 }
 
 // Open opens or creates the store at path. The error is Unavailable if the file is in use, Internal if it is damaged,
-// and Forbidden if it may not be written. A damaged file is left untouched. On a read-only file system the store can be
-// read, and Update returns Unavailable until the file system is writable.
+// and Forbidden if permission to write it is denied. A damaged file is left untouched. On a read-only file system, Open
+// succeeds and reads work, but Update returns Unavailable until the file system becomes writable.
 func Open(path string, options Options) (_ *Store, err error) {
 	op := fmt.Sprintf("open store %q", path)
 	defer recoverDamage(op, path, &err)
@@ -83,8 +83,8 @@ func Open(path string, options Options) (_ *Store, err error) {
 }
 
 func (s *Store) open(readOnly bool) error {
-	// Keep the freelist in the file. Otherwise bbolt rebuilds it on open in its own goroutine, where a damaged page
-	// would crash the process.
+	// Store the freelist in the file, by leaving NoFreelistSync unset. Otherwise bbolt would rebuild the list in a
+	// separate goroutine, where a panic caused by a damaged page would crash the process.
 	db, err := bbolt.Open(s.path, 0o600, &bbolt.Options{
 		Timeout: cmp.Or(s.options.LockTimeout, time.Second), FreelistType: bbolt.FreelistMapType,
 		InitialMmapSize: mapSize(), ReadOnly: readOnly, OpenFile: s.reserve.open,
@@ -122,8 +122,8 @@ func (s *Store) makeWritable() error {
 	return nil
 }
 
-// begin creates the bucket in a new file. It reads an existing file in full, so that damage is found now rather than
-// during an operation.
+// begin prepares a file that was just opened. If the file is new, it creates the bucket. Otherwise it reads all
+// entries, in order to detect damage now rather than during a later operation.
 func (s *Store) begin(op string) (err error) {
 	defer recoverDamage(op, s.path, &err)
 	fresh := false
@@ -229,8 +229,8 @@ func (s *Store) Update(ctx context.Context, fn func(cnm.Tx) error) error {
 // its result.
 type update struct {
 	fn func(cnm.Tx) error
-	// refusal is the error that fn returned. The method end sets err from it only when the shared transaction is over,
-	// because that transaction may still fail.
+	// refusal is the error that fn returned. It is copied to the err field only after the shared transaction has ended,
+	// because the transaction itself may still fail.
 	refusal error
 	// err is the caller's result: the unwrapped error from fn, or else the transaction's error.
 	err error

@@ -7,9 +7,9 @@ import (
 )
 
 const (
-	// reserveSize is how many bytes of disk space are kept allocated beyond the database's last page, so that records
-	// can be deleted on a full disk: bbolt copies each page that it changes, so even a deletion needs space. The file
-	// is extended in steps of reserveStep bytes.
+	// reserveSize is how many bytes of disk space are kept allocated beyond the database's last page. This space lets
+	// records be deleted on a full disk: even a deletion needs space, because bbolt copies each page that it changes.
+	// The file is extended in steps of reserveStep bytes.
 	reserveSize, reserveStep = 128 << 10, 32 << 10
 	// reserveFill is the byte that fills the reserve. It is nonzero to distinguish allocated space from a hole in the
 	// sparse file.
@@ -31,8 +31,8 @@ func (r *reserve) open(path string, flag int, mode fs.FileMode) (_ *os.File, err
 	return r.file, err
 }
 
-// extend makes sure that at least reserveSize bytes of disk space are allocated after the offset "used", where the
-// database's pages end. It must be called in a write transaction.
+// extend ensures that at least reserveSize bytes of disk space are allocated after the database's last page. The used
+// parameter is the file offset at which that page ends. extend must be called in a write transaction.
 func (r *reserve) extend(used int64) error {
 	end := (used + reserveSize + reserveStep - 1) / reserveStep * reserveStep
 	if r.end >= end {
