@@ -42,8 +42,8 @@ const (
 	waitGrace = 10 * time.Second
 )
 
-// Options configure the connection. With a Username, the client uses HTTP basic authentication. Without one, Password
-// is a Consul ACL token, which defaults to the environment variable CONSUL_HTTP_TOKEN.
+// Options configure the connection. If Username is set, the client uses HTTP basic authentication. Otherwise Password
+// is used as a Consul ACL token, and defaults to the environment variable CONSUL_HTTP_TOKEN.
 type Options = remotestore.Options
 
 // Open returns a store, which also implements cnm.Watcher. The address is host:port/prefix, and may list several
@@ -81,8 +81,8 @@ type server struct {
 	prefix    string // ends with a slash
 	transport *http.Transport
 	clients   []*api.Client
-	// answering is the index of the client in use, modulo the number of clients. It is incremented when that client's
-	// Consul agent does not answer.
+	// answering selects the client in use: its index in the clients slice is this counter modulo the slice's length.
+	// The counter is incremented when that client's Consul agent does not answer.
 	answering atomic.Uint64
 }
 
@@ -99,8 +99,8 @@ func (s *server) newClient(agent string, options Options) (*api.Client, error) {
 	return api.NewClient(config)
 }
 
-// refusals turns an HTTP error response to a transaction into an api.StatusError. The Consul client does that for other
-// requests, but drops the status of transactions.
+// refusals is an HTTP transport that returns an api.StatusError when Consul answers a transaction with an error status.
+// The Consul client returns such errors for other requests, but discards the status code for transactions.
 type refusals struct{ http.RoundTripper }
 
 // longestReason limits how much of an error response is read, in bytes.
