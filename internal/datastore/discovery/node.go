@@ -111,9 +111,9 @@ const mostNodes = 10_000
 // Static is a list of nodes that does not change. It implements Watcher.
 type Static []Node
 
-// ParseStatic parses a comma-separated list of nodes. A node may contain numeric ranges, such as 192.0.2.[1-20]:2377,
-// or [1:20] as in the first releases. Numbers with leading zeros keep their width. Duplicates are dropped. Malformed
-// input is an Invalid error.
+// ParseStatic parses a comma-separated list of nodes. A node may contain numeric ranges, as in 192.0.2.[1-20]:2377. The
+// form [1:20], from early libnetwork releases, is also accepted. Numbers with leading zeros keep their width.
+// Duplicates are dropped. Malformed input is an Invalid error.
 func ParseStatic(text string) (Static, error) {
 	var out Static
 	seen := make(map[Node]bool)
@@ -138,8 +138,8 @@ func ParseStatic(text string) (Static, error) {
 	return out, nil
 }
 
-// expand returns all strings that a pattern with ranges such as [1-20] stands for. It fails if their number would
-// exceed the argument "most".
+// expand expands the numeric ranges in a pattern, such as [1-20], and returns all resulting strings. The parameter
+// called most limits their number; expand returns an error if there would be more.
 func expand(pattern string, most int) ([]string, error) {
 	out := []string{""}
 	for rest := pattern; ; {

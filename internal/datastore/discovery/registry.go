@@ -16,7 +16,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Defaults, as in the first releases: a heartbeat every 20 seconds, and a node is gone after missing three.
+// By default, a node sends a heartbeat every 20 seconds, and counts as gone after it has missed three. Early libnetwork
+// releases used the same values.
 const (
 	DefaultHeartbeat = 20 * time.Second
 	DefaultTTL       = 3 * DefaultHeartbeat
@@ -35,7 +36,7 @@ type Options struct {
 	// TTL.
 	Heartbeat time.Duration
 	// TTL is how long a node counts as alive after a heartbeat. It must be at least twice Heartbeat. Zero means three
-	// times Heartbeat, or DefaultTTL if that is zero too.
+	// times Heartbeat. If both fields are zero, DefaultTTL is used.
 	TTL time.Duration
 	// Log gets a message when the heartbeat could not be written; nil means no log.
 	Log *slog.Logger
@@ -178,8 +179,8 @@ func (r *Registry) live(ctx context.Context, node Node, h *heartbeater) {
 	}
 }
 
-// Close ends the heartbeats, and deletes the nodes that were registered here from the
-// store. If that fails, other nodes consider them gone when their time to live is over.
+// Close stops the heartbeats of the nodes that were registered through r, and deletes those nodes from the store. If a
+// deletion fails, the other nodes consider that node gone once its time to live has passed.
 func (r *Registry) Close(ctx context.Context) error {
 	r.mu.Lock()
 	beats := r.beats
@@ -216,8 +217,9 @@ func remove(tx cnm.Tx, name string) error {
 	return tx.Delete(beatKeys + name)
 }
 
-// deleteExpired deletes dead nodes from the store, unless they have sent a heartbeat since. A failure is harmless, since other
-// nodes and the next call try again.
+// deleteExpired deletes the dead nodes from the store. It keeps a node whose stored heartbeat has changed from the one
+// in beats, because that node is alive again. A failure is harmless, because other nodes and the next call retry the
+// deletion.
 func (r *Registry) deleteExpired(ctx context.Context, dead []string, beats map[string]lastBeat) {
 	for _, name := range dead {
 		err := r.store.Update(ctx, func(tx cnm.Tx) error {

@@ -64,7 +64,7 @@ type lastBeat struct {
 	since time.Time
 }
 
-// missed records that a read of the store failed, so that every node gets a full TTL after the next read.
+// missed records that a read of the store failed. After the next successful read, every node's TTL starts afresh.
 func (r *roster) missed() { r.blind = true }
 
 // look returns the live nodes in a snapshot, and the names of the expired ones.
