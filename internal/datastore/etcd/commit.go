@@ -21,8 +21,9 @@ import (
 
 // Limits of a transaction.
 const (
-	// serverLimit is the default of etcd's --max-txn-ops. It limits each of a transaction's lists of comparisons and
-	// operations. A nested transaction may use only the limit minus the length of its parent's longest list.
+	// serverLimit is the default of etcd's --max-txn-ops: the maximum length of each list of comparisons or operations
+	// in a transaction. For a nested transaction, etcd subtracts the length of the parent's longest list from the
+	// limit.
 	serverLimit = 128
 	// ownOperations is the number of operations that a commit adds to the caller's writes: one for the key that records
 	// the commit's ID (see slot), and one for the key that marks deletions.
@@ -33,12 +34,12 @@ const (
 	mostWrites = mostOperations * mostOperations
 )
 
-// slot is a key that each commit writes in addition to its own changes, so that its outcome can be determined after a
-// lost response. Concurrent commits use separate slots.
+// slot is an etcd key in which a commit records its ID, so that the client can find out whether the commit succeeded if
+// the response is lost. Concurrent commits use separate slots.
 //
-// The key holds the ID of its last commit, and each commit also compares the key's revision. So after a lost response,
-// either the key holds the commit's ID and the commit succeeded, or the key can be overwritten, which ensures that the
-// commit never will.
+// After a lost response, the client reads the key. If the key holds the commit's ID, the commit succeeded. Otherwise
+// the client overwrites the key. The commit can then never succeed, because it requires the key's revision to be
+// unchanged.
 type slot struct {
 	key      string
 	revision int64 // revision of the key's last change; 0 if the key is missing
@@ -119,8 +120,8 @@ type transaction struct {
 	reads []clientv3.Op
 }
 
-// commitIf applies t's writes if all of its comparisons hold. Otherwise it returns remotestore.ErrLost together with
-// etcd's response, which has the results of t.reads. That response is nil if it never arrived.
+// commitIf applies t's writes if all of t's comparisons hold. Otherwise it returns remotestore.ErrLost together with
+// etcd's response, which has the results of t.reads. If the response was lost, commitIf returns nil in its place.
 func (s *Store) commitIf(ctx context.Context, t transaction) (*clientv3.TxnResponse, error) {
 	if err := s.enter(ctx); err != nil {
 		return nil, err
@@ -180,8 +181,8 @@ func (s *Store) send(ctx context.Context, sl *slot, id string, t transaction) (*
 	return response, nil
 }
 
-// findOutcome determines whether a commit whose response was lost succeeded. If it has not, findOutcome ensures that it
-// never will.
+// findOutcome reports whether a commit was applied, after the response to the commit was lost. If the commit was not
+// applied, findOutcome also prevents it from being applied later.
 func (s *Store) findOutcome(ctx context.Context, sl *slot, id string) (made bool, err error) {
 	// The response may have been lost because ctx is done. Keep trying for a short time even then, to learn whether the
 	// commit was applied.
@@ -262,14 +263,14 @@ func (s *Store) comparisons(r *reader) []clientv3.Cmp {
 	return out
 }
 
-// nothingChanged returns a single condition that no key in the store has changed. It is used when there would be too
-// many comparisons.
+// nothingChanged returns one etcd comparison, which holds if no key in the store has changed since r's revision. A
+// commit uses it when comparing each key separately would need too many comparisons.
 func (s *Store) nothingChanged(r *reader) []clientv3.Cmp {
 	return []clientv3.Cmp{clientv3.Compare(clientv3.ModRevision(s.root()), "<", r.revision+1).WithPrefix()}
 }
 
-// nesting returns how many writes fit in each nested etcd transaction, and in the whole commit, given the number of
-// comparisons in the outer transaction.
+// nesting returns two limits on the number of writes: the limit for one nested etcd transaction, and the limit for the
+// whole commit. Both depend on the number of comparisons in the outer transaction.
 func nesting(comparisons int) (each, all int) {
 	outer := max(comparisons, mostOperations+ownOperations)
 	return serverLimit - outer, (serverLimit - outer) * (outer - ownOperations)
@@ -311,9 +312,10 @@ func revisionOf(response interface{ GetKvs() []*mvccpb.KeyValue }) int64 {
 // sweepLimit is the maximum number of commit ID keys (see slot) that one call of sweep examines.
 const sweepLimit = 1000
 
-// sweep deletes the commit ID keys (see slot) of processes that exited long ago without closing their store. If a clock
-// is wrong, it may delete a key that is still in use. A commit on that key may then report an unknown outcome, but
-// never a wrong one, because it checks the key's revision.
+// sweep deletes the keys in which commits record their IDs (see slot), if a process left them behind long ago by
+// exiting without closing its store. If a clock is wrong, sweep may delete a key that is still in use. A commit that
+// uses the key may then report an unknown outcome. It never reports a wrong outcome, because it checks the key's
+// revision.
 func (s *Store) sweep(ctx context.Context, client *clientv3.Client) {
 	response, err := client.Get(ctx, s.slotRoot(), clientv3.WithPrefix(), clientv3.WithLimit(sweepLimit),
 		clientv3.WithSort(clientv3.SortByModRevision, clientv3.SortAscend))

@@ -67,8 +67,8 @@ func (s *Store) byCode(err error) error {
 	return cnm.E(s.name, cnm.Internal, err)
 }
 
-// isDeadline reports whether the server noticed the request's deadline before this process did. etcd returns its
-// context's error with the code Unknown.
+// isDeadline reports whether err is the server's report that the request's deadline has passed. The server can notice
+// that before this process does. etcd then returns the error of its own context, with the gRPC code Unknown.
 func isDeadline(err error) bool {
 	c := code(err)
 	return (c == codes.DeadlineExceeded || c == codes.Unknown) && status.Convert(err).Message() == context.DeadlineExceeded.Error()

@@ -1,12 +1,13 @@
 // Package etcd implements cnm.Store on etcd 3.4 or later.
 //
-// An Update is one etcd transaction, which commits only if nothing that it read has changed. Each key read is compared
-// by revision, and no key under a listed prefix may be newer than the read. A range comparison cannot detect deleted
-// keys, so each deletion also writes one store-wide marker key, which is compared whenever a prefix was listed. Lists
-// therefore conflict with other programs' writes under the prefix, but not with their deletions.
+// An Update is one etcd transaction, which commits only if nothing that it read has changed. The commit checks the
+// revision of each key that was read, and of all keys under each prefix that was listed. The check of a prefix cannot
+// detect deleted keys. Every deletion therefore also writes a store-wide marker key, and a commit that listed a prefix
+// checks that key too. Other programs do not write the marker, so a commit notices their writes under a listed prefix,
+// but not their deletions.
 //
-// A commit whose response is lost is neither blindly repeated nor abandoned. Each commit also writes a key owned by its
-// process, from which the outcome can be read.
+// Each commit also writes its ID to a key owned by its process. If the response is lost, the store reads that key to
+// learn whether the commit was applied.
 package etcd
 
 import (
@@ -179,9 +180,9 @@ func (s *Store) ask(ctx context.Context, request func(context.Context, *clientv3
 	})
 }
 
-// loginAgain discards an authenticated client after an Unavailable error, so that the next request creates a new one. A
-// restarted server has forgotten the login, and servers before etcd 3.5 then refuse all further logins from that
-// client.
+// loginAgain discards the client if it uses a password and err is Unavailable. The next request then creates a new
+// client. This is needed because a restarted server has forgotten the login, and servers before etcd 3.5 then refuse
+// all further logins from the old client.
 func (s *Store) loginAgain(client *clientv3.Client, err error) {
 	if s.options.Username == "" || client == nil || !errors.Is(err, cnm.Unavailable) {
 		return
@@ -235,9 +236,9 @@ func (s *Store) View(ctx context.Context, fn func(cnm.Tx) error) error {
 	return remotestore.NewTransaction(r, false).Run(fn)
 }
 
-// Update implements cnm.Store. It reruns fn whenever another writer changed what fn read, until ctx is done. An
-// Unavailable error may say that the outcome is unknown, which happens if the servers go silent for longer than
-// Options.Timeout just after the commit was sent.
+// Update implements cnm.Store. It reruns fn whenever another writer has changed the data that fn read, until ctx is
+// done. If the servers stop answering for longer than Options.Timeout just after the commit was sent, Update returns an
+// Unavailable error which says that the outcome is unknown.
 func (s *Store) Update(ctx context.Context, fn func(cnm.Tx) error) error {
 	ctx, leave, err := s.gate.Enter(ctx, s.name)
 	if err != nil {

@@ -85,9 +85,9 @@ func (g *guess) Get(key string) ([]byte, bool, error) {
 // List always fails with errNotCached, because the cache may lack keys under the prefix.
 func (*guess) List(string) ([]cnm.KeyValue, error) { return nil, errNotCached }
 
-// tryCached runs fn against the cache, and commits its writes if the store still has the values that fn read. Otherwise
-// it returns a reader with which to run fn again. It never returns fn's own error, which may have been caused by a
-// stale value.
+// tryCached runs fn against the cache, and commits fn's writes if the store still has the values that fn read. If the
+// commit succeeds or the store fails, the returned reader is nil. Otherwise the caller must run fn again with that
+// reader. tryCached never returns an error from fn, because a stale cached value may have caused it.
 func (s *Store) tryCached(ctx context.Context, fn func(cnm.Tx) error) (next *reader, err error) {
 	g := &guess{cache: &s.cache, assumed: make(map[string][]byte)}
 	t := remotestore.NewTransaction(g, true)

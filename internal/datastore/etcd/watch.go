@@ -75,8 +75,8 @@ type watch struct {
 	// cluster and revision are the etcd cluster ID and revision of the known state.
 	cluster  uint64
 	revision int64
-	// current is false before the first yield and after an error. While it is false, the watch yields after listing the
-	// prefix even if it found no changes.
+	// current is true while the watch's consumer is up to date. It is false before the first yield and after an error.
+	// In that state, the next listing of the prefix causes a yield even if nothing has changed.
 	current bool
 }
 
@@ -92,8 +92,8 @@ func versionOf(entry *mvccpb.KeyValue) version {
 }
 
 // follow runs one etcd watch stream. It yields the changes since the last known state, and then each new change until
-// the stream breaks. goOn is false if yield returned false. The error is nil if the caller only needs to open a new
-// stream.
+// the stream breaks. The goOn result is false if yield returned false. If the stream broke and the caller can simply
+// open a new one, the error is nil.
 func (w *watch) follow(ctx context.Context, yield func([]cnm.StoreChange) bool) (goOn bool, err error) {
 	// With WithRequireLeader, an etcd member that loses its leader ends the stream instead of going silent.
 	streaming, cancel := context.WithCancel(clientv3.WithRequireLeader(ctx))
@@ -128,9 +128,9 @@ func (w *watch) follow(ctx context.Context, yield func([]cnm.StoreChange) bool) 
 	}
 }
 
-// open starts a watch stream and then lists the prefix. The context "attempt" limits the time for these two steps, and
-// ctx the lifetime of the stream. The stream is opened first so that, if the store is restored from a backup after the
-// listing, the stream breaks.
+// open starts a watch stream and then lists the prefix. The attempt context limits the time for these two steps, while
+// ctx limits the lifetime of the stream. The order matters: if the store is restored from a backup after the listing,
+// the stream is already open and breaks, which reveals the restore.
 func (w *watch) open(ctx, attempt context.Context, client *clientv3.Client) (_ pb.Watch_WatchClient, _ *clientv3.GetResponse, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	detach := context.AfterFunc(attempt, cancel)
@@ -152,8 +152,8 @@ func (w *watch) open(ctx, attempt context.Context, client *clientv3.Client) (_ p
 	if err != nil {
 		return nil, nil, rpctypes.Error(err)
 	}
-	// List before checking whether the watch was refused. If permission was denied, the list fails too, and only its
-	// error has a gRPC code.
+	// List the prefix before checking whether etcd refused the watch. If permission is denied, both requests fail, but
+	// only the listing's error has a gRPC code.
 	listed, err := client.Get(attempt, w.prefix, clientv3.WithPrefix())
 	switch {
 	case err != nil:
