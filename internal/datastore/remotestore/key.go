@@ -9,8 +9,8 @@ import (
 // Keys that start with a dot are free for the store's own entries, since EscapeKey never
 // returns one.
 
-// EscapeKey percent-encodes a key. It keeps letters, digits, dashes, underscores, the bytes in allowed, and dots other
-// than a leading one.
+// EscapeKey percent-encodes a key. Letters, digits, dashes, underscores and the bytes listed in the allowed parameter
+// are not encoded. A dot is encoded only at the start of the key.
 func EscapeKey(key, allowed string) string {
 	var out strings.Builder
 	for i := range len(key) {

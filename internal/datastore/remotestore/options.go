@@ -20,7 +20,7 @@ const (
 	DefaultTimeout = 10 * time.Second
 	leastTimeout   = 10 * time.Millisecond
 	longestTimeout = 10 * time.Minute
-	// silentPart is the factor by which Options.Timeout is shortened while the servers are known to be unresponsive.
+	// silentPart is the number by which Options.Timeout is divided while the servers are known to be unresponsive.
 	// Operations still wait a little, since the servers may just be slow.
 	silentPart = 5
 )

@@ -11,8 +11,9 @@ import (
 	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
-// Initial and maximum pauses between retries, after a write conflict and after an unanswered request. A pause doubles
-// with each retry and is shortened by a random jitter, so that hosts that collided do not collide again.
+// Initial and maximum pauses between retries. One pair applies after a write conflict, the other after an unanswered
+// request. A pause doubles with each retry. It is shortened by a random amount, to keep hosts that collided from
+// colliding again.
 const (
 	firstConflictPause = time.Millisecond
 	lastConflictPause  = 100 * time.Millisecond
@@ -20,8 +21,8 @@ const (
 	lastAnswerPause    = 500 * time.Millisecond
 )
 
-// attempts is the number of request timeouts that fit into Options.Timeout. It is more than one so that there is time
-// to try another server if the first is unresponsive.
+// attempts is the number of equal parts into which Options.Timeout is divided; each request may take one part. This
+// leaves time to try another server if the first is unresponsive.
 const attempts = 3
 
 // longestLogged is the number of write conflicts at which Race starts logging. It logs again each time the number

@@ -30,8 +30,8 @@ type Transaction struct {
 	reader   Reader
 	writable bool
 	writes   map[string]Write
-	// failure is the first error of the reader: even if the function ignored it, its
-	// writes cannot be trusted.
+	// failure is the first error that the reader returned. It is remembered because the caller's function may ignore
+	// the error, and writes made after a failed read cannot be trusted.
 	failure error
 }
 
