@@ -40,8 +40,8 @@ type FailingStore struct {
 // Failing wraps store in a FailingStore.
 func Failing(store cnm.Store) *FailingStore { return &FailingStore{Store: store} }
 
-// FailAt makes the n-th Update from now fail, once, after its function has run and
-// with nothing written. Zero makes none fail.
+// FailAt makes the n-th Update call from now fail. That call runs its function, but writes nothing. Later calls succeed
+// again. If n is zero, no call fails.
 func (f *FailingStore) FailAt(n int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -13,9 +13,9 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Disturbed runs several writers against a store while disturb disrupts its servers or connections, until done is
-// closed. It checks that no commit fails, is lost or is applied twice, so disturb must let the store recover within its
-// timeout.
+// Disturbed checks that no commit fails, is lost or is applied twice while a store's servers or connections are
+// disrupted. It runs several writers, which each commit once per round. At the same time it calls disturb, which must
+// cause disruptions until its channel is closed. Each disruption must end within the store's timeout.
 func Disturbed(t *testing.T, s cnm.Store, rounds int, disturb func(done <-chan struct{})) {
 	t.Helper()
 	const writers = 4
@@ -89,8 +89,8 @@ func Serves(t testing.TB, s cnm.Store, key, value string) {
 	}
 }
 
-// Refused checks that a store whose servers reject it returns Unavailable, with an error whose text eventually contains
-// the string why.
+// Refused checks a store whose servers reject its requests. Every read must fail with Unavailable, and the error's text
+// must eventually contain the string given in the why parameter.
 func Refused(t testing.TB, s cnm.Store, why string) {
 	t.Helper()
 	for start := time.Now(); ; {
@@ -107,9 +107,9 @@ func Refused(t testing.TB, s cnm.Store, why string) {
 	}
 }
 
-// Outage checks how a store behaves while its servers refuse connections or hang. It calls gone to stop them, and
-// checks that operations return Unavailable within the timeout. It then calls back to restart them, and checks that the
-// store recovers by itself and that a watch yields the changes it missed.
+// Outage checks how a store behaves while its servers refuse connections or hang. The gone callback must stop the
+// servers, and the back callback must restart them. In between, operations must return Unavailable within the timeout.
+// Afterwards the store must recover by itself, and a watch must yield the changes that it missed.
 func Outage(t *testing.T, s cnm.Store, timeout time.Duration, gone, back func()) {
 	t.Helper()
 	Serves(t, s, "before", "1")

@@ -15,8 +15,8 @@ import (
 
 // Restored checks that watches and reads return the restored contents after a store's servers are restored from a
 // backup. The backup function takes a backup and returns a function that restores it. The open function returns a new
-// client of the store. After the restore, a second client makes the given number of commits before the watch is read
-// again.
+// client of the store. The commits parameter is the number of commits that a second client makes after the restore,
+// before the test resumes reading from the watch.
 func Restored(t *testing.T, open func() cnm.Store, commits int, backup func() (restore func())) {
 	t.Helper()
 	s := open()

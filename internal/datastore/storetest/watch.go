@@ -25,8 +25,8 @@ func runWatch(t *testing.T, f Factory) {
 	t.Run("a watch ends with its context and its store", func(t *testing.T) { testWatchEnd(t, f) })
 }
 
-// Follow applies a watch's changes to a map until done returns true for it, and fails the test on timeout. It skips
-// errors, which the contract allows a watch to yield.
+// Follow watches a prefix and applies the changes to a map. It returns the map once the done callback accepts it, and
+// fails the test on timeout. It ignores errors from the watch, because the contract allows them.
 func Follow(t testing.TB, s cnm.Store, prefix string, done func(map[string]string) bool) map[string]string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), watchLimit)
