@@ -13,8 +13,8 @@ import (
 // Limits on the commit history in the head, the entry that every commit writes.
 const (
 	mostCommits = 64
-	// mostKeys limits the total number of keys listed in a head. Commits beyond that are listed without keys, which
-	// forces readers to reload everything.
+	// mostKeys limits the total number of keys in the head's commit history. A commit whose keys do not fit is recorded
+	// without them, which forces readers to reload the whole store.
 	mostKeys = 128
 	// mostKeyBytes limits the total length of those keys.
 	mostKeyBytes = 16 << 10
@@ -84,8 +84,8 @@ func (h head) after(id string, writes []remotestore.Write) ([]byte, error) {
 	return json.Marshal(head{Form: formVersion, Sequence: h.Sequence + 1, Commits: commits})
 }
 
-// last returns the ID of the latest commit. A store that was deleted and recreated may reach the same version again,
-// but not the same ID.
+// last returns the ID of the latest commit, or "" if there is none. Unlike a version number, an ID cannot recur after
+// the store is deleted and recreated.
 func (h head) last() string {
 	if len(h.Commits) == 0 {
 		return ""
@@ -93,8 +93,8 @@ func (h head) last() string {
 	return h.Commits[len(h.Commits)-1].ID
 }
 
-// follows returns the commits made between an earlier head and h. It returns false if they are unknown, because there
-// were too many or the store was recreated.
+// follows returns the commits made between an earlier head and h. It returns false if h's history does not reach back
+// to the earlier head, either because too many commits followed or because the store was recreated.
 func (h head) follows(earlier head) ([]commit, bool) {
 	if h.Sequence < earlier.Sequence || h.Sequence-earlier.Sequence > uint64(len(h.Commits)) {
 		return nil, false
@@ -122,8 +122,9 @@ func (h head) since(earlier head) ([]string, bool) {
 	return keys, ok
 }
 
-// made reports whether the commit with the given ID has been applied, judging by h's history. The argument "earlier" is
-// the head that the commit was based on. The result "known" is false if the history does not reach back to that head.
+// made reports whether the commit with the given ID has been applied, judging by h's history. The commit was based on
+// the head passed as earlier. If the history lacks the commit and does not reach back to that head, the outcome cannot
+// be determined, and the second result is false.
 func (h head) made(id string, earlier head) (made, known bool) {
 	for _, c := range h.Commits {
 		if c.ID == id {

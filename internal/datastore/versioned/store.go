@@ -13,15 +13,16 @@ import (
 	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
-// Server is the backend of a Store. An Unavailable error means that a retry may succeed, and that the request may have
-// been carried out.
+// Server is the backend of a Store. If a method returns an Unavailable error, the request may or may not have been
+// carried out, and a retry may succeed.
 type Server interface {
-	// Head returns the version and value of the head, the entry that every commit writes. The version differs for each
-	// value, and is 0 if there is no head yet.
+	// Head returns the version and value of the head, the entry that every commit writes. The version changes whenever
+	// the value does. It is 0 if there is no head yet.
 	Head(ctx context.Context) (version uint64, value []byte, err error)
 	// Load returns all entries. They need not be a consistent snapshot.
 	Load(ctx context.Context) (map[string][]byte, error)
-	// Fetch returns the values of some keys, which are at least as new as the last result of Head.
+	// Fetch returns the values of the given keys. The values must be at least as recent as the head that Head last
+	// returned.
 	Fetch(ctx context.Context, keys []string) (map[string][]byte, error)
 	// Commit atomically replaces the head and applies the writes, and returns the new head's version. If the head's
 	// version is no longer the given one, it changes nothing and returns remotestore.ErrLost.
@@ -53,7 +54,7 @@ func (s *Store) cached() *state {
 	return s.latest
 }
 
-// keep caches a state. It need not be the latest, since the next read brings it up to date.
+// keep caches a snapshot of the store. An outdated snapshot does no harm, because the next read brings it up to date.
 func (s *Store) keep(st *state) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -104,8 +105,8 @@ func (s *Store) current(ctx context.Context) (*state, error) {
 	return nil, cnm.E(s.name, cnm.Conflict, errors.New("the store changes faster than it can be read; try again"))
 }
 
-// read returns the store's entries as of head h. If possible, it fetches only the keys that changed since the earlier
-// snapshot, from.
+// read returns the store's entries as of head h. The from parameter is an earlier snapshot, or nil. If possible, read
+// fetches only the keys that have changed since that snapshot.
 func (s *Store) read(ctx context.Context, from *state, h head) ([]cnm.KeyValue, error) {
 	var keys []string
 	known := false
@@ -149,9 +150,9 @@ func (s *Store) View(ctx context.Context, fn func(cnm.Tx) error) error {
 	return remotestore.NewTransaction(st, false).Run(fn)
 }
 
-// Update implements cnm.Store. It reruns fn whenever another commit came first, until ctx is done. An Unavailable error
-// may say that the outcome is unknown, which happens if the servers go silent for longer than Options.Timeout just
-// after the commit was sent.
+// Update implements cnm.Store. It reruns fn whenever another commit came first, until ctx is done. If the servers stop
+// answering for longer than Options.Timeout just after the commit was sent, Update returns an Unavailable error which
+// says that the outcome is unknown.
 func (s *Store) Update(ctx context.Context, fn func(cnm.Tx) error) error {
 	ctx, leave, err := s.gate.Enter(ctx, s.name)
 	if err != nil {
@@ -188,8 +189,8 @@ func (s *Store) Update(ctx context.Context, fn func(cnm.Tx) error) error {
 	})
 }
 
-// failureLimit is how many commits in a row must fail with a notMadeError before Update gives up. This covers servers
-// that answer reads but cannot commit. Update also keeps trying for at least Options.Timeout.
+// failureLimit keeps Update from retrying forever on servers that answer reads but cannot commit. Update gives up once
+// this many commits in a row have failed with a notMadeError and Options.Timeout has passed.
 const failureLimit = 8
 
 // notMadeError reports a commit that failed as if the servers were down, and is known not to have been applied.
@@ -240,8 +241,8 @@ func (s *Store) commit(ctx context.Context, st *state, writes []remotestore.Writ
 // outcomeTime is how long findOutcome keeps trying after the caller's context is done.
 const outcomeTime = time.Second
 
-// findOutcome determines whether a commit whose response was lost succeeded. If it has not, findOutcome ensures that it
-// never will.
+// findOutcome reports whether a commit was applied, after the response to the commit was lost. If the commit was not
+// applied, findOutcome also prevents it from being applied later.
 func (s *Store) findOutcome(ctx context.Context, st *state, id string) (made bool, err error) {
 	// The response may have been lost because ctx is done. Keep trying for a short time even then, to learn whether the
 	// commit was applied.
