@@ -40,8 +40,9 @@ func (s *session) note(err error) {
 	s.refused = s.refused || s.had && (errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET))
 }
 
-// needsReplacing reports whether the client must be replaced. A server restored from a backup silently and permanently rejects a
-// client that has seen a later transaction.
+// needsReplacing reports whether the ZooKeeper client must be replaced by a new one. That is needed after a server is
+// restored from a backup: the server then rejects, silently and permanently, any client that has seen a transaction
+// newer than the backup.
 func (s *session) needsReplacing() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -162,8 +163,8 @@ const (
 	longestAnswer = 5 * time.Second
 )
 
-// firstAnswer wraps a connection with a short deadline for the server's first response. Without it, the client would
-// wait six session timeouts before trying another server.
+// firstAnswer is a connection with a short deadline for the server's first response. Without that deadline, the client
+// would wait six session timeouts before trying another server.
 type firstAnswer struct {
 	net.Conn
 	limit    time.Duration
@@ -218,9 +219,9 @@ func (s *session) close() {
 	}
 }
 
-// hosts implements zk.HostProvider. The default provider resolves names only once, and gives up if that fails; this one
-// leaves resolution to each connection. It also tries every server once before the client's one-second pause between
-// rounds.
+// hosts implements zk.HostProvider, and differs from the default provider in two ways. It lets each connection attempt
+// resolve the server's name, whereas the default resolves names once and gives up if that fails. It also lets the
+// client try every server before the client pauses for a second.
 type hosts struct {
 	mu      sync.Mutex // guards what follows
 	servers []string

@@ -83,8 +83,9 @@ type server struct {
 	session *session
 }
 
-// call runs a request and returns early if ctx is done, which the ZooKeeper client does not support. An abandoned
-// request continues until the client notices the lost connection, and Close waits for it.
+// call runs a request in a goroutine, and returns early if ctx is done. This is needed because the ZooKeeper client
+// does not take contexts. An abandoned request keeps running until the client notices that the connection is lost.
+// Close waits for such requests.
 func call[T any](ctx context.Context, s *server, request func(*zk.Conn) (T, error)) (T, error) {
 	var none T
 	conn, err := s.connection(ctx)
@@ -227,8 +228,8 @@ func (s *server) Commit(ctx context.Context, version uint64, head []byte, writes
 		results, err := conn.Multi(operations...)
 		switch {
 		case errors.Is(err, zk.ErrBadVersion), errors.Is(err, zk.ErrNoNode), errors.Is(err, zk.ErrNodeExists):
-			// Each node's existence was checked after the head was read, so a mismatch means that another process has
-			// committed.
+			// These errors mean that another process has committed: either the head's version has changed, or a node
+			// was created or deleted after its existence was checked.
 			return 0, remotestore.ErrLost
 		case err != nil:
 			return 0, err
@@ -309,8 +310,8 @@ func (s *server) Close() error {
 	return nil
 }
 
-// leastSession and longestSession bound the ZooKeeper session timeout, which is how long the servers and the client
-// each wait for the other when it is silent.
+// leastSession and longestSession bound the ZooKeeper session timeout. That timeout is how long a server waits for a
+// silent client, and how long the client waits for a silent server.
 const (
 	leastSession   = 2 * time.Second
 	longestSession = 20 * time.Second
