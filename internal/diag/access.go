@@ -9,9 +9,9 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// byHostAccess handles a packet from the host to a network with host access, the feature that lets the host reach that
-// network's containers. The host sends such packets through a dedicated sandbox, so the trace continues with that
-// sandbox as the sender.
+// byHostAccess changes the sender of the traced packet if the host sends it to a network with host access. Host access
+// lets the host reach a network's containers through a dedicated sandbox, so the trace continues with that sandbox as
+// the sender.
 func (w *walk) byHostAccess(to string) {
 	i := slices.IndexFunc(w.records.Sandboxes, func(sb *cnm.Sandbox) bool { return sb.Access.Kind == cnm.AccessHost })
 	if w.from != placeHost || to == placeHost || i < 0 {
@@ -33,9 +33,9 @@ func (w *walk) inNetworksOf(sb *cnm.Sandbox, address netip.Addr) bool {
 	return slices.ContainsFunc(w.members[sb.ID], func(ep *cnm.Endpoint) bool { return ep.IPv4.Contains(address) || ep.IPv6.Contains(address) })
 }
 
-// withinAccess applies to packets sent through a sandbox that connects the host or a WireGuard peer to container
-// networks. Such a sandbox forwards only to its own networks, so any other packet is recorded as dropped. It reports
-// whether the trace continues.
+// withinAccess checks a packet that is sent through an access sandbox, which connects the host or a WireGuard peer to
+// container networks. Such a sandbox forwards only to its own networks. For any other destination, withinAccess records
+// a drop. It reports whether the trace continues.
 func (w *walk) withinAccess() bool {
 	if w.from != placeContainer || w.container.Access.Kind == "" {
 		return true

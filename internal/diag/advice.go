@@ -18,7 +18,8 @@ func (s *scene) foreignChains(hook string) []survey.Chain {
 	return slices.DeleteFunc(slices.Clone(s.machine.Chains), func(c survey.Chain) bool { return c.Hook != hook || !s.advisable(c) })
 }
 
-// advisable reports whether a chain is another program's IP filter chain that can drop packets that our rules accept.
+// advisable reports whether doctor may suggest changes to a firewall chain. That is the case for another program's IP
+// filter chain, which can drop packets even though our rules accept them.
 func (s *scene) advisable(c survey.Chain) bool {
 	// With an iptables backend, ignore the FORWARD chain that we share with other programs: our rules come first in it.
 	shared := map[string]string{"iptables-nft": "filter", "iptables-legacy": "filter (legacy)"}[s.backend]
@@ -26,8 +27,9 @@ func (s *scene) advisable(c survey.Chain) bool {
 		(c.Table != shared || c.Name != "FORWARD" || c.Family == "inet")
 }
 
-// firewallLinks returns the link patterns that a host firewall must accept at a hook. A pattern that would also match
-// another program's links, as "br-*" does Docker's bridges, is replaced by the names of our existing links.
+// firewallLinks returns name patterns for the links whose traffic a host firewall must accept at a netfilter hook. If a
+// pattern would also match another program's links, the names of our existing links are returned in its place. For
+// example, "br-*" would also match Docker's bridges.
 func (s *scene) firewallLinks(hook string) (out netstate.LinkPatterns) {
 	own := append(slices.Sorted(maps.Keys(s.bridges)), netstate.IngressLink, netstate.EncryptedIngressLink)
 	var others []string
@@ -55,7 +57,7 @@ func (s *scene) firewallLinks(hook string) (out netstate.LinkPatterns) {
 }
 
 // blockedLinks returns the patterns of our links whose traffic a chain does not accept. It also returns the index of
-// the first rule that drops such traffic, or -1 if only the chain's policy does.
+// the first rule that drops such traffic, or -1 if only the chain's default policy drops it.
 func (s *scene) blockedLinks(c survey.Chain) (links netstate.LinkPatterns, first int) {
 	first = -1
 	for _, pattern := range s.firewallLinks(c.Hook) {
@@ -134,7 +136,7 @@ func (s *scene) iptablesOf(c survey.Chain) string {
 	return program
 }
 
-// enableForwarding returns the command to suggest for enabling the IP forwarding sysctl named key. If the engine
+// enableForwarding returns a command that the user can run to turn on the given IP forwarding sysctl. If the engine
 // manages that sysctl, the command is "dnet repair", which enables forwarding for containers only. Otherwise the
 // command enables forwarding for all links.
 func (s *scene) enableForwarding(key string) string {

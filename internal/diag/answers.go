@@ -21,16 +21,17 @@ const (
 	probeTime = time.Second
 	// measuredFor is how long the result of a connectivity test is cached.
 	measuredFor = time.Second
-	// heardFor is how long after receiving a host's last packet we still report that its packets arrive here. It
-	// exceeds the 5 s at which WireGuard retries an unanswered handshake (REKEY_TIMEOUT).
+	// heardFor is how long another host's packets are reported as arriving, counted from the last one received. It is
+	// longer than the 5 s after which WireGuard retries an unanswered handshake (REKEY_TIMEOUT).
 	heardFor = 9 * time.Second
 )
 
-// hostQuestion is a diagnostic request to another daemon. It asks which hosts that daemon reaches and, if Packet is
-// set, what happens to the packet there.
+// hostQuestion is a diagnostic request to the daemon of another host. It asks which hosts that daemon can reach. If
+// Packet is set, it also asks what would happen to that packet on the daemon's host.
 type hostQuestion struct {
 	Packet *packet `json:"packet,omitempty"`
-	// Connect, if set, asks the host to open TCP connections to these ports of the requester, instead of measuring.
+	// Connect lists TCP ports of the requesting host. If it is set, the answering host opens test connections to them,
+	// and skips its ping tests.
 	Connect []uint16 `json:"connect,omitempty"`
 }
 
@@ -69,8 +70,8 @@ type meter struct {
 	received map[cluster.PublicKey]int64
 	// listened is when the byte counts in the field "received" were last updated.
 	listened time.Time
-	// heard holds the time at which each WireGuard peer was last seen to send anything, and failing the time since
-	// which it has not answered pings.
+	// The heard map holds the time at which data was last received from each WireGuard peer. The failing map holds the
+	// time at which each peer stopped answering pings.
 	heard, failing map[cluster.PublicKey]time.Time
 }
 
@@ -101,8 +102,9 @@ func AnswerHosts(o Options) {
 	})
 }
 
-// measure pings the other hosts, unless a recent result is cached. The flag "all" means that every host is running this
-// test now. In that case measure also exchanges probes with the hosts that share no network with this one.
+// measure pings the other hosts and returns the results, or returns a recent cached result. The all parameter is true
+// if every host is running this test now. In that case measure also exchanges probes with the hosts that share no
+// network with this one.
 func (m *meter) measure(ctx context.Context, all bool) measurement {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -143,8 +145,8 @@ func allOf(peers []cluster.Peer, is func(cluster.Peer) bool) bool {
 	return !slices.ContainsFunc(peers, func(p cluster.Peer) bool { return !is(p) })
 }
 
-// probe sends a datagram to each WireGuard peer that is not the target of any of the given ping tests, and returns
-// those peers. A peer drops the datagram, but sees from its WireGuard byte counter that it arrived.
+// probe sends a datagram to each WireGuard peer that the given ping tests do not cover, and returns those peers. A peer
+// drops the datagram, but can tell that it arrived because WireGuard's count of received bytes grows.
 func (m *meter) probe(ctx context.Context, ways []pingTest) []cluster.Peer {
 	var others []cluster.Peer
 	var addresses []netip.Addr
@@ -176,8 +178,8 @@ func (m *meter) listen(ctx context.Context) {
 	m.received, m.listened = received, time.Now()
 }
 
-// hears reports whether packets from a host have arrived recently. While its pings go unanswered, packets from before
-// the first failure do not count.
+// hears reports whether packets have recently arrived from the host that test c pings. If that host does not answer
+// pings, only packets received after the first unanswered ping count.
 func (m *meter) hears(c pingTest, start time.Time) bool {
 	if c.trip != 0 {
 		delete(m.failing, c.key)
@@ -189,8 +191,8 @@ func (m *meter) hears(c pingTest, start time.Time) bool {
 	return m.heard[c.key].After(m.failing[c.key]) && time.Since(m.heard[c.key]) < heardFor
 }
 
-// chosen keeps one ping test per host and tunnel port, preferring the largest packet size. If more than crossedAtMost
-// remain, it takes a random sample.
+// chosen selects the ping tests to run: for each host and tunnel port, the one with the largest packet size. If that
+// gives more than crossedAtMost tests, it returns a random sample of them.
 func chosen(ways []pingTest) []pingTest {
 	slices.SortStableFunc(ways, func(a, b pingTest) int {
 		return cmp.Or(cmp.Compare(a.node, b.node), cmp.Compare(a.port, b.port), cmp.Compare(b.size, a.size))

@@ -20,8 +20,8 @@ const (
 	dnatPriority = -100
 )
 
-// packet returns the traced packet's current headers and links, for evaluating other programs' firewall chains. An
-// empty link name means the host itself.
+// packet describes the traced packet in the form needed to evaluate other programs' firewall chains. The in and out
+// parameters name its input and output links; an empty name means the host itself.
 func (w *walk) packet(in, out string) survey.Packet {
 	if in == otherLink {
 		in = w.uplink()
@@ -107,7 +107,8 @@ func (w *walk) passesEarly(f filter, p survey.Packet) bool {
 }
 
 // passesLate reports whether the packet and its reply pass the filter chains that come after DNAT. It skips the earlier
-// chains, which see a reply before conntrack does, and NAT chains, which see only a connection's first packet.
+// chains, because they see a reply before conntrack has classified it. It skips NAT chains, because they see only a
+// connection's first packet.
 func (w *walk) passesLate(f filter, p survey.Packet) bool {
 	late := func(c survey.Chain) bool { return !c.NAT && !beforeDNAT(c) }
 	return w.passes(f, p, late) && w.passes(f, replyTo(p), late)
@@ -171,8 +172,8 @@ func (f filter) listCommand(c survey.Chain, chain string) string {
 	return shellcmd.Line("nft list chain", c.Family, c.Table, chain)
 }
 
-// opening returns advice on how to make a firewall chain on the host accept a packet that it drops, or "" if there is
-// none.
+// opening returns advice on how to change a host firewall chain so that it accepts packet p, which it now drops. It
+// returns "" if it has no advice.
 func (w *walk) opening(f filter, c survey.Chain, by string, p survey.Packet) string {
 	switch {
 	case f.container != "":
@@ -219,8 +220,8 @@ func linkWith(space survey.Space, address netip.Addr) string {
 	return ""
 }
 
-// bridged reports whether other programs' firewall chains let a packet pass that stays on one bridge. The IP chains see
-// such a packet only with br_netfilter.
+// bridged reports whether other programs' firewall chains accept a packet that travels between two ports of one bridge.
+// The IP chains see such a packet only if br_netfilter is enabled.
 func (w *walk) bridged(bridge string) bool {
 	if bridge == "" {
 		return true

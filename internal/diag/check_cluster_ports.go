@@ -87,8 +87,8 @@ func (x *examination) openInput(c survey.Chain, uplink string, first int, closed
 	return x.openCommand(c, first, closed)
 }
 
-// closedIn returns the cluster ports that a chain drops, and the index of the first rule that drops one, or -1 if only
-// the chain's policy does.
+// closedIn returns the cluster ports whose traffic a chain drops. It also returns the index of the first rule that
+// drops such traffic, or -1 if only the chain's default policy drops it.
 func (x *examination) closedIn(c survey.Chain, uplink string) (closed []opening, first int) {
 	first = -1
 	try := func(o opening, p survey.Packet) {

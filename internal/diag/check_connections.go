@@ -71,8 +71,8 @@ func (x *examination) tryServices(ctx context.Context, e engine.Inside) {
 	}
 }
 
-// entrance returns an address in the given IP family at which this host publishes a service. It prefers the argument
-// "outside", which is the address by which other hosts know this one.
+// entrance returns an address of the given IP family at which this host publishes a service, or the zero Addr if there
+// is none. The outside parameter is the address by which other hosts know this host; it is preferred.
 func (x *examination) entrance(service engine.PublishedService, outside netip.Addr, ipv6 bool) netip.Addr {
 	if outside.IsValid() && outside.Is6() == ipv6 && service.Serves(outside, false) {
 		return outside
@@ -85,8 +85,8 @@ func (x *examination) entrance(service engine.PublishedService, outside netip.Ad
 	return netip.Addr{}
 }
 
-// askClients asks other hosts to open test connections to the given ports of this host. A host of an earlier release
-// answers without connecting.
+// askClients asks other hosts to open test connections to the given ports of this host. A host that runs an older
+// release answers without connecting.
 func (x *examination) askClients(ctx context.Context, e engine.Inside, outside netip.Addr, ports []uint16) (out []attempt) {
 	// Skip hosts that are down, and hosts that are reached through a relay, whose path differs from a real client's.
 	clients := slices.DeleteFunc(slices.Clone(x.cluster.peers), func(p agent.Peer) bool {

@@ -43,8 +43,8 @@ func (x *examination) checkDockerDNS() (out []complaint) {
 	return out
 }
 
-// closedToDockerDNS returns the DNS traffic from Docker's bridges that a chain drops, and the index of the first rule
-// that drops any, or -1 if only the chain's policy does.
+// closedToDockerDNS returns the kinds of DNS traffic from Docker's bridges that a chain drops. It also returns the
+// index of the first rule that drops such traffic, or -1 if only the chain's default policy drops it.
 func closedToDockerDNS(c survey.Chain) (closed []opening, first int) {
 	const port = 53
 	first = -1

@@ -41,8 +41,8 @@ func imageRights(v *cnm.View) (out []complaint) {
 	return out
 }
 
-// gainedBy returns the title and selector of a policy that allows a container more traffic because of the labels in
-// keys. The title is empty if there is none.
+// gainedBy finds a policy that allows a container more traffic because the container has the image labels named in
+// keys. It returns the policy's title and label selector, or an empty title if there is no such policy.
 func gainedBy(v *cnm.View, sb *cnm.Sandbox, keys []string) (policy string, selector map[string]string) {
 	if len(keys) == 0 {
 		return "", nil

@@ -8,8 +8,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// checkLeases reports containers whose DHCP leases have expired or are about to, so that other machines may get their
-// addresses.
+// checkLeases reports containers whose DHCP leases have expired or will expire soon. The DHCP server may give an
+// expired address to another machine.
 func (x *examination) checkLeases() []complaint {
 	names := make(map[string]string)
 	for _, n := range x.records.Networks {

@@ -202,8 +202,8 @@ func (x *examination) checkPorts() []complaint {
 }
 
 // listener returns another program's socket that listens on the host port of binding b, and whether there is one. It
-// ignores ports whose socket belongs to our proxy or to the program that uses this library. It also ignores UDP, where
-// the socket with which we reserve a port looks like a listener.
+// ignores sockets of our proxy and of the program that embeds this library. It checks only TCP, because our own socket
+// that reserves a UDP port looks like a listener.
 func (x *examination) listener(b cnm.PortBinding) (survey.Port, bool) {
 	if !b.HostIP.IsValid() || b.Proxy || b.Held || netstate.Protocol(b.Protocol) != netstate.TCP {
 		return survey.Port{}, false
@@ -232,8 +232,9 @@ func (x *examination) proxied(s survey.Port) bool {
 	return false
 }
 
-// checkEphemeral reports published port ranges that overlap the host's ephemeral port range, and that are too long for
-// the engine to reserve by binding a socket to each port. The kernel may give such a port to a program on the host.
+// checkEphemeral reports long ranges of published ports that overlap the host's ephemeral port range. The engine
+// reserves a short range by binding a socket to each port, but does not do so for a long one. The kernel may therefore
+// assign a port of a long range to a program on the host.
 func (x *examination) checkEphemeral() []complaint {
 	fields := strings.Fields(x.machine.Sysctls[keyEphemeral])
 	if len(fields) != 2 {

@@ -15,7 +15,8 @@ import (
 // between hosts: the WireGuard tunnel, and the two tunnels for published services.
 const fixRoutingRules = "ip -6 rule add pref 100 to fd48:abaf:7430::/44 lookup main; ip rule add pref 100 to 247.88.0.0/15 lookup main"
 
-// divertedTunnel reports a routing rule, such as a VPN's, that takes packets for the encrypted tunnel to another link.
+// divertedTunnel returns a finding if a routing rule, such as a VPN's, diverts packets from the encrypted tunnel to
+// another link.
 func (x *examination) divertedTunnel(ctx context.Context, e engine.Inside) []complaint {
 	tunnel := netstate.EncryptedHosts()
 	if !slices.ContainsFunc(x.machine.Host.Routes, func(r survey.Route) bool { return r.Destination == tunnel && r.Link != "lo" }) {

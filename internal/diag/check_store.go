@@ -91,7 +91,8 @@ func (x *examination) checkStore() (out []complaint) {
 	return out
 }
 
-// misdated returns an error finding if a certificate is not valid by this host's clock, or the clock is certainly wrong; nil otherwise.
+// misdated returns an error finding if this host's clock is clearly wrong, or if the clock's time is outside the
+// validity period of a cluster certificate. Otherwise it returns nil.
 func misdated(h *membership.Health, now time.Time) *complaint {
 	const setClock = "set the clock, as with NTP"
 	day := func(t time.Time) string { return t.UTC().Format(time.DateOnly) }
@@ -110,7 +111,8 @@ func misdated(h *membership.Health, now time.Time) *complaint {
 	return nil
 }
 
-// renewalPath is the advice for an expired or not yet valid certificate. It follows the advice to check the clock.
+// renewalPath is the second half of the advice for a certificate that has expired or is not yet valid. The first half
+// tells the user to set the clock.
 const renewalPath = "if it is right, the certificate renews itself once an etcd member of this release, with a right clock, is reachable at TCP port 2386"
 
 // checkIdentity reports whether this host may be a clone or has a wrong clock, and when its certificate expires.

@@ -32,8 +32,9 @@ type connections struct {
 	Lost int `json:"lost,omitempty"`
 }
 
-// connect opens test TCP connections to an address, on each of the given ports at which a service with ready backends
-// is published. It sends no data. The source argument is the client address that policies see, or zero if unknown.
+// connect opens test TCP connections to the address in the to parameter, and returns the results by port. Of the given
+// ports, it tests only those that publish a service with ready backends. It sends no data. The source parameter is the
+// client address that policies see, or the zero Addr if that is unknown.
 func connect(ctx context.Context, e engine.Inside, source, to netip.Addr, ports []uint16) []connections {
 	ctx, cancel := context.WithTimeout(ctx, connectTime)
 	defer cancel()
@@ -91,8 +92,9 @@ func admits(e engine.Inside, service engine.PublishedService, client netip.Addr)
 	return true
 }
 
-// labelsByNetwork returns the labels that an endpoint's container has in each of its networks. All of them are needed
-// because the policies of every network apply to traffic that enters through the container's gateway interface.
+// labelsByNetwork returns the labels that an endpoint's container has in each of its networks. The caller needs every
+// network, because traffic that enters through the container's gateway interface is subject to the policies of all of
+// them.
 func labelsByNetwork(e engine.Inside, own *cnm.Network, endpointID string, addresses []netip.Addr) map[*cnm.Network]map[string]string {
 	v, out := e.View(), make(map[*cnm.Network]map[string]string)
 	if ep := v.Endpoint(endpointID); ep != nil {

@@ -20,7 +20,8 @@ const (
 const (
 	// dropsReported is how long doctor reports a container after the limit has last dropped one of its connections.
 	dropsReported = time.Hour
-	// dropsCurrent is how long after a drop a container counts as being at its limit, whatever the conntrack table shows.
+	// dropsCurrent is how long a container counts as being at its connection limit after the limit has dropped one of
+	// its connections. During that time, the count in the conntrack table does not matter.
 	dropsCurrent = time.Second
 
 	fixConnectionLimit = "find out why it opens so many; if it needs them, raise net.netfilter.nf_conntrack_max or the setting conntracklimit, and restart the daemon"

@@ -13,8 +13,8 @@ const (
 	fixKillSwitch = "start it with a name server that it can reach, such as its VPN's: dnet run --dns ADDRESS"
 )
 
-// mayAskUpstream reports whether the host forwards the sending container's DNS queries upstream. It does not if the
-// container's own firewall or VPN would block them.
+// mayAskUpstream reports whether the host forwards the sending container's DNS queries to upstream servers. The host
+// refuses if the container's own firewall or VPN would block such queries.
 func (w *walk) mayAskUpstream(name string) bool {
 	switch w.detention(w.container.ID) {
 	case resolver.Detained:
@@ -26,8 +26,9 @@ func (w *walk) mayAskUpstream(name string) bool {
 	return true
 }
 
-// detainedContainers reports containers whose DNS queries the host does not forward, because their own firewall or VPN
-// blocks them. It warns only once a query has failed, since a container with a VPN often has its own resolver.
+// detainedContainers reports containers whose own firewall or VPN blocks DNS queries, and whose queries the host
+// therefore does not forward. The finding is informational until a query has failed, because a container with a VPN
+// often has its own resolver. After that it is a warning.
 func (x *examination) detainedContainers(ctx context.Context, e engine.Inside) (out []complaint) {
 	for _, sb := range x.records.Sandboxes {
 		detention, say := e.Naming.Detention(ctx, sb.ID), inform

@@ -23,16 +23,16 @@ type Options struct {
 	Version string
 	// DefaultNetwork is the name of the configured default network, or empty if there is none.
 	DefaultNetwork string
-	// Settings are the program's settings for the support bundle, which hides values whose names suggest a secret. They
-	// must be encodable as JSON.
+	// Settings holds the program's settings, to be included in the support bundle. It must be encodable as JSON. The
+	// bundle hides values whose names suggest a secret.
 	Settings any
 	// Bus is the address of the D-Bus on which to look for firewalld. Empty means the system bus, unless the engine's
 	// host namespace differs from the process's.
 	Bus string
 	// ResolvConf is the path of the host's resolv.conf; empty means /etc/resolv.conf.
 	ResolvConf string
-	// PerContainer exports traffic metrics for each container, not only each network. Prometheus then stores a series
-	// for every container that ever existed.
+	// PerContainer exports traffic metrics for each container, in addition to those for each network. Prometheus then
+	// stores a series for every container that ever existed.
 	PerContainer bool
 	// Cluster returns the state of the built-in etcd, or nil if the host is not in a cluster that uses it. The field
 	// itself may be nil.

@@ -48,9 +48,9 @@ func (w *walk) passesDocker() bool {
 	return !drops
 }
 
-// needsHairpin reports whether the packet would need hairpin NAT: a Docker container sent it, and it returns to the
-// same bridge, so replies would bypass the host's reverse NAT. br_netfilter solves that, unless the container is
-// connecting to itself.
+// needsHairpin reports whether the packet needs hairpin NAT. That is the case if a Docker container sent it and it is
+// routed back to the same bridge, because replies would then bypass the host's reverse NAT. With br_netfilter enabled,
+// hairpin NAT is needed only if the container connects to itself.
 func (w *walk) needsHairpin(bridge string) bool {
 	if w.container == nil || w.in != bridge || w.container.Runtime.Uplink.Gateway == "" {
 		return false
@@ -76,9 +76,9 @@ func (w *walk) behindUplink() *cnm.Sandbox {
 	return nil
 }
 
-// permittedAtUplink reports whether policies allow the packet to enter a container through a bridge that its runtime
-// created, such as docker0. If that is the runtime's gateway bridge, the policies of all the container's networks
-// apply. A packet for a published service must also pass the policies of the service's network, on any bridge.
+// permittedAtUplink reports whether policies allow the packet to enter a container through a bridge that the
+// container's runtime created, such as docker0. On the runtime's gateway bridge, the policies of all the container's
+// networks apply. On any bridge, a packet for a published service must also pass the policies of the service's network.
 func (w *walk) permittedAtUplink(from sender) bool {
 	sb := w.behindUplink()
 	if sb == nil {
@@ -116,9 +116,9 @@ func (w *walk) publisher(f filter) string {
 	return ""
 }
 
-// relayed reports whether the process listening on the host port is probably a runtime's proxy, such as docker-proxy,
-// and if so marks the trace's outcome as unknown. Runtimes use such a proxy for loopback and IPv6 clients of a port
-// that they publish with IPv4 DNAT.
+// relayed reports whether the process listening on the host port is probably a runtime's proxy, such as docker-proxy.
+// If so, it marks the trace's outcome as unknown. A runtime that publishes a port with IPv4 DNAT uses such a proxy to
+// serve loopback and IPv6 clients.
 func (w *walk) relayed() bool {
 	outside := survey.Packet{In: otherLink, Protocol: w.protocol, Port: w.port, Destination: w.hostAddress("", false), Local: true}
 	publisher := w.publisher(w.hostFilter())

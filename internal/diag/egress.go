@@ -34,8 +34,9 @@ func (w *walk) mayLeave() bool {
 	return true
 }
 
-// fromHostsFile looks up name in the extra entries of the sending container's hosts file, and reports whether it is
-// there. If so, it sets the packet's destination address, as a program would without sending a DNS query.
+// fromHostsFile looks up name among the extra entries of the sending container's hosts file, and reports whether it was
+// found. If so, the entry's address becomes the packet's destination, because a program in the container would use that
+// address without asking DNS.
 func (w *walk) fromHostsFile(name string) bool {
 	for _, entry := range w.container.ExtraHosts {
 		address, _ := netip.ParseAddr(entry.IP) // the zero Addr is skipped
@@ -66,9 +67,10 @@ func (w *walk) mayResolve(name string) bool {
 	return true
 }
 
-// refuse records that no egress policy allows the packet, and reports whether it passes anyway, as it does in audit
-// mode. It also suggests a policy that would allow the packet. The suggestion is based on the first existing policy for
-// which the callback nameFor returns true, or else on the first policy.
+// refuse records that no egress policy allows the packet. It returns true if the packet passes anyway because the
+// policies are in audit mode. Otherwise it suggests a new policy that would allow the packet, modelled on an existing
+// one. The nameFor callback returns the packet's destination as a given policy would name it, and whether that policy
+// is a good model. refuse uses the first good model, or else the first policy.
 func (w *walk) refuse(v cnm.EgressVerdict, what string, nameFor func(cnm.EgressPolicy) (destination string, good bool)) bool {
 	if len(v.Policies) == 0 {
 		w.drop(w.place(), "it connects nowhere until its runtime reports its labels", "", "if this persists, find the cause: dnet doctor")

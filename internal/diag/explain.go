@@ -28,16 +28,18 @@ const (
 	placeOutside = "outside"
 )
 
-// Explain traces a packet and reports whether it arrives, and why. The source, from, is a container (by ID, ID prefix
-// or endpoint name), "host", an address, or "outside": a machine that routes packets for containers to this host over a
-// link that no network trusts. The destination, to, is "host", an address, or a name, resolved as the sender would. The
-// protocol is "tcp" (the default), "udp", "sctp", or "icmp" for a ping, which has no port.
+// Explain traces a packet and reports whether it arrives, and why.
+//
+// The from parameter is the source: a container (by ID, ID prefix or endpoint name), an address, "host" or "outside".
+// "outside" stands for a machine that routes packets for containers to this host, over a link that no network trusts.
+// The to parameter is the destination: "host", an address, or a name, which is resolved as the sender would resolve it.
+// The protocol is "tcp" (the default), "udp", "sctp", or "icmp" for a ping, which has no port.
 //
 // If the destination is a container on another host, Explain pings it and asks that host's daemon. For an external
-// name, it tests the sender's own firewall with an empty datagram. It sends nothing else.
+// name, Explain tests the sender's own firewall with an empty datagram. It sends nothing else.
 //
-// An unknown sender is a NotFound error, and an ambiguous name is Invalid. An unknown destination is not an error but
-// part of the explanation.
+// An unknown sender is a NotFound error, and an ambiguous name is Invalid. An unknown destination is reported in the
+// explanation, not as an error.
 func Explain(ctx context.Context, o Options, from, to string, port int, protocol string) (httpapi.Explanation, error) {
 	op := fmt.Sprintf("explain the path from %q to %q", from, to)
 	p, number, err := checkQuestion(port, protocol)
@@ -214,7 +216,8 @@ func (w *walk) target(to string) (known bool, err error) {
 	return false, nil
 }
 
-// fits reports whether an address is in the same IP family as the packet's source, or the source is not known yet.
+// fits reports whether an address is in the same IP family as the packet's source. It returns true if the source is not
+// known yet.
 func (w *walk) fits(address netip.Addr) bool {
 	return !w.source.IsValid() || w.source.Is4() == address.Is4()
 }
@@ -252,8 +255,8 @@ func (w *walk) targetHost() bool {
 	return w.sameFamily()
 }
 
-// hostOf returns the address at which a container best reaches the host: the gateway of its default route, or else the
-// host's address on any of its networks.
+// hostOf returns the address that a container should use to reach the host. It prefers the gateway of the container's
+// default route, and falls back to the host's address on one of the container's networks.
 func (w *walk) hostOf(sb *cnm.Sandbox) netip.Addr {
 	for _, ep := range w.members[sb.ID] {
 		for _, gateway := range []netip.Addr{ep.Gateway4, ep.Gateway6} {

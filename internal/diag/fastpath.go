@@ -73,8 +73,9 @@ func (w *walk) endpointMember(who string, fast map[string]netstate.FastPath, ep 
 	return w.member(who, fast, w.portOf(ep).Name, address, ep.Owner())
 }
 
-// member returns an error that says why a link does not carry the packet on the fast path, or nil if it does. For a
-// tunnel link, address is the zero Addr.
+// member returns nil if the eBPF fast path of a link handles the packet for the given address. Otherwise it returns an
+// error that says why not; the who parameter names the link's user in that message. For a tunnel link, pass the zero
+// Addr.
 func (w *walk) member(who string, fast map[string]netstate.FastPath, link string, address netip.Addr, owners ...string) error {
 	f, there := fast[link]
 	switch {

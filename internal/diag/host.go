@@ -16,8 +16,9 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// binding returns the port binding for the packet's host port and its endpoint, or nil if there is none. If proxied is
-// true, it searches only the bindings served by the userland proxy, and otherwise only the others.
+// binding returns the port binding that matches the packet's destination on the host, and the endpoint that owns the
+// binding. It returns nils if there is none. If proxied is true, it searches only the bindings served by the userland
+// proxy; otherwise it searches only the others.
 func (w *walk) binding(proxied bool) (*cnm.PortBinding, *cnm.Endpoint) {
 	for _, ep := range w.records.Endpoints {
 		for _, b := range ep.Published {
@@ -129,8 +130,8 @@ func (w *walk) route() {
 	}
 }
 
-// closedOverlay reports whether the destination is in an overlay network that the given link does not connect to. If
-// so, it records the packet as dropped.
+// closedOverlay reports whether the packet's destination is in an overlay network and cannot be reached through the
+// given link. If so, it records the packet as dropped.
 func (w *walk) closedOverlay(link string) bool {
 	n, inside := w.inSubnet(w.destination)
 	if ep := w.holder(w.destination); !inside || n.TunnelID == 0 || ep != nil && w.bridge(ep) == link {
@@ -141,8 +142,8 @@ func (w *walk) closedOverlay(link string) bool {
 	return true
 }
 
-// without returns an explanation to append to the "no route" message if the host has no address on the destination
-// container's network. Otherwise it returns "".
+// without returns a suffix for the "no route" message, which says that the host has no address on the destination
+// container's network. It returns "" if that is not the cause.
 func (w *walk) without() string {
 	ep := w.holder(w.destination)
 	if ep == nil {
@@ -197,8 +198,8 @@ func (w *walk) forward(out string) bool {
 	return true
 }
 
-// transit reports whether the host drops the packet because IP forwarding is enabled only for containers, and records
-// the drop.
+// transit reports whether the host refuses to forward the packet to the given output link, and if so records the drop.
+// This happens to packets unrelated to containers when IP forwarding is enabled for containers only.
 func (w *walk) transit(out string) bool {
 	key := map[bool]string{false: keyForward4, true: keyForward6}[w.destination.Is6()]
 	if w.machine.Sysctls[key] != netstate.ForwardingForContainers || w.translated || w.container != nil || w.bridges[w.in] != nil || w.bridges[out] != nil {
@@ -209,8 +210,8 @@ func (w *walk) transit(out string) bool {
 	return true
 }
 
-// publishedAs returns advice to use the host's port instead, if the packet is addressed to a container port that is
-// published. Otherwise it returns "".
+// publishedAs returns advice to connect to the published host port, if the packet is addressed directly to a container
+// port that is published. Otherwise it returns "".
 func (w *walk) publishedAs() string {
 	ep := w.holder(w.destination)
 	if ep == nil {

@@ -20,7 +20,8 @@ func (w *walk) drop(where, what, rule, next string) {
 	w.next = next
 }
 
-// doubt records a step that may drop the packet. The outcome is unknown, unless a later step drops it for certain.
+// doubt adds a trace step at which the packet may or may not be dropped. The trace's outcome is then unknown, unless a
+// later step certainly drops the packet.
 func (w *walk) doubt(where, what, next string) {
 	w.step(where, "cannot tell: "+what, "", "")
 	w.undecided, w.next = true, cmp.Or(next, w.next)

@@ -73,9 +73,9 @@ func (o opening) nft() []string {
 	return netstate.LinkPatterns{o.link}.NFTRules("iifname")
 }
 
-// openCommand returns a shell command that makes chain c accept the given traffic. The new rules go before the rule at
-// index "first", or at the end if that is -1. The command uses ufw if ufw manages the chain, and never deletes or
-// reloads anything.
+// openCommand returns a shell command that makes chain c accept the given traffic. The first parameter is the index of
+// the rule before which the new rules are inserted; -1 appends them. The command uses ufw if ufw manages the chain, and
+// never deletes or reloads anything.
 func (s *scene) openCommand(c survey.Chain, first int, openings []opening) string {
 	var commands []string
 	switch program := s.iptablesOf(c); {
@@ -106,8 +106,8 @@ func (s *scene) openCommand(c survey.Chain, first int, openings []opening) strin
 	return strings.Join(commands, "; ")
 }
 
-// ofFirewalld reports whether a running firewalld manages the chain. firewalld already accepts the links in our zone,
-// and a reload would discard rules added behind its back.
+// ofFirewalld reports whether a running firewalld manages the chain. Such a chain should not be edited directly:
+// firewalld already accepts the links in our zone, and its next reload would discard the added rules.
 func (s *scene) ofFirewalld(c survey.Chain) bool {
 	return c.Table == "firewalld" && s.machine.Firewalld
 }

@@ -35,8 +35,9 @@ func (s *scene) shimOf(n *cnm.Network) string {
 	return ""
 }
 
-// apart reports how the macvlan or ipvlan links on l's parent are isolated from each other: completely (never, for
-// private mode), or so that they communicate only through an external switch (bySwitch, for VEPA mode).
+// apart reports whether the mode of a macvlan or ipvlan link isolates it from other links on the same parent. The first
+// result is true in private mode, where the links cannot communicate at all. The second is true in VEPA mode, where
+// they communicate only through an external switch.
 func apart(l netstate.Link) (never, bySwitch bool) {
 	mode := l.Mode
 	if l.Kind == netstate.IPvlan {
@@ -72,8 +73,9 @@ func (w *walk) byParent(ep *cnm.Endpoint, link netstate.Link, hop netip.Addr) {
 		}
 		w.reach(to, sender{address: w.source})
 	case w.machine.Host.Local(next):
-		// The host receives the packet on its shim link if it answers for the next hop there. Linux answers ARP for all
-		// its addresses on any link (arp_ignore), but IPv6 neighbour discovery only for that link's own addresses.
+		// The packet reaches the host through the shim link if the host answers the neighbour request for the next hop
+		// on that link. For IPv4, Linux answers ARP for all of its addresses on any link (arp_ignore). For IPv6, it
+		// answers only for the link's own addresses.
 		if shim := w.shimOf(n); shim != "" && (next.Is4() || w.hasLocal(shim, next)) {
 			w.in = shim
 			w.atHost()

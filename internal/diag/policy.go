@@ -46,16 +46,17 @@ func (w *walk) permitted(ep *cnm.Endpoint, from sender) bool {
 	return w.allowedBy(selecting, ep, from) && (slices.Equal(inherited, selecting) || w.allowedBy(inherited, ep, client))
 }
 
-// inherit handles a published port b that the container requested, rather than one of its endpoints. It records in
-// w.inherited the container's other endpoints, whose networks' policies also apply to that port. b may be nil.
+// inherit notes which additional policies apply to the published port b, which may be nil. If the port was published
+// for the whole container rather than for one endpoint, the policies of the container's other networks apply too.
+// inherit then stores the endpoints on those networks in w.inherited.
 func (w *walk) inherit(b *cnm.PortBinding, entry *cnm.Endpoint) {
 	if b != nil && b.Sandbox {
 		w.inherited = cnm.InheritedFrom(w.members[entry.SandboxID], entry)
 	}
 }
 
-// pingable reports whether policies let an endpoint ping a container of another host. If not, a missing reply says
-// nothing about the tunnel.
+// pingable reports whether policies allow an endpoint to ping a container on another host. If they do not, a ping
+// cannot be used to test the tunnel between the hosts.
 func pingable(e *engine.Engine, from *cnm.Endpoint, to *cluster.Place, at netip.Addr) bool {
 	v := e.View()
 	n, source := v.Network(from.NetworkID), from.IPv4.Addr()
@@ -69,8 +70,9 @@ func pingable(e *engine.Engine, from *cnm.Endpoint, to *cluster.Place, at netip.
 	return cnm.RulesFor(n, to.Labels).Verdict(v, cnm.Packet{Protocol: uint8(anyICMP), Source: source, Sender: sender}).Allowed()
 }
 
-// allowedBy reports whether any of the policies that select endpoint ep, given by their numbers, allows the packet. If
-// none does, it adds a trace step that names them, and advice on how to allow the packet.
+// allowedBy reports whether the policies of endpoint ep allow the packet. The selecting parameter lists the numbers by
+// which firewall rules refer to those policies. If none of them allows the packet, allowedBy adds a trace step that
+// names them, and advice on how to allow it.
 func (w *walk) allowedBy(selecting []uint32, ep *cnm.Endpoint, from sender) bool {
 	if len(selecting) == 0 || !w.filtered {
 		return true
@@ -155,8 +157,8 @@ func (w *walk) policyName(number uint32) string {
 	return fmt.Sprintf("policy %08x", number)
 }
 
-// permission returns advice with the command that would allow the packet. It selects the sender by its labels if it is
-// a container in the network, and otherwise by its address.
+// permission returns advice with a command that creates a policy to allow the packet. That policy identifies the sender
+// by its labels if the sender is a container on the same network, and otherwise by its address.
 func (w *walk) permission(number uint32, from sender) string {
 	n, p := w.policyOf(number)
 	if p == nil {

@@ -21,8 +21,8 @@ const (
 	answerTime = 3*echo.Limit + time.Second
 	// quietAfter is how long after its last heartbeat a host's daemon counts as gone. Heartbeats come every 30 s.
 	quietAfter = 90 * time.Second
-	// several is the minimum number of failed peers at which a problem is blamed on the host itself, rather than on the
-	// paths to those peers.
+	// several is the minimum number of peers with which a host's tests must fail before the host itself is blamed,
+	// rather than the paths to those peers.
 	several   = 2
 	fixNarrow = "raise the MTU between the hosts, or re-create the networks with a smaller com.docker.network.driver.mtu"
 )
@@ -35,8 +35,8 @@ func Reach(ctx context.Context, o Options, hosts []httpapi.ReachHost) (httpapi.C
 	return out, cnm.Wrap("query other hosts", err)
 }
 
-// gather sends q to the hosts in to, or to all if to is empty. It returns the combined result, and the individual
-// answers by host ID.
+// gather sends question q to the hosts whose IDs are in the to parameter, or to all hosts if that list is empty. It
+// returns the combined result, and the individual answers by host ID.
 func (o Options) gather(ctx context.Context, q hostQuestion, hosts []httpapi.ReachHost, to []string) (httpapi.ClusterReach, map[string]measurement, error) {
 	out := httpapi.ClusterReach{Hosts: hosts, Pairs: []httpapi.ReachPair{}, Problems: []httpapi.ReachProblem{}}
 	var expected []string
@@ -136,9 +136,9 @@ func (f *faults) checkDaemon(h httpapi.ReachHost) {
 	}
 }
 
-// find blames each test that the callback "fails" selects on either a host or a pair of hosts. If a host has several
-// peers and its tests fail with all of them, find passes it to the callback "host". It passes the remaining failures to
-// the callback "pair".
+// find attributes each failed test to one host or to a pair of hosts. The fails callback decides which tests have
+// failed. If a host has several peers and its tests fail with all of them, find calls the host callback for it. For
+// each remaining pair of hosts with a failed test, it calls the pair callback.
 func (f *faults) find(fails func(httpapi.ReachPair) bool, host func(id string, example httpapi.ReachPair, others int), pair func(p, back httpapi.ReachPair)) {
 	failed := func(a, b string) (p httpapi.ReachPair, tried, bad bool) {
 		there, is := f.pairs[[2]string{a, b}]
@@ -178,8 +178,8 @@ func (f *faults) silentHost(id string, p httpapi.ReachPair, others int) {
 		"%s: no answer between it and all %d other hosts that were probed", f.names[id], others)
 }
 
-// silentPair reports two hosts whose pings fail, naming the direction of the loss if packets arrive in only one
-// direction.
+// silentPair adds a problem for two hosts that cannot ping each other. If packets arrive in only one direction, the
+// message names the direction in which they are lost.
 func (f *faults) silentPair(p, back httpapi.ReachPair) {
 	if p.Arrives && !back.Arrives && back.From != "" {
 		p, back = back, p

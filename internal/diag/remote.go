@@ -224,8 +224,8 @@ func disconnected(r httpapi.ClusterReach) bool {
 	return len(r.Problems) > 0 && !answered && (deaf || len(r.Pairs) < 2)
 }
 
-// askReceiver asks the destination host about a packet. It returns the connectivity between the two hosts, and that
-// host's report, which is nil if it did not answer.
+// askReceiver asks the destination host what happens to a packet there. It returns the results of connectivity tests
+// between that host and this one, and that host's report on the packet. The report is nil if the host did not answer.
 func (o Options) askReceiver(ctx context.Context, p packet) (httpapi.ClusterReach, *arrival, error) {
 	if o.Engine.Inside().Shared == nil { // swarm hosts cannot be queried
 		return httpapi.ClusterReach{}, nil, nil

@@ -11,7 +11,7 @@ import (
 )
 
 // toService follows a packet addressed to a service's VIP to the service's first backend, which may be on any host. It
-// reports whether the trace continues, and returns true if the destination is not a VIP.
+// reports whether the trace continues. If the destination is not a VIP, it does nothing and returns true.
 func (w *walk) toService(e engine.Inside) bool {
 	for id := range w.networks {
 		for _, one := range e.View().Names(id) {
@@ -80,7 +80,7 @@ func (w *walk) toPublishedService(a engine.PublishedService) {
 }
 
 // toOwnBackend rewrites the packet's destination to the service's first backend on this host. It returns the endpoint
-// through which the packet enters that container, or nil if it was just deleted.
+// through which the packet enters that container, or nil if that endpoint has just been deleted.
 func (w *walk) toOwnBackend(a engine.PublishedService) *cnm.Endpoint {
 	w.destination, w.port, w.translated = a.Own[0].Addr(), a.Own[0].Port(), true
 	entry := w.holder(w.destination)

@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// askedOfHost is how many of another host's containers are pinged before it counts as unreachable, since a
-	// container may ignore pings.
+	// askedOfHost is the maximum number of containers to ping on another host before that host counts as unreachable.
+	// Several are tried because a container may ignore pings.
 	askedOfHost = 3
 	// crossedAtMost limits how many paths to other hosts are tested at once.
 	crossedAtMost = 64
@@ -35,8 +35,8 @@ type pingTest struct {
 	port uint16
 	// key is the other host's WireGuard key, or zero if the network is not encrypted.
 	key cluster.PublicKey
-	// from is the network namespace that sends the pings. The field "otherwise" is an optional second namespace to try
-	// if there is no reply, in case the first namespace is at fault.
+	// from is the network namespace that sends the pings. If no reply comes, that namespace may be at fault, so the
+	// test is repeated from the namespace in the otherwise field, unless it is empty.
 	from, otherwise string
 	// asked has the addresses of the remote containers to ping.
 	asked []netip.Addr
@@ -50,8 +50,8 @@ type pingTest struct {
 	err error
 }
 
-// pingTests returns one ping test for each overlay network with local containers and each other host that has
-// containers in it.
+// pingTests returns one ping test for each pair of an overlay network and another host, where both that host and this
+// one have containers in the network.
 func pingTests(e *engine.Engine) []pingTest {
 	v := e.View()
 	var peers map[netip.Addr]cluster.Peer

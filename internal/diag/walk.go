@@ -51,8 +51,8 @@ type walk struct {
 	// firstOut is the link through which the host would route the packet to its original destination, before DNAT. It
 	// is empty if that destination is one of the host's own addresses.
 	firstOut string
-	// inherited holds the destination container's other endpoints, whose networks' policies also apply to the published
-	// port that the packet is for.
+	// inherited is set if the packet is for a published port. It holds the destination container's endpoints on other
+	// networks whose policies also apply to that port.
 	inherited []*cnm.Endpoint
 	// proxied holds the original client if the userland proxy relays the connection, and is nil otherwise. Policies are
 	// checked against that client instead of the packet's source.
@@ -274,8 +274,8 @@ func (w *walk) onLink(ep *cnm.Endpoint) {
 	w.reach(to, sender{w.source, true})
 }
 
-// tunnelTo returns the tunnel endpoint of the host that has an address in a network. It is invalid if no other host has
-// the address.
+// tunnelTo finds the other host on which an overlay network's address lives, and returns that host's tunnel address and
+// port. The result is not valid if no other host has the address.
 func (w *walk) tunnelTo(networkID string, address netip.Addr) (host netip.AddrPort) {
 	n := w.networks[networkID]
 	if n == nil {
