@@ -45,9 +45,10 @@ const (
 		"ff02::2\tip6-allrouters\n"
 )
 
-// Build returns the contents of a new hosts file: the text in origin, or the default localhost lines if origin is nil,
-// followed by the entries. ipv6 adds the IPv6 default lines. All lines of origin count as the user's, even those that
-// this package once wrote. Build returns Invalid for a name or address that cannot be written.
+// Build returns the contents of a new hosts file. The file starts with the text in origin, and the entries follow. If
+// origin is nil, it starts with the default localhost lines instead, including those for IPv6 if ipv6 is true. All
+// lines of origin count as the user's, even those that this package once wrote. Build returns Invalid for a name or
+// address that cannot be written.
 func Build(origin []byte, entries []Entry, ipv6 bool) ([]byte, error) {
 	text := string(origin)
 	if origin == nil {
@@ -127,16 +128,17 @@ func ask(lines []string) statements {
 	return s
 }
 
-// readingCost bounds the work spent on scanning the user's lines of a hosts file. Each address or name costs one unit,
-// and an invalid address costs invalidCost more, because parsing it allocates. A typical block list fits. Later lines
-// are ignored, so the lines that we write may duplicate them.
+// readingCost is the budget for scanning the user's lines of a hosts file. Each address or name costs one unit. An
+// invalid address costs an extra invalidCost units, because parsing it allocates. The budget is enough for a typical
+// block list. Lines beyond the budget are not scanned, and our own lines may then duplicate them.
 const (
 	readingCost = 1 << 16
 	invalidCost = 4
 )
 
-// read scans the user's hosts file text, and sets to true each address-to-name mapping in s that it finds. The text may
-// have a million lines, so read stores none of them and quickly skips lines without an address.
+// read scans the user's part of a hosts file. For each address and name in s that the text already maps, it sets the
+// value in s to true. Because the text may have a million lines, read stores none of them, and quickly skips lines
+// without an address.
 func (s statements) read(text string) {
 	for at, cost := 0, 0; at < len(text) && cost < readingCost; at = nextLine(text, at) {
 		first, end := at, 0

@@ -32,7 +32,8 @@ type file struct {
 	unended bool // the user's last line has no newline
 }
 
-// parse splits a hosts file into the user's text and our hashes. It discards our lines, which are written again.
+// parse extracts two things from a hosts file: the user's text, and the hashes of the lines that we wrote. It discards
+// our lines themselves, because they are generated again.
 func parse(text string) *file {
 	f := &file{hashes: make(map[uint32]bool)}
 	if text != "" && !strings.HasSuffix(text, "\n") {
@@ -62,8 +63,9 @@ func parse(text string) *file {
 	return f
 }
 
-// nextMark finds the first marker line at or after from, which must be the start of a line. It returns the offsets of
-// that line and the next, or len(text) twice if there is none. text must end with a newline.
+// nextMark finds the next marker line in text, which must end with a newline. The search begins at the offset in the
+// from parameter, which must be the start of a line. It returns the offsets of the marker line and of the line after
+// it. If there is no marker, both results are len(text).
 func nextMark(text string, from int) (start, next int) {
 	for from < len(text) {
 		i := strings.Index(text[from:], mark)
@@ -106,8 +108,9 @@ func (f *file) learn(line string) {
 // later lines count as the user's. This bounds the work that a container can cause by editing the file.
 const mostForeign = 1 << 14
 
-// foreign scans piece, a chunk of text from inside our marked block. It appends the lines that the user wrote to
-// pieces, and records in f.hashes which of our own lines are still present.
+// foreign separates the user's lines from ours in one piece of text from inside our marked block. It appends the user's
+// lines to the pieces slice and returns that slice. For each of our lines that it finds, it sets the entry in f.hashes
+// to true.
 func (f *file) foreign(pieces []string, piece string) []string {
 	from := 0
 	for at := 0; at < len(piece) && len(f.hashes) > 0 && f.others < mostForeign; {
@@ -135,8 +138,8 @@ func (f *file) foreign(pieces []string, piece string) []string {
 	return pieces
 }
 
-// drop filters the lines that we want to write. It leaves out those that we wrote before and that the user has since
-// changed or removed, and adds their hashes to f.dropped. Hashes of lines that are no longer wanted are forgotten.
+// drop returns the wanted lines, without those that we wrote before and that the user has since changed or removed. It
+// adds the hashes of the omitted lines to f.dropped. The hash of a line that is no longer wanted is not kept.
 func (f *file) drop(wanted []string) []string {
 	return slices.DeleteFunc(slices.Clone(wanted), func(line string) bool {
 		h := hash(line)
