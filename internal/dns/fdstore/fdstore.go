@@ -40,8 +40,9 @@ type server struct {
 	streams net.Listener
 }
 
-// New returns a Store with the DNS sockets that an earlier process stored. The argument passed holds the files
-// inherited from systemd, under their systemd names. The second result holds the files that are not DNS sockets.
+// New returns a Store with the DNS sockets that an earlier process stored. It takes the files that this process
+// inherited from systemd, each named as systemd names it. The files that are not DNS sockets are returned in the second
+// result.
 func New(notify Notify, passed []*os.File) (s *Store, others []*os.File) {
 	s = &Store{notify: notify, left: make(map[string]server), used: make(map[string]server)}
 	for _, file := range passed {
