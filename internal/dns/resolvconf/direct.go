@@ -8,11 +8,12 @@ import (
 // ResolvedPath is where systemd-resolved(8) lists its upstream servers.
 const ResolvedPath = "/run/systemd/resolve/resolv.conf"
 
-// Direct adapts a host's resolv.conf for a container that has no embedded resolver and queries the servers itself. It
-// drops the servers that the container cannot reach. If none is left, it falls back as Docker does: to the upstream
-// servers of systemd-resolved if the file named its stub, or else to Google Public DNS. The callback resolved returns
-// systemd-resolved's upstream servers, and is called only if they are needed. Servers configured for the container are
-// kept, and a file that names no server gets none.
+// Direct adapts a host's resolv.conf for a container that has no embedded resolver and queries the name servers itself.
+// It drops the servers that the container cannot reach. It changes nothing if the servers were configured for the
+// container, or if the file lists none.
+//
+// If no server is left, Direct falls back as Docker does. If the file listed systemd-resolved's stub, Direct calls the
+// resolved callback and uses the upstream servers that it returns. The last resort is Google Public DNS.
 func (f *File) Direct(ipv6 bool, resolved func() []netip.Addr) {
 	if f.given || len(f.Servers) == 0 {
 		return

@@ -15,8 +15,8 @@ type External struct {
 	// Host is true if the server must be queried from the host's network namespace: it is on the host's loopback or on
 	// one of its interfaces, or it uses an IP version that the container lacks.
 	Host bool
-	// Fallback is true for a server from the host's resolv.conf that is queried from the container first. If the
-	// container cannot reach it, it may also be queried from the host.
+	// Fallback is true if the server may be queried from the host when the container cannot reach it. It is set only
+	// for servers from the host's resolv.conf that are queried from the container first.
 	Fallback bool
 }
 
@@ -50,14 +50,14 @@ type Container struct {
 	Ours func(netip.Addr) bool
 }
 
-// Internal rewrites the file for a container that uses the embedded resolver. It makes listener, the resolver's address
-// in the container, the only name server, and returns the previous servers as the resolver's upstreams. The resolver
-// never forwards to itself, though it may forward to a server on the host with the same address. As in libc, a host
-// file without servers means the loopback.
+// Internal rewrites the file for a container that uses the embedded resolver. The listener parameter is the resolver's
+// address in the container, and becomes the only name server. Internal returns the previous servers, for use as the
+// resolver's upstreams. It omits a server that would be the resolver itself, but keeps one that has the same address on
+// the host. As in libc, a host file that lists no servers means the loopback address.
 //
-// Options about how the host resolves names are dropped, unless they were configured for the container. Unless the
-// ndots argument is negative or the file still sets ndots, Internal adds an ndots option with that value, so that
-// clients can look up container names, which have no dots, without appending a search domain.
+// Options about how the host resolves names are dropped, unless they were configured for the container. If the ndots
+// parameter is not negative and the remaining options do not set ndots, Internal adds an ndots option with that value.
+// It lets clients look up container names, which have no dots, without appending a search domain.
 func (f *File) Internal(listener netip.Addr, ndots int, c Container) Outside {
 	out := f.queryOptions()
 	servers := f.Servers
@@ -100,8 +100,9 @@ func loopback(is4 bool) netip.Addr {
 	return netip.IPv6Loopback()
 }
 
-// fromHost reports whether a server must be queried from the host's namespace. A loopback or link-local server address
-// that was configured for the container refers to the container's own namespace.
+// fromHost reports whether a server must be queried from the host's network namespace. It returns false for a loopback
+// or link-local address that was configured for the container, because that address refers to the container's own
+// namespace.
 func (f *File) fromHost(server netip.Addr, c Container) bool {
 	is4 := server.Unmap().Is4()
 	lacks := is4 && !c.IPv4 || !is4 && !c.IPv6

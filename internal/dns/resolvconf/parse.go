@@ -46,8 +46,8 @@ func (f *File) directive(keyword, rest string) bool {
 	return true
 }
 
-// values splits the text after a keyword. libc would treat a trailing comment as values, such as the search domain "#",
-// which is never intended, so the comment is moved to its own line.
+// values splits the text after a keyword into words. It moves a trailing comment to a line of its own, because libc
+// would read the comment as more values, such as the search domain "#".
 func (f *File) values(rest string) []string {
 	values := strings.Fields(rest)
 	if i := slices.IndexFunc(values, startsComment); i >= 0 {

@@ -42,9 +42,9 @@ type File struct {
 	replaced []string
 }
 
-// Override applies a container's own DNS settings: each non-empty list replaces the file's. A single search domain "."
-// means none. An element may hold several words. If one contains a newline or another control character, Override
-// returns Invalid and changes nothing.
+// Override applies a container's own DNS settings. Each non-empty list replaces the corresponding list in the file. A
+// single search domain "." removes all search domains. An element of search or options may hold several words. If such
+// an element contains a newline or another control character, Override returns Invalid and changes nothing.
 func (f *File) Override(servers []netip.Addr, search, options []string) error {
 	const op = "override resolv.conf"
 	if i := slices.IndexFunc(servers, func(a netip.Addr) bool { return !writable(a) }); i >= 0 {
