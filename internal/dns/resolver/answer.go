@@ -23,7 +23,7 @@ type builder struct {
 }
 
 // localAnswer answers q from the container names in v. It builds the reply in out's buffer, in at most limit bytes. It
-// reports false if v does not know the name, so that the query must be forwarded.
+// returns false if v does not know the name; the caller must then forward the query.
 func localAnswer(out []byte, q *query, v *View, ttl uint32, ra uint16, limit int) ([]byte, bool) {
 	if q.edns {
 		limit -= optSize
@@ -69,9 +69,9 @@ func localAnswer(out []byte, q *query, v *View, ttl uint32, ra uint16, limit int
 	return b.out, true
 }
 
-// derived handles the queries that a View answers although it does not list their names: reverse (PTR) lookups in its
-// networks, and names such as _http._tcp.web that add underscore labels to a known name. It returns the PTR target if
-// there is one, the response code, and false if the query must be forwarded.
+// derived answers queries for two kinds of name that a View is responsible for but does not list. One is reverse (PTR)
+// names in the View's networks. The other is a known name with underscore labels in front, such as _http._tcp.web. It
+// returns the PTR target, if any, and the response code. The last result is false if the query must be forwarded.
 func derived(q *query, v *View) (name []byte, rcode int, known bool) {
 	if addr, ok := reverseAddr(q.name); ok {
 		name, inside := v.name(addr)

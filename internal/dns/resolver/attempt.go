@@ -20,8 +20,8 @@ const mostAttempts = 32
 type way struct {
 	upstream *Upstream
 	peer     *peer
-	// plain is set if queries are sent without an OPT (EDNS) record. The field "refused" is set as well if the reason
-	// is that the last query with an OPT record got no usable answer.
+	// The plain field is true if queries are sent without an OPT (EDNS) record. The refused field is true if EDNS was
+	// turned off because the last query with an OPT record got no usable answer.
 	plain, refused bool
 	// errors counts the network errors on this path. The path is abandoned when the count reaches wayErrors.
 	errors int
@@ -182,8 +182,8 @@ func (t *trip) read(x *attempt) (*answer, error) {
 // errCut is returned when an upstream's answer is truncated and cannot be fetched in full over TCP.
 var errCut = errors.New("does not give the whole answer by TCP")
 
-// broken records that attempt x failed with a network error or a malformed answer. It retries with EDNS, or from
-// another namespace, if that may help.
+// broken records that attempt x failed with a network error or a malformed answer. If it may help, it resends the query
+// with EDNS or from another network namespace.
 func (t *trip) broken(ctx context.Context, x *attempt, err error) {
 	if ctx.Err() != nil {
 		return

@@ -5,7 +5,8 @@ import "github.com/miekg/dns"
 // Backend is a source of local DNS answers that replaces a [View] when the names cannot be listed in advance. Unlike a
 // View, it allocates memory for each query.
 type Backend interface {
-	// Answer returns the records for the name and type in the header. The query is forwarded unless known is true.
+	// Answer returns the records for the name and type in the header. If the known result is false, the query is
+	// forwarded to an upstream server.
 	Answer(header dns.RR_Header) (answer, extra []dns.RR, known bool)
 	// Forwarded is called with each answer record that a client receives from an upstream server or the cache.
 	Forwarded(dns.RR)

@@ -104,8 +104,8 @@ func (c *cache) put(key string, a *answer) {
 	}
 }
 
-// evict advances the CLOCK hand and removes the first entry that has expired or was not used recently. It never removes
-// the entry fresh, which was just inserted.
+// evict advances the CLOCK hand and removes the first entry that has expired or was not used recently. The fresh
+// parameter is the entry that was just inserted, and is never removed.
 func (s *shard) evict(fresh *cached, now time.Time) {
 	for {
 		if s.hand >= len(s.ring) {

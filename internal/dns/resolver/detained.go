@@ -12,8 +12,8 @@ func whyDetained() *reason {
 }
 
 // permitted returns the upstreams that may be queried for the client. If the container's own firewall or routes block
-// DNS, it omits the upstreams that are queried from the host, which would bypass that block. This is checked before
-// sending, because a query from the host and its result are shared with other clients.
+// DNS, it omits the upstreams that are queried from the host, because using them would bypass the block. The check
+// cannot wait until a message is sent, because a query from the host and its result are shared with other clients.
 func (s *Server) permitted(upstreams []Upstream) []Upstream {
 	fromHost := func(u Upstream) bool { return u.Key == "" }
 	if s.options.Detained == nil || !slices.ContainsFunc(upstreams, fromHost) || !s.options.Detained(s.ctx) {

@@ -63,9 +63,9 @@ func appendKey(out []byte, s *upstreamSet, q *query) []byte {
 // load counts one Server's upstream queries in flight. The forwarder's mu guards it.
 type load struct{ inFlight int }
 
-// admits reports whether a Server, whose queries in flight are counted in l, may start another upstream query. Each
-// Server may always have reservedInFlight queries in flight. Beyond that it may use less than half of the forwarder's
-// free capacity, so that busy Servers cannot starve the others.
+// admits reports whether a Server may start another upstream query; l counts that Server's queries in flight. A Server
+// may start one if it has fewer than reservedInFlight, or fewer than half of the forwarder's free capacity. This keeps
+// busy Servers from starving the others.
 func (f *Forwarder) admits(l *load) bool {
 	free := f.options.MaxInFlight - int(f.inFlight.Load())
 	return l.inFlight < max(reservedInFlight, free/2)

@@ -37,24 +37,24 @@ type Upstream struct {
 	Address netip.AddrPort
 	// Dial connects to Address over "udp" or "tcp", and must honour the context. Nil means a plain net.Dialer.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
-	// Key identifies the namespace that Dial connects from, since different namespaces get different answers from one
-	// address. Upstreams with the same Key and Address share sockets and answers, so their Dial must be equivalent. A
-	// container can forge the answers in its namespace, so two containers must not share a key, except for queries from
-	// the host.
+	// Key identifies the network namespace that Dial connects from. It matters because the same address can give
+	// different answers in different namespaces. Upstreams with the same Key and Address share sockets and answers, so
+	// their Dial functions must be equivalent. Two containers may share a key only for queries sent from the host,
+	// because a container can forge the answers in its own namespace.
 	Key string
-	// Fallback, if not nil, is the same server queried from another namespace. It is used at once if the server is
-	// unreachable from this one, and in addition if the server is silent.
+	// Fallback, if not nil, is the same server as queried from another namespace. If this Upstream is unreachable, the
+	// query switches to Fallback at once. If this Upstream just does not answer, the query tries both.
 	Fallback *Upstream
-	// Barred, if set on an Upstream that is used as a Fallback, is called before each message to that upstream. If it
-	// returns true, the message is not sent.
+	// Barred, if not nil, is called before each message is sent to this upstream, and blocks the message by returning
+	// true. It is meant for an Upstream that is the Fallback of another.
 	Barred func(context.Context) bool
-	// Uncached keeps all answers from a list of upstreams out of the cache, if it is set on the list's first element.
+	// Uncached turns off caching for a whole list of upstreams. Only the value in the list's first element counts.
 	Uncached bool
 	// Stream makes all queries to the server use TCP.
 	Stream bool
-	// Timeout is how long clients wait for an answer (resolv.conf(5), timeout); 0 means 5 seconds. A longer timeout
-	// scales up the time limits in ForwarderOptions. If it is below 4 seconds, the next upstream is queried after half
-	// the timeout.
+	// Timeout is how long clients wait for an answer (the timeout option of resolv.conf(5)); 0 means 5 seconds. A value
+	// above 5 seconds scales up the time limits in ForwarderOptions. With a value below 4 seconds, the next upstream is
+	// queried after half of that time.
 	Timeout time.Duration
 }
 
@@ -79,16 +79,17 @@ type ForwarderOptions struct {
 	// Timeout is how long to wait for an answer before querying the next upstream, or the same one again; 0 means 2
 	// seconds. Late answers are still accepted.
 	Timeout time.Duration
-	// Attempts is how many times the list of upstreams is tried, in order, while none answers; 0 means 5.
+	// Attempts is the maximum number of passes through the list of upstreams when none of them answers; 0 means 5.
 	Attempts int
-	// Wait is how long a client waits before it gets an error; 0 means 4.5 seconds, so that clients learn the reason
-	// before their usual timeout of 5. The upstream query continues, so a client that retries, as most do, gets any
-	// answer that arrived.
+	// Wait is how long a client waits before it gets an error; 0 means 4.5 seconds. That default lets clients learn the
+	// reason before their usual 5-second timeout. The upstream query continues after the error. Most clients retry, and
+	// then get any answer that has arrived meanwhile.
 	Wait time.Duration
 	// Deadline limits the total time of an upstream query; 0 means twice Wait.
 	Deadline time.Duration
 	// MaxInFlight limits the distinct upstream queries in flight; 0 means 4096. Each takes a goroutine and a few KiB.
-	// One Server may always have 16, and otherwise less than half of the free capacity. Further queries fail.
+	// One Server is limited to 16 queries or half of the free capacity, whichever is more. Queries beyond the limit
+	// fail.
 	MaxInFlight int
 	// MaxSockets limits the total number of sockets to upstreams; 0 means 1024. Even at the limit, each upstream may
 	// have one UDP and one TCP socket.
@@ -177,9 +178,9 @@ func (f *Forwarder) Close() error {
 	return nil
 }
 
-// Forget closes the sockets of all upstreams with the given Key, and fails their pending queries. Open sockets keep a
-// network namespace alive, so call it before deleting one, after closing the servers that query from it. Otherwise
-// sockets close after 10 to 20 idle seconds.
+// Forget closes the sockets of all upstreams with the given Key, and fails their pending queries. Call it before
+// deleting a network namespace, because open sockets keep the namespace alive. Close the Servers that query from that
+// namespace first. Without Forget, a socket closes after it has been idle for 10 to 20 seconds.
 func (f *Forwarder) Forget(key string) {
 	f.forget(func(k peerKey) bool { return k.key == key }, errClosed)
 }

@@ -35,8 +35,8 @@ type Answer struct {
 
 // Verdict is a Gate's decision. The zero Verdict forwards the query as usual.
 type Verdict struct {
-	// Refused makes the query fail with NXDOMAIN. That code is used because libc then tries its next search domain,
-	// which it does not after REFUSED.
+	// Refused makes the query fail with NXDOMAIN. That code is used instead of REFUSED because it makes libc go on to
+	// its next search domain.
 	Refused bool
 	// Trusted sends the query to Options.TrustedUpstreams, whose answers the client cannot forge.
 	Trusted bool
@@ -46,13 +46,13 @@ type Verdict struct {
 	Bare bool
 	// Undecided, if not nil, makes the query wait until the channel is closed. The gate is then asked again.
 	Undecided <-chan struct{}
-	// Lenient forwards a query that is still Undecided after lenientWait. Without it, such a query fails at the
-	// client's timeout.
+	// Lenient forwards the query if the verdict is still undecided after lenientWait. If Lenient is false, such a query
+	// fails when the client's timeout expires.
 	Lenient bool
 }
 
-// lenientWait is how long a query waits for a lenient Gate's verdict before it is forwarded anyway. It leaves an
-// upstream half of the 4 seconds that Docker's resolver waits.
+// lenientWait is how long a query waits for a lenient Gate's verdict before it is forwarded anyway. Docker's resolver
+// waits 4 seconds for our answer, so this leaves half of that time for the upstream server.
 const lenientWait = 2 * time.Second
 
 // Resolved is a record of an answer: an address, or the target of a CNAME.
@@ -69,8 +69,9 @@ const longestChain = 16
 // any client whose queries are filtered by a Gate, and sends whyRefused as the Extended DNS Error text.
 const probeName, whyRefused = "egress-probe.invalid", "no egress policy allows this name"
 
-// Probe reports whether the DNS server on conn filters this client's queries with a Gate. It queries a name that every
-// such server refuses. A result of false and nil means that the server answered without filtering.
+// Probe reports whether the DNS server on conn filters this client's queries with a Gate. It finds out by querying a
+// name that every filtering server refuses. If the server answers without filtering, Probe returns false and a nil
+// error.
 func Probe(ctx context.Context, conn net.Conn) (gated bool, _ error) {
 	query := new(dns.Msg).SetQuestion(probeName+".", dns.TypeA).SetEdns0(ownSize, false)
 	reply, _, err := (&dns.Client{Timeout: clientTimeout}).ExchangeWithConnContext(ctx, query, &dns.Conn{Conn: conn})
@@ -92,8 +93,9 @@ func (q *query) text() string {
 	return plainName(name)
 }
 
-// gated handles a query for an external name from a client that has a Gate. Depending on the gate's verdict, it refuses
-// the query, passes it to s.outside for forwarding, or returns a waiter that waits for the decision.
+// gated handles a query for an external name from a client that has a Gate. If the gate has decided, the query is
+// either refused or passed to s.outside for forwarding. If the gate is undecided, the result is a waiter, on which the
+// caller waits for the decision.
 func (s *Server) gated(out []byte, q *query, upstreams []Upstream, stream bool) ([]byte, *waiter) {
 	v := Verdict{Refused: true}
 	if name := q.text(); name != probeName {
@@ -149,9 +151,9 @@ func (s *Server) failedFor(a *answer) {
 	}
 }
 
-// decide waits until the Gate has decided whether a query may be forwarded. If it may, decide starts the upstream
-// query, stores it in w.flight and returns nil. If not, it returns the error answer for the client. It also returns nil
-// if the server is closed meanwhile.
+// decide waits until the Gate has decided whether a query may be forwarded. If the query is allowed, decide starts the
+// upstream query, stores it in w.flight and returns nil. If the query is refused, or the late channel fires first,
+// decide returns the error answer for the client. If the server is closed meanwhile, it returns nil.
 func (s *Server) decide(w *waiter, late <-chan time.Time) *answer {
 	q, v := &w.query, w.verdict
 	patience := time.After(lenientWait)

@@ -139,7 +139,7 @@ func (l *upstreamConn) start(e *exchange, framed []byte) error {
 }
 
 // spent reports whether a failed query should be retried on another socket, because this socket rather than the
-// upstream was at fault. The flag "fresh" means that the socket was opened for this query.
+// upstream was at fault. The fresh parameter is true if the socket was opened for this query.
 func (l *upstreamConn) spent(err error, fresh bool) bool {
 	switch {
 	case errors.Is(err, errLineBusy) && !l.stream:
@@ -222,7 +222,8 @@ func (l *upstreamConn) busy() bool {
 	return len(l.pending) > 0 || !l.retired && time.Since(l.used) < lineIdle
 }
 
-// receive reads one message. It returns a timeout, which may be retried, only if no part of a message was read.
+// receive reads one message. It returns a timeout error only if no part of a message has been read, so the caller can
+// safely retry after a timeout.
 func (l *upstreamConn) receive(buffer []byte) ([]byte, error) {
 	if err := l.conn.SetReadDeadline(time.Now().Add(lineIdle)); err != nil {
 		return nil, err

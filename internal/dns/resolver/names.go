@@ -206,10 +206,11 @@ type View struct {
 }
 
 // NewView returns a View that searches a container's private names first, and then each network's names in order. It
-// copies only pointers, any of which may be nil.
+// shares the given Names instead of copying them. A nil Names is skipped.
 //
-// For each name and record type, the first Names that has records wins. A name with IPv4 addresses in the first network
-// and both families in the second gets IPv4 from the first and IPv6 from the second.
+// For each name and record type, the first Names that has records wins. For example, if a name has only IPv4 addresses
+// in the first network and both families in the second, its IPv4 addresses come from the first and its IPv6 addresses
+// from the second.
 func NewView(private *Names, networks ...*Names) *View {
 	v := &View{layers: make([]*Names, 0, 1+len(networks))}
 	for _, n := range append([]*Names{private}, networks...) {
@@ -220,8 +221,8 @@ func NewView(private *Names, networks ...*Names) *View {
 	return v
 }
 
-// each calls fn with the records of the name key from each Names in the view, in order, until fn returns false. It
-// reports whether any of them has the name.
+// each looks up a name, given as key, in every Names of the view in order. It calls fn with the records that it finds,
+// until fn returns false. It reports whether the name was found at all.
 func (v *View) each(key []byte, fn func(*node) bool) bool {
 	known := false
 	if v == nil {
@@ -314,8 +315,8 @@ func (v *View) Lookup(name string) (addrs []netip.Addr, known bool) {
 	return addrs, known
 }
 
-// LookupAddr returns an address's name without a final dot, or "" if it has none. The second result reports whether the
-// address has a name or lies in one of the view's networks, in which case the query must not be forwarded.
+// LookupAddr returns an address's name without a final dot, or "" if it has none. The second result is true if the
+// address has a name or lies in one of the view's networks. A reverse query for such an address must not be forwarded.
 func (v *View) LookupAddr(addr netip.Addr) (name string, inside bool) {
 	wire, inside := v.name(addr.Unmap().WithZone(""))
 	return nameText(wire), inside
@@ -385,7 +386,8 @@ func nibble(label []byte) byte {
 	return 16
 }
 
-// decimal parses a label with a number from 0 to 255. size is the number of bytes read, or 0 for any other label.
+// decimal parses the first DNS label as a decimal number from 0 to 255. It returns the number and how many bytes it
+// read. The byte count is 0 if the label is not such a number.
 func decimal(labels []byte) (value byte, size int) {
 	if len(labels) == 0 {
 		return 0, 0

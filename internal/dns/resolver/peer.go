@@ -82,8 +82,8 @@ func (p *peer) pool(stream bool) *pool {
 	return &p.udp
 }
 
-// pick returns the least busy usable socket, or nil, and whether another socket should be opened. The argument most is
-// the pool's size limit.
+// pick returns the least busy usable socket, or nil if there is none. The second result is true if the caller should
+// open another socket. The parameter called most is the maximum number of sockets in the pool.
 func (p *pool) pick(most int) (found *upstreamConn, more bool) {
 	now := time.Now()
 	var old []*upstreamConn
@@ -109,8 +109,8 @@ func (p *pool) pick(most int) (found *upstreamConn, more bool) {
 	return found, more || found == nil
 }
 
-// line returns a UDP socket to the upstream, or a TCP one if stream is set. fresh is true if it was opened for this
-// query.
+// line returns a socket to the upstream: TCP if the stream parameter is true, and otherwise UDP. The fresh result is
+// true if the socket was opened for this query.
 func (p *peer) line(ctx context.Context, u Upstream, stream bool) (l *upstreamConn, fresh bool, err error) {
 	pool, most := p.pool(stream), peerPorts
 	if stream {

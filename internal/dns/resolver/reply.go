@@ -94,9 +94,9 @@ func parseAnswer(msg, question []byte, verbatim bool) (*answer, error) {
 				}
 				opt, kept = record, i
 			case record.kind == dns.TypeTSIG || opt.end > 0 && !verbatim:
-				// Do not collect the TTLs of these records. A TSIG record has no real TTL. Records after the OPT record
-				// are dropped, as additional records may be, because removing the OPT record could break their
-				// compression pointers.
+				// Skip the TTLs of these records. A TSIG record has no real TTL. Records after the OPT record will be
+				// dropped, because removing the OPT record could break their compression pointers. DNS allows dropping
+				// them, since they are in the additional section.
 			default:
 				a.ttls = append(a.ttls, uint16(record.fixed+4))
 				facts.add(msg, section, record)
@@ -157,8 +157,8 @@ func (f *facts) add(msg []byte, section int, r rr) {
 // to 5 minutes.
 const failureLife = time.Second
 
-// life returns how long an answer may be cached. A negative answer is cached as long as its SOA record says, and not at
-// all without one (RFC 2308, section 5).
+// life returns how long an answer may be cached. A negative answer is cached for the time that its SOA record gives. A
+// negative answer without an SOA record is not cached (RFC 2308, section 5).
 func (f *facts) life(rcode int, truncated bool) time.Duration {
 	switch {
 	case truncated:

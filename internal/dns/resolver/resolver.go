@@ -8,11 +8,11 @@
 //
 // # Local answers
 //
-// A name in the view is answered from it for all types, with an empty answer if it has no record of the type, so a
-// container's name never reaches an upstream. The same holds for underscore names below it, such as _http._tcp.web (RFC
-// 8552), and for reverse names in the view's networks, which get NXDOMAIN if the address has no name. These answers
-// have the AA bit, a short TTL and no SOA record, so that no cache remembers that a name did not exist yet (RFC 2308,
-// section 5). ANY gets one HINFO record (RFC 8482, section 4.2).
+// A query for a name in the view is never forwarded, whatever its type. If the name has no record of that type, the
+// answer is empty. Two other kinds of name are also answered locally: underscore names below a known name, such as
+// _http._tcp.web (RFC 8552), and reverse names in the view's networks. A reverse name gets NXDOMAIN if the address has
+// no name. Local answers have the AA bit and a short TTL. They have no SOA record, which keeps clients from caching
+// negative answers (RFC 2308, section 5). ANY gets one HINFO record (RFC 8482, section 4.2).
 //
 // Zone transfers and classes other than IN get REFUSED, and opcodes other than QUERY get NOTIMP. A malformed query gets
 // FORMERR. A message without a full header, or one that is itself a response, is dropped.
@@ -23,8 +23,8 @@
 // its TTLs and its hop-by-hop OPT record (RFC 6891) are changed. Identical queries are sent once and their answers
 // cached, for all containers with the same upstreams.
 //
-// A silent upstream is retried, by other routes if there are any, while the next one is queried too. Any answer that
-// arrives before the query's deadline is considered.
+// If an upstream does not answer, the next one is queried. The silent one is retried meanwhile, from another network
+// namespace if possible. Any answer that arrives before the query's deadline is considered.
 //
 // Queries with extra data, such as a client subnet or a signature, are forwarded unchanged (RFC 5625), and are neither
 // shared nor cached.

@@ -35,9 +35,10 @@ type Options struct {
 	// zero. It is short because a name may move to another container at any time, and a query costs only microseconds.
 	TTL time.Duration
 	// Upstreams returns, in order, the servers for names that are not in the view. It is called concurrently and must
-	// not block, and the returned slice must not be modified afterwards. Without upstreams such queries get SERVFAIL:
-	// libc then tries its next search domain, which it does not after REFUSED, and NXDOMAIN would be wrong from a
-	// server that does not know all names.
+	// not block, and the returned slice must not be modified afterwards.
+	//
+	// If there are no upstreams, queries for such names get SERVFAIL. REFUSED would stop libc from trying its next
+	// search domain, and NXDOMAIN would be wrong because this server does not know all names.
 	Upstreams func() []Upstream
 	// Gate, if set, returns the Gate for a client's external queries, or nil if it has none. It is called concurrently
 	// and must not block.
@@ -46,14 +47,15 @@ type Options struct {
 	// Verdict selects them. If TrustedUpstreams is nil, Upstreams is used.
 	TrustedUpstreams func() []Upstream
 	// SplitDomains, if set, returns the domains for split DNS, in lower case and without a final dot. Queries for names
-	// in them go to SplitUpstreams, unless there are no Upstreams at all. It is called concurrently and must not block.
+	// in these domains go to SplitUpstreams, provided that Upstreams returns at least one server. SplitDomains is
+	// called concurrently and must not block.
 	SplitDomains func() []string
 	// SplitUpstreams returns the servers for names in SplitDomains. The client must not be able to forge their answers.
 	// It is called concurrently and must not block, and the returned slice must not be modified afterwards.
 	SplitUpstreams func() []Upstream
 	// Detained, if set, reports whether the client's own firewall or routes block its outgoing queries. If so, the
-	// upstreams that are queried from the host (those with an empty Key) are skipped. It is called for each query to
-	// such an upstream that the cache does not answer.
+	// upstreams that are queried from the host (those with an empty Key) are skipped. Detained is called whenever a
+	// query misses the cache and would go to such an upstream.
 	Detained func(context.Context) bool
 	// Forwarder queries the upstreams. It is not closed with the Server. If it is nil, nothing is forwarded.
 	Forwarder *Forwarder
@@ -171,8 +173,8 @@ func whyLate(upstreams []Upstream) *reason {
 	return &reason{code: dns.ExtendedErrorCodeNoReachableAuthority, text: text}
 }
 
-// handle builds the answer to a UDP or TCP message in out's buffer. It returns a waiter instead if the answer is not
-// ready yet, and neither if the message is dropped.
+// handle builds the answer to a UDP or TCP message in out's buffer, and returns it. If the answer is not ready yet, it
+// returns a waiter instead. If the message is dropped, both results are nil.
 func (s *Server) handle(out, msg []byte, q *query, stream bool) (answer []byte, wait *waiter) {
 	if len(msg) < headerSize || flags(msg)&bitQR != 0 {
 		s.malformed.Add(1)

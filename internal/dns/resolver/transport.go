@@ -30,8 +30,8 @@ const (
 
 // Packets is the UDP socket on which a Server receives queries and sends replies.
 type Packets interface {
-	// Exchange waits for datagrams, calls answer for each, and sends the replies. answer appends its reply to out; an
-	// empty reply is not sent. After Close, Exchange returns net.ErrClosed.
+	// Exchange waits for datagrams, passes each to the answer callback, and sends the replies. The callback appends its
+	// reply to the out buffer and returns it; an empty reply is not sent. After Close, Exchange returns net.ErrClosed.
 	Exchange(answer func(out, msg []byte, from netip.AddrPort) []byte) error
 	// SetReadDeadline sets the time at which Exchange stops waiting.
 	SetReadDeadline(time.Time) error
@@ -41,8 +41,8 @@ type Packets interface {
 }
 
 // serveUDP answers datagrams in sequence until the server is closed, and then closes the socket. Only queries that wait
-// for upstreams get a goroutine. A second reader adds no throughput, and raises a single client's latency by a fifth,
-// because the two wake each other.
+// for upstreams get a goroutine. There is only one reader: a second would add no throughput, and would raise a single
+// client's latency by a fifth because the readers wake each other.
 func (s *Server) serveUDP() {
 	defer s.udp.Close() //nolint:errcheck // nothing is lost
 	var q query
@@ -182,7 +182,8 @@ func (c *connection) answer(msg []byte, q *query) bool {
 	return true
 }
 
-// send builds an answer and sends it, unless it is empty. A client that does not read it is disconnected.
+// send calls build to get an answer and sends it, unless it is empty. If the write fails or times out, send closes the
+// connection and returns false.
 func (c *connection) send(build func(out []byte) []byte) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -28,8 +28,8 @@ type trip struct {
 	sent    int
 	answers chan *exchange
 
-	// last is the most recent error answer, such as SERVFAIL, and cut is a truncated answer. One of them is returned if
-	// no better answer arrives.
+	// The last field holds the most recent error answer, such as SERVFAIL. The cut field holds a truncated answer. The
+	// client gets one of them if no better answer arrives.
 	last, cut *answer
 	errs      []string
 }
@@ -38,7 +38,8 @@ type trip struct {
 type server struct {
 	rank int // position in the trip's query order
 	ways []way
-	// used is how many elements of the field "ways" are being tried. The second is added when the first fails.
+	// used is the number of entries in the ways slice that are being tried. The second entry is tried only after the
+	// first has failed.
 	used int
 	// done is set once the server has answered with an error.
 	done bool
@@ -110,8 +111,8 @@ func (t *trip) way(u *Upstream) way {
 	return way{upstream: u, peer: p, plain: !edns}
 }
 
-// up reports whether an upstream is considered up. If it is down, up occasionally probes it in the background, while
-// the client gets its answer from the others.
+// up reports whether an upstream is considered reachable. For an upstream that is down, it occasionally starts a probe
+// in the background. The client does not wait for the probe, and gets its answer from the other upstreams.
 func (t *trip) up(w way) bool {
 	up, probe := w.peer.state(t.began)
 	if probe {
@@ -165,8 +166,8 @@ func (t *trip) run() *answer {
 	return t.failure()
 }
 
-// turn returns how long to wait for an upstream before querying the next. With a short client timeout, it leaves time
-// for a second upstream.
+// turn returns how long to wait for an upstream before querying the next. The result is at most half of the client's
+// timeout, to leave time for a second upstream.
 func (t *trip) turn(s *server) time.Duration {
 	turn := t.forwarder.options.Timeout
 	if given := s.ways[0].upstream.Timeout; given > 0 {
@@ -179,9 +180,9 @@ func (t *trip) stretched(d time.Duration) time.Duration {
 	return time.Duration(float64(d) * t.stretch)
 }
 
-// awaitAnswer waits for a usable answer until the timeout, or until nothing is pending for s (for any server, if s is
-// nil). A negative answer is held back while servers earlier in the list may still answer, since they may know names
-// that others do not.
+// awaitAnswer waits for a usable answer and returns it. It gives up after the given duration, or when no query to
+// server s is pending. A nil s stands for all servers. A negative answer is held back while servers earlier in the list
+// may still answer, because they may know names that later servers do not.
 func (t *trip) awaitAnswer(ctx context.Context, s *server, wait time.Duration) *answer {
 	timer := time.NewTimer(wait)
 	defer timer.Stop()
