@@ -24,9 +24,9 @@ type Driver struct{ config Config }
 // New returns a bridge driver that uses config.
 func New(config Config) *Driver { return &Driver{config} }
 
-// Plan implements cnm.Driver. It rejects unknown option names; Network checks the values later, once the subnets are
-// known. If the user named the bridge, Plan reports it as a LAN segment, because only a bridge that another program
-// created can lead to other machines.
+// Plan implements cnm.Driver. It rejects unknown option names; the Network method checks the values later, once the
+// subnets are known. If the user named the bridge, Plan reports that bridge as a LAN segment. Such a bridge may have
+// been created by another program and lead to other machines, which a bridge of our own cannot.
 func (*Driver) Plan(n *cnm.Network) (cnm.Plan, error) {
 	d := label.NewDecoder(n.Options, networkOptions...)
 	if d.Err() != nil {
@@ -75,7 +75,8 @@ func checkPools(network *cnm.Network) error {
 	return nil
 }
 
-// derivedMAC returns a fixed MAC address for a network's bridge, so that it does not change with the bridge's ports.
+// derivedMAC derives a MAC address for a network's bridge from the network ID. Without a fixed address, the bridge's
+// MAC address would change as ports come and go.
 func derivedMAC(networkID string) netstate.MAC {
 	sum := sha256.Sum256([]byte("bridge " + networkID))
 	return linkoption.Local(sum[:])

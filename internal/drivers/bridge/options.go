@@ -14,8 +14,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/label"
 )
 
-// Names of driver and network options. Some have a second spelling, listed in driverOptions or networkOptions: the
-// struct field name that Go callers of early libnetwork releases used.
+// Names of driver and network options. Some options are also accepted under the Go struct field name that early
+// libnetwork releases used; driverOptions and networkOptions list those names.
 const (
 	prefix          = "com.docker.network."
 	optName         = prefix + "bridge.name"

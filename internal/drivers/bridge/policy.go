@@ -55,8 +55,8 @@ func (d *Driver) forwarding(n *cnm.Network, o *network) []netstate.Sysctl {
 		out = append(out, onBridge("route_localnet"))
 	}
 	if policy.Guarded && len(n.Subnets4) > 0 {
-		// Replies from published ports are routed as if their source were the host address that the client connected
-		// to, so the bridge must accept packets with a local source address.
+		// Let the bridge accept packets with a local source address. This is needed for replies from published ports,
+		// which are routed as if their source were the host address that the client connected to.
 		out = append(out, onBridge("accept_local"))
 	}
 	return out

@@ -92,7 +92,8 @@ func (p *publisher) hosts() []netip.Addr {
 	return []netip.Addr{netip.IPv4Unspecified(), netip.IPv6Unspecified()}
 }
 
-// bind returns the binding for one host address. It reports false if no container address can be reached from it.
+// bind returns the port binding for one host address. It returns false if that host address cannot be forwarded to any
+// of the container's addresses.
 func (p *publisher) bind(host netip.Addr, targets []netip.Addr) (cnm.PortBinding, bool) {
 	target, ok := p.target(host, targets)
 	if !ok {
@@ -106,9 +107,9 @@ func (p *publisher) bind(host netip.Addr, targets []netip.Addr) (cnm.PortBinding
 	return binding, true
 }
 
-// target returns the container address that the given host address forwards to, and whether there is one. That is the
-// container's address of the same IP family or, for an IPv6 host address that the userland proxy serves, its IPv4
-// address.
+// target returns the container address to which the given host address forwards, and whether there is one. It prefers
+// the container's address of the same IP family. If there is none, an IPv6 host address can forward to the container's
+// IPv4 address through the userland proxy.
 func (p *publisher) target(host netip.Addr, targets []netip.Addr) (netip.Addr, bool) {
 	for _, target := range targets {
 		if target.Is4() == host.Is4() {

@@ -55,8 +55,8 @@ func (o *network) parseEndpoint(ep *cnm.Endpoint) (*endpoint, error) {
 	return e, d.Err()
 }
 
-// sources returns the firewall rules that stop the endpoint from spoofing source addresses, which apply to its host
-// veth, and the sysctls for that link.
+// sources returns the firewall rules and sysctls for the host end of an endpoint's veth pair. The rules stop the
+// endpoint from spoofing source addresses.
 func (d *Driver) sources(o *network, ep *cnm.Endpoint, e *endpoint, hostLink string) ([]netstate.Intent, []netstate.Sysctl) {
 	if e.unchecked || !d.checksSources() {
 		// Without source checks, some of the container's frames bypass the bridge and reach the IP stack of the host
@@ -73,8 +73,8 @@ func (d *Driver) sources(o *network, ep *cnm.Endpoint, e *endpoint, hostLink str
 	return port.Intents(), linkoption.PortSysctls(hostLink)
 }
 
-// checksSources reports whether the firewall checks source addresses. It does not if NoSourceCheck is set, or if the
-// driver manages neither the IPv4 nor the IPv6 firewall.
+// checksSources reports whether the firewall checks source addresses. It does so if NoSourceCheck is false and the
+// driver manages the firewall for at least one IP family.
 func (d *Driver) checksSources() bool {
 	return !d.config.NoSourceCheck && (!d.config.NoFilter4 || !d.config.NoFilter6)
 }
