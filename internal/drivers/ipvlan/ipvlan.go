@@ -119,8 +119,8 @@ func onLink(n *cnm.Network, ep *cnm.Endpoint) (gateway4, gateway6 netip.Addr) {
 	return gateway4, gateway6
 }
 
-// neighbors returns on-link routes to the network's other subnets, so that they are reachable whichever network
-// provides the sandbox's default route.
+// neighbors returns on-link routes to the network's other subnets. They keep those subnets reachable even if the
+// sandbox's default route goes through another network.
 func neighbors(own netip.Prefix, link string, subnets []cnm.Subnet) []netstate.Route {
 	var out []netstate.Route
 	for _, s := range subnets {
