@@ -176,8 +176,8 @@ func ParseBits(text string) (uint64, error) {
 	return n * factor, nil
 }
 
-// Limits returns the rate limit to install on link, or nil if b is unlimited. The argument through, if not empty, names
-// the IFB link that incoming traffic is redirected through for shaping.
+// Limits returns the rate limit to install on link, or nil if b is unlimited. To limit incoming traffic, set the
+// through parameter to the name of the IFB link on which that traffic is shaped.
 func (b Bandwidth) Limits(link, through string) []netstate.Limit {
 	if b.Rate == 0 {
 		return nil

@@ -20,8 +20,8 @@ func Sysctls(link string, ipv6 bool) []netstate.Sysctl {
 }
 
 // HostSysctls returns the sysctls for a network's link on the host: ignore router advertisements and redirects, skip
-// duplicate address detection, and use loose reverse path filtering. They apply only if libnetwork created the link,
-// since the host may get its own addresses through a pre-existing one.
+// duplicate address detection, and use loose reverse path filtering. The sysctls are set only if libnetwork created the
+// link, because the host may depend on an existing link's settings to get its own addresses.
 func HostSysctls(link string, ipv6 bool) []netstate.Sysctl {
 	out := append(ipv6Sysctls(link, ipv6),
 		netstate.Sysctl{Key: "net/ipv4/conf/" + link + "/accept_redirects", Value: "0"},
@@ -54,8 +54,8 @@ func LinkLocal(mac netstate.MAC) netip.Addr {
 	return netip.AddrFrom16([16]byte{0xfe, 0x80, 8: mac[0] ^ 2, mac[1], mac[2], 0xff, 0xfe, mac[3], mac[4], mac[5]})
 }
 
-// PortSysctls returns the sysctls for the host end of a veth pair. It must ignore router advertisements, which would
-// reach it unfiltered if it were detached from its bridge.
+// PortSysctls returns the sysctls for the host end of a veth pair. They make the link ignore router advertisements,
+// which would reach it unfiltered if it were detached from its bridge.
 func PortSysctls(link string) []netstate.Sysctl {
 	return []netstate.Sysctl{{Key: "net/ipv6/conf/" + link + "/accept_ra", Value: "0", Optional: true}}
 }
