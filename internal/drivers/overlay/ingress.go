@@ -8,8 +8,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// IngressMTU returns the size in bytes of the longest packet that crosses an ingress tunnel, encrypted or not, without
-// fragmentation. Ingress tunnels carry traffic for published services between hosts.
+// IngressMTU returns the size in bytes of the longest packet that fits through an ingress tunnel without fragmentation,
+// whether or not the tunnel is encrypted. Ingress tunnels carry traffic for published services between hosts.
 func IngressMTU(self *cnm.Self) int {
 	switch c := (host{self}); {
 	case c.MTU == 0: // no cluster store, so no tunnels
@@ -37,14 +37,14 @@ func (d *Driver) ingressParts(c host, encrypted bool) []netstate.Part {
 }
 
 // warnLiberal is the warning that is logged once when we set nf_conntrack_tcp_be_liberal. That sysctl is needed because
-// an address can move to another host and back. Conntrack has missed TCP segments meanwhile, and would break the
-// connections by treating the next segments as out of window.
+// an address can move to another host and back. While the address is away, this host's conntrack misses TCP segments.
+// Without the sysctl, it would then treat later segments as out of window and break the connections.
 const warnLiberal = "enabled liberal TCP connection tracking on the host, so that connections survive a move between hosts"
 
-// ingressPart returns the desired kernel state of an ingress tunnel, which carries published services' traffic between
-// hosts: its VXLAN link, forwarding entries and firewall rules. The link accepts full-size packets, and leaves them to
-// be fragmented if the path MTU is smaller. An ICMP "too big" error would not work, since it would name addresses that
-// the sender does not know.
+// ingressPart returns the desired kernel state of an ingress tunnel: its VXLAN link, forwarding entries and firewall
+// rules. The tunnel carries published services' traffic between hosts. Its link accepts full-size packets even if the
+// path MTU is smaller, and relies on fragmentation. Rejecting them with an ICMP "too big" error would not work, because
+// the error would name addresses that the sender does not know.
 func (d *Driver) ingressPart(c host, h cnm.IngressTunnel) netstate.Part {
 	link, local := h.Link(), c.Address
 	if h.Encrypted {
@@ -110,9 +110,9 @@ func (d *Driver) routed(part netstate.Part, h cnm.IngressTunnel) netstate.Part {
 	return part
 }
 
-// nextHop returns the gateway for the route to another host's tunnel address. In IPv4 that is the address itself. IPv6
-// needs a different address, because each network adds the route again, and Linux then refuses a gateway that is itself
-// reached through a gateway.
+// nextHop returns the gateway for the route to another host's tunnel address. For IPv4 it returns that address itself.
+// For IPv6 it returns a different one, because Linux refuses an IPv6 gateway that is itself reached through a gateway.
+// That would be the case as soon as a second network added the same route.
 func nextHop(host netip.Addr) netip.Addr {
 	if host.Is4() {
 		return host

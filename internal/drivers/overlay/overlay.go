@@ -102,8 +102,9 @@ func (c host) parse(n *cnm.Network) (o options, _ error) {
 	return o, decoder.Err()
 }
 
-// clusterMTU returns the container MTU of a Swarm network, which must be the same on all its hosts. The argument "path"
-// is the network's MTU option, which gives the MTU between hosts, and "channeled" selects IPsec encryption.
+// clusterMTU returns the container MTU of a Swarm network, which must be the same on all its hosts. The path parameter
+// is the MTU between hosts, taken from the network's MTU option; 0 means the default. The channeled parameter is true
+// if the network is encrypted with IPsec.
 func clusterMTU(path int, channeled bool) int {
 	mtu := cmp.Or(path, netstate.DefaultMTU) - overhead4
 	if channeled {
@@ -115,8 +116,8 @@ func clusterMTU(path int, channeled bool) int {
 
 func (c host) pathMTU() int { return cmp.Or(c.MTU, netstate.DefaultMTU) }
 
-// encryptedMTU returns the largest packet that crosses the path unfragmented after encryption. It always leaves
-// containers the IPv6 minimum MTU, even if the encrypted packets must then be fragmented.
+// encryptedMTU returns the size of the largest packet that still fits the path MTU after encryption. The result is
+// never too small to give containers the IPv6 minimum MTU, even if the encrypted packets must then be fragmented.
 func (c host) encryptedMTU() int {
 	mtu := c.pathMTU() - c.encryptionOverhead()
 	if c.AlignedMTU {
@@ -209,8 +210,8 @@ func (d *Driver) Network(self *cnm.Self, n *cnm.Network) ([]netstate.Part, error
 		own.Sysctls = append(own.Sysctls, linkoption.HostSysctls(name, false)...)
 		own.Intents = append(own.Intents, netstate.Intent{Kind: netstate.Tunneled, TunnelID: id, Port: port, Encrypted: o.encrypted, Channeled: o.channeled})
 		if !o.multicast {
-			// Forward frames for a container that has moved on to its new host, until the sender learns of the move. Do
-			// not do this on multicast networks: two hosts that both flood and forward frames would loop them forever
+			// If a container has moved to another host, relay its frames to that host until the sender learns of the
+			// move. Multicast networks are excluded: two hosts that both flood and relay frames would loop them forever
 			// if they lost their firewall rules.
 			own.Intents = append(own.Intents, netstate.Intent{Kind: netstate.Relay, Link: name})
 		}
