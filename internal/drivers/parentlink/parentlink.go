@@ -34,7 +34,8 @@ type Network struct {
 	Own bool
 	// MTU is in bytes; zero means the parent's.
 	MTU int
-	// base and vlan are the two parts of a parent such as eth0.10, which is created if it does not exist.
+	// base and vlan are the underlying link and the VLAN ID of a parent with a name such as eth0.10. Such a VLAN link
+	// is created if it does not exist.
 	base string
 	vlan int
 }
@@ -42,12 +43,12 @@ type Network struct {
 // idLength is how many characters of an ID go into a link's name.
 const idLength = 12
 
-// LinkName returns the name of a link that is created for network n: the prefix start, followed by the short network
-// ID.
+// LinkName returns the name for a link that is created for network n. The name is the given prefix followed by the
+// short network ID.
 func LinkName(start string, n *cnm.Network) string { return start + n.ID[:min(idLength, len(n.ID))] }
 
-// NewDecoder returns a decoder for a network's options. It accepts the options common to macvlan and ipvlan, and the
-// driver-specific option names in the argument own.
+// NewDecoder returns a decoder for a network's options. The decoder accepts the options common to macvlan and ipvlan,
+// plus the driver-specific option names that the caller passes.
 func NewDecoder(n *cnm.Network, own ...string) *label.Decoder {
 	known := [][]string{{optParent}, {optMTU, "Mtu"}, {optIfacePrefix, "ContainerIfacePrefix"}, {optNMsgs}, {optMsgInterval}}
 	for _, name := range own {
@@ -136,15 +137,16 @@ func (o Network) Parts(n *cnm.Network, load netstate.Load) []netstate.Part {
 		owner = cnm.ParentOwner(o.Parent)
 		link.Kind, link.Parent, link.VLANID = netstate.VLAN, o.base, o.vlan
 		link.Adopt = true
-		// In the L3 modes the host routes for containers, and needs a link-local address for neighbour discovery.
-		// Otherwise it should have none on this link.
+		// In the L3 modes the host routes for containers, and needs an IPv6 link-local address on this link for
+		// neighbour discovery. In the other modes, disable IPv6 so that the host has no address on the link.
 		link.NoIPv6 = load.Mode != netstate.ModeL3 && load.Mode != netstate.ModeL3S
 	}
 	return []netstate.Part{{Owner: owner, Links: []netstate.Link{link}}}
 }
 
-// Shim returns the desired state of a link that connects the host itself to the network. It routes only the range that
-// endpoints get addresses from, since the host may have its own route to the rest of the subnet.
+// Shim returns the desired state of a link that connects the host itself to the network. Only the address range from
+// which endpoints are allocated is routed through that link, because the host may have its own route to the rest of the
+// subnet.
 func (o Network) Shim(n *cnm.Network, link netstate.Link) netstate.Part {
 	link.Name, link.Parent, link.MTU = LinkName(netstate.ShimPrefix, n), o.Parent, o.MTU
 	sum := sha256.Sum256([]byte("shim " + n.ID))
@@ -176,8 +178,8 @@ func reach(s cnm.Subnet, asked []cnm.PoolConfig) netip.Prefix {
 	return s.Pool.Prefix.Masked()
 }
 
-// Gateways returns the next hops of an endpoint's default routes: those that the user
-// named for the subnets of its addresses.
+// Gateways returns the next hops of an endpoint's default routes. Each is the gateway that the user specified for the
+// subnet that contains the endpoint's address, or the zero Addr if there is none.
 func Gateways(n *cnm.Network, ep *cnm.Endpoint) (gateway4, gateway6 netip.Addr) {
 	if n.Internal {
 		return gateway4, gateway6
