@@ -13,8 +13,9 @@ const (
 	longestOption = 16 << 10 // bytes per key or value
 )
 
-// AllocateNetwork has the plugin reserve cluster-wide resources for a global-scope network. It returns the options to
-// create the network with on each node: the record's, plus the plugin's changes. The method is optional for plugins.
+// AllocateNetwork asks the plugin to reserve cluster-wide resources for a global-scope network. It returns the options
+// with which each node must create the network: n's own options, merged with those in the plugin's reply. Plugins need
+// not implement this call.
 func (d *Driver) AllocateNetwork(ctx context.Context, n *cnm.Network) (map[string]string, error) {
 	options := make(map[string]string, len(n.Options))
 	for key, value := range n.Options {

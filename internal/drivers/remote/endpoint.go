@@ -130,8 +130,8 @@ func (d *Driver) DeleteEndpoint(ctx context.Context, n *cnm.Network, ep *cnm.End
 // mostInfo is how many labels a plugin may return for an endpoint.
 const mostInfo = 256
 
-// EndpointOperInfo returns the plugin's information on an endpoint, by label, in JSON
-// types. It is empty if the plugin does not have the method.
+// EndpointOperInfo returns the plugin's information about an endpoint, as a map of decoded JSON values. The map is
+// empty if the plugin does not implement this call.
 func (d *Driver) EndpointOperInfo(ctx context.Context, n *cnm.Network, ep *cnm.Endpoint) (map[string]any, error) {
 	var reply protocol.EndpointInfoReply
 	if err := ignoreNotImplemented(d.repeat(ctx, "EndpointOperInfo", protocol.EndpointRequest{NetworkID: n.ID, EndpointID: ep.ID}, &reply)); err != nil {

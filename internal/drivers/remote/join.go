@@ -83,8 +83,9 @@ func accept(n *cnm.Network, ep *cnm.Endpoint, sandbox *cnm.Sandbox, own *linkopt
 	return adopt(ep, sandbox, source, own), nil
 }
 
-// record stores the plugin's Join reply in the endpoint of a sandbox that has no network namespace. No link is moved,
-// so the interface keeps the plugin's name for it, and the plugin may report gateways and routes without an interface.
+// record stores the plugin's Join reply in an endpoint whose sandbox has no network namespace. Because no link is moved
+// into such a sandbox, the interface keeps the name that the plugin gave it. The plugin may also report gateways and
+// routes without any interface.
 func record(n *cnm.Network, ep *cnm.Endpoint, reply protocol.JoinReply) error {
 	ep.Interface = ""
 	if names := reply.InterfaceName; names != nil && names.SrcName != "" {
@@ -96,10 +97,12 @@ func record(n *cnm.Network, ep *cnm.Endpoint, reply protocol.JoinReply) error {
 	return setRoutes(n, ep, reply)
 }
 
-// nameInterface chooses the interface's name in the sandbox. The user's choice comes first, then the plugin's full
-// name, then the plugin's prefix. In the last case, the name that the controller already put in ep.Interface, which is
-// known to be free, is kept if it has that prefix. Otherwise the name is the prefix plus a number from ep.Order, which
-// is unique in the sandbox.
+// nameInterface chooses the interface's name in the sandbox, and stores it in ep.Interface. In order of preference, it
+// uses the user's name or prefix, the plugin's full name, or the plugin's prefix.
+//
+// On entry, ep.Interface holds a free name that the controller chose. With the plugin's prefix, that name is kept if it
+// already has the prefix. Otherwise the name becomes the prefix plus a number derived from ep.Order, which is unique in
+// the sandbox.
 func nameInterface(n *cnm.Network, ep *cnm.Endpoint, own *linkoption.Endpoint, names protocol.InterfaceName) error {
 	start, err := checkNetwork(n)
 	switch {
@@ -127,8 +130,8 @@ func startsNumbered(name, prefix string) bool {
 	return ok && number != "" && strings.Trim(number, "0123456789") == ""
 }
 
-// adopt returns the desired kernel state in which the plugin's host link, source, is moved into the sandbox and
-// configured.
+// adopt returns the desired kernel state for moving the plugin's link from the host into the sandbox and configuring
+// it. The source parameter is the link's name on the host.
 func adopt(ep *cnm.Endpoint, sandbox *cnm.Sandbox, source string, own *linkoption.Endpoint) []netstate.Part {
 	ipv6 := linkoption.UsesIPv6(ep)
 	part := netstate.Part{
@@ -283,9 +286,10 @@ func onLink(ep *cnm.Endpoint, h netip.Addr) bool {
 	return ep.Gateway4 == everything || ep.Gateway6 == everything
 }
 
-// CheckLinks returns an Exists error if a host link that a plugin returned, and that parts would move into a sandbox,
-// is already in use by another endpoint or network. The argument others yields the desired kernel state of those. The
-// caller must run this check, because a driver does not know other endpoints' records.
+// CheckLinks checks the host links that a plugin returned, which the given parts would move into a sandbox. It returns
+// an Exists error if another endpoint or network already uses one of them. The others iterator must yield the desired
+// kernel state of all other endpoints and networks. The driver cannot run this check itself, because it does not know
+// their records.
 func CheckLinks(parts []netstate.Part, others iter.Seq[netstate.Part]) error {
 	adopted := make(map[string]string) // owner by link name
 	for _, p := range parts {
@@ -314,8 +318,8 @@ func CheckLinks(parts []netstate.Part, others iter.Seq[netstate.Part]) error {
 	return nil
 }
 
-// hostNames returns the names of the links in the host's namespace that l refers to: l itself if it is there, and its
-// source, parent, bridge and veth peer.
+// hostNames returns the names of the links in the host's namespace that link l refers to. These are its source and
+// parent, and also its own name, its bridge and its veth peer if they are on the host.
 func hostNames(p netstate.Part, l netstate.Link) []string {
 	names := []string{l.Source, l.Parent}
 	if p.Namespace == "" {

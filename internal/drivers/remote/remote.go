@@ -46,8 +46,8 @@ func New(registry *plugin.Registry, name string) *Driver {
 
 // Capabilities describes the optional features that a plugin supports.
 type Capabilities struct {
-	// Scope says whether the plugin's networks are local to one host or global. Connectivity says the same about where
-	// their containers can be reached from.
+	// Scope says whether the plugin's networks are local to one host or global. Connectivity says whether their
+	// containers can be reached only from the same host, or from all hosts.
 	Scope, Connectivity cnm.Scope
 	// ChecksGateways means that the plugin decides whether a network gets a gateway.
 	ChecksGateways bool
@@ -55,8 +55,8 @@ type Capabilities struct {
 
 // Capabilities returns the plugin's capabilities, which are cached until it restarts.
 func (d *Driver) Capabilities(ctx context.Context) (Capabilities, error) {
-	// Use Get, which unlike Wait fails at once if there is no such plugin: before a network exists, the driver's name
-	// is unchecked user input.
+	// Use Get rather than Wait, in order to fail at once if there is no such plugin. Before a network exists, the
+	// driver's name is unchecked user input and may be wrong.
 	p, err := d.registry.Get(ctx, d.name, Type)
 	if err != nil {
 		return Capabilities{}, err
@@ -110,7 +110,8 @@ func parseScope(field, text string) (cnm.Scope, error) {
 	return "", refuse("%s is %.40q; want %q or %q", field, text, cnm.Local, cnm.Global)
 }
 
-// Plan asks the plugin, if it supports that, whether to allocate a gateway for each family when the user named none.
+// Plan asks the plugin whether a gateway address should be allocated, for each IP family, when the user has specified
+// none. It returns the zero Plan if the plugin does not support this question.
 func (d *Driver) Plan(ctx context.Context, n *cnm.Network) (cnm.Plan, error) {
 	abilities, err := d.Capabilities(ctx)
 	if err != nil || !abilities.ChecksGateways {
@@ -193,8 +194,9 @@ func (d *Driver) repeat(ctx context.Context, name string, request, reply any) er
 	return p.Repeat(ctx, method(name), request, reply)
 }
 
-// rollBack asks the plugin to undo a call that failed with err but may have taken effect, and returns err. Any reply to
-// the undo request, even an error, makes the outcome certain: the call was undone, or never had an effect.
+// rollBack asks the plugin to undo a call that failed with err but may have taken effect, and returns err. If the
+// plugin replies to the undo request, even with an error, the returned error is marked as having a certain outcome: the
+// call was either undone or never took effect.
 func (d *Driver) rollBack(ctx context.Context, err error, name string, request any) error {
 	if !plugin.MayHaveHappened(err) {
 		return err
