@@ -245,8 +245,9 @@ func (s *Server) getDeclaration(r *request) (any, error) {
 	return out, nil
 }
 
-// declarationOf exports the current state in the form that "dnet apply" takes. It covers the objects that were applied
-// under the name owner, or all objects if owner is empty. It omits those that the engine creates by itself.
+// declarationOf exports the current state in the form that "dnet apply" takes. The owner parameter is the name under
+// which a declaration was applied, and selects that declaration's objects; "" selects all objects. Objects that the
+// engine creates by itself are omitted.
 func declarationOf(v *engine.View, owner string) httpapi.Declaration {
 	out := httpapi.Declaration{Networks: make(map[string]httpapi.DeclaredNetwork), Services: make(map[string]httpapi.DeclaredService), Containers: make(map[string]httpapi.DeclaredContainer)}
 	names := make(map[string]string)
@@ -290,8 +291,9 @@ func declarationOf(v *engine.View, owner string) httpapi.Declaration {
 	return out
 }
 
-// addContainerSettings adds to each container the labels and ports that the declaration named owner gave it, or all its
-// labels and ports if owner is empty.
+// addContainerSettings fills in the labels and ports of the containers in an exported declaration. It includes only
+// those that were set by the declaration whose name is in the owner parameter. If owner is empty, it includes all of
+// them.
 func addContainerSettings(to map[string]httpapi.DeclaredContainer, v *engine.View, owner string) {
 	for _, sb := range v.Sandboxes() {
 		c, attached := to[sb.ContainerID]

@@ -117,8 +117,8 @@ func (s *Server) deleteBalanced(r *request) (any, error) {
 	return nil, s.deleteAnywhere(r.Context(), n, one.ID, one.Names[0])
 }
 
-// deleteAnywhere deletes a service, whichever host manages it. If that host runs an earlier release, it is asked to
-// delete the service itself.
+// deleteAnywhere deletes a service, whichever host manages it. If that host runs an older release, this host cannot
+// take the service over, and asks that host to delete it.
 func (s *Server) deleteAnywhere(ctx context.Context, n *engine.Network, id, name string) error {
 	ep, err := s.engine.OwnService(ctx, n, id)
 	if there := s.engine.Places(n.ID)[id]; there != nil && errors.Is(err, cnm.Unsupported) {

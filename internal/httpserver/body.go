@@ -52,8 +52,9 @@ func decodeBody(w http.ResponseWriter, req *http.Request, into any, optional boo
 	return nil
 }
 
-// decodeError returns a decoding error that names the offending field. Errors from text unmarshalers, such as for
-// addresses, lack the name, so it looks for the first field that fails to decode on its own.
+// decodeError returns a JSON decoding error that names the offending field. Errors from text unmarshalers, such as the
+// one for addresses, do not include the field's name. decodeError therefore decodes each field separately, and names
+// the first that fails.
 func decodeError(text []byte, into any, err error) error {
 	var wrongType *json.UnmarshalTypeError
 	var fields map[string]json.RawMessage

@@ -26,7 +26,8 @@ type Membership interface {
 	Leave(ctx context.Context, force bool) (httpapi.ClusterLeft, error)
 	// Backup writes a backup from which the cluster can be restored.
 	Backup(ctx context.Context, to io.Writer) error
-	// Expel removes the etcd member at the address host, if there is one, and calls remove to remove the host itself.
+	// Expel removes the host with the given address from the cluster. It removes that host's etcd member, if it has
+	// one, and calls the remove callback to remove the host itself.
 	Expel(ctx context.Context, host netip.Addr, remove func(context.Context) error) error
 	// Members returns the addresses of the etcd members, or nil outside a cluster.
 	Members() []netip.Addr

@@ -16,8 +16,8 @@ import (
 // name under which the declaration was applied (httpapi.Apply.Owner).
 const keyConfirm = "confirm/"
 
-// confirmation records an applied declaration that is rolled back at Until unless it is confirmed. Before is the
-// declaration to restore.
+// confirmation records a declaration that has been applied and awaits confirmation. If no confirmation comes by the
+// time in the Until field, the declaration in the Before field is restored.
 type confirmation struct {
 	Schema int           `json:"schema"`
 	Until  time.Time     `json:"until"`
@@ -27,9 +27,9 @@ type confirmation struct {
 // longestConfirm is how long a declaration may wait to be confirmed.
 const longestConfirm = 7 * 24 * time.Hour
 
-// applyConfirmed applies a "dnet apply" declaration. If in.ConfirmSeconds is set, the declaration is rolled back unless
-// it is confirmed in time. Otherwise the call also counts as the confirmation of any pending declaration with the same
-// in.Owner.
+// applyConfirmed applies a "dnet apply" declaration. If in.ConfirmSeconds is nonzero, the declaration is rolled back
+// unless it is confirmed within that time. If in.ConfirmSeconds is zero, the declaration is final, and the call
+// confirms any pending declaration with the same in.Owner.
 func (s *Server) applyConfirmed(ctx context.Context, in *httpapi.Apply) (report httpapi.ApplyReport, err error) {
 	if !(in.ConfirmSeconds >= 0 && in.ConfirmSeconds <= longestConfirm.Seconds()) {
 		return report, invalid("confirm_seconds %g: want 0 to %g", in.ConfirmSeconds, longestConfirm.Seconds())
@@ -84,7 +84,7 @@ func (s *Server) confirm(r *request) (any, error) {
 }
 
 // confirmations returns the declarations that await confirmation, keyed by the name that they were applied under. It
-// includes only the names that start with the argument "begin".
+// includes only names with the given prefix.
 func (s *Server) confirmations(ctx context.Context, begin string) (map[string]*confirmation, error) {
 	out := make(map[string]*confirmation)
 	err := s.engine.Store.View(ctx, func(tx cnm.Tx) error {
@@ -126,8 +126,8 @@ func (s *Server) keepConfirmation(ctx context.Context, owner string, c *confirma
 // rollbackRetry is the pause before a failed rollback is retried.
 const rollbackRetry = 10 * time.Second
 
-// GoBack rolls back declarations that are not confirmed in time, including those applied by earlier processes, until
-// ctx is done.
+// GoBack runs until ctx is done, and rolls back each declaration that is not confirmed in time. It also handles
+// declarations that an earlier daemon process applied.
 func (s *Server) GoBack(ctx context.Context) {
 	for {
 		next := time.Now().Add(time.Hour)

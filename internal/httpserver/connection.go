@@ -20,8 +20,8 @@ func Connection(ctx context.Context) (conn net.Conn, known bool) {
 	return conn, known
 }
 
-// abandoned reports whether a request's client has disconnected. It also checks the socket, since ctx is cancelled only
-// once another goroutine notices.
+// abandoned reports whether a request's client has disconnected. It checks the socket as well as ctx, because ctx is
+// cancelled only after another goroutine has noticed the disconnection.
 func abandoned(ctx context.Context) bool {
 	conn, known := Connection(ctx)
 	return ctx.Err() != nil || known && hangup.Seen(conn)

@@ -85,8 +85,9 @@ func parseAliases(aliases []string) (map[string]string, error) {
 	return out, nil
 }
 
-// mostPorts limits how many ports one request may publish, to the number of ports in one protocol. A short range can
-// expand to many ports, each of which needs memory and a socket on the host.
+// mostPorts is the maximum number of ports that one request may publish. It equals the number of TCP ports. A limit is
+// needed because a few bytes of request can name a range of many ports, each of which needs memory and a socket on the
+// host.
 const mostPorts = 1<<16 - 1
 
 // bindings converts port mappings to engine port bindings. In a range without host ports, each port gets any free host

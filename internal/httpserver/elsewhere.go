@@ -23,8 +23,8 @@ import (
 // This file handles endpoints that other hosts have in cluster networks. Each host owns its endpoints, so an operation
 // on one is sent to its host through the cluster store.
 
-// service is an endpoint on any host, which the /services routes call a service. The field "here" is set for a local
-// endpoint, and the field "there" for an endpoint on another host.
+// service is an endpoint on any host of the cluster. The type is named after the /services routes, which use that word
+// for an endpoint. The field "here" is set for a local endpoint, and the field "there" for an endpoint on another host.
 type service struct {
 	id, name, networkID string
 	here                *engine.Endpoint

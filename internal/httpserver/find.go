@@ -15,12 +15,12 @@ import (
 
 // This file finds records by name, ID or ID prefix.
 
-// shortestPrefix is the minimum length of an ID prefix. A shorter key is more likely the name of a deleted object, and
-// must not match another one.
+// shortestPrefix is the minimum length of a search key that is matched as an ID prefix. A shorter key is more likely
+// the name of a deleted object, and must not match another object's ID by accident.
 const shortestPrefix = 6
 
-// find returns the record whose ID equals key, else the one with that name, else the one whose ID starts with key.
-// Several matches are an Invalid error.
+// find returns the record that matches key. It tries key as an ID, then as a name, and then as an ID prefix. It returns
+// NotFound if no record matches, and Invalid if several do.
 func find[R any](what, key string, all []R, id func(R) string, names func(R) []string) (found R, err error) {
 	if key == "" {
 		return found, invalid("%s: no name or id is given", what)
@@ -72,8 +72,8 @@ func notFound[R any](key string, all []R, id func(R) string, names func(R) []str
 }
 
 // findInCluster calls lookup. If that returns NotFound, it waits until this host has caught up with the cluster store,
-// and calls lookup again. Pass the name being looked up as the argument "endpoint" if it may be an endpoint's or a
-// service's name, and "" otherwise.
+// and calls lookup again. If the name being looked up may be an endpoint's or a service's, pass it in the endpoint
+// parameter. Otherwise pass "".
 func findInCluster[R any](ctx context.Context, s *Server, endpoint string, lookup func() (R, error)) (R, error) {
 	found, err := lookup()
 	if !errors.Is(err, cnm.NotFound) || s.engine.Shared == nil {
@@ -113,8 +113,8 @@ func (s *Server) endpoint(networkID, key string) (*engine.Endpoint, error) {
 	return found.here, err
 }
 
-// findService finds an endpoint by ID, ID prefix, NAME or NAME.NETWORK. The among function returns the candidates for a
-// network.
+// findService finds an endpoint by ID, ID prefix, NAME or NAME.NETWORK. It searches the endpoints that the callback
+// returns for a network ID.
 func (s *Server) findService(networkID, key string, among func(networkID string) []service) (service, error) {
 	if ep := s.engine.View().Endpoint(key); ep != nil && (networkID == "" || networkID == ep.NetworkID) {
 		return service{id: ep.ID, name: ep.Name, networkID: ep.NetworkID, here: ep}, nil

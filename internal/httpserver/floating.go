@@ -35,9 +35,9 @@ func (s *Server) addFloating(hosts []httpapi.ReachHost) {
 	}
 }
 
-// updatePorts returns a service's published ports after an update. If the old ports were on floating addresses, which
-// move between hosts, it makes the new ports' addresses floating too where possible, unless the request sets Floating
-// explicitly.
+// updatePorts returns a service's published ports after an update. If the request sets Floating, that decides whether
+// the ports use floating addresses, which move between hosts. Otherwise the new ports use floating addresses if the old
+// ports did and the new ones can.
 func updatePorts(ports, updated []engine.PortBinding, in *httpapi.BalancedServiceUpdate) ([]engine.PortBinding, error) {
 	floated := len(cnm.FloatingAddresses(ports)) > 0
 	replace(&ports, in.IngressPorts, updated)

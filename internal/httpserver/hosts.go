@@ -56,8 +56,8 @@ type reached struct {
 	at   time.Time
 }
 
-// readHosts returns the hosts in the store. If lastView is true and the store is unreachable, it returns the hosts from
-// this host's cached copy instead, and sets stale.
+// readHosts returns the hosts in the cluster store. If lastView is true and the store is unreachable, it returns the
+// hosts from this host's cached copy instead, and the stale result is true.
 func (s *Server) readHosts(ctx context.Context, lastView bool) (hosts []engine.ClusterHost, stale bool, err error) {
 	if shared := s.engine.Shared; !lastView || shared == nil || !shared.Offline() {
 		if hosts, err = s.engine.Cluster().Hosts(ctx); !lastView || !errors.Is(err, cnm.Unavailable) {
@@ -70,8 +70,8 @@ func (s *Server) readHosts(ctx context.Context, lastView bool) (hosts []engine.C
 	return hosts, true, nil
 }
 
-// statusOfHosts returns the API status of each host whose state is known, by host ID. If stale is true, this host is
-// reported as having no quorum.
+// statusOfHosts returns the API status of each host whose state is known, by host ID. The stale parameter is true if
+// the cluster store is unreachable; this host is then reported as having no quorum.
 func (s *Server) statusOfHosts(stale bool) map[string]string {
 	status := map[string]string{s.engine.ID(): httpapi.HostUp}
 	if stale {

@@ -16,8 +16,8 @@ func NewInside(o Options) Inside {
 	return Inside{&Server{Options: o, engine: o.Engine.Inside(), repairs: o.Engine.Repair, private: true}}
 }
 
-// Answer calls the route for method and path. The in argument points to the body, if the route has one. The result has
-// the route's response type, or is nil.
+// Answer calls the route for method and path. If the route takes a request body, the last parameter must point to it.
+// The result has the route's response type, or is nil if the route has no response body.
 func (i Inside) Answer(ctx context.Context, method string, path []string, query url.Values, in any) (any, error) {
 	asked := &request{Request: (&http.Request{Method: method}).WithContext(ctx), query: query, body: in}
 	// Search linearly: for a few requests, that is faster than building an http.ServeMux.

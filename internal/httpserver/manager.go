@@ -41,8 +41,8 @@ func (s *Server) endManager(r *request) (any, error) {
 func (s *Server) findNetwork(ctx context.Context, key string) (*engine.Network, error) {
 	n, err := s.network(ctx, key)
 	if err == nil && s.mayBeStale(n, key) {
-		// Ask a manager, which deletes the local copy if it is stale. If no manager can be reached, the local copy
-		// stays and is returned.
+		// Look the network up on a manager. The call deletes the local copy if it is stale. If no manager can be
+		// reached, the local copy stays and is returned.
 		if current, err := s.engine.Cluster().ManagedNetwork(ctx, key); s.engine.View().Network(n.ID) == nil {
 			return current, cnm.Wrap(quote("network", key), err)
 		}
@@ -57,8 +57,8 @@ func (s *Server) findNetwork(ctx context.Context, key string) (*engine.Network, 
 	return n, there
 }
 
-// mayBeStale reports whether a network found by name is an unused local copy of a swarm network. Without containers on
-// it, the manager may have deleted the network and created another with the same name.
+// mayBeStale reports whether a network found by name is an unused local copy of a swarm network. Such a copy may be out
+// of date: while no container uses the network, the manager can delete it and create another with the same name.
 func (s *Server) mayBeStale(n *engine.Network, key string) bool {
 	return n.Dynamic && !n.Ingress && n.Name == key && s.engine.Cluster().Managed() && !s.engine.View().InUse(n.ID)
 }

@@ -35,8 +35,8 @@ func (p *deadlineWriter) Unwrap() http.ResponseWriter { return p.ResponseWriter 
 func (p *deadlineWriter) begin() {
 	control := http.NewResponseController(p.ResponseWriter)
 	_ = control.SetWriteDeadline(time.Now().Add(p.limit)) // some writers do not support deadlines
-	// Check p.ending only after setting the normal deadline. A concurrent cancellation of p.ending sets a shorter
-	// deadline, which this write may just have overwritten.
+	// Check p.ending only after setting the normal deadline. When p.ending is cancelled, another goroutine sets a
+	// shorter deadline, and the line above may have just overwritten it.
 	if p.ending != nil && p.ending.Err() != nil {
 		_ = control.SetWriteDeadline(time.Now().Add(closeTime))
 	}
@@ -164,8 +164,8 @@ func accepts(req *http.Request, wanted string) bool {
 	return false
 }
 
-// unversioned strips a version prefix such as /v1 from the request's path. The first path element counts as a version
-// if no route starts with it and some route starts with the second.
+// unversioned strips a version prefix such as /v1 from the request's path. It treats the first path element as a
+// version if routes start with the second element but not with the first.
 func (s *Server) unversioned(req *http.Request) *http.Request {
 	first, rest, found := strings.Cut(strings.TrimPrefix(req.URL.Path, "/"), "/")
 	second, _, _ := strings.Cut(rest, "/")
@@ -207,8 +207,8 @@ func (r *request) matchLabels(labels map[string]string) bool {
 	})
 }
 
-// matchName reports whether an object matches the query parameter "name" or, without that, "partial-id". Without
-// either, every object matches.
+// matchName reports whether an object passes the request's filter. If the query has a "name" parameter, the object's
+// name must equal it. Otherwise the object's ID must start with the "partial-id" parameter, if there is one.
 func (r *request) matchName(name, id string) bool {
 	if wanted := r.query.Get("name"); wanted != "" {
 		return name == wanted

@@ -29,15 +29,16 @@ type route struct {
 	status int
 	// handle returns the value to send as the response.
 	handle func(*Server, *request) (any, error)
-	// stream writes the response itself. If both it and handle are set, HTTP clients get stream and Inside uses handle.
+	// stream is a handler that writes the response itself. If a route has both handlers, HTTP requests use stream, and
+	// in-process calls through [Inside] use handle.
 	stream func(*Server, *request) error
 	// content is the media type that stream writes.
 	content string
-	// lines is a value of the type of each line sent to clients that accept application/x-ndjson, or nil if the route
-	// does not support that.
+	// lines is set if the route can respond with application/x-ndjson, and is nil otherwise. It holds a sample value,
+	// whose type is the type of each line.
 	lines any
-	// unhealthyBody is set if the route answers status 503 with a normal body instead of an error. It is a value of
-	// that body's type.
+	// unhealthyBody is set if the route sends a normal body, instead of an error, with status 503. It holds a sample
+	// value, whose type is the type of that body.
 	unhealthyBody any
 }
 

@@ -50,9 +50,9 @@ func (s *Server) createSandbox(r *request) (any, error) {
 	return sb.ID, nil
 }
 
-// makeSandbox creates a sandbox. If its lifetime is tied to a process, that process is stored in its labels, in case
-// the daemon exits before responding. If joins is true, the sandbox is only prepared, and is stored when an endpoint
-// joins it.
+// makeSandbox creates a sandbox. If the sandbox's lifetime is tied to a process, its labels record that process, so the
+// tie survives even if the daemon exits before responding. If the joins parameter is true, the sandbox is not stored
+// yet; that happens when an endpoint joins it.
 func (s *Server) makeSandbox(ctx context.Context, in *httpapi.SandboxCreate, joins bool) (*engine.Sandbox, error) {
 	draft, err := sandboxDraft(in)
 	if err != nil {
@@ -116,9 +116,10 @@ func (s *Server) deleteSandbox(r *request) (any, error) {
 	return nil, s.engine.DeleteSandbox(r.Context(), sb)
 }
 
-// userOf explains, for an error message, why a sandbox is in use: it belongs to a container engine, a process runs in
-// its namespace, or the process that its lifetime is tied to is still running. It returns "" if none of these applies,
-// or if that last process itself made the request.
+// userOf returns the reason why a sandbox is in use, for an error message. The possible reasons are that it belongs to
+// a container engine, that a process runs in its namespace, or that its owner is still running. The owner is the
+// process to which the sandbox's lifetime is tied. userOf returns "" if the sandbox is unused, or if the owner itself
+// made the request.
 func (s *Server) userOf(ctx context.Context, rec *cnm.Sandbox) string {
 	if plugin, _ := rec.Labels[httpapi.LabelPlugin].(string); plugin != "" {
 		return fmt.Sprintf("belongs to the container engine that uses plugin %q", plugin)

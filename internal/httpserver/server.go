@@ -31,8 +31,8 @@ type Options struct {
 	DefaultNetwork string
 	// Lifetimes deletes a sandbox when the process that it is tied to exits.
 	Lifetimes Lifetimes
-	// Describe adds information from the container's runtime to an endpoint that is about to be created and, if isNew
-	// is true, to its new sandbox. It may be nil.
+	// Describe, if not nil, adds information from the container's runtime to an endpoint that is about to be created.
+	// If isNew is true, the sandbox is new too, and Describe adds information to it as well.
 	Describe func(_ context.Context, _ *engine.Network, _ *engine.Sandbox, isNew bool, _ *engine.Endpoint) error
 	// Membership manages the host's cluster membership. It is nil if the program has no built-in etcd.
 	Membership            Membership
@@ -52,9 +52,9 @@ type Options struct {
 
 // Lifetimes ties sandboxes to processes, and deletes a sandbox when its process exits.
 type Lifetimes interface {
-	// Owner returns the process with the given pid or, if pid is zero, the process that made the request in ctx. It
-	// returns NotFound if that process has exited, and Unsupported if the connection does not identify a local peer,
-	// since PIDs only make sense on this machine.
+	// Owner returns the process with the given pid. If pid is zero, it returns the process that made the request in
+	// ctx. The error is NotFound if the process has exited. It is Unsupported if the connection does not identify a
+	// local client, because a PID has no meaning on another machine.
 	Owner(ctx context.Context, pid int) (Owner, error)
 	// Follow arranges for the sandbox to be deleted when the process exits, for whatever reason. It is not an error if
 	// the process has already exited.

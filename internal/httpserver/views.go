@@ -17,8 +17,8 @@ func (s *Server) summary(ep *engine.Endpoint) httpapi.EndpointSummary {
 	return httpapi.EndpointSummary{Name: ep.Name, ID: ep.ID, Network: s.networkName(ep.NetworkID)}
 }
 
-// networkView converts a network to its API form. If holders is true, it also lists what each allocated address is used
-// by.
+// networkView converts a network to its API form. If the holders parameter is true, the result also lists the user of
+// each allocated address.
 func (s *Server) networkView(n *engine.Network, holders bool) httpapi.Network {
 	out := httpapi.Network{
 		Name: n.Name, ID: n.ID, Type: n.Driver, Endpoints: []httpapi.EndpointSummary{},
@@ -48,8 +48,8 @@ func (s *Server) networkView(n *engine.Network, holders bool) httpapi.Network {
 	return out
 }
 
-// encryptionOf returns whether a network's traffic between hosts is encrypted, as an API value. It returns "" for a
-// network without tunnels.
+// encryptionOf returns httpapi.Encrypted or httpapi.NotEncrypted, depending on whether a network's traffic between
+// hosts is encrypted. It returns "" for a network without tunnels.
 func encryptionOf(plan cnm.Plan) string {
 	switch {
 	case plan.Encrypted, plan.Channeled:
@@ -126,8 +126,8 @@ func (s *Server) endpointView(e *engine.Endpoint) httpapi.Endpoint {
 		out.Routes = append(out.Routes, httpapi.Route(route))
 	}
 	ports := e.Published
-	// Fall back to the requested ports if none are published yet. Skip that for a joined overlay endpoint, whose ports
-	// are listed on the container's endpoint with the default route.
+	// If no ports are published yet, show the requested ports instead. The exception is an overlay endpoint that is in
+	// a sandbox: its ports are shown on the endpoint that provides the container's default route.
 	if n := v.Network(e.NetworkID); ports == nil && (e.SandboxID == "" || n == nil || n.Driver != "overlay") {
 		ports = e.PortBindings
 	}

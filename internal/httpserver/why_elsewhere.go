@@ -116,8 +116,9 @@ func notShared(name string) error {
 	return cnm.E("", cnm.Forbidden, fmt.Errorf("%q is not on a cluster network here; for anything else, run dnet why on that host", name))
 }
 
-// sharedSender resolves the source of another host's trace request. It returns the ID of the local container on a
-// cluster network that has key as its ID, name or address. It returns "host" and "outside" unchanged.
+// sharedSender resolves the source named in another host's trace request, and returns its container ID. It considers
+// only local containers on cluster networks, and matches key against their IDs, names and addresses. The keys "host"
+// and "outside" are returned unchanged.
 func (s *Server) sharedSender(key string) (string, error) {
 	if key == whyHost || key == whyOutside {
 		return key, nil
