@@ -125,8 +125,9 @@ func cut(base netip.Prefix, size int, obstacles []prefixes) (netip.Prefix, bool)
 	}
 }
 
-// firstOverlapping returns an element of one of the lists that overlaps the candidate. It drops the elements that end
-// before the candidate, so that one pass over the lists serves all candidates, which come in ascending order.
+// firstOverlapping returns a prefix from one of the sorted lists that overlaps the candidate, and whether there is one.
+// As a side effect, it removes the prefixes that end before the candidate. Callers try candidates in ascending order,
+// so all the calls together scan each list only once.
 func firstOverlapping(lists []prefixes, candidate netip.Prefix) (netip.Prefix, bool) {
 	for i, list := range lists {
 		for len(list) > 0 {
@@ -162,8 +163,9 @@ func noSupply(ipv6 bool, space string) error {
 		space, family(ipv6), why, setting))
 }
 
-// exhausted returns the error for an address space without free pools. It names the networks that hold them, and says
-// what to change. avoided is the number of excluded prefixes.
+// exhausted returns the error for an address space that has no free pools. The message names some of the networks that
+// hold pools, and says what to change. The avoided parameter is the number of prefixes that were excluded from
+// allocation.
 func exhausted(s *space, space string, ipv6 bool, avoided int) error {
 	const named = 3
 	var holders []string

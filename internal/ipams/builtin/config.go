@@ -25,8 +25,8 @@ type Config struct {
 	LocalPools, GlobalPools []PoolBase
 	// NeverUse lists prefixes that no automatic pool may overlap.
 	NeverUse []netip.Prefix
-	// ULA is the installation's unique local IPv6 prefix, usually from ULAFor. It provides /64 pools once the lists
-	// above have none left. Zero disables that.
+	// ULA is the installation's unique local IPv6 prefix, usually from ULAFor. It provides /64 pools once LocalPools or
+	// GlobalPools has no IPv6 pool left. If it is the zero Prefix, there is no such fallback.
 	ULA netip.Prefix
 }
 

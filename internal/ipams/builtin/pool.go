@@ -25,7 +25,8 @@ type pool struct {
 	used  uint64 // number of addresses in taken
 	// usedInRange is the number of taken addresses from first to last.
 	usedInRange uint64
-	// hint is the offset at which the search for a free address starts. No automatic address below it is free.
+	// hint is the offset at which the search for a free address starts. All addresses below it that could be allocated
+	// automatically are taken.
 	hint number
 	// next is the offset at which serial allocation continues.
 	next number
@@ -47,10 +48,12 @@ func newPool(s *space, prefix netip.Prefix, r cnm.PoolRequest) *pool {
 	return p
 }
 
-// automaticRange returns the bounds of a pool's automatic addresses. subPool may be zero. In IPv4 the network and
-// broadcast addresses are excluded, except in subnets of two addresses (RFC 3021) or one. In IPv6 the lowest is
-// excluded, as the subnet-router anycast address (RFC 4291 section 2.6.1), except in subnets of two (RFC 6164) or one.
-// first is greater than final if the sub-pool has only excluded addresses.
+// automaticRange returns the first and last address that a pool may allocate automatically. A nonzero subPool narrows
+// the range. If no address is left, the first result is greater than the second.
+//
+// For IPv4, the range excludes the network and broadcast addresses. For IPv6, it excludes the lowest address, which is
+// the subnet-router anycast address (RFC 4291 section 2.6.1). Nothing is excluded from a subnet of one or two addresses
+// (RFC 3021, RFC 6164).
 func automaticRange(prefix, subPool netip.Prefix) (first, final number) {
 	first, final = numberOf(prefix.Addr()), last(prefix)
 	if hostBits(prefix) > 1 {
@@ -127,9 +130,9 @@ func (p *pool) chosen(address netip.Addr) (number, error) {
 		return number{}, cnm.E("", cnm.Exists, fmt.Errorf(
 			"address %q: is in use in %s; choose another or none", address, p.name()))
 	}
-	// Make serial allocation continue after the highest address that was requested explicitly before the first
-	// automatic one. Such requests are for the gateway, or restore addresses in any order after a restart. A free
-	// address below the highest may have been released only just before that restart.
+	// Until the first automatic allocation, move the starting point of serial allocation past each explicitly requested
+	// address. Those early requests are for the gateway, or restore addresses after a restart. A free address below the
+	// highest restored one may have been released just before the restart, and should not be reused yet.
 	if !p.started && p.inRange(n) && !n.less(p.next) {
 		p.next = n.next()
 	}

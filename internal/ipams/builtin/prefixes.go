@@ -29,14 +29,14 @@ func prefixesOf(given ...netip.Prefix) prefixes {
 	return kept
 }
 
-// find returns the index of the prefix that starts at the address, or where it would be inserted, and whether it
-// exists.
+// find searches for the prefix that starts at the address. If there is one, it returns its index and true. Otherwise it
+// returns the index at which such a prefix would be inserted, and false.
 func (p prefixes) find(address netip.Addr) (int, bool) {
 	return slices.BinarySearchFunc(p, address, func(e netip.Prefix, a netip.Addr) int { return e.Addr().Compare(a) })
 }
 
-// overlapping returns an element that overlaps the prefix: the first that starts
-// within it, or the last that starts before it.
+// overlapping returns an element that overlaps the given prefix, and whether there is one. Only two elements need
+// checking: the first that starts within the prefix, and the last that starts before it.
 func (p prefixes) overlapping(prefix netip.Prefix) (netip.Prefix, bool) {
 	at, _ := p.find(prefix.Addr())
 	for _, i := range []int{at, at - 1} {

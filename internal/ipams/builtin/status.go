@@ -4,8 +4,8 @@ package builtin
 type Status struct {
 	// Used counts the allocated addresses, including gateways and those chosen outside the sub-pool.
 	Used uint64
-	// Available counts the free automatic addresses, within the sub-pool if there is one. It saturates at the largest
-	// uint64.
+	// Available is the number of addresses that can still be allocated automatically. If the pool has a sub-pool, only
+	// addresses in the sub-pool count. The value is capped at the largest uint64.
 	Available uint64
 	// Holders lists the names of the networks that use the pool, as given in cnm.PoolRequest.Holder. Empty names are
 	// omitted.
