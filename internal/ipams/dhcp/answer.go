@@ -63,7 +63,8 @@ func (c *client) granted(answer *dhcpv4.DHCPv4) (cnm.Lease, error) {
 	return lease, nil
 }
 
-// classless adds the routes of option 121 to a lease. Its default route takes precedence over the router option (RFC 3442).
+// classless adds the classless static routes of DHCP option 121 to a lease. A default route among them takes precedence
+// over the router option (RFC 3442).
 func classless(lease *cnm.Lease, routes []*dhcpv4.Route) {
 	subnet := lease.Address.Masked()
 	for _, r := range routes {

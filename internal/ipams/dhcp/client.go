@@ -24,8 +24,8 @@ var (
 )
 
 const (
-	// probeTime is how long to wait for a reply to an ARP probe, which shows that another machine already uses the
-	// address. Each new lease is delayed by this much.
+	// probeTime is how long to wait for a reply to an ARP probe. A reply means that another machine already uses the
+	// address. This wait delays each new lease.
 	probeTime = 150 * time.Millisecond
 	// mostDeclined is how many offered addresses the client declines as already in use before it gives up.
 	mostDeclined = 3
@@ -53,8 +53,8 @@ func (m *IPAM) open(ctx context.Context, lease cnm.Lease) (*client, error) {
 	return c, err
 }
 
-// Lease implements cnm.Lender. It renews the given lease if a DHCP server granted it, and otherwise acquires a new one.
-// It also acquires a new one if the renewal gets no answer and the lease is past its rebinding time.
+// Lease implements cnm.Lender. If the given lease names a DHCP server, Lease renews it. Otherwise it acquires a new
+// lease. It also acquires a new one if the renewal gets no answer and the lease is past its rebinding time.
 func (m *IPAM) Lease(ctx context.Context, lease cnm.Lease) (cnm.Lease, error) {
 	c, err := m.open(ctx, lease)
 	if err != nil {
@@ -84,8 +84,8 @@ func (c *client) renew(ctx context.Context, rebinding bool) (cnm.Lease, error) {
 			return lease, err
 		}
 	}
-	// Request the address as a rebooted client would, which the server answers by broadcast. A unicast reply goes to
-	// the container, which may have exited, or be on a bridge that hides the reply from the host.
+	// Request the address as a rebooted client would, because the server answers such a request by broadcast. A unicast
+	// reply would go to the container, which may have exited or may be on a bridge that hides the reply from the host.
 	return c.request(ctx, cnm.ClientMessage{}, address, from, brief, wanted(address))
 }
 
@@ -162,8 +162,8 @@ func wanted(address netip.Addr) dhcpv4.Modifier {
 	return dhcpv4.WithOption(dhcpv4.OptRequestedIPAddress(address.AsSlice()))
 }
 
-// message builds a DHCP message with the client's identity. It asks for broadcast replies: no link has the address yet,
-// and endpoints that share a MAC address could not tell unicasts apart.
+// message builds a DHCP message with the client's identity. The message asks for a broadcast reply, for two reasons: no
+// link has the leased address yet, and endpoints that share a MAC address could not tell unicast replies apart.
 func (c *client) message(kind dhcpv4.MessageType, with ...dhcpv4.Modifier) (*dhcpv4.DHCPv4, error) {
 	mac := cmp.Or(c.lease.MAC, c.socket.MAC())
 	out, err := dhcpv4.New(append([]dhcpv4.Modifier{
@@ -176,8 +176,8 @@ func (c *client) message(kind dhcpv4.MessageType, with ...dhcpv4.Modifier) (*dhc
 	if kind != dhcpv4.MessageTypeRelease && kind != dhcpv4.MessageTypeDecline {
 		out.UpdateOption(dhcpv4.OptParameterRequestList(dhcpv4.OptionSubnetMask, dhcpv4.OptionClasslessStaticRoute, dhcpv4.OptionRouter, dhcpv4.OptionInterfaceMTU))
 	}
-	// Send the host name in a DHCPDECLINE too. Without it, dnsmasq offers an address that is reserved for that name
-	// again.
+	// Send the host name in a DHCPDECLINE too. Otherwise, if the declined address is reserved for that name, dnsmasq
+	// offers it again.
 	if kind != dhcpv4.MessageTypeRelease && c.lease.HostName != "" {
 		out.UpdateOption(dhcpv4.OptHostName(c.lease.HostName))
 	}
@@ -191,8 +191,8 @@ func (c *client) send(message *dhcpv4.DHCPv4, envelope cnm.ClientMessage) error 
 	return c.socket.Send(envelope)
 }
 
-// exchange sends a message and passes each reply to the callback take, until take reports done or returns an error. It
-// transmits once for each timeout in waits.
+// exchange sends a message and passes each reply to the take callback, until the callback returns true or an error. The
+// waits slice holds one timeout per transmission; the message is sent again whenever one expires.
 func (c *client) exchange(ctx context.Context, message *dhcpv4.DHCPv4, envelope cnm.ClientMessage, waits []time.Duration, take func(*dhcpv4.DHCPv4) (done bool, err error)) error {
 	for _, wait := range waits {
 		if err := c.send(message, envelope); err != nil {
@@ -218,8 +218,8 @@ func (c *client) exchange(ctx context.Context, message *dhcpv4.DHCPv4, envelope 
 	return cnm.E("", cnm.Timeout, fmt.Errorf("no DHCP server on link %q has answered for %s", c.lease.Segment.Link, time.Since(c.began).Round(time.Second)))
 }
 
-// discover sends a DHCPDISCOVER and returns the first offer. It asks for the address want, if valid. If the flag only
-// is set, it rejects offers of any other address.
+// discover sends a DHCPDISCOVER and returns the first acceptable offer. If the want parameter is a valid address,
+// discover asks for that address. If the parameter called only is also true, offers of other addresses are rejected.
 func (c *client) discover(ctx context.Context, want netip.Addr, only bool) (offer cnm.Lease, err error) {
 	var with []dhcpv4.Modifier
 	if want.IsValid() {
@@ -250,7 +250,8 @@ func (c *client) discover(ctx context.Context, want netip.Addr, only bool) (offe
 	return offer, err
 }
 
-// request sends a DHCPREQUEST for an address. If the argument from is valid, replies from any other server are ignored.
+// request sends a DHCPREQUEST for an address. If the from parameter is a valid address, only replies from the server at
+// that address are accepted.
 func (c *client) request(ctx context.Context, envelope cnm.ClientMessage, address, from netip.Addr, waits []time.Duration, with ...dhcpv4.Modifier) (lease cnm.Lease, err error) {
 	message, err := c.message(dhcpv4.MessageTypeRequest, with...)
 	if err != nil {
