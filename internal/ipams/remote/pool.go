@@ -15,9 +15,9 @@ import (
 // prefixes in PoolRequest.Avoid.
 const mostOffers = 64
 
-// RequestPool implements cnm.IPAM. It asks the plugin for a pool. The protocol cannot pass r.Avoid, so a pool that
-// overlaps r.Avoid stays allocated while another is requested, to keep the plugin from offering it again. Such pools
-// are released before RequestPool returns.
+// RequestPool implements cnm.IPAM. It asks the plugin for a pool. The protocol has no way to pass r.Avoid, so the
+// plugin may offer a pool that overlaps r.Avoid. RequestPool then asks again, and holds on to the rejected pool
+// meanwhile to keep the plugin from offering it again. It releases all rejected pools before it returns.
 func (m *IPAM) RequestPool(ctx context.Context, r cnm.PoolRequest) (_ cnm.Pool, err error) {
 	p, err := m.registry.Get(ctx, m.name, Type)
 	if err != nil {
@@ -59,8 +59,8 @@ func (m *IPAM) RequestPool(ctx context.Context, r cnm.PoolRequest) (_ cnm.Pool, 
 		"the plugin has offered %d subnets that the host uses, the last %q; name a subnet", len(kept), kept[len(kept)-1].Prefix)))
 }
 
-// refusePool releases the invalid pool with the given ID, and returns err. It skips a pool that is in kept, which the
-// caller releases later.
+// refusePool releases the invalid pool with the given ID, and returns err. It does not release a pool that is listed in
+// the kept parameter, because the caller releases those later.
 func (m *IPAM) refusePool(ctx context.Context, err error, id string, kept []cnm.Pool) error {
 	same := func(pool cnm.Pool) bool { return pool.ID == id }
 	if id == "" || !validText(id) || slices.ContainsFunc(kept, same) {
@@ -69,8 +69,8 @@ func (m *IPAM) refusePool(ctx context.Context, err error, id string, kept []cnm.
 	return m.giveBack(ctx, err, "ReleasePool", protocol.ReleasePoolRequest{PoolID: id})
 }
 
-// offeredBefore returns an error if the plugin has offered a pool that is already held, since asking again would not
-// help.
+// offeredBefore returns an error if the pool that the plugin has just offered repeats one of its earlier offers, which
+// are listed in the kept parameter. Asking such a plugin again would not help.
 func offeredBefore(kept []cnm.Pool, pool cnm.Pool) error {
 	for _, k := range kept {
 		if k.Prefix == pool.Prefix {

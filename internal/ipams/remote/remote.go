@@ -57,8 +57,8 @@ func (m *IPAM) Restore(pool cnm.Pool) {
 type Needs struct {
 	// MAC is set if the plugin needs the MAC address in each request for an endpoint's address.
 	MAC bool
-	// Replay is set if the plugin keeps no state across restarts of itself or the daemon. All requests must then be
-	// repeated, with the earlier results filled in.
+	// Replay is set if the plugin loses its state when either it or the daemon restarts. All requests must then be
+	// repeated, each asking for the pool or address that it got before.
 	Replay bool
 }
 
@@ -134,10 +134,12 @@ func (m *IPAM) ReleasePool(ctx context.Context, poolID string) error {
 	return nil
 }
 
-// RequestAddress implements cnm.IPAM. It asks the plugin for an address and validates the reply. The unspecified
-// address means that a pool has no gateway, and is neither requested from the plugin nor released to it. The plugin may
-// return a longer prefix than the pool's, for example if it routes each address separately. For a /0 pool it may return
-// no address, which gives the zero Address.
+// RequestAddress implements cnm.IPAM. It asks the plugin for an address and validates the reply. The plugin may return
+// a longer prefix than the pool's, for example if it routes each address separately. For a /0 pool it may return no
+// address, and the result is then the zero Address.
+//
+// A request for the unspecified address (0.0.0.0 or ::) means that the pool has no gateway. It succeeds without a call
+// to the plugin.
 func (m *IPAM) RequestAddress(ctx context.Context, r cnm.AddressRequest) (cnm.Address, error) {
 	if r.Address.IsUnspecified() {
 		return cnm.Address{Prefix: netip.PrefixFrom(r.Address, 0)}, nil
