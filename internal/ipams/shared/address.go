@@ -20,8 +20,8 @@ type pool struct {
 	automatic netip.Prefix
 
 	mu sync.Mutex // guards the fields below; never held during I/O
-	// replica is an in-memory IPAM driver that holds this pool, with the addresses that were taken when the store was
-	// last read. It proposes the addresses to claim.
+	// replica is an in-memory IPAM driver that holds a copy of this pool, including the addresses that were taken when
+	// the store was last read. It chooses which address this host tries to claim next.
 	replica cnm.IPAM
 	// earlier holds the addresses that this node claimed before this process started, and has not requested since.
 	earlier map[netip.Addr]bool
@@ -43,8 +43,8 @@ func (m *IPAM) pool(ctx context.Context, poolID string) (*pool, error) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	// If another goroutine loaded the pool meanwhile, keep its copy. That copy was read before this process claimed any
-	// address, so its set of claims from before the restart is accurate.
+	// If another goroutine has loaded the pool meanwhile, use its copy and discard ours. Only that copy was certainly
+	// read before this process claimed any address, so only it knows which claims predate the restart.
 	if first := m.pools[poolID]; first != nil {
 		return first, nil
 	}
@@ -132,8 +132,8 @@ func (p *pool) abandon(address netip.Addr) bool {
 const (
 	mostHeat = 6
 	coolEach = 8
-	// scatterFrom is the collision score (pool.heat) at which addresses start being chosen at random. Otherwise all
-	// hosts would try the lowest free address, which only one can get.
+	// scatterFrom is the collision score (pool.heat) at which this host starts to choose addresses at random. Without
+	// random choice, all hosts would compete for the lowest free address, which only one can get.
 	scatterFrom = 2
 	// scatterTries is how many random addresses are tried before falling back to the lowest free one.
 	scatterTries = 4
@@ -156,8 +156,8 @@ func (p *pool) suggest(ctx context.Context, r cnm.AddressRequest) (cnm.Address, 
 	return p.replica.RequestAddress(ctx, r)
 }
 
-// collided updates the pool's collision score, p.heat, after an attempt to claim an address. The argument says whether
-// another host already had the address.
+// collided updates the pool's collision score, p.heat, after an attempt to claim an address. Pass true if another host
+// already had the address.
 func (p *pool) collided(collided bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -191,9 +191,10 @@ func (p *pool) untake(ctx context.Context, address netip.Addr) error {
 // refreshEach is the number of failed claims in a row after which the pool is reloaded from the cluster store.
 const refreshEach = 6
 
-// RequestAddress implements cnm.IPAM. It claims an address for this node in the cluster store. An address that this
-// node claimed before its last restart can be requested once more, and a network's gateway can be requested by every
-// host. If an Unavailable error leaves it unknown whether the claim was committed, Sweep releases it after a restart.
+// RequestAddress implements cnm.IPAM. It claims an address for this node in the cluster store. A claimed address can be
+// requested again in two cases: once by this node after it has restarted, and by every host if the address is a
+// network's gateway. After an Unavailable error, the claim may or may not have been committed. If it was, Sweep
+// releases it after the next restart.
 func (m *IPAM) RequestAddress(ctx context.Context, r cnm.AddressRequest) (cnm.Address, error) {
 	r.Address = r.Address.Unmap()
 	var allocated cnm.Address

@@ -11,7 +11,8 @@ import (
 )
 
 // Idle says why a host keeps an address reserved in the cluster store although no endpoint uses it. The zero Idle means
-// that the address is in use. Hosts of older releases, which ignore these fields, assume the same.
+// that the address is in use. Hosts that run older releases ignore these fields, and so treat every reserved address as
+// in use.
 type Idle struct {
 	// Spare is set for an address that the host keeps in reserve, for containers that start while the cluster store has
 	// no quorum.
@@ -19,8 +20,8 @@ type Idle struct {
 	// Resting is set for an address whose endpoint was deleted. It cannot be reused until the other hosts have
 	// acknowledged that they saw the address being freed.
 	Resting bool `json:"resting,omitempty"`
-	// Count is set for a Resting address. It is the sequence number under which this host announced that the address
-	// was freed, and which the other hosts must acknowledge.
+	// Count is set for a Resting address. It is the sequence number of this host's announcement that the address was
+	// freed. The other hosts must acknowledge that number before the address is reused.
 	Count int64 `json:"count,omitempty"`
 	// Rights is a digest of the names and labels by which policies matched the last endpoint that had the address; see
 	// cnm.RightsOf.
@@ -71,8 +72,9 @@ func Claimant(get func(key string) []byte, poolID string, address netip.Addr) st
 	return claimed.Node
 }
 
-// Swap updates the claim on an address in one commit, and returns the previous claim. The callback change edits the
-// claim, or returns false to leave it unchanged. It may be called more than once, possibly with a stale claim.
+// Swap updates the claim on an address in one commit, and returns the previous claim. The change callback either edits
+// the claim and returns true, or returns false to leave it as it is. The callback may be called more than once,
+// possibly with a stale claim.
 func (m *IPAM) Swap(ctx context.Context, poolID string, address netip.Addr, change func(*Claim) bool) (was Claim, changed bool, err error) {
 	var is Claim
 	err = m.store.Update(cnm.Optimistic(ctx), func(tx cnm.Tx) (err error) {

@@ -1,13 +1,15 @@
 // Package shared is the IPAM driver for global networks. It keeps pools and addresses in the store that all hosts of a
 // cluster share.
 //
-// A local IPAM driver, a replica of the store's contents, proposes pools and addresses, and the store decides whether
-// this host gets them. Each address is its own key, so a claim is one transaction that fails only if that address was
-// claimed meanwhile. Hosts that claim different addresses never conflict. If the replica is stale a claim fails and
-// another address is tried, at random if that happens often.
+// Each host mirrors the store's contents in a local IPAM driver, the replica. The replica proposes pools and addresses,
+// and the store decides whether this host gets them. Each address has its own key, so claiming it takes one
+// transaction, which fails only if that address was claimed meanwhile. Hosts that claim different addresses never
+// conflict. If a claim fails because the replica is stale, the host tries another address. If that happens often, it
+// picks addresses at random.
 //
-// Each entry names the host that claimed it. So a restarted host gets its addresses back by requesting them, as the
-// IPAM contract requires. Sweep releases those that it does not request, and ReleaseNode those of a host that is gone.
+// Each entry names the host that claimed it. A restarted host therefore gets its addresses back by requesting them
+// again, as the IPAM contract requires. Sweep releases the addresses that it does not request again. ReleaseNode
+// releases the addresses of a host that is gone.
 package shared
 
 import (
@@ -64,17 +66,17 @@ type IPAM struct {
 	node    string
 	replays bool
 	log     *slog.Logger
-	// local and global are the names of the default address spaces. Pools come only from global; local is only reported
-	// by AddressSpaces.
+	// local and global are the names of the default address spaces. All pools are allocated in the global space. The
+	// name of the local space is kept only for AddressSpaces to return.
 	local, global string
 
 	mu    sync.Mutex // guards pools
 	pools map[string]*pool
 }
 
-// New returns an IPAM driver on a store, which it does not close. The function replica must return a new, empty IPAM
-// driver that is configured the same on all hosts, usually from package builtin. New returns Invalid if options.Node is
-// missing.
+// New returns an IPAM driver that uses the given store, and never closes that store. The replica callback must return a
+// new, empty IPAM driver, usually from package builtin, with the same configuration on all hosts. New returns Invalid
+// if options.Node is missing.
 func New(store cnm.Store, replica func() (cnm.IPAM, error), options Options) (*IPAM, error) {
 	const op = "create shared IPAM driver"
 	if options.Node == "" || len(options.Node) > longestNode {
@@ -322,9 +324,9 @@ func (m *IPAM) ReleaseNode(ctx context.Context, node string) error {
 	return cnm.Wrap(fmt.Sprintf("release addresses of node %q", node), err)
 }
 
-// Sweep releases the addresses that this node claimed before its last restart and has not requested since. They leak if
-// the daemon crashes after claiming an address but before storing its endpoint. Sweep also deletes the entries of
-// released pools. Call it once all endpoints are restored.
+// Sweep releases the addresses that this node claimed before its last restart and has not requested since. Such an
+// address is left over if the daemon crashed after claiming it but before storing its endpoint. Sweep also deletes the
+// entries of released pools. Call it once all endpoints are restored.
 func (m *IPAM) Sweep(ctx context.Context) error {
 	const op = "release unused claims"
 	var records []poolRecord
