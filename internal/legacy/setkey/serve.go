@@ -32,8 +32,8 @@ const (
 func Serve(ctx context.Context, listener *net.UnixListener, set func(context.Context, Request) error, log *slog.Logger) {
 	var group sync.WaitGroup
 	defer group.Wait()
-	// Close here too, so that the socket file is gone on return: the loop can see that ctx is done before the AfterFunc
-	// has run.
+	// Also close the listener on return, to be sure that the socket file is gone by then. The AfterFunc below is not
+	// enough, because the loop may see that ctx is done before that function has run.
 	defer listener.Close() //nolint:errcheck // it may be closed already
 	defer context.AfterFunc(ctx, func() { _ = listener.Close() })()
 	room := make(chan struct{}, maxConcurrent)

@@ -126,8 +126,9 @@ func Send(ctx context.Context, socket string, r Request) error {
 	}
 }
 
-// survived handles an empty response, which is how libnetwork versions of early 2017 report success but can also mean
-// that the controller crashed. It returns nil if the controller is still listening.
+// survived interprets an empty response from the controller. Libnetwork versions of early 2017 send one on success, but
+// so does a controller that has crashed. To tell the two apart, survived connects again, and returns nil if the
+// controller is still listening.
 func survived(ctx context.Context, socket string) error {
 	conn, err := dial(ctx, socket)
 	if err != nil {
