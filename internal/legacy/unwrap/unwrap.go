@@ -8,8 +8,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Engine returns the engine behind controller, a libnetwork.NetworkController. If controller is the caller's own
-// wrapper type, Engine tries inspector, a libnetwork.Inspector.
+// Engine returns the engine behind a libnetwork.NetworkController. If the controller is the caller's own wrapper type,
+// which hides the engine, Engine gets it from the libnetwork.Inspector instead.
 func Engine(controller, inspector any) (*engine.Engine, error) {
 	for _, candidate := range []any{controller, inspector} {
 		if c, ok := candidate.(interface{ Inside() engine.Inside }); ok {
