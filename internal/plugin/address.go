@@ -178,9 +178,9 @@ func identity(certPath, keyPath string) ([]tls.Certificate, error) {
 	return []tls.Certificate{pair}, nil
 }
 
-// isCertificate reports whether TLS failed because one side rejected the other's certificate, so that a retry cannot
-// help. The plugin may reject ours after the request was sent (RFC 8446 section 4.4), but has not read the request
-// then.
+// isCertificate reports whether TLS failed because one side rejected the other's certificate. Retrying cannot fix that.
+// The plugin's rejection of our certificate may arrive after we have sent the request (RFC 8446 section 4.4), but even
+// then the plugin has not read the request.
 func isCertificate(err error) bool {
 	var verification *tls.CertificateVerificationError
 	var record tls.RecordHeaderError

@@ -43,8 +43,8 @@ func (p *Plugin) Name() string { return p.name }
 // replies may be stale.
 func (p *Plugin) Activations() uint64 { return p.activations.Load() }
 
-// forget clears the plugin's current session if that is s. If s is nil, it clears any current session and closes its
-// idle connections.
+// forget clears the plugin's current session, provided that s is the current session. If s is nil, it clears the
+// current session unconditionally and also closes its idle connections.
 func (p *Plugin) forget(s *session) {
 	p.mu.Lock()
 	current := p.current
@@ -64,13 +64,13 @@ func (p *Plugin) has(s *session) bool {
 	return p.current == s
 }
 
-// Call calls a plugin method, such as NetworkDriver.Join. request is sent as JSON, or as no body if it is nil. The
-// response is decoded into reply, which is a pointer or nil; all its fields are optional.
+// Call calls a plugin method, such as NetworkDriver.Join. The request is sent as JSON; a nil request is sent without a
+// body. The response is decoded into reply, which must be a pointer or nil. The plugin may omit any field.
 //
-// Failed connections are retried for as long as the options allow, and then return Unavailable. A request that was sent
-// is never sent again. If the connection breaks before the response (Unavailable), or the response is late (Timeout) or
-// invalid (Internal), MayHaveHappened is true for the error. An error that the plugin reports is an *Error, and a
-// missing method is NotImplemented.
+// If Call cannot connect, it retries for as long as the options allow, and then returns Unavailable. It never sends a
+// request twice. It returns Unavailable if the connection breaks before the response, Timeout if the response is late,
+// and Internal if the response is invalid. In these three cases, MayHaveHappened is true for the error. An error that
+// the plugin reports is an *Error, and a missing method is NotImplemented.
 func (p *Plugin) Call(ctx context.Context, method string, request, reply any) error {
 	return inHaste(ctx).reached(ctx, p.name, func(ctx context.Context) error { return p.call(ctx, method, request, reply, false) })
 }
@@ -206,8 +206,9 @@ const (
 	longestWait = 4 * time.Second
 )
 
-// retry runs attempt until it succeeds, fails permanently or times out. If the flag missing is set, it also waits for a
-// plugin whose socket or spec file does not exist yet. If repeat is set, it retries after a broken connection.
+// retry calls attempt until it succeeds, fails permanently or times out. If the missing parameter is true, it also
+// retries while the plugin's socket or spec file does not exist yet. If the repeat parameter is true, it also retries
+// after a broken connection.
 func (p *Plugin) retry(ctx context.Context, missing, repeat bool, attempt func() error) error {
 	limit := p.registry.options.RetryFor
 	until := time.Now().Add(limit)

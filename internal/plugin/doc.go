@@ -5,6 +5,6 @@
 // A [Registry] finds plugins by name in directories. A [Plugin] is a handle that outlives restarts of the plugin's
 // process: it is activated on first use, and again after each restart.
 //
-// Plugins get no more trust than needed. A socket, or a file that names one, is used only if no user but root and our
-// own could have put it there. Each reply is limited in size and time.
+// Plugins get no more trust than needed. A socket, or a file that names one, is used only if nobody other than root and
+// this process's user could have created it. Each reply is limited in size and time.
 package plugin

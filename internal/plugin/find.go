@@ -15,7 +15,8 @@ import (
 // Limits on what is read from the plugin directories.
 const (
 	// longestName is the maximum length of a plugin name. It keeps a socket's path below the 108 bytes of sockaddr_un
-	// (unix(7)) in the usual directories. A name that appears twice, as in NAME/NAME.sock, can be half as long.
+	// (unix(7)) in the usual directories. If the path contains the name twice, as in NAME/NAME.sock, only a name of
+	// half this length fits.
 	longestName = 64
 	// longestFile is the maximum size in bytes of a .spec or .json file, far more than one needs.
 	longestFile = 64 << 10
@@ -62,8 +63,8 @@ type source struct {
 	info fs.FileInfo
 }
 
-// same reports whether both are the same, unmodified file. It compares times too, because a deleted file's inode number
-// is reused.
+// same reports whether s and other refer to the same file, and that file is unmodified. It compares times as well as
+// inode numbers, because a deleted file's inode number is reused.
 func (s source) same(other source) bool { return s.path == other.path && sameFile(s.info, other.info) }
 
 func sameFile(a, b fs.FileInfo) bool { return os.SameFile(a, b) && a.ModTime().Equal(b.ModTime()) }

@@ -20,8 +20,9 @@ type Client interface {
 	Call(method string, args, ret any) error
 }
 
-// foreign looks up a plugin through Options.Find, which the embedding program provides. If wait is set, a plugin that
-// is not found yields Unavailable instead of NotFound, so that notifications to it stay queued and are retried.
+// foreign looks up a plugin through Options.Find, which the embedding program provides. If the plugin is not found, the
+// error is normally NotFound. If the wait parameter is true, the error is Unavailable instead, which keeps
+// notifications to the plugin queued for a retry.
 func (r *Registry) foreign(ctx context.Context, name, implements string, wait bool) (*Plugin, error) {
 	op := fmt.Sprintf("plugin %q", name)
 	var client Client
@@ -53,9 +54,10 @@ type lookup struct {
 	err        error
 }
 
-// lookUp calls Options.Find, with at most one call in progress per plugin name. Docker Engine keeps retrying the plugin
-// address that it read first, and overlapping lookups reuse that address, so they would never find a plugin that has
-// moved. For the same reason, lookUp starts a new lookup if one that began before this call fails.
+// lookUp calls Options.Find, with at most one call in progress per plugin name. The limit is needed for Docker Engine,
+// where overlapping lookups all keep retrying the address that the first one read, and would never find a plugin that
+// has moved. If a lookup is already running, lookUp waits for its result. If that lookup fails, it may have used an old
+// address, so lookUp starts a new one.
 func (r *Registry) lookUp(name, implements string) (Client, error) {
 	for fresh := false; r.life.Err() == nil; fresh = true {
 		r.mu.Lock()
@@ -101,9 +103,10 @@ func isInterrupted(err error) bool {
 	return errors.As(err, new(interrupted)) || errors.As(err, new(unsent))
 }
 
-// callEmbedder runs the callback do, which calls into the embedding program and cannot be cancelled, and waits for at
-// most CallTimeout. It returns the callback's error unchanged, an interrupted error if it stopped waiting, or an unsent
-// error if the callback never ran. Variables that the callback sets must not be read after an interrupted error.
+// callEmbedder runs a callback that calls into the embedding program, and waits for it for at most CallTimeout. It
+// returns the callback's error unchanged. If the callback never ran, the error has the type unsent. If callEmbedder
+// stopped waiting, the error has the type interrupted. The callback cannot be cancelled and may then still be running,
+// so the caller must not read the variables that it sets.
 func (r *Registry) callEmbedder(ctx context.Context, do func() error) error {
 	ctx, done, err := r.begin(ctx)
 	if err != nil {
@@ -140,8 +143,8 @@ func (r *Registry) callEmbedder(ctx context.Context, do func() error) error {
 // notFoundText is the body of Go's http.NotFound, which a client without typed errors returns as its error text.
 const notFoundText = "404 page not found"
 
-// foreignError classifies an error from the embedding program's client. It may be the plugin's own error, or a
-// connection error, in which case the plugin has not refused anything.
+// foreignError classifies an error from the embedding program's plugin client. It separates errors that the plugin
+// itself reported from connection errors, which do not mean that the plugin refused the request.
 func foreignError(err error) error {
 	var opening *net.OpError
 	var transport net.Error

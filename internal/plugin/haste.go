@@ -10,8 +10,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// hasteTime is the timeout for calls made with a context from Haste. It also applies to plugins that the embedding
-// program looks up, which may themselves be waiting for that program to start.
+// hasteTime is the timeout for calls made with a context from Haste. It also limits plugin lookups through the
+// embedding program, because the plugin may itself be waiting for that program to start.
 const hasteTime = time.Second
 
 // haste is the state of a context from Haste: the plugins that were found unreachable, which are not tried again.
@@ -22,9 +22,9 @@ type haste struct {
 
 type hasteKey struct{}
 
-// Haste returns a context that makes plugin calls fail fast, for calls that can be repeated later. They do not wait for
-// plugins to start, and an unreachable plugin is not tried again. This lets a program start even if it has queued
-// notifications for plugins that are gone for good.
+// Haste returns a context that makes plugin calls fail fast. Use it for calls that can be repeated later. Calls with
+// this context do not wait for plugins to start, and an unreachable plugin is not tried again. This lets a program
+// start even if it has queued notifications for plugins that are gone for good.
 func Haste(ctx context.Context) context.Context {
 	return context.WithValue(ctx, hasteKey{}, &haste{away: make(map[string]error)})
 }
@@ -35,8 +35,8 @@ func inHaste(ctx context.Context) *haste {
 	return h
 }
 
-// reached runs the callback do with a short timeout, and remembers if the named plugin is unreachable, in which case
-// later calls fail at once. If h is nil, it just runs the callback.
+// reached runs a call to the named plugin, given as a callback, with a short timeout. If the plugin turns out to be
+// unreachable, later calls to it fail at once. If h is nil, the callback runs without these limits.
 func (h *haste) reached(ctx context.Context, name string, do func(context.Context) error) error {
 	if h == nil {
 		return do(ctx)

@@ -73,8 +73,8 @@ func New(options Options) *Registry {
 }
 
 // Close cancels all calls, waits for them, and closes the connections. Later calls on the registry or its plugins
-// return Unavailable. Close is idempotent. It returns Timeout if a client from Find, which takes no context, does not
-// return within CallTimeout.
+// return Unavailable. Close is idempotent. Calls through a client from Options.Find cannot be cancelled; Close returns
+// Timeout if one is still running after CallTimeout.
 func (r *Registry) Close() error {
 	r.mu.Lock()
 	r.closed = true

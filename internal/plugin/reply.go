@@ -65,8 +65,8 @@ type broken struct{ error }
 
 func (b broken) Unwrap() error { return b.error }
 
-// uncertain wraps the error for a request that was sent but got no valid reply. certain wraps one whose outcome is
-// known.
+// Error wrappers that MayHaveHappened looks for. The type uncertain marks the error for a request that was sent but got
+// no valid reply. The type certain marks an error whose outcome is known.
 type (
 	uncertain struct{ error }
 	certain   struct{ error }
@@ -84,7 +84,7 @@ func MayHaveHappened(err error) bool {
 }
 
 // Uncertain wraps err so that [MayHaveHappened] reports true for it. Callers use it when a plugin's reply was invalid,
-// so that the call may or may not have taken effect. It returns nil if err is nil.
+// because they cannot tell whether the call took effect. It returns nil if err is nil.
 func Uncertain(err error) error {
 	if err == nil {
 		return nil

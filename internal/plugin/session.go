@@ -93,9 +93,10 @@ func (p *Plugin) session(ctx context.Context) (*session, error) {
 	}
 }
 
-// good reports whether the session can be reused: the plugin's socket or spec file, just looked up as "found", is
-// unchanged, and no connection shows that the plugin has restarted. This is checked before sending, because a request
-// that fails on a closed connection may or may not have been read by the plugin.
+// good reports whether the session can be reused. That requires that the plugin's socket or spec file is unchanged, and
+// that no connection shows a restart of the plugin. The parameter describes the file as it was just found. Callers
+// check this before sending, because after a failure on a closed connection they cannot tell whether the plugin read
+// the request.
 func (s *session) good(found source) bool {
 	select {
 	case <-s.ready:
@@ -119,8 +120,9 @@ func (s *session) connected() bool {
 	return !s.lost.Load() && (s.address.network == "unix" || len(s.connections) > 0)
 }
 
-// resumed is the context key that marks a request on a session that an earlier call activated. Only such requests check
-// for a plugin restart when they open a TCP connection, because some plugins close the connection after every answer.
+// resumed is a context key. It marks a request that reuses a session activated by an earlier call. If such a request
+// has to open a new TCP connection, it checks whether the plugin has restarted. Other requests skip that check, because
+// some plugins close the connection after every answer.
 type resumed struct{}
 
 // start activates the plugin.
@@ -239,8 +241,8 @@ func (s *session) checkSocket() (string, error) {
 	return resolved, nil
 }
 
-// retire closes the session's idle connections, and the busy ones once they are idle. A session that is still being
-// activated retires itself afterwards.
+// retire closes the session's idle connections. Busy connections are closed once they become idle. If the session is
+// still being activated, retire does nothing, and the connections are closed when the activation ends.
 func (s *session) retire() {
 	select {
 	case <-s.ready:

@@ -22,9 +22,10 @@ func untrusted(path, format string, values ...any) error {
 	return cnm.E("", cnm.Forbidden, fmt.Errorf("file %q: %s", path, fmt.Sprintf(format, values...)))
 }
 
-// trusted checks that only trusted users can replace the file at path, and that its type is the one in want:
-// fs.ModeSocket, or 0 for a regular file. It returns the path with symbolic links resolved, which the caller must open
-// so that it uses the file that was checked. It returns NotFound if the file does not exist.
+// trusted checks that only trusted users can replace the file at path. It also checks the file's type against the want
+// parameter, which is fs.ModeSocket, or 0 for a regular file. It returns the path with symbolic links resolved. The
+// caller must open that path, to be sure of using the file that was checked. The error is NotFound if the file does not
+// exist.
 func trusted(path string, want fs.FileMode) (string, fs.FileInfo, error) {
 	if !filepath.IsAbs(path) {
 		return "", nil, cnm.E("", cnm.Invalid, fmt.Errorf("file %q: is not an absolute path", path))
@@ -91,8 +92,10 @@ func (w *walk) step() error {
 	return nil
 }
 
-// checkFolder checks the current directory's permissions. A sticky directory such as /tmp may be an ancestor, since
-// others cannot delete our files there. It may not hold the plugin itself, since any user could take the name first.
+// checkFolder checks the permissions of the directory that the walk has reached. The last parameter is true if that
+// directory holds the plugin's file. A sticky directory such as /tmp is accepted earlier in the path, because other
+// users cannot delete our files there. It must not hold the plugin's file, because any user could create that name
+// first.
 func (w *walk) checkFolder(last bool) error {
 	info, err := lstat(w.at)
 	if err != nil {
