@@ -45,8 +45,8 @@ type Plugin struct {
 	done     chan struct{} // closed when the server has ended
 }
 
-// New returns a plugin that is not started yet. Plugin.Activate reports the given types. All other methods return 404
-// until Handle or Answer configures them.
+// New returns a fake plugin that is not started yet. It answers the protocol's Plugin.Activate call with the given
+// plugin types. It answers all other calls with 404 until Handle or Answer configures them.
 func New(t testing.TB, name string, implements ...string) *Plugin {
 	t.Helper()
 	folder, err := os.MkdirTemp("", "plug") // t.TempDir may be too long for a socket path
