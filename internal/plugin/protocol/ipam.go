@@ -15,8 +15,8 @@ const (
 	// RequestAddressType is the key in RequestAddressRequest.Options for an address's purpose: GatewayAddress, or
 	// absent.
 	RequestAddressType = "RequestAddressType"
-	// GatewayAddress is the RequestAddressType of a gateway. As a key in RequestPoolReply.Data, it holds the pool's
-	// gateway in CIDR form.
+	// GatewayAddress has two uses. As the value of the RequestAddressType option, it marks a request for a gateway
+	// address. In RequestPoolReply.Data, it is the key whose value is the pool's gateway in CIDR form.
 	GatewayAddress = "com.docker.network.gateway"
 	// MACAddress is the key for the endpoint's MAC address, which is sent if the IPAM driver requires it.
 	MACAddress = "com.docker.network.endpoint.macaddress"

@@ -124,8 +124,8 @@ type EndpointInfoReply struct {
 // JoinRequest attaches an endpoint to a container.
 type JoinRequest struct {
 	NetworkID, EndpointID string
-	// SandboxKey is the path of the container's network namespace. The driver leaves the link in its own namespace, and
-	// the caller moves it.
+	// SandboxKey is the path of the container's network namespace. The driver must not move the endpoint's link there;
+	// the caller does that.
 	SandboxKey string
 	Options    map[string]any
 }
