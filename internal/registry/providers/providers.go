@@ -105,8 +105,9 @@ func (p *Set) Plan(ctx context.Context, n *cnm.Network) (cnm.Plan, error) {
 	return p.Drivers[n.Driver].Plan(n)
 }
 
-// Manager returns the built-in IPAM driver with the given name, or else a client for the plugin of that name, whether
-// or not the plugin exists. The second result is nil for a built-in driver.
+// Manager returns the built-in IPAM driver with the given name. If there is none, it returns a client for the plugin of
+// that name, without checking that the plugin exists. The second result is the same client as a cnm.IPAMPlugin, or nil
+// for a built-in driver.
 func (p *Set) Manager(name string) (cnm.IPAM, cnm.IPAMPlugin, error) {
 	name = cmp.Or(name, cnm.DefaultIPAM)
 	if manager, ok := p.IPAMs[name]; ok {
