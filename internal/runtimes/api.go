@@ -50,8 +50,8 @@ type attachment struct {
 	IPAMConfig struct{ LinkLocalIPs []netip.Addr }
 }
 
-// health returns "paused", "starting" or "unhealthy", or "" if the container can serve traffic. Being paused counts,
-// because a paused container completes TCP handshakes but answers nothing.
+// health returns "paused", "starting" or "unhealthy" if the container cannot serve traffic, and "" if it can. A paused
+// container is reported because it completes TCP handshakes but answers no requests.
 func (c container) health() string {
 	switch status := c.State.Health.Status; {
 	case c.State.Paused:
@@ -125,8 +125,8 @@ type listed struct {
 	Labels  map[string]string
 }
 
-// find returns the container with the given name, or the zero listed if there is none. Docker answers this even while
-// the container starts.
+// find returns the list entry of the container with the given name, or the zero value if there is none. Docker answers
+// this request even while the container is starting.
 func (a api) find(ctx context.Context, name string) (listed, error) {
 	list, err := a.listBy(ctx, "name", "^/"+regexp.QuoteMeta(name)+"$")
 	if err != nil || len(list) != 1 {
@@ -157,8 +157,9 @@ func (a api) imageLabels(ctx context.Context, id string) (map[string]string, err
 	return image.Config.Labels, err
 }
 
-// listener receives a runtime's events. subscribed is called once. changed is then called for each container whose
-// name, state or networks change, and removed for each that is removed.
+// listener holds the callbacks for a runtime's events. The subscribed callback runs once, when the event stream is
+// open. After that, the changed callback runs when a container's name, state or networks change, and the removed
+// callback runs when a container is removed.
 type listener struct {
 	subscribed       func()
 	changed, removed func(id string)

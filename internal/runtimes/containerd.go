@@ -46,9 +46,10 @@ func ContainerdSocket() string {
 	return "/run/containerd/containerd.sock"
 }
 
-// Describe looks up a ctr or nerdctl container in containerd, and adds its name and labels to the endpoint that is
-// about to be created, and to the sandbox if isNew is set. It leaves other containers alone. If containerd is running
-// but does not answer, Describe fails for a network with policies, which need the labels.
+// Describe adds a ctr or nerdctl container's name and labels from containerd to the endpoint that is about to be
+// created. If isNew is true, it adds them to the sandbox too. It leaves other containers alone. If containerd is
+// running but does not answer, and the network has policies, Describe returns an error, because policies need the
+// labels.
 func (c Containerd) Describe(ctx context.Context, n *cnm.Network, sb *cnm.Sandbox, isNew bool, ep *cnm.Endpoint) error {
 	id := ep.Labels[cnm.LabelCNIContainer]
 	if ep.Labels[cnm.LabelPodmanName] != "" || !strings.Contains(id, "-") || len(id) > longestCNIID {
@@ -191,7 +192,8 @@ func (c Containerd) events(ctx context.Context, l listener) error {
 		if err != nil {
 			return err
 		}
-		// Field 4 of an Envelope is an Any, whose field 2 is the event, whose field 1 is the container's ID.
+		// Extract the container's ID. Field 4 of the Envelope message is a protobuf Any. Field 2 of the Any is the
+		// event, and field 1 of the event is the ID.
 		event, err := envelope.at(4, 2)
 		if err != nil {
 			return err

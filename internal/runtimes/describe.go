@@ -66,8 +66,9 @@ func (f *follower) describe(ctx context.Context, r *runtime, sb *cnm.Sandbox) er
 	return err
 }
 
-// recordWithService stores what the runtime reported about a container, and makes it a backend of the service in its
-// labels. If the service is rejected, it stores everything else, along with the reason.
+// recordWithService stores the runtime's description of a container, and makes the container a backend of the service
+// that its labels name. If that service is rejected, it stores the rest of the description, together with the reason
+// for the rejection.
 func (f *follower) recordWithService(ctx context.Context, sb *cnm.Sandbox, d description) error {
 	if d.service.check != "" {
 		if sb.Runtime.ID == "" { // store the labels first: policies must not wait for the cluster store, as the check may
@@ -99,8 +100,8 @@ func (f *follower) recordWithService(ctx context.Context, sb *cnm.Sandbox, d des
 }
 
 // inspect asks the runtime for the details of a sandbox's container. Docker blocks that request while the container
-// starts, so inspect first fetches and stores the container's name with requests that do not block. It does the same
-// for the labels if policies or connection recordings need them.
+// starts. So inspect first gets the container's name through requests that do not block, and stores it. If policies or
+// connection recordings need the container's labels, it gets and stores those early too.
 func (f *follower) inspect(ctx context.Context, r *runtime, sb *cnm.Sandbox, members []*cnm.Endpoint) (container, error) {
 	if r == &f.podman || sb.Runtime.ID != "" {
 		return r.inspect(ctx, cmp.Or(sb.Runtime.ID, sb.ContainerID))
@@ -137,8 +138,8 @@ func (f *follower) inspect(ctx context.Context, r *runtime, sb *cnm.Sandbox, mem
 	return r.inspect(ctx, name)
 }
 
-// readEarlyLabels fetches the labels of a container that is still starting, and stores them in early. It inspects the
-// image only if DistrustImages is set.
+// readEarlyLabels fetches the labels of a container that is still starting, and stores them in early.Labels. It
+// inspects the container's image only if DistrustImages is set.
 func (f *follower) readEarlyLabels(ctx context.Context, r *runtime, early *cnm.Runtime) error {
 	c, err := r.find(ctx, early.Name)
 	if err != nil {
@@ -155,8 +156,8 @@ func (f *follower) readEarlyLabels(ctx context.Context, r *runtime, early *cnm.R
 // recording reports whether the connections of any containers are being recorded.
 func (f *follower) recording() bool { return f.Engine.Inside().Flows.Recording() }
 
-// joined reports whether a Docker container's endpoint is on a network that Docker shares with the daemon. If not, the
-// network is Docker's own, and Docker resolves its names.
+// joined reports whether a Docker container's endpoint is on a dnet network that Docker has joined. If it returns
+// false, Docker created the network, and Docker resolves the names on it.
 func joined(ep *cnm.Endpoint) bool { return ep.Labels[server.LabelNetwork] != "" }
 
 // selectable returns the container labels that a policy selector may match. It drops the name label and the daemon's

@@ -23,9 +23,9 @@ func vanished(sb *cnm.Sandbox) bool {
 	return (sb.Runtime.ID != "" || time.Since(sb.Created) >= startTime) && !hasNamespace(sb)
 }
 
-// removeEnded removes a vanished container's endpoints, which Docker fails to do after a crash or a power cut. It
-// queries Docker only if the kernel's state is inconclusive, so that dead backends are removed even if Docker does not
-// start.
+// removeEnded removes the endpoints of a container whose network namespace is gone. Docker fails to remove them after a
+// crash or a power cut. removeEnded queries Docker only if the kernel's state is inconclusive. That way, dead backends
+// are removed even if Docker does not start.
 func (f *follower) removeEnded(ctx context.Context, sb *cnm.Sandbox) error {
 	removed, err := f.RemoveEnded(ctx, sb, sb.Runtime.Health == healthStopped)
 	if removed && err == nil {

@@ -1,8 +1,9 @@
-// Package runtimes asks Docker, podman and containerd for what their plugin protocols omit: a container's name, aliases, labels and health.
-// It keeps the answers in the records of the container's sandbox and endpoints.
+// Package runtimes asks Docker, podman and containerd for what their plugin protocols omit: a container's name,
+// aliases, labels and health. It keeps the answers in the records of the container's sandbox and endpoints.
 //
-// A runtime holds a container's lock while it calls a plugin, so it is asked afterwards, in the background. Until it answers,
-// the endpoint is marked as cnm.LabelsPending. Containerd is the exception.
+// Docker and podman hold a container's lock while they call a plugin, so they are asked afterwards, in the background.
+// Until they answer, the endpoint is marked as cnm.LabelsPending. Containerd can answer during the plugin call, and is
+// asked at once.
 package runtimes
 
 import (
@@ -24,8 +25,8 @@ import (
 )
 
 const (
-	// askTime is the timeout for one attempt to inspect a container. It is long because the runtime answers only once
-	// the container has started, or after a boot, once all containers have.
+	// askTime is the timeout for one attempt to inspect a container. It is long because the runtime does not answer
+	// until the container has started. After a boot, it does not answer until all containers have started.
 	askTime = time.Minute
 	// startTime is how long a container may be without a namespace before it counts as ended.
 	startTime = 5 * time.Minute

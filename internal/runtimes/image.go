@@ -13,9 +13,9 @@ import (
 	"github.com/docker/libnetwork/internal/util/atomicfile"
 )
 
-// verdicts is the path of a directory with one file per container ID, which lists the labels that the container
-// inherited from its image. It is on disk because a container can outlive its image, and its sandbox lasts only until
-// it stops.
+// verdicts is the path of a directory that caches which labels each container inherited from its image, in one file per
+// container ID. The cache is needed because the image may be deleted before the container. It cannot be kept in the
+// sandbox, which is deleted whenever the container stops.
 type verdicts string
 
 func (v verdicts) load(id string) (keys []string, found bool) {
@@ -40,8 +40,8 @@ func (v verdicts) store(id string, keys []string) error {
 	return atomicfile.Write(filepath.Join(string(v), id), text, 0o600)
 }
 
-// fromImage returns the keys of the labels that a container inherited from its image. The error is errNotFound if the
-// image is gone and was never read for this container.
+// fromImage returns the keys of the labels that a container inherited from its image. The result is cached on disk for
+// each container. The error is errNotFound if nothing is cached for this container and its image has been deleted.
 func (f *follower) fromImage(ctx context.Context, r *runtime, c listed) ([]string, error) {
 	if len(c.Labels) == 0 {
 		return nil, nil
@@ -60,12 +60,12 @@ func (f *follower) fromImage(ctx context.Context, r *runtime, c listed) ([]strin
 	return keys, nil
 }
 
-// inherited returns the sorted keys of the labels that a container got from its image, meaning those with the same
-// value in one of the given images.
+// inherited returns the sorted keys of the labels that a container got from its image. A label counts as inherited if
+// one of the given images has it with the same value.
 //
-// For a container that Docker Compose created, it leaves out the project, service and version labels, which Compose
-// sets on both its images and its containers. Such a container is recognised by its config-hash label. That label
-// counts only if the image lacks it, so an image cannot fake it.
+// Docker Compose sets its project, service and version labels on both images and containers, so these three are omitted
+// for a container that Compose created. Such a container is recognised by a config-hash label that is not itself
+// inherited. An image therefore cannot fake it.
 func inherited(labels map[string]string, images ...map[string]string) []string {
 	const compose = "com.docker.compose."
 	keys := slices.DeleteFunc(slices.Sorted(maps.Keys(labels)), func(key string) bool {
@@ -79,8 +79,8 @@ func inherited(labels map[string]string, images ...map[string]string) []string {
 	})
 }
 
-// imageRecord returns the stored record of which of a container's labels came from its image. keys lists the inherited
-// labels, and known says whether the image could be read.
+// imageRecord builds the record of which labels a container inherited from its image. The keys parameter lists the
+// inherited labels, and the known parameter is true if the image could be read.
 func imageRecord(labels map[string]string, keys []string, known, distrusted bool) cnm.ImageLabels {
 	if len(labels) == 0 {
 		return cnm.ImageLabels{}

@@ -39,8 +39,9 @@ type service struct {
 	check string
 }
 
-// readService parses a container's service labels into d.service, or records in d why they are not applied. fromImage
-// lists the labels inherited from the image, and unread is the error from reading the image, if any.
+// readService parses a container's service labels into d.service. If they cannot be applied, it records the reason in
+// d. The fromImage parameter lists the labels inherited from the image, and the unread parameter is the error from
+// reading the image, if any.
 func (f *follower) readService(sb *cnm.Sandbox, c container, d *description, fromImage []string, unread error) {
 	labels := maps.Clone(c.Config.Labels)
 	maps.DeleteFunc(labels, func(key, _ string) bool { return !isServiceLabel(key) })

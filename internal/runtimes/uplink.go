@@ -102,10 +102,10 @@ func (f *follower) uplink(ctx context.Context, sb *cnm.Sandbox) (out cnm.Uplink,
 	return out, nil
 }
 
-// awaitGateway polls a starting container until it has a port on docker_gwbridge, and records that port. Policies can
-// then cover the container's published ports while Docker still blocks requests to inspect it. Until the port is
-// recorded, egress policies drop the container's packets. If egress policies or connection recordings exist,
-// awaitGateway also waits for the interface's address, which they need for DNS.
+// awaitGateway polls a starting container until it is connected to docker_gwbridge, and records its bridge port. This
+// lets policies cover the container's published ports even while Docker blocks requests to inspect the container. Until
+// the bridge port is recorded, egress policies drop the container's packets. If egress policies or connection
+// recordings exist, awaitGateway also waits for the interface's IP address, which both need for DNS.
 func (f *follower) awaitGateway(ctx context.Context, sb *cnm.Sandbox) {
 	addressed, patience := f.recording() || slices.ContainsFunc(f.Engine.View().Networks(), (*cnm.Network).HasEgress), time.Duration(10)
 	if addressed {
