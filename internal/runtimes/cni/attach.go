@@ -43,8 +43,9 @@ func (p *retryWait) wait(ctx context.Context) bool {
 	return !time.Now().After(p.end) && p.pause.Wait(ctx) == nil
 }
 
-// add attaches the container. It first tries the common case in one request: the network exists as this configuration
-// created it, and the container has no other attachment. It inspects the current state only if that fails.
+// add attaches the container. It first tries a single request, which succeeds in the common case: the network exists
+// with this configuration, and the container has no other attachment. Only if that request fails does it inspect the
+// current state.
 func (b *backend) add(ctx context.Context) (httpapi.Endpoint, error) {
 	made, err := b.attach(ctx, b.conf.network.Name, b.conf.network.labels(), nil)
 	if !errors.Is(err, cnm.NotFound) && !errors.Is(err, cnm.Exists) && !errors.Is(err, cnm.Internal) {
@@ -58,9 +59,9 @@ func (b *backend) add(ctx context.Context) (httpapi.Endpoint, error) {
 	}
 }
 
-// tryAdd retries an attachment that failed with the error refused. It first creates the network if needed, and removes
-// stale state. The result again is true if a concurrent change got in the way, so that another try may succeed. If the
-// attachment fails, tryAdd deletes any network that it created.
+// tryAdd retries a failed attachment; the refused parameter is the error of the previous attempt. It first creates the
+// network if needed, and removes stale state. The boolean result is true if a concurrent change made this attempt fail,
+// in which case another may succeed. On failure, tryAdd deletes any network that it created.
 func (b *backend) tryAdd(ctx context.Context, refused error) (made httpapi.Endpoint, again bool, err error) {
 	id, fresh, release, err := b.network(ctx)
 	if err != nil {
@@ -140,7 +141,7 @@ func errAttached(a *attachment, network string) error {
 }
 
 // dropStale deletes the leftovers of a killed ADD, or of a container that ended without a DEL. It returns the
-// container's sandbox, or nil. A live attachment is an error.
+// container's sandbox, or nil if it has none. It returns an error if the attachment already exists and is still in use.
 func (b *backend) dropStale(ctx context.Context) (*httpapi.Sandbox, error) {
 	a := &b.conf.attachment
 	sb, err := b.sandbox(ctx, a.container)

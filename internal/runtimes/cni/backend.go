@@ -54,8 +54,8 @@ type backend struct {
 	repaired bool
 }
 
-// openBackend connects to the configured daemon, or opens the in-process engine. It returns nil if there are no records
-// and the command would create none.
+// openBackend connects to the configured daemon, or opens the in-process engine. It returns a nil backend if the engine
+// has no data directory yet and the command is not ADD, because there is then nothing to do.
 func (p Process) openBackend(ctx context.Context, command string, c *configuration) (*backend, error) {
 	if c.socket == "" {
 		return p.openOwn(ctx, command, c)
@@ -71,8 +71,8 @@ func (p Process) openBackend(ctx context.Context, command string, c *configurati
 	return &backend{calls: calls{place: place}, conf: c, process: p}, nil
 }
 
-// openOwn opens the in-process engine on the data directory, once no other process has it open. The first call after a
-// boot also restores the kernel state from the records.
+// openOwn opens the in-process engine on the data directory, after waiting for any other process to close it. The first
+// call after a boot also restores the kernel state from the records.
 func (p Process) openOwn(ctx context.Context, command string, c *configuration) (*backend, error) {
 	if _, err := os.Stat(c.dataDir); errors.Is(err, os.ErrNotExist) && command != commandAdd {
 		return nil, nil
@@ -87,9 +87,9 @@ func (p Process) openOwn(ctx context.Context, command string, c *configuration) 
 	}
 	engine, err := p.OpenEngine(ctx, EngineOptions{
 		DataDir: c.dataDir, ExecRoot: c.execRoot, LockTimeout: max(time.Until(deadline), time.Second), Firewall: c.firewall,
-		// Send gratuitous ARP only if the runtime chose the MAC address. One derived from the IP address cannot be
-		// stale in neighbours' caches. Skipping it saves a packet socket, which takes the kernel 10 ms or more to
-		// close.
+		// Send gratuitous ARP only if the runtime chose the MAC address. Otherwise the MAC address is derived from the
+		// IP address, and neighbours' caches cannot be stale. Skipping the announcement saves a packet socket, which
+		// takes the kernel 10 ms or more to close.
 		Announce: c.attachment.mac != "",
 	})
 	if err != nil {
@@ -143,8 +143,8 @@ func (b *backend) repairOwn(ctx context.Context, why string) bool {
 	return err == nil
 }
 
-// repairAll runs a repair, and returns an error for anything that the in-process engine could not fix. A daemon's
-// failures are ignored, since it also has other users' networks.
+// repairAll runs a repair. With the in-process engine, it returns an error for anything that could not be fixed. With a
+// daemon it ignores such failures, because they may concern other users' networks.
 func (b *backend) repairAll(ctx context.Context) error {
 	report, err := b.repair(ctx, nil)
 	if err == nil && b.own != nil && len(report.Errors) > 0 {
@@ -197,9 +197,9 @@ func (b *backend) lockDaemon(ctx context.Context) (release func(), _ error) {
 	return func() { _ = lock.Release() }, nil // nothing was written
 }
 
-// withoutDaemon runs the callback do on the in-process engine, to reach networks and attachments that were created
-// before the configuration named a daemon. If that engine cannot be opened, it only logs the error, since the daemon
-// can still serve the request.
+// withoutDaemon calls a function with a backend for the in-process engine, although the configuration names a daemon.
+// This gives access to networks and attachments that were created before the daemon was configured. If the engine
+// cannot be opened, the error is only logged, because the daemon can still serve the request.
 func (b *backend) withoutDaemon(ctx context.Context, do func(*backend) error) (err error) {
 	if b.own != nil {
 		return nil

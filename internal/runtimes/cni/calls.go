@@ -11,15 +11,16 @@ import (
 	"github.com/docker/libnetwork/internal/util/apiconn"
 )
 
-// calls makes the REST API calls that the plugin needs, to a daemon or to an in-process engine. Package client has them
-// too, but takes longer to initialise than a daemon takes to answer.
+// calls makes the REST API calls that the plugin needs, to a daemon or to an in-process engine. The plugin does not use
+// package client, because initialising that package takes longer than the daemon takes to answer.
 type calls struct {
 	place apiconn.Place
-	// own is the in-process engine. If it is nil, requests go to the daemon whose address is in the field place.
+	// own is the in-process engine. If it is nil, requests go to the daemon at the address in the place field.
 	own Engine
 }
 
-// call makes one API request and returns the decoded response. in is a pointer to the request body, or nil.
+// call makes one API request and returns the decoded response. The parameter called in points to the request body, and
+// is nil if there is no body.
 func call[T any](ctx context.Context, c calls, method string, query url.Values, in any, path ...string) (out T, err error) {
 	if c.own != nil {
 		answer, err := c.own.Answer(ctx, method, path, query, in)

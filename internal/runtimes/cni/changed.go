@@ -40,8 +40,9 @@ type keeper interface {
 	forgetDead(context.Context) error
 }
 
-// deleteConflicting deletes the networks for which inTheWay returns true, and returns how many it deleted. The result
-// "stays" is a network that it could not delete because it has containers or was not created by the plugin, or nil.
+// deleteConflicting deletes the networks for which inTheWay returns true, and returns how many it deleted. If one of
+// them cannot be deleted, because it has containers or was not created by the plugin, that network is returned as the
+// second result. Otherwise the second result is nil.
 func deleteConflicting(ctx context.Context, k keeper, inTheWay func(httpapi.Network) bool) (removed int, stays *httpapi.Network, err error) {
 	for try := range 2 {
 		there, err := k.listNetworks(ctx)
@@ -98,9 +99,9 @@ func replace(ctx context.Context, k keeper, is httpapi.Network, differs string) 
 		is.Name, differs, max(len(stays.Endpoints), 1))
 }
 
-// makeRoom is called after creating the network "want" failed with the error "refused". It deletes unused networks that
-// conflict with the wanted one. If it returns a nil error, a retry may succeed. Otherwise "found" reports whether a
-// conflicting network exists.
+// makeRoom deletes unused networks that conflict with a network that could not be created. The want parameter is that
+// network, and the refused parameter is the error from creating it. If makeRoom returns a nil error, creating the
+// network again may succeed. The boolean result reports whether any conflicting network was found.
 func makeRoom(ctx context.Context, k keeper, want *network, refused error) (found bool, _ error) {
 	var inTheWay []func(httpapi.Network) bool
 	switch {
@@ -150,9 +151,8 @@ func (n *network) sharesLink(is httpapi.Network) bool {
 	return false
 }
 
-// ready predicts, for the STATUS command, whether an ADD would fail because n conflicts with one of the given existing
-// networks, and returns an error if so. Otherwise it returns the network's ID, or "" if the network has yet to be
-// created.
+// ready predicts the outcome of an ADD, for the STATUS command. It returns an error if n conflicts with one of the
+// given existing networks. Otherwise it returns the network's ID, or "" if the network has yet to be created.
 func (n *network) ready(there []httpapi.Network) (id string, _ error) {
 	stays := func(is httpapi.Network) bool { return len(is.Endpoints) > 0 || createdConfig(is) == nil }
 	for _, is := range there {

@@ -73,10 +73,10 @@ type network struct {
 	IPv6     bool              `json:"ipv6"`
 	Internal bool              `json:"internal,omitempty"`
 	Options  map[string]string `json:"options,omitempty"`
-	// given holds the configuration keys that were set explicitly. A network that the plugin did not create must match
-	// in these keys only.
+	// given holds the configuration keys that were set explicitly. Only these keys are compared with an existing
+	// network that the plugin did not create.
 	given map[string]bool
-	// anySubnet is set if the runtime passes the subnets with each ADD, so that STATUS does not know them.
+	// anySubnet is set if the runtime passes the subnets with each ADD. The subnets are then unknown during STATUS.
 	anySubnet bool
 	// podman is the name of the podman network, or empty for CNI. If it is set, any network with the right name is
 	// accepted, since its settings were checked by "podman network create".

@@ -19,8 +19,8 @@ import (
 
 // NetavarkCall is one invocation of the plugin by podman or netavark.
 type NetavarkCall struct {
-	// Arguments follow the program's name: "create", "info", or "setup" or "teardown" with the path of the container's
-	// network namespace.
+	// Arguments are the command-line arguments after the program's name. The first is the command: "create", "info",
+	// "setup" or "teardown". The last two commands also take the path of the container's network namespace.
 	Arguments []string
 	// Environment returns the value of an environment variable, like os.Getenv.
 	Environment func(name string) string
@@ -37,8 +37,8 @@ const netavarkAPI = "1.0.0"
 // labelPodman is the key of the label that holds podman's name for a container or a network.
 const labelPodman = cnm.LabelPodmanName
 
-// labelServer is an endpoint label. Among a container's endpoints, it marks the only one for which we gave podman our
-// DNS server's address.
+// labelServer marks the endpoint whose setup reply gave podman the address of our DNS server. At most one endpoint of a
+// container has this label.
 const labelServer = "podman.dns"
 
 // RunNetavark runs the netavark command in call.Arguments. It returns the process's exit status: 0 on success, or 1
@@ -239,10 +239,10 @@ func (in *netavarkContainer) status(made httpapi.Endpoint) netavarkStatus {
 	return out
 }
 
-// forPodman adjusts a connect request for a podman container. Published ports are set on the sandbox instead of the
-// endpoint, because podman repeats them for each network, and they must survive when the container leaves the first
-// network. Only one endpoint reports the DNS server, because podman removes a server from resolv.conf when any network
-// that named it is disconnected.
+// forPodman adjusts a connect request for a podman container, in two ways. It sets published ports on the sandbox
+// instead of the endpoint, because podman repeats them for each network and they must survive when the container leaves
+// the first network. It also lets only one endpoint report our DNS server, because podman removes a server from
+// resolv.conf as soon as any network that reported it is disconnected.
 func (a *attachment) forPodman(want *httpapi.NetworkConnect, sb *httpapi.Sandbox) {
 	want.Labels[labelPodman], want.DNS, want.DisableResolution = a.podman, a.servers, a.nameless
 	want.Labels[cnm.LabelRuntimeLabels] = cnm.LabelsPending // the daemon asks podman

@@ -15,9 +15,9 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// network returns the configured network's ID. If the network is missing, it creates it and returns true in "fresh".
-// The caller must call the returned release function. Until then, other plugin calls cannot delete the new network for
-// being empty.
+// network returns the configured network's ID, and creates the network if it is missing. The fresh result is true if it
+// was created. The caller must call the returned release function. Until then, other plugin calls cannot delete the new
+// network for being empty.
 func (b *backend) network(ctx context.Context) (id string, fresh bool, release func(), _ error) {
 	want := &b.conf.network
 	if is, err := b.find(ctx, want.Name); err != nil || is != nil && want.differs(*is) == "" {
@@ -103,7 +103,7 @@ func (b *backend) repairOthers(ctx context.Context) error {
 }
 
 // labels returns the labels for a new network. A CNI network gets a label with its whole configuration. A podman
-// network gets only its name, since podman stores the configuration. Networks without the configuration label are never
+// network gets only its name, since podman stores the configuration. Only a network with the configuration label may be
 // deleted to resolve a conflict.
 func (n *network) labels() map[string]string {
 	if n.podman != "" {
@@ -137,9 +137,9 @@ func (n *network) create() httpapi.NetworkCreate {
 	return out
 }
 
-// differs compares n with an existing network, and describes a configuration key in which they differ, or returns "". A
-// network that the plugin created must match in all keys, and any other network only in the keys that were set
-// explicitly.
+// differs compares n with an existing network. It returns a description of one configuration key in which they differ,
+// or "" if they match. If the plugin created the existing network, all keys are compared. Otherwise only the keys that
+// were set explicitly are compared.
 func (n *network) differs(is httpapi.Network) string {
 	if n.podman != "" || is.Labels[labelNetwork] == n.text() {
 		return ""

@@ -70,8 +70,8 @@ func (o *object) remove(key string) json.RawMessage {
 // has reports whether there is such a member.
 func (o *object) has(key string) bool { return o.peek(key) != nil }
 
-// take removes the member key from the object and decodes its value into the pointer argument. It reports false if the
-// member is missing, or invalid, in which case it records an error.
+// take removes the member with the given key from the object, and decodes its value into the given pointer. It reports
+// whether it succeeded. An invalid value is recorded as an error, but a missing member is not.
 func (o *object) take(key string, to any) bool {
 	text := o.remove(key)
 	if text == nil {
@@ -123,8 +123,8 @@ func (o *object) refuse(key string, value any, why string) {
 	o.errs = append(o.errs, unsupported(o.path+key, value, why))
 }
 
-// only consumes a member for a setting that this plugin cannot vary. It records an error, with the explanation why,
-// unless the member is absent or has one of the given values.
+// only consumes a member for a setting that this plugin supports with just a few fixed values. If the member is present
+// and has none of the given values, it records an error. The why parameter is the explanation for that error.
 func (o *object) only(key string, why string, values ...any) {
 	var value any
 	if o.take(key, &value) && !slices.Contains(values, value) {

@@ -8,9 +8,10 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/process"
 )
 
-// markReserved marks the published host ports that nerdctl has already bound, as it does from version 2.1.6, so that we
-// do not try to bind them again. It looks at nerdctl's own sockets, because nerdctl carries on even if another program
-// has bound the port. All other ports are checked and bound as usual.
+// markReserved marks the published host ports that nerdctl has already bound, so that we do not try to bind them again.
+// nerdctl binds published ports since version 2.1.6. It carries on if another program already has a port, so
+// markReserved inspects nerdctl's sockets to see which ports it really holds. All other ports are checked and bound as
+// usual.
 //
 // The sockets of other runtimes are not examined: those runtimes are daemons, which listen only for their own APIs.
 func (a *attachment) markReserved() {
@@ -39,8 +40,8 @@ func (a *attachment) markReserved() {
 	}
 }
 
-// covers reports whether a socket listening on the address "bound" also occupies its port on the address "host". A zero
-// "host" stands for a port mapping's default host address.
+// covers reports whether a listening socket occupies a port mapping's host address. The bound parameter is the socket's
+// address, which may be a wildcard. The host parameter is the mapping's address, or the zero Addr for the default.
 func covers(bound, host netip.Addr) bool {
 	return bound == host || bound == netip.IPv6Unspecified() || bound == netip.IPv4Unspecified() && !host.Is6()
 }

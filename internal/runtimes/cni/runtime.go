@@ -238,8 +238,9 @@ func (a *attachment) alias(name string) {
 	}
 }
 
-// containerdNames adds a DNS alias derived from the ID that the user gave a containerd container. The plugin receives
-// that ID as NAMESPACE-ID, so it strips the prefix "default-". It adds no alias for other containerd namespaces.
+// containerdNames adds a DNS alias for a containerd container, derived from the ID that the user gave the container.
+// The plugin receives that ID in the form NAMESPACE-ID. Only containers in the containerd namespace "default" get an
+// alias.
 func (a *attachment) containerdNames() {
 	if id, is := strings.CutPrefix(a.container, "default-"); is {
 		a.alias(cnm.NameOfContainer(id))
@@ -322,8 +323,8 @@ func (o *object) bandwidth(a *attachment) {
 	}
 }
 
-// takeDNS reads DNS settings. servers is the key of the server list, which differs between the configuration and the
-// capability.
+// takeDNS reads DNS settings from a JSON object. The servers parameter is the JSON key of the name server list. That
+// key differs between the plugin's configuration and the runtime's "dns" capability.
 func takeDNS(o *object, servers string) types.DNS {
 	var out types.DNS
 	search := "search"
