@@ -48,9 +48,9 @@ type Book struct {
 	pools map[string]*Pool // by id
 	// networks maps Docker's network IDs to the daemon's networks that they stand for.
 	networks map[string]Network
-	// open and replayable map the store keys of allocations whose reply may not have reached the caller to their
-	// allocation times. open holds those of this process, until PoolAnswered or AddressAnswered removes them.
-	// replayable holds those loaded from before a restart.
+	// These two maps hold the allocations whose reply may not have reached the caller. Each maps an allocation's store
+	// key to the time at which it was made. The open map has this process's allocations, until PoolAnswered or
+	// AddressAnswered removes them. The replayable map has the allocations loaded from before a restart.
 	open, replayable map[string]time.Time
 }
 
@@ -188,9 +188,9 @@ func (b *Book) replayedPool(r cnm.PoolRequest) *Pool {
 	return nil
 }
 
-// replays reports whether a request should get the same reply as before a restart. That is so if the allocation with
-// this store key is younger than ReplayTime and its reply may never have reached the caller. The allocation then stays
-// unconfirmed, in b.open.
+// replays reports whether a request should get the same reply as before a restart. The key parameter is the
+// allocation's store key. The result is true if the allocation is younger than ReplayTime and its reply may never have
+// reached the caller. The allocation is then moved to b.open, to await confirmation again.
 func (b *Book) replays(key string) bool {
 	allocated, ok := b.replayable[key]
 	delete(b.replayable, key)
@@ -302,9 +302,9 @@ func (b *Book) forget(key string) {
 	delete(b.replayable, key)
 }
 
-// commit stores an allocation. If the caller chose the pool or address, it also marks the reply as unconfirmed, so that
-// it can be repeated after a restart. That is not done for automatic allocations, where a repeated request looks like a
-// new one.
+// commit stores an allocation. The chosen parameter is true if the caller asked for this specific pool or address. In
+// that case commit also marks the reply as unconfirmed, so that the reply can be repeated after a restart. Automatic
+// allocations are not marked, because a repeated request for one looks like a new request.
 func (b *Book) commit(ctx context.Context, chosen bool, key string, allocated time.Time, put func(cnm.Tx) error) error {
 	if chosen {
 		b.open[key] = allocated

@@ -18,7 +18,8 @@ import (
 // schema is the version of the JSON form of the records below.
 const schema = 1
 
-// Store keys. Pool IDs contain slashes, so an address follows its pool's ID after a separator that occurs in neither.
+// Store keys. The key of an address contains its pool's ID, the separator and the address. The separator cannot be a
+// slash, because pool IDs contain slashes.
 const (
 	prefixPool    = "lease/pool/"
 	prefixAddress = "lease/address/"
