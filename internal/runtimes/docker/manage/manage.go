@@ -81,8 +81,8 @@ type PruneRequest struct {
 // KeptNetwork is a network that Docker still has.
 type KeptNetwork struct {
 	ID string
-	// Subnets lists all its subnets, whichever IPAM driver they come from, because Docker names that driver in more
-	// than one way.
+	// Subnets lists all of the network's subnets, even those from another IPAM driver. They are not filtered by driver,
+	// because Docker refers to one driver by several names.
 	Subnets []string
 	// Endpoints are the IDs of its endpoints.
 	Endpoints []string
