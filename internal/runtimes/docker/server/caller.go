@@ -68,8 +68,8 @@ func callerOf(ctx context.Context) (caller, error) {
 	return out, nil
 }
 
-// alive reports whether the network namespace at the path key exists in Docker's view of the file system. It returns
-// true if that cannot be determined.
+// alive reports whether a network namespace exists. The key parameter is the namespace's path, as Docker sees the file
+// system. alive returns true if it cannot tell.
 func (c caller) alive(key string) bool {
 	if key == "" {
 		return true
@@ -80,9 +80,9 @@ func (c caller) alive(key string) bool {
 	return alive || err != nil
 }
 
-// sweep removes the endpoints that a killed Docker daemon left behind: those that are older than the Docker process
-// making this request, and whose container's namespace is gone. After being killed, Docker drops them from its own
-// records without telling plugins, and considers their addresses and ports free.
+// sweep removes the endpoints that a killed Docker daemon left behind. An endpoint counts as left behind if it is older
+// than the Docker process making this request, and its container's namespace is gone. When Docker restarts, it forgets
+// such endpoints without telling plugins, and considers their addresses and ports free.
 func (s *Server) sweep(ctx context.Context) {
 	c, err := callerOf(ctx)
 	if err != nil {
@@ -124,9 +124,9 @@ func (s *Server) sweepFor(ctx context.Context, c caller) {
 	}
 }
 
-// sweeping runs the callback do. If that fails with Exists, sweeping removes the endpoints that a killed Docker daemon
-// left behind, and runs it once more. The sweep at activation can miss some, because a container's namespace may take a
-// moment to disappear.
+// sweeping calls the given function. If that fails with Exists, sweeping removes the endpoints that a killed Docker
+// daemon left behind, and calls the function once more. The cleanup at plugin activation can miss such endpoints,
+// because a container's namespace may take a moment to disappear.
 func (s *Server) sweeping(ctx context.Context, do func() error) error {
 	err := do()
 	if !errors.Is(err, cnm.Exists) {

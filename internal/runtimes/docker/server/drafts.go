@@ -70,8 +70,8 @@ func networkDraft(r *protocol.CreateNetworkRequest) (engine.Network, error) {
 	if err != nil {
 		return n, err
 	}
-	// In ipvlan's L3 modes there is no gateway. Docker has reserved an address for one anyway, so no container may get
-	// it.
+	// In ipvlan's L3 modes there is no gateway. Docker has reserved a gateway address anyway, and that address must not
+	// be given to a container.
 	mode := n.Options[optIPvlanMode]
 	onLink := n.Driver == driverIPvlan && mode != "" && mode != modeL2
 	for _, family := range []struct {
@@ -117,9 +117,9 @@ func subnet(data protocol.IPAMData, ipv6, onLink bool) (none engine.PoolConfig, 
 	return cnm.ParsePoolConfig(pool.Masked().String(), "", gateway, aux)
 }
 
-// endpointDraft converts Docker's request to an endpoint draft. Unless Docker chose a MAC address, it is derived from
-// the IP address, because a restarted container gets its old IP address back and its neighbours have cached the MAC
-// address.
+// endpointDraft converts Docker's request to the endpoint that the engine should create. If Docker did not choose a MAC
+// address, the MAC address is derived from the IP address. A restarted container that gets its old IP address back then
+// also gets the MAC address that its neighbours have cached.
 func endpointDraft(n *engine.Network, given map[string]any, asked protocol.Interface) (engine.Endpoint, error) {
 	draft := engine.Endpoint{NetworkID: n.ID, Anonymous: true, DisableResolution: true, MACFromIP: true, Labels: make(map[string]string)}
 	address4, err := interfaceAddress(asked.Address, false)
@@ -271,8 +271,8 @@ func portBindings(value any) ([]engine.PortBinding, error) {
 
 func isTrue(value any) bool { return value != nil && strings.EqualFold(fmt.Sprint(value), "true") }
 
-// onlyIPv4 returns the bindings restricted to IPv4, for use when another endpoint of the container publishes them for
-// IPv6.
+// onlyIPv4 returns the port bindings restricted to IPv4. It is used when another endpoint of the container publishes
+// the same ports for IPv6.
 func onlyIPv4(bindings []engine.PortBinding) []engine.PortBinding {
 	var out []engine.PortBinding
 	for _, b := range bindings {

@@ -9,8 +9,9 @@ import (
 )
 
 // RemoveEnded removes the endpoints of a container whose network namespace the caller cannot find, and reports whether
-// it tried. The namespace may just be hidden in another mount namespace, so RemoveEnded acts only if confirmed is set,
-// meaning that Docker reported the container as ended, or if the container's veth pairs are gone, as after a reboot.
+// it tried to. The namespace may just be hidden in another mount namespace, so RemoveEnded needs further evidence that
+// the container has ended. Either the confirmed parameter is true, because Docker reported the end, or the container's
+// veth pairs are gone, as after a reboot.
 func (s *Server) RemoveEnded(ctx context.Context, sb *cnm.Sandbox, confirmed bool) (bool, error) {
 	v := s.controller.View()
 	members := v.Members(sb.ID)

@@ -29,8 +29,8 @@ func (s *Server) endpoint(n *engine.Network, id string) *engine.Endpoint {
 	return nil
 }
 
-// withEndpoint looks up Docker's network and endpoint, and passes them to the callback do while holding the endpoint's
-// lock. It prefixes errors with the operation name in what.
+// withEndpoint looks up a network and an endpoint by their Docker IDs, and passes them to the callback while holding
+// the endpoint's lock. The parameter called what names the operation, and is used as a prefix for errors.
 func (s *Server) withEndpoint(ctx context.Context, what, networkID, endpointID string, do func(*engine.Network, *engine.Endpoint) error) error {
 	op := fmt.Sprintf("%s endpoint %q", what, endpointID)
 	release, err := s.locks.Acquire(ctx, "endpoint "+endpointID)
@@ -189,8 +189,8 @@ func (s *Server) join(ctx context.Context, r *protocol.JoinRequest) (*protocol.J
 		if _, err := publishedPorts(r.Options); err != nil {
 			return err // fail before anything needs a rollback
 		}
-		// If the endpoint is still in a sandbox, leave that first. Docker does not know about it: Docker is retrying
-		// after a lost reply, or was killed together with the container.
+		// If the endpoint is still in a sandbox, remove it from there first. Docker does not know of that earlier join,
+		// either because the reply was lost or because Docker was killed together with the container.
 		if err := s.leaveSandbox(context.WithoutCancel(ctx), ep); err != nil {
 			return err
 		}
@@ -215,9 +215,9 @@ func (s *Server) join(ctx context.Context, r *protocol.JoinRequest) (*protocol.J
 	return out, err
 }
 
-// resolvesInside reports whether an endpoint's container gets our DNS server in its namespace. That needs the namespace
-// to exist at join time, as it does since Docker 28. On networks that Docker created, Docker resolves all names, so our
-// server is needed there only for egress policies.
+// resolvesInside reports whether our DNS server should run in the network namespace of an endpoint's container. The
+// namespace must already exist when the endpoint joins, which is the case since Docker 28. On a network that Docker
+// created, Docker resolves all names, and our server runs only if the network has egress policies.
 func (s *Server) resolvesInside(n *engine.Network, ep *engine.Endpoint, namespace string) bool {
 	if wanted := ep.Labels[LabelNetwork] != "" || n.HasEgress() && s.EngineSocket != ""; !wanted || namespace == "" {
 		return false
@@ -361,9 +361,10 @@ func (s *Server) leave(ctx context.Context, r *protocol.EndpointRequest) (*proto
 	return &protocol.Empty{}, nil
 }
 
-// expectGateway handles a container with an egress policy that is about to lose the endpoint with its default route.
-// Docker will then connect it to docker_gwbridge instead. expectGateway marks the container's overlay endpoints as
-// waiting for labels, which blocks traffic on the new bridge port until the daemon has found that port.
+// expectGateway keeps an egress policy in force when a container is about to lose the endpoint with its default route.
+// Docker will then connect the container to docker_gwbridge, through a bridge port that the daemon does not know yet.
+// expectGateway marks the container's overlay endpoints as waiting for labels. That blocks traffic on the new bridge
+// port until the daemon has found the port.
 func (s *Server) expectGateway(ctx context.Context, leaving *engine.Endpoint) error {
 	sb, v := s.sandboxOf(leaving), s.controller.View()
 	if sb == nil || leaving.SeeksGateway || !slices.ContainsFunc(v.Members(sb.ID), func(ep *engine.Endpoint) bool { return ep.SeeksGateway }) {

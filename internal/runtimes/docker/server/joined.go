@@ -76,8 +76,8 @@ func (s *Server) joinNetwork(ctx context.Context, r *protocol.CreateNetworkReque
 	return s.Leases.SetNetwork(ctx, r.NetworkID, n.ID, ignored)
 }
 
-// leaveNetwork removes Docker's endpoints from one of the daemon's networks, and forgets Docker's ID for it. The
-// network itself stays.
+// leaveNetwork ends Docker's use of a dnet network that Docker did not create. It removes Docker's endpoints from the
+// network and forgets engineID, Docker's ID for the network. The network itself stays.
 func (s *Server) leaveNetwork(ctx context.Context, engineID string) error {
 	for _, ep := range s.controller.View().Endpoints() {
 		if ep.Labels[LabelPlugin] == s.Name && ep.Labels[LabelNetwork] == engineID {

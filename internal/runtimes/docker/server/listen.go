@@ -11,7 +11,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Connection limits, well above what Docker needs to send a request's header and body. A response may take requestTime.
+// Limits on reading requests and on idle connections. They are well above what Docker needs. The time for the response
+// is limited separately, by requestTime.
 const (
 	headTime = 5 * time.Second
 	bodyTime = 30 * time.Second

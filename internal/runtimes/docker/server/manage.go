@@ -78,8 +78,8 @@ func (s *Server) prune(ctx context.Context, r *manage.PruneRequest) (*manage.Pru
 	return s.pruneAt(ctx, r, time.Now())
 }
 
-// pruneAt removes the networks, endpoints and addresses that Docker no longer has. It measures their age at the time
-// now.
+// pruneAt removes the networks, endpoints and addresses that Docker no longer has, except very recent ones. It computes
+// their age from the given current time.
 func (s *Server) pruneAt(ctx context.Context, r *manage.PruneRequest, now time.Time) (*manage.PruneReply, error) {
 	const op = "prune"
 	p := &pruning{s: s, dryRun: r.DryRun, networks: make(map[string]manage.KeptNetwork), reply: &manage.PruneReply{Removed: []string{}}}

@@ -16,8 +16,8 @@ func (s *Server) capabilities(context.Context, *protocol.Empty) (*protocol.Netwo
 	}, nil
 }
 
-// checkGateways tells Docker whether to allocate gateways. macvlan and ipvlan networks have only a gateway that the
-// user names.
+// checkGateways tells Docker whether to allocate gateway addresses for a new network. For macvlan and ipvlan networks
+// the answer is no, because they have a gateway only if the user specifies one.
 func (s *Server) checkGateways(_ context.Context, r *protocol.GatewayCheckRequest) (*protocol.GatewayCheckReply, error) {
 	if joinsNetwork(r.Options) {
 		return &protocol.GatewayCheckReply{}, nil
@@ -122,8 +122,8 @@ func (s *Server) sameRequest(labels map[string]string, sum string) error {
 	return nil
 }
 
-// deleteNetwork deletes a network, with any endpoints that a dead Docker daemon left in it. Docker believes that it is
-// empty.
+// deleteNetwork deletes a network. Docker makes this request only for a network that it believes to be empty, so any
+// remaining endpoints were left by a dead Docker daemon and are deleted too.
 func (s *Server) deleteNetwork(ctx context.Context, r *protocol.DeleteNetworkRequest) (*protocol.Empty, error) {
 	release, err := s.locks.Acquire(ctx, "network "+r.NetworkID)
 	if err != nil {

@@ -49,8 +49,8 @@ func (v *vacancies) add(one vacancy) {
 	v.list = append(slices.DeleteFunc(v.list, vacancy.expired), one)
 }
 
-// take removes and returns the most recently stopped container's entry that has the same network and exposed ports as
-// the new endpoint, draft.
+// take finds the most recently stopped container that had the same network and exposed ports as the new endpoint. It
+// removes that container's entry from the list and returns it.
 func (v *vacancies) take(draft *engine.Endpoint) (vacancy, bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -113,8 +113,8 @@ func hasDownHost(there *cnm.Elsewhere) bool {
 	return false
 }
 
-// inUse reports whether an endpoint on any host has one of an earlier endpoint's addresses. The last argument lists the
-// endpoints on other hosts, and may be nil.
+// inUse reports whether an endpoint on any host has one of an earlier endpoint's addresses. The parameter called there
+// holds the network's endpoints on other hosts; if it is nil, only this host is checked.
 func (s *Server) inUse(earlier *engine.Endpoint, there *cnm.Elsewhere) bool {
 	had := func(a netip.Addr) bool { return a.IsValid() && (a == earlier.IPv4.Addr() || a == earlier.IPv6.Addr()) }
 	if there != nil {

@@ -22,8 +22,8 @@ import (
 // Docker waits 30 s for a reply.
 const rivalTime = 10 * time.Second
 
-// wanted is the dnet network that a Docker CreateNetwork request names, with the settings in that request. If Driver is
-// set, a missing network is created.
+// wanted describes the dnet network that a Docker CreateNetwork request refers to, with the settings given in that
+// request. If its Driver field is set, the network is created when it does not exist.
 type wanted struct {
 	engine.Network
 }
@@ -106,8 +106,8 @@ func (w *wanted) check(n *engine.Network) error {
 	return nil
 }
 
-// ignored describes an address family setting in the request that differs from the network's, or returns "". Such a
-// request is accepted rather than rejected, for compatibility.
+// ignored returns a message if the request's IPv4 or IPv6 setting has no effect on the existing network, and otherwise
+// "". For compatibility, such a request is accepted rather than rejected.
 func (w *wanted) ignored(n *engine.Network) string {
 	switch {
 	case w.EnableIPv6 && !n.EnableIPv6:
