@@ -38,8 +38,8 @@ type request struct {
 	sandbox  httpapi.SandboxCreate
 	networks []networkRequest
 	files    string
-	// addresses, aliases and mac come from the settings ip, aliases and mac, which are allowed only if the container
-	// has a single network.
+	// The next three fields hold the settings "ip", "aliases" and "mac". These settings are allowed only if the
+	// container has a single network.
 	addresses []netip.Addr
 	aliases   []string
 	mac       string
@@ -56,8 +56,8 @@ type networkRequest struct {
 // setting describes an annotation, and the flag of the same name.
 type setting struct {
 	name, usage string
-	// separator separates the elements of a list, for which the flag may also be repeated. It is empty for a single
-	// value.
+	// separator is set if the setting takes a list, and is the text between the list's elements. The flag for such a
+	// setting may also be repeated. It is empty for a setting with a single value.
 	separator string
 	apply     func(w *request, value string) error
 }

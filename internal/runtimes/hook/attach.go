@@ -89,8 +89,8 @@ func runAttach(ctx context.Context, o Options, arguments []string) error {
 	defer daemon.Close()
 	a.daemon = daemon
 	if strings.HasPrefix(daemon.Address(), "unix:") {
-		// Tie the sandbox to the container's process, so that it ends even if the runtime and detach fail. Over TCP the
-		// daemon cannot know which machine a PID belongs to.
+		// Tie the sandbox to the container's process, so that the daemon deletes it even if the runtime never runs
+		// detach. This works only over a Unix socket: over TCP, the daemon cannot know which machine a PID belongs to.
 		a.request.sandbox.Lifetime, a.request.sandbox.OwnerPID = httpapi.LifetimeProcess, state.Pid
 	}
 	return cnm.Wrap(op, a.do(ctx))
@@ -121,8 +121,8 @@ func startOf(pid int) (string, error) {
 	}
 }
 
-// checkLife returns an error if the container's process has exited. Its PID may have been reused, in which case the
-// namespace was the wrong one.
+// checkLife returns an error if the container's process has exited. In that case its PID may have been reused, and the
+// network namespace found through that PID may belong to another process.
 func (a *attachment) checkLife() error {
 	start, err := startOf(a.state.Pid)
 	if err == nil && start != a.start {
@@ -267,9 +267,9 @@ func (a *attachment) rollBack(ctx context.Context, id string, cause error) error
 	return cause
 }
 
-// detach deletes the sandbox that attach created for a container, if there is one. It keeps the sandbox of a different
-// container with the same ID, which it recognises by the bundle path: the runtime calls detach even after attach has
-// failed because of that ID conflict.
+// detach deletes the sandbox that attach created for a container, if there is one. It keeps a sandbox that has the same
+// container ID but another bundle path, because that sandbox belongs to a different container. This case occurs when
+// attach has failed because the ID was in use, and the runtime calls detach anyway.
 func detach(ctx context.Context, daemon *client.Client, state specs.State) error {
 	all, err := daemon.Sandboxes(ctx, client.SandboxFilter{ContainerID: state.ID})
 	if err != nil {

@@ -62,8 +62,9 @@ func checkRoot(root *os.Root) error {
 	return err
 }
 
-// copyFile copies the file at path to name under root, replacing any file or link there. The old one stays until the
-// new one is complete, since the disk may be full.
+// copyFile copies a host file into the container's root directory. The path parameter is the source, and name is the
+// destination relative to root. Any file or link at the destination is replaced, but only once the copy is complete,
+// because the disk may be full.
 func copyFile(root *os.Root, name, path string) error {
 	from, err := os.Open(path)
 	if err != nil {

@@ -61,8 +61,8 @@ func Run(ctx context.Context, o Options) int {
 	return httpapi.ExitCode(cnm.KindOf(err))
 }
 
-// command returns the command's name and arguments. The name may be in args[0]: through a symbolic link, or because a
-// bundle's args omit the program's name.
+// command returns the command's name and its arguments. The name is normally args[1]. It is taken from args[0] if the
+// program was run through a symbolic link named after a command, or if the bundle's args omit the program's name.
 func command(args []string) (name string, arguments []string) {
 	if len(args) == 0 {
 		return "", nil
@@ -131,8 +131,8 @@ type common struct {
 	timeout time.Duration
 }
 
-// parse parses the flags, and requires that the number of remaining arguments equals the parameter most. For -h it
-// prints help to standard output and returns flag.ErrHelp.
+// parse parses the flags, and checks the number of arguments that follow them. The last parameter is the exact number
+// required. For -h, parse prints help to standard output and returns flag.ErrHelp.
 func parse(o Options, flags *flag.FlagSet, arguments []string, most int) error {
 	flags.SetOutput(io.Discard)
 	err := flags.Parse(arguments)

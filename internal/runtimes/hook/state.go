@@ -145,8 +145,8 @@ func (b *bundle) rootfs() (string, error) {
 	}
 }
 
-// ownFile returns the path of a file in the bundle, which must exist and be a regular file. A symbolic link could make
-// the daemon write anywhere.
+// ownFile returns the path of a file in the bundle. The file must exist and be a regular file. Symbolic links are
+// rejected, because one could make the daemon write anywhere.
 func (b *bundle) ownFile(name string) (string, error) {
 	path := filepath.Join(b.folder, name)
 	info, err := os.Lstat(path)
