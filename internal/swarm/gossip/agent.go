@@ -144,8 +144,8 @@ func (a *Agent) Detach(network string) error {
 	return a.db.LeaveNetwork(network)
 }
 
-// Announce replaces this node's endpoints on an attached network with the given ones, keyed by ID. An ID that another
-// node owns is an error, but the other endpoints are still announced.
+// Announce replaces this node's endpoints on an attached network with the given ones, keyed by ID. If another node owns
+// one of the IDs, Announce returns an error but still announces the other endpoints.
 func (a *Agent) Announce(network string, endpoints map[string]Endpoint) error {
 	return announce(a, EndpointTable, network, endpoints)
 }
@@ -264,8 +264,9 @@ func (a *Agent) note(event networkdb.Event) (network string) {
 	return network
 }
 
-// keep decodes value with the function read, and stores the record in the map under network and id. If value is nil or
-// malformed, it deletes the record instead. It reports whether the map may have changed.
+// keep decodes a record and stores it in the two-level map, by network and id. The last parameter is the function that
+// decodes value. If value is nil or malformed, keep deletes the record instead. It reports whether the map may have
+// changed.
 func keep[R any](all map[string]map[string]R, network, id string, value []byte, read func([]byte) (R, error)) (changed bool, err error) {
 	record, err := read(value)
 	if err != nil || value == nil {

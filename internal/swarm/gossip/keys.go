@@ -12,9 +12,9 @@ import (
 // Key is a gossip encryption key. Its secret is an AES key of 16, 24 or 32 bytes.
 type Key = cluster.Key
 
-// Ring returns the secrets of keys with the primary one first, as Options.Keys and Rotate expect. A cluster manager
-// hands out up to three keys (previous, current and next), so the second oldest is primary if there are several. A
-// secret of the wrong size is Invalid.
+// Ring returns the keys' secrets in the order that Options.Keys and Rotate expect, with the primary key first. If there
+// are several keys, the second oldest is the primary, because a cluster manager hands out up to three: previous,
+// current and next. Ring returns Invalid if a secret has the wrong size.
 func Ring(keys []Key) ([][]byte, error) {
 	own, err := cluster.SortKeys(keys)
 	if err != nil {

@@ -43,13 +43,15 @@ type Node struct {
 	joined string
 	// address is this node's data path address, where it receives overlay traffic.
 	address netip.Addr
-	// started is a channel that is closed while the agent runs. The channel "stopped" is closed while it does not run.
+	// These channels let callers wait for the agent to start or stop. The started channel is in the closed state while
+	// the agent runs, and the stopped channel is in the closed state while it does not.
 	started, stopped chan struct{}
 	// attached is the set of networks that the agent has joined.
 	attached map[string]bool
 	// own holds the local endpoints that were announced, by network and endpoint ID.
 	own map[string]map[string]Endpoint
-	// withdrawn maps a task's endpoint ID to the time until which it must not be announced. Only Run uses it.
+	// withdrawn holds the service tasks whose records were deleted in order to be announced afresh. It maps a task's
+	// endpoint ID to the earliest time for the new announcement. Only Run uses it.
 	withdrawn map[string]time.Time
 }
 
@@ -114,8 +116,9 @@ func (n *Node) Peers(networkID string) []cnm.Peer {
 	return nil
 }
 
-// SetProvider makes the node a member of the provider's cluster while the provider reports it as an agent or manager,
-// and watches the provider until ctx is done. A nil provider makes the node leave.
+// SetProvider sets the source of the cluster's settings, and watches it until ctx is done. The node is a member of the
+// cluster for as long as the provider says that this host is an agent or a manager. A nil provider makes the node
+// leave.
 func (n *Node) SetProvider(ctx context.Context, provider cluster.Provider) {
 	ctx, cancel := context.WithCancel(ctx)
 	n.mu.Lock()

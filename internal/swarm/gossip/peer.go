@@ -21,9 +21,9 @@ type Peer struct {
 	heard uint64
 }
 
-// latest returns the most recently received peer for each address. An endpoint's deletion can arrive after the record
-// of a new endpoint with the same address on another host. If the newer record is deleted first, the older one applies
-// again.
+// latest filters peer records so that each IP address has only one: the most recently received. Duplicates occur when
+// an address moves to another host, and the new endpoint's record arrives before the old endpoint's deletion. If the
+// newer record is deleted first, the older one applies again.
 func latest(all map[string]Peer) map[string]Peer {
 	by := make(map[netip.Addr]string, len(all))
 	for id, p := range all {

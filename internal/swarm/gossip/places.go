@@ -59,8 +59,8 @@ func (e Endpoint) task() *cnm.Task {
 	return &cnm.Task{Service: e.ServiceName, ServiceID: e.ServiceID, VirtualIP: e.VirtualIP, Aliases: e.Aliases, Ports: e.Ports}
 }
 
-// names returns the endpoint's DNS names, its own name first. Unless it is disabled, they include its service's name
-// and aliases.
+// names returns the endpoint's DNS names, starting with its own name. If the endpoint is enabled, the list includes the
+// name and aliases of its service.
 func (e Endpoint) names() (names []string) {
 	all := append([]string{e.Name}, e.TaskAliases...)
 	if !e.Disabled {
@@ -74,8 +74,8 @@ func (e Endpoint) names() (names []string) {
 	return names
 }
 
-// addService adds an entry for the service that the endpoint is a task of, if any, to the given map. The name of a
-// service without a virtual IP resolves to the addresses of its tasks.
+// addService adds the endpoint's service to the given map, if the endpoint is a task of a service. If the service has
+// no virtual IP, its name resolves to the addresses of its tasks.
 func (e Endpoint) addService(networkID string, to map[string]*cluster.Place) {
 	task := e.task()
 	if task == nil || e.Unmanaged {
@@ -136,10 +136,10 @@ func (n *Node) publish(ctx context.Context, running *Agent) error {
 // withdrawTime is how long a task's record stays deleted before it is announced again. It covers several gossip rounds.
 const withdrawTime = time.Second
 
-// holdBack removes from the map "endpoints" the service tasks that Docker Engine would misread if they were announced
-// now. Docker Engine sends connections to every new task, even a disabled one, so a new task is held back until it is
-// enabled. Docker Engine also ignores all updates except disabling, so any other change is sent as a deletion and,
-// after withdrawTime, a new record.
+// holdBack deletes from the given map the service tasks that must not be announced yet, because Docker Engine would
+// misread them. There are two cases. A new task is held back until it is enabled, because Docker Engine sends
+// connections to every new task, even a disabled one. A changed task is held back for withdrawTime, so that it is
+// announced as deleted and then as new, because Docker Engine ignores all updates except disabling.
 func (n *Node) holdBack(networkID string, endpoints map[string]Endpoint) {
 	n.mu.Lock()
 	announced := n.own[networkID]
