@@ -181,9 +181,9 @@ func (c *Cluster) Network(ctx context.Context, name string) (*cnm.Network, error
 	return n, err
 }
 
-// deleteStale deletes this host's copies of networks that no longer exist in the swarm. The argument "found" is the
-// manager's reply to a lookup of name. A copy with a different ID is stale if it has the name that was looked up, or
-// shares its name or a VNI with the network in the reply.
+// deleteStale deletes this host's copies of networks that no longer exist in the swarm. It is called after name was
+// looked up on the manager, and the found parameter is the reply. A copy is stale if its ID differs from the reply's,
+// and it has the name that was looked up, the reply's name, or one of the reply's VNIs.
 func (c *Cluster) deleteStale(ctx context.Context, ipam, name string, found *protocol.FindNetworkReply) error {
 	taken, _ := overlay.TunnelIDs(found.Options) // the driver reports an invalid list
 	for _, n := range c.View.Networks() {
