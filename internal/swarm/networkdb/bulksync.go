@@ -18,8 +18,8 @@ const bulkBytes = 4 << 20
 
 var errNested = errors.New("messages are nested too deeply")
 
-// bulkMessages encodes all entries of the networks as bulk sync messages. If unsolicited is true, the last message
-// requests a reply.
+// bulkMessages encodes all entries of the networks as bulk sync messages. Set unsolicited to start a sync rather than
+// answer one; the last message then requests a reply.
 func (s *state) bulkMessages(networks []string, unsolicited bool, now time.Time) [][]byte {
 	var out, events [][]byte
 	size := 0
@@ -51,7 +51,8 @@ func (s *state) bulkMessages(networks []string, unsolicited bool, now time.Time)
 	return out
 }
 
-// handleBulkSync merges the entries in another node's bulk sync message. If it requests a reply, a worker sends ours.
+// handleBulkSync merges the entries from another node's bulk sync message. If the message requests a reply, a worker
+// goroutine sends this node's entries back.
 func (d *NetworkDB) handleBulkSync(b message.BulkSync) error {
 	now := time.Now()
 	kind, data, err := message.Decode(b.Payload)
@@ -184,8 +185,9 @@ func (d *NetworkDB) syncNetwork(ctx context.Context, id string) error {
 	return err
 }
 
-// bulkSync runs bulk syncs until ctx is done. A network that has never been synced is synced as soon as another node is
-// reachable. Every BulkSyncInterval, each network is also synced with a random node that does not support digests.
+// bulkSync exchanges all of a network's entries with other nodes, repeatedly, until ctx is done. A network that has
+// never been synced is synced as soon as another node is reachable. Nodes that do not support checksum comparison
+// (digests) need regular syncs, so each network is synced with a random one of them every BulkSyncInterval.
 func (d *NetworkDB) bulkSync(ctx context.Context) {
 	ticker := time.NewTicker(d.config.DigestInterval)
 	defer ticker.Stop()
@@ -213,7 +215,8 @@ func (d *NetworkDB) bulkSync(ctx context.Context) {
 }
 
 // toSync returns the nodes to bulk sync with: a random peer for each network that has never been synced, and any node
-// whose entries may have been missed. If the flag all is set, networks that were synced before are included too.
+// whose entries may have been missed. If the all parameter is true, each network that was synced before also gets a
+// random peer that does not support digests.
 func (d *NetworkDB) toSync(all bool) (names []string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

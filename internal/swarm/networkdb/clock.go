@@ -6,11 +6,12 @@ type clock struct {
 }
 
 const (
-	// maxLeap is how far ahead of the clock a received time may be. Clocks advance by one per event, so no honest node
-	// is further ahead, and a jump to the maximum value would leave no room for later events.
+	// maxLeap is how far a received time may be ahead of the clock. No honest node is further ahead, because clocks
+	// advance by only one per event. Without a limit, a message could push the clock to its maximum value and leave no
+	// room for later events.
 	maxLeap = 1 << 40
-	// A clock below youngClock accepts any time up to firstLeap, because the node may have just joined a long-running
-	// cluster.
+	// While the clock's value is below youngClock, it accepts any received time up to firstLeap. This allows for a node
+	// that has just joined a long-running cluster.
 	youngClock = 1 << 20
 	firstLeap  = 1 << 62
 )

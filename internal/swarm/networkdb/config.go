@@ -32,8 +32,9 @@ type Config struct {
 	BindAddr string
 	// BindPort is the UDP and TCP port to listen on. The default is DefaultPort.
 	BindPort int
-	// AdvertiseAddr and AdvertisePort are the address that other nodes use to reach this one. They default to BindAddr,
-	// or else a private address of the machine, and to BindPort.
+	// AdvertiseAddr and AdvertisePort are the address and port at which other nodes reach this one. AdvertiseAddr
+	// defaults to BindAddr or, if that is a wildcard, to a private address of the machine. AdvertisePort defaults to
+	// BindPort.
 	AdvertiseAddr string
 	AdvertisePort int
 	// PacketBufferSize is the maximum packet size in bytes, to avoid fragmentation. The default is 1400.
@@ -79,8 +80,8 @@ type Config struct {
 	MaxBytes int
 }
 
-// extraNetworkTime is added to TombstoneTime for the record that a node left a network, so that the tombstones of that
-// network's entries expire first.
+// extraNetworkTime is how much longer than TombstoneTime a node's departure from a network is remembered. This ensures
+// that the tombstones of the network's entries expire first.
 const extraNetworkTime = 25 * time.Second
 
 func (c Config) withDefaults() Config {

@@ -160,8 +160,8 @@ func (s *state) repairs(peer *node, events [][]byte) []sending {
 			break
 		}
 	}
-	// Attach an otherwise empty digest with this node's name. It tells the receiver that these events are entries that
-	// a digest exchange showed it to be missing.
+	// Attach a digest that holds only this node's name. It tells the receiver that the events are repairs: entries that
+	// a digest exchange found the receiver to be missing.
 	mark := &message.Digest{Node: s.self}
 	if len(events) > 0 && size > roundPackets*s.config.packet() {
 		return []sending{{to: peer.member, data: message.Compound{Messages: events, Digest: mark}.Encode(), reliable: true}}
@@ -210,8 +210,8 @@ func (s *state) answerOwners(n *network, theirs *message.NetworkDigest) *message
 	return next
 }
 
-// summaries returns the key hash, time and checksum of each of one node's entries, including tombstones, in random
-// order. The argument room limits their number.
+// summaries returns a summary (key hash, time and checksum) of each entry that one node owns, including tombstones, in
+// random order. The room parameter is the maximum number of summaries.
 func summaries(h *holding, room int) []message.Summary {
 	if h == nil {
 		return nil

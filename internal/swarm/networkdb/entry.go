@@ -24,8 +24,8 @@ type entry struct {
 	// value, because Docker Engines before 29.0 need it to know what to remove.
 	deleted bool
 	expires time.Time
-	// keySum is the hash of the table and key, and sum the hash of the whole entry, or zero if it is deleted. They are
-	// sent in message.Summary.
+	// keySum is the hash of the entry's table and key. The sum field is the hash of the whole entry, or zero if the
+	// entry is deleted. Both are sent in message.Summary.
 	keySum, sum uint64
 }
 
@@ -39,8 +39,8 @@ func newTombstone(id entryID, owner string, at uint64, last []byte, expires time
 	return &entry{entryID: id, owner: owner, time: at, value: last, deleted: true, expires: expires, keySum: sumOf(0, id.table, id.key)}
 }
 
-// newerThan reports whether e supersedes other. Equal times, which can occur after a node has restarted and lost its
-// state, are resolved the same way on all nodes.
+// newerThan reports whether e supersedes the other version of the entry. Two versions can have equal times after a node
+// has restarted and lost its state. All nodes break such a tie in the same way.
 func (e *entry) newerThan(other *entry) bool {
 	switch {
 	case other == nil:

@@ -14,8 +14,8 @@ import (
 const (
 	// fanOut is the number of nodes that each gossip round sends to. It equals memberlist's default.
 	fanOut = 3
-	// retransmitFactor, times the logarithm of the number of nodes, is how many times an
-	// event is sent; memberlist has the same factor for its own broadcasts.
+	// retransmitFactor sets how often an event is sent: this factor times the logarithm of the number of nodes.
+	// Memberlist uses the same factor for its own broadcasts.
 	retransmitFactor = 4
 	// pulse is how long the first queued event waits before it is sent, so that later events can share its packets.
 	pulse = 10 * time.Millisecond
@@ -90,9 +90,9 @@ func (s *state) round() (out []sending, more bool) {
 	return out, more
 }
 
-// nextFirst shuffles peers and moves this node's successor on the hash ring to the front. Gossip to random nodes alone
-// occasionally misses one. If each node also sends to its successor, any node that gets an event passes it on around
-// the whole ring.
+// nextFirst shuffles peers, and then moves this node's successor to the front. The successor is the next node on a ring
+// ordered by the hash of node names. Gossip to random nodes alone occasionally misses a node. If each node also sends
+// to its successor, an event travels around the whole ring.
 func (s *state) nextFirst(peers []*node) {
 	rand.Shuffle(len(peers), func(i, j int) { peers[i], peers[j] = peers[j], peers[i] })
 	self := ringPosition(s.self)
@@ -109,8 +109,8 @@ func (s *state) nextFirst(peers []*node) {
 // ringPosition returns a node's position on the hash ring.
 func ringPosition(name string) uint64 { return sumOf(0, name) }
 
-// pack batches messages into packets of up to size bytes, each carrying digest if it is not nil. A message too large
-// for a packet is sent alone over a stream.
+// pack batches messages into packets of up to size bytes. If digest is not nil, it is included in every packet. A
+// message that is too large for a packet is sent alone over a stream.
 func pack(to memberlist.Node, messages [][]byte, digest *message.Digest, size int) (out []sending) {
 	header := message.CompoundHeader
 	if digest != nil {

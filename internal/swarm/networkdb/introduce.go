@@ -12,7 +12,8 @@ import (
 // are sent twice.
 
 const (
-	// introduceFor is how long after a node joins a network its join event is sent along with its entries.
+	// introduceFor is the period after a node joins a network during which its entries are sent together with its join
+	// event.
 	introduceFor = 5 * time.Second
 	// repeatAfter is the delay before this node's first entries in a network are sent again.
 	repeatAfter = time.Second
@@ -54,8 +55,8 @@ func (d *NetworkDB) scheduleRepeat(n *network) {
 	})
 }
 
-// repeatOwn queues this node's entries in a network again, if any peer there does not support digest exchanges and so
-// cannot detect their loss. It reports whether it queued them.
+// repeatOwn queues this node's entries in a network for sending again, and reports whether it did. It does so only if
+// the network has a peer that does not support digest exchanges, because such a peer cannot detect lost entries.
 func (s *state) repeatOwn(n *network, now time.Time) bool {
 	own := n.holdings[s.self]
 	if !n.joined || own == nil {

@@ -43,9 +43,10 @@ func (d *NetworkDB) RemoveKey(key []byte) error {
 		if bytes.Equal(key, primary) {
 			return cnm.E(op, cnm.Forbidden, errors.New("it is the primary key: make another one primary first"))
 		}
-		// Memberlist removes a key by shifting the later keys within a slice that readers use concurrently, so only the
-		// last key can be removed safely. Move the later keys to the front by making each primary in turn. That is
-		// harmless, because during a key rotation every node already has those keys.
+		// Move the key to the end of the keyring before removing it. Only the last key can be removed safely, because
+		// memberlist shifts the later keys within a slice that other goroutines are reading. Making a key primary moves
+		// it to the front, so do that for each later key in turn. This is harmless, because during a key rotation every
+		// node already has those keys.
 		keys := slices.Clone(ring.GetKeys())
 		for _, behind := range keys[slices.IndexFunc(keys, func(k []byte) bool { return bytes.Equal(k, key) })+1:] {
 			if err := ring.UseKey(behind); err != nil {

@@ -108,9 +108,9 @@ func (b *broadcast) Message() []byte { return b.data }
 // Finished implements memberlist.Broadcast. It does nothing.
 func (*broadcast) Finished() {}
 
-// logLines forwards memberlist's log lines, which start with a level, to slog. Most report conditions that this package
-// handles anyway, and any host can trigger some by sending garbage. Errors are therefore logged only at debug level and
-// counted, and the last one is kept for Status.
+// logLines is a writer that forwards memberlist's log lines to slog. Each line starts with its level. Error lines are
+// demoted to debug level, because most report conditions that this package handles anyway, and any host can cause some
+// by sending garbage. Errors are also counted, and the last one is kept for Status.
 type logLines struct{ db *NetworkDB }
 
 // Write logs one line from memberlist: a warning at info level, and anything else at debug level.

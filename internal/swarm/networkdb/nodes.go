@@ -51,8 +51,8 @@ func (s *state) nodeAlive(member *memberlist.Node, now time.Time) {
 // sameAddress reports whether two nodes have the same address and port.
 func sameAddress(a, b *memberlist.Node) bool { return a.Port == b.Port && a.Addr.Equal(b.Addr) }
 
-// retireSameAddress marks as left any other node with member's address. A node that has restarted under a new name will
-// not return under the old one.
+// retireSameAddress marks every other node that has the same address as member as having left the cluster. Such a node
+// has restarted under a new name, and will not return under the old one.
 func (s *state) retireSameAddress(member *memberlist.Node, now time.Time) {
 	for _, other := range s.nodes {
 		if other.name == member.Name || other.name == s.self || other.gone {
@@ -78,8 +78,8 @@ func (s *state) nodeDead(name string, now time.Time) {
 	}
 }
 
-// setCondition records whether a node is alive and whether it has left. Its entries become visible if it is active,
-// hidden if it has failed, and are dropped if it has left.
+// setCondition records whether a node is alive and whether it has left the cluster. The node's entries become visible
+// if it is active. They are hidden if it has failed, and dropped if it has left.
 func (s *state) setCondition(n *node, alive, gone bool, now time.Time) {
 	before := n.condition()
 	n.alive, n.gone = alive, gone
@@ -132,8 +132,8 @@ func (s *state) announceNode(p message.Presence) {
 	s.announce("node "+s.self, e.Encode())
 }
 
-// networkEvent applies an event about a node joining or leaving a network, and reports whether it was new. The flag
-// hearsay is set if the event comes from another node's push-pull list instead of a broadcast.
+// networkEvent applies an event about a node joining or leaving a network, and reports whether it was new. The hearsay
+// parameter is true if the event comes from another node's push-pull list instead of a broadcast.
 func (s *state) networkEvent(e message.NetworkEvent, hearsay bool, now time.Time) bool {
 	if !s.acceptable(e) {
 		s.refused++
@@ -154,8 +154,9 @@ func (s *state) networkEvent(e message.NetworkEvent, hearsay bool, now time.Time
 	}
 	switch {
 	case old == nil && leaving && hearsay:
-		// Ignore a push-pull report that a node has left a network if we have no record of that membership. Our record
-		// may already have expired, and would never go away if other implementations kept teaching it to us again.
+		// Ignore a push-pull report that a node has left a network, if we have no record of that node in the network.
+		// Our record of the departure may already have expired. Accepting the report would recreate the record, and
+		// other implementations could keep it alive forever that way.
 		return false
 	case old == nil && !s.room(known == nil):
 		s.refused++
@@ -183,8 +184,8 @@ func (s *state) acceptable(e message.NetworkEvent) bool {
 		(e.Presence == message.Join || e.Presence == message.Leave) && s.networkClock.witness(e.Time)
 }
 
-// room reports whether the limits allow storing one more network membership. The flag unknown is set if memberlist has
-// not reported that node yet.
+// room reports whether the limits allow storing one more record of a node's membership in a network. The unknown
+// parameter is true if memberlist has not yet reported that node; such records have an additional limit.
 func (s *state) room(unknown bool) bool {
 	if unknown && s.unknown >= maxUnknown {
 		return false

@@ -25,8 +25,8 @@ type queueID struct {
 	owner string
 }
 
-// queue holds a network's outgoing events, ordered by how few nodes are known to have them. Among events that no other
-// node has, this node's own come first.
+// queue holds a network's outgoing events. The events known to the fewest nodes come first. Among the events that no
+// other node has yet, this node's own come first.
 type queue struct {
 	items  map[queueID]*list.Element // of *queued, in the list of its level
 	levels []*list.List
@@ -43,8 +43,8 @@ func (q *queue) level(n int) *list.List {
 	return q.levels[n]
 }
 
-// add queues an event, replacing any older one for the same entry. An urgent event goes before the other events that
-// the same number of nodes already have.
+// add queues an event, replacing any older event for the same entry. Events are grouped by how many nodes already have
+// them. An urgent event goes to the front of its group, and any other to the back.
 func (q *queue) add(item *queued, urgent bool) {
 	id := queueID{item.entryID, item.owner}
 	if at, ok := q.items[id]; ok {
@@ -100,9 +100,9 @@ const (
 	soleNode                 // the only peer, which counts as both
 )
 
-// take returns the events to send to one node, as many as fit into budget bytes with overhead bytes each, and counts
-// one more transmission for each. An event that has been sent limit times is kept only until it has also been sent to
-// the ring successor.
+// take returns the events to send to one node, and counts one more transmission for each. It takes as many as fit in
+// the budget, in bytes, where each event costs its length plus the overhead. An event leaves the queue once its
+// transmissions have reached the limit and it has been sent to this node's successor on the hash ring.
 func (q *queue) take(to listener, budget, overhead, limit int) []*queued {
 	var taken []*queued
 	for n := 0; n < len(q.levels) && budget > 0; n++ {

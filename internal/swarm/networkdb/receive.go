@@ -16,8 +16,8 @@ func (d *NetworkDB) receive(data []byte) {
 	}
 }
 
-// handle dispatches one message. Container messages are accepted only at the outer level, so that a sender cannot grow
-// the stack by nesting them.
+// handle dispatches one message. The outer parameter is false if the message was nested in another. Nested bulk sync
+// and compound messages are rejected, so that a sender cannot grow the stack through deep nesting.
 func (d *NetworkDB) handle(data []byte, from source, outer bool) error {
 	kind, data, err := message.Decode(data)
 	if err != nil {

@@ -13,9 +13,9 @@ import (
 	"github.com/docker/libnetwork/internal/swarm/networkdb/message"
 )
 
-// Join joins the cluster through members, each an address or host name with an optional port. One reply is enough; with
-// none, the error is Unavailable. The members are remembered and retried whenever they are missing from the cluster, so
-// that a partition heals.
+// Join joins the cluster through the given members. Each is an address or host name with an optional port. Join
+// succeeds if at least one of them replies, and otherwise returns Unavailable. The members are remembered, and are
+// contacted again whenever they are missing from the cluster. That is how a partition heals.
 func (d *NetworkDB) Join(ctx context.Context, members []string) error {
 	const op = "join cluster"
 	var addresses []string
@@ -54,8 +54,9 @@ func (d *NetworkDB) Join(ctx context.Context, members []string) error {
 	}
 }
 
-// joinAddresses exchanges state with the nodes at addresses, and then announces this node. The announcement must be
-// later than any time learned from them, because they may remember that this node left before a restart.
+// joinAddresses exchanges state with the nodes at the given addresses, and then announces that this node has joined.
+// The order matters: those nodes may remember that this node left before a restart, so the announcement needs a later
+// Lamport time than any that they know.
 func (d *NetworkDB) joinAddresses(addresses []string) error {
 	if _, err := d.members.Join(addresses); err != nil {
 		return cnm.E("", cnm.Unavailable, err)

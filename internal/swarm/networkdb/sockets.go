@@ -20,8 +20,8 @@ const (
 	errorPause = 50 * time.Millisecond
 )
 
-// sockets is a memberlist transport over UDP and TCP. It replaces memberlist's own, which allocates 64 KiB per packet
-// and so accounts for a fifth of a busy node's time.
+// sockets is a memberlist transport over UDP and TCP. It replaces memberlist's default transport, which allocates 64
+// KiB per packet. Those allocations would take a fifth of a busy node's time.
 type sockets struct {
 	packets     *net.UDPConn
 	listener    *net.TCPListener

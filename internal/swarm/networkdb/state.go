@@ -23,8 +23,8 @@ type state struct {
 	// announce queues a node or network event for memberlist to broadcast. It replaces any queued event of the same
 	// name.
 	announce func(name string, data []byte)
-	// bytes is the total size of all entries. The field attached counts the stored network memberships, and unknown
-	// those whose node memberlist has not reported.
+	// The bytes field is the total size of all entries. The attached field counts the stored network memberships. The
+	// unknown field counts the memberships of nodes that memberlist has not reported.
 	bytes, attached, unknown int
 	// refused counts events that were malformed or exceeded a limit.
 	refused uint64
@@ -80,14 +80,15 @@ type network struct {
 	holdings map[string]*holding // by owner
 	slots    map[entryID]*slot
 	queue    *queue
-	// silent names a node that does not support digests, and whose join event was missed and learned only from a
-	// push-pull exchange. Its entries may have been missed too, so it is due a bulk sync. It is empty if there is none.
+	// silent is the name of a node with which a bulk sync is due, or empty. It is set when this node missed the join
+	// event of a node that does not support digests, and learned of the join only from a push-pull exchange. That
+	// node's entries may have been missed too.
 	silent string
 	// synced is true if all entries have been exchanged with another node since
 	// joining.
 	synced bool
-	// compared is the time of the last digest exchange. The field agreed is the time of the last exchange that found no
-	// difference, or else the time of joining.
+	// The compared field is the time of the last digest exchange. The agreed field is the time of the last exchange
+	// that found no difference; until there is one, it is the time of joining.
 	compared, agreed time.Time
 	// differs is true if the last digest exchange found a difference.
 	differs bool
@@ -101,8 +102,8 @@ type attachment struct {
 	leaving bool
 	// since is when this node learned of the join or leave.
 	since time.Time
-	// expires is when this record is removed. It is set only if the node has left the network, or memberlist has not
-	// reported the node.
+	// expires is when this record is removed. It is set in two cases: the node has left the network, or memberlist has
+	// not yet reported the node. Otherwise it is zero.
 	expires time.Time
 	sum     uint64
 }
@@ -268,8 +269,9 @@ func (s *state) tidy(n *network) {
 	}
 }
 
-// enqueue queues an entry for gossip, with this node's own entries first. level is the number of transmissions to skip:
-// an entry found by a digest exchange needs only a few, since most nodes probably have it.
+// enqueue queues an entry for gossip. This node's own entries go ahead of those of other nodes. The level parameter is
+// the number of transmissions to count as already made. It is nonzero for an entry found by a digest exchange, which
+// most nodes probably have already.
 func (s *state) enqueue(n *network, e *entry, action message.Action, level int, now time.Time) {
 	n.queue.add(&queued{
 		entryID: e.entryID, owner: e.owner, time: e.time, level: level,

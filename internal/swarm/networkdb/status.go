@@ -80,8 +80,9 @@ type NetworkStatus struct {
 	Tombstones int `json:"tombstones"`
 	// Queue is how many events wait to be sent.
 	Queue int `json:"queue"`
-	// Compared is the time of the last digest exchange, or zero if there was none. Lag is zero if the checksums
-	// matched, and otherwise the time since they last did, or since the network was joined.
+	// Compared is the time of the last digest exchange, or zero if there was none. Lag is zero if the checksums matched
+	// in that exchange. Otherwise Lag is the time since they last matched or, if they never have, since this node
+	// joined the network.
 	Compared time.Time     `json:"compared"`
 	Lag      time.Duration `json:"lag"`
 }

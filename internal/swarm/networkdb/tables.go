@@ -60,9 +60,9 @@ func (s *state) tableEvent(e message.TableEvent, from source, now time.Time) {
 	}
 }
 
-// fits reports whether replacing the entry "old" with "version" keeps the database within MaxBytes. If the new version
-// is a tombstone that is larger than the old entry, fits gives it the old entry's value, so that a deletion always
-// fits.
+// fits reports whether the database stays within MaxBytes if an old entry is replaced with a new version. A deletion of
+// an existing entry always fits: if the new version is a tombstone that is larger than the old entry, fits replaces the
+// tombstone's value with the old entry's.
 func (s *state) fits(version, old *entry) bool {
 	growth := version.size()
 	if old != nil {

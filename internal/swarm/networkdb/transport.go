@@ -17,8 +17,8 @@ const (
 	streamTimeout = 10 * time.Second
 )
 
-// meter wraps a transport to count sent traffic and to set a deadline on streams, which memberlist writes to without
-// one.
+// meter wraps a memberlist transport to count the traffic sent. It also sets a deadline on each stream, because
+// memberlist writes to streams without setting one.
 type meter struct {
 	memberlist.Transport
 	// dial, if not nil, opens streams instead of Transport.
