@@ -142,9 +142,9 @@ const (
 	Agreed Step = 5
 )
 
-// Digest is one step of an exchange in which two nodes find the entries that either lacks, without sending the ones
-// that both have. The receiver replies with the next step for the parts that differ, and with the events that the
-// sender lacks.
+// Digest is one step of an exchange in which two nodes compare checksums to find the entries that one of them lacks.
+// Entries that both have are never sent. The receiver replies with the next step, which covers only the parts that
+// differ, and with the events that the sender lacks.
 type Digest struct {
 	Step Step
 	Node string
