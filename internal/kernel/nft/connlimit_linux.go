@@ -91,21 +91,21 @@ func limitChains(limit int) []chain {
 	}
 	account := meta(expr.MetaKeyPRIORITY, register1)
 	out := []chain{{name: chainLimitDrop, rules: []rule{
-		static("count it for dnet doctor", account, updateSet(setLimitDrops, counterLife, &expr.Counter{})),
-		static("the container is at its connection limit", drop()),
+		static("count the drop for dnet doctor", account, updateSet(setLimitDrops, counterLife, &expr.Counter{})),
+		static("drop: the container is at its connection limit", drop()),
 	}}}
 	out = append(append(out, budgetChains(budgetNew, limit)...), budgetChains(budgetResumed, limit/2)...)
 	// Test for an Ethernet link explicitly, as the nft program does in any rule that reads an Ethernet header.
 	isEthernet := all(meta(expr.MetaKeyIIFTYPE, register1), equals(binary.NativeEndian.AppendUint16(nil, unix.ARPHRD_ETHER)...))
 	return append(out,
 		chain{name: chainLimit, rules: []rule{
-			static("open TCP connections that conntrack picks up again", midStream(), goTo(chainCount+budgetResumed)),
-			static("new connections", goTo(chainCount+budgetNew)),
+			static("count mid-stream TCP connections that conntrack picks up again", midStream(), goTo(chainCount+budgetResumed)),
+			static("count new connections", goTo(chainCount+budgetNew)),
 		}},
 		// Use the earliest priority that a nat chain can have: once a chain has translated a packet, later ones are
 		// skipped.
 		base("connections", nftables.ChainHookPrerouting, priorityOffset(nftables.ChainPriorityConntrack, 1), nftables.ChainTypeNAT,
-			static("connections that a container opens", isEthernet, sender(etherSource, nil), inMap(setAccounts), storePriority(), goTo(chainLimit))))
+			static("limit the connections that a container opens", isEthernet, sender(etherSource, nil), inMap(setAccounts), storePriority(), goTo(chainLimit))))
 }
 
 func budgetChains(budget string, limit int) []chain {
@@ -119,18 +119,18 @@ func budgetChains(budget string, limit int) []chain {
 		},
 	}
 	out := []chain{{name: chainOver + budget, rules: []rule{
-		static("stop counting for a moment", account, updateSet(setFull+budget, fullTime)),
-		static("drop it", goTo(chainLimitDrop)),
+		static("mark the container as at its limit for a moment", account, updateSet(setFull+budget, fullTime)),
+		static("drop the connection", goTo(chainLimitDrop)),
 	}}}
 	for try := shardTries; try > 0; try-- {
 		out = append(out, chain{name: fmt.Sprint(chainCount, budget, "-", try), rules: []rule{
 			static("count the connection in the next shard", account, overShare, goTo(out[len(out)-1].name)),
-			static("it is within the limit", pass()),
+			static("accept: the connection is within the limit", pass()),
 		}})
 	}
 	return append(out, chain{name: chainCount + budget, rules: []rule{
-		static("the container was at its limit a moment ago", account, inSet(setFull+budget), goTo(chainLimitDrop)),
-		static("find a shard with room", goTo(out[len(out)-1].name)),
+		static("drop without counting if the container was at its limit a moment ago", account, inSet(setFull+budget), goTo(chainLimitDrop)),
+		static("find a counter shard that is not full", goTo(out[len(out)-1].name)),
 	}})
 }
 
