@@ -110,6 +110,7 @@ bench-page: ## measure what docs/performance.md says, and write it: some minutes
 	mv bin/performance.md docs/performance.md
 
 bench-path: ## measure the packet path beside Docker and netavark, and write its table in docs/performance.md
+	@./scripts/install-deps bench
 	$(GO) test -run '^$$' -bench GoalPacketPath -benchtime 1x ./test/engine -args -page $(CURDIR)/docs/performance.md
 
 bench-path-guest: ## measure the path that the kernel's WireGuard encrypts, by instructions in the guest

@@ -24,6 +24,7 @@ var (
 	pathOnly   = flag.String("paths", "", "a regular `expression` for the scene/path/load that it measures, as for a profile")
 	pathRounds = flag.Int("rounds", 41, "how often it measures each round trip; streams take a quarter of that")
 	pathStream = flag.Int("stream", 48, "the size of a stream, in MiB")
+	pathWrk    = flag.Int("wrk", 5, "how often it runs wrk against nginx on a path, for a second each; 0 leaves that out")
 )
 
 // pathRow is a row of the table. The goals are the most for a TCP round trip and the least for a stream; zero is none.
@@ -85,7 +86,9 @@ func comparePaths(b *testing.B) []string {
 		}
 		build()
 	}
-	probes := r.measure(regexp.MustCompile(*pathOnly))
+	only := regexp.MustCompile(*pathOnly)
+	probes := r.measureHTTP(only)
+	maps.Copy(probes, r.measure(only))
 	table, missed := pathTable(probes, versions)
 	fmt.Print(table) // the log of a benchmark is cut short
 	if *pathPage != "" {
@@ -153,13 +156,14 @@ func pathTable(probes map[string]*probe, versions map[string]string) (table stri
 		return fmt.Sprintf("%.2f", value)
 	}
 	table = fmt.Sprintf("Linux %s, %d cores, Docker %s, netavark %s:\n\n", kernel.Release(), runtime.NumCPU(), versions["docker"], versions["netavark"]) +
-		"| Path | By hand, µs | TCP | TCP, IPv6 | UDP | Stream | Docker: TCP; stream | netavark: TCP; stream |\n|---|---|---|---|---|---|---|---|\n"
+		"| Path | By hand, µs | TCP | TCP, IPv6 | UDP | Stream | HTTP | Docker: TCP; stream; HTTP | netavark: TCP; stream; HTTP |\n|---|---|---|---|---|---|---|---|---|\n"
 	for _, row := range pathRows() {
 		hand := func(load string) *probe { return probes["hand/"+row.baseline+"/"+load] }
 		trip := func(name, load string) float64 { return probes[name+"/"+load].against(hand(load)) }
 		stream := func(name string) float64 { return hand(loadStream).against(probes[name+"/"+loadStream]) }
+		http := func(name string) string { return figure(hand(loadHTTP).against(probes[name+"/"+loadHTTP])) }
 		tcp, rate := trip(row.name, loadTCP), stream(row.name)
-		if tcp == 0 && rate == 0 {
+		if tcp == 0 && rate == 0 && http(row.name) == "" {
 			continue
 		}
 		const rounding = 0.005
@@ -169,14 +173,14 @@ func pathTable(probes map[string]*probe, versions map[string]string) (table stri
 		if rate != 0 && rate < row.stream-rounding {
 			missed = append(missed, fmt.Sprintf("%s: %.2f, want stream ≥ %.2f", row.name, rate, row.stream))
 		}
-		cells := []string{row.title, "", figure(tcp), figure(trip(row.name, loadIPv6)), figure(trip(row.name, loadUDP)), figure(rate)}
+		cells := []string{row.title, "", figure(tcp), figure(trip(row.name, loadIPv6)), figure(trip(row.name, loadUDP)), figure(rate), http(row.name)}
 		if tcp != 0 {
 			cells[1] = fmt.Sprintf("%.1f", middle(hand(loadTCP).costs)/1000)
 		}
 		for _, rival := range []string{"docker/", "netavark/"} {
 			name := strings.Replace(row.name, "dnet/", rival, 1)
 			if cells = append(cells, ""); name != row.name {
-				cells[len(cells)-1] = strings.Trim(figure(trip(name, loadTCP))+"; "+figure(stream(name)), "; ")
+				cells[len(cells)-1] = strings.Trim(figure(trip(name, loadTCP))+"; "+figure(stream(name))+"; "+http(name), "; ")
 			}
 		}
 		table += "| " + strings.Join(cells, " | ") + " |\n"

@@ -24,6 +24,7 @@ const (
 	loadIPv6   = "tcp6"
 	loadUDP    = "udp"
 	loadStream = "stream"
+	loadHTTP   = "http"
 )
 
 // route is a way from one namespace to port 80 of another. It has an address and port for each family that it carries.
@@ -50,6 +51,7 @@ func (l listeners) at(b *testing.B, namespace string) [2]int {
 			var both [2]int
 			for i, kind := range []int{unix.SOCK_STREAM, unix.SOCK_DGRAM} {
 				both[i] = patientSocket(b, unix.AF_INET6, kind)
+				_ = unix.SetsockoptInt(both[i], unix.SOL_SOCKET, unix.SO_REUSEADDR, 1) // nginx's connections may linger; Bind reports a failure
 				if err := unix.Bind(both[i], &unix.SockaddrInet6{Port: 80}); err != nil {
 					return err
 				}

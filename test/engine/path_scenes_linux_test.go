@@ -173,13 +173,14 @@ func (withoutEvents) Events() <-chan tun.Event {
 type racked struct {
 	*rack
 	host, socket string
+	scratch      *testhost.Host
 }
 
 // daemons starts hosts, as a cluster if there are several.
 func (r *rack) daemons(count int, settings string) (out []racked) {
 	for range count {
 		scratch := testhost.New(r.b, r.plug(kerneltest.NewNamespace(r.b)))
-		d := racked{r, scratch.Namespace, "unix://" + scratch.Socket()}
+		d := racked{r, scratch.Namespace, "unix://" + scratch.Socket(), scratch}
 		r.sh(d.host, "ip route add default via 203.0.113.254")
 		file := scratch.Dir + "/toml" // without hostnamespace, as on a real host
 		ok(r.b, os.WriteFile(file, fmt.Appendf(nil, "[daemon]\ndatadir = '%s/data'\nexecroot = '%[1]s/run'\nannouncecount = 0\n%s", scratch.Dir, settings), 0o600))
