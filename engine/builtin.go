@@ -151,6 +151,7 @@ func (e opening) setAgent(ctx context.Context) error {
 		Core: e.core, Host: e.host, Drivers: e.providers, Outbox: e.outbox, Overlay: e.overlay, Running: e.background.ctx,
 		Disk: e.store, Shared: e.config.Shared, Pools: pools, Address: e.config.Address, Toward: e.config.Toward, Site: e.config.Site,
 		GossipMTU: e.config.GossipMTU, ServiceMask: e.config.ServiceMask, Transient: e.config.Transient, Log: e.log,
+		ServesDNS: e.config.DNS.IsValid(),
 	})
 	if err != nil {
 		return err

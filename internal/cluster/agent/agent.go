@@ -42,6 +42,8 @@ type Options struct {
 	Disk, Shared cnm.Store
 	// Pools configures the subnets of cluster networks.
 	Pools builtin.Config
+	// ServesDNS is true if the host has a DNS address, which answers for all networks.
+	ServesDNS bool
 	// Address and the next five fields are copies of the engine.Config fields of the same names.
 	Address     netip.Addr
 	Toward      func() netip.Addr

@@ -16,7 +16,7 @@ import (
 func (a *Agent) probe(ctx context.Context) {
 	defer a.monitor.Close()
 	for {
-		result := a.monitor.Tick(ctx, a.Table.ProbeTargets(), a.Table.Live() && !a.Table.Away())
+		result := a.monitor.Tick(ctx, a.Table.ProbeTargets(a.hasClients), a.Table.Live() && !a.Table.Away())
 		for _, node := range result.Heard {
 			a.Table.Heard(node)
 		}
@@ -32,6 +32,12 @@ func (a *Agent) probe(ctx context.Context) {
 		case <-time.After(intervals.Get().Probe):
 		}
 	}
+}
+
+// hasClients reports whether anything on this host can look up or connect to the services of a network. Host access and
+// WireGuard peers have endpoints, like containers.
+func (a *Agent) hasClients(networkID string) bool {
+	return a.options.ServesDNS || len(a.core.View().EndpointsOf(networkID)) > 0
 }
 
 // kindHandshakes is the kind of queued work that checks WireGuard handshakes. The check is queued so that a link that

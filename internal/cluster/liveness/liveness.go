@@ -17,10 +17,10 @@ import (
 
 // Durations, counted in probe intervals.
 const (
-	// idleTicks is the pause between answered probes to a host that has no service backends.
+	// idleTicks is the pause between answered probes to a host whose backends, if any, are not used here.
 	idleTicks = 12
 	// These tick counts delay the first probe on a new path, so that containers' packets, not probes, start the
-	// WireGuard handshake. The delay is firstTicks, or firstIdleTicks if the host has no service backends. The host with
+	// WireGuard handshake. The delay is firstTicks, or firstIdleTicks if no backend of the host is used. The host with
 	// the higher ID waits staggerTicks longer, because simultaneous handshakes both fail and are retried only after 5 s.
 	firstTicks, firstIdleTicks, staggerTicks = 4, 25, 2
 	// downTicks is the number of ticks between checks of the WireGuard handshake of a path that is down. The monitor
@@ -133,7 +133,7 @@ type Result struct {
 
 // Tick reads the replies and sends the probes that are due. Call it once per probe interval. It counts probes rather
 // than time, so a stall of this process marks no host down. The keys of peers are the IDs of the hosts to probe, and a
-// value is true if that host has service backends. The synced flag is sent in each probe to tell the peer whether this
+// value is true if this host uses its backends. The synced flag is sent in each probe to tell the peer whether this
 // host can reach the cluster store.
 func (m *Monitor) Tick(ctx context.Context, peers map[string]bool, synced bool) (out Result) {
 	m.ticks++

@@ -81,16 +81,31 @@ func (t *Table) quiet() (quiet bool, unreached []string) {
 // Down reports whether a host answers no probes.
 func (t *Table) Down(node string) bool { return t.liveness.Down(node) }
 
-// ProbeTargets returns the IDs of the hosts that support liveness probes, mapped to true if the host has service
-// backends. The caller must not change the map.
-func (t *Table) ProbeTargets() map[string]bool {
+// ProbeTargets returns the IDs of the hosts that support liveness probes, mapped to true if the host has backends that
+// this host may send clients to. Those are the backends in networks that publish a service, or for which hasClients
+// returns true. hasClients must not call the table, and the caller must not change the map.
+func (t *Table) ProbeTargets(hasClients func(networkID string) bool) map[string]bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.probed == nil {
-		t.probed = make(map[string]bool, len(t.others))
-		for _, h := range t.others {
-			if h.Current() {
-				t.probed[h.ID] = t.backends[h.ID] > 0
+	used := make(map[string]bool)
+	for networkID := range t.backends {
+		if t.publishers[networkID] > 0 || hasClients(networkID) {
+			used[networkID] = true
+		}
+	}
+	if t.probed != nil && maps.Equal(used, t.probedFor) {
+		return t.probed
+	}
+	t.probed, t.probedFor = make(map[string]bool, len(t.others)), used
+	for _, h := range t.others {
+		if h.Current() {
+			t.probed[h.ID] = false
+		}
+	}
+	for networkID := range used {
+		for node := range t.backends[networkID] {
+			if _, answers := t.probed[node]; answers {
+				t.probed[node] = true
 			}
 		}
 	}

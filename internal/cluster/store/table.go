@@ -109,8 +109,9 @@ type Table struct {
 	// others has the records of the other hosts by store key, or is nil until they are read. Their Seen field is when
 	// this host last heard from their daemons.
 	others map[string]cluster.Host
-	// probed caches the result of ProbeTargets; nil after a change of hosts or backends.
-	probed map[string]bool
+	// probed caches the result of ProbeTargets; nil after a change of hosts or backends. probedFor has the networks
+	// whose backends it counts.
+	probed, probedFor map[string]bool
 	// recorded is the address in this host's stored host record.
 	recorded netip.Addr
 	// heard has the time of each host's last heartbeat, by store key.

@@ -38,11 +38,13 @@ type view struct {
 	holders map[located][]*cluster.Place
 	// keys maps each endpoint to its store key.
 	keys map[*cluster.Place]string
-	// containers counts the endpoints that have a MAC address, by network ID, then host ID.
-	containers map[string]map[string]int
-	// backends counts each host's service backends. ofFirstVersion counts its endpoint records in the oldest format,
-	// cluster.FirstVersion. Both are indexed by host ID.
-	backends, ofFirstVersion map[string]int
+	// containers counts the endpoints that have a MAC address, and backends the service backends. Both are by network
+	// ID, then host ID.
+	containers, backends map[string]map[string]int
+	// publishers counts the endpoints that publish a service's ports, by network ID.
+	publishers map[string]int
+	// ofFirstVersion counts the endpoint records of version cluster.FirstVersion, by host ID.
+	ofFirstVersion map[string]int
 	// released has each host's counter of address releases (see keyReleased), by "NETWORK/HOST". savedReleased has the
 	// values that are saved on disk.
 	released, savedReleased map[string]int64
@@ -69,8 +71,8 @@ func newView() view {
 	return view{
 		holders: make(map[located][]*cluster.Place), released: make(map[string]int64), savedReleased: make(map[string]int64),
 		dirty: make(map[string][]byte), onDisk: make(map[string]bool), containers: make(map[string]map[string]int),
-		backends: make(map[string]int), ofFirstVersion: make(map[string]int), sides: make(map[side]map[string]*cluster.Place),
-		keys: make(map[*cluster.Place]string),
+		backends: make(map[string]map[string]int), ofFirstVersion: make(map[string]int), sides: make(map[side]map[string]*cluster.Place),
+		keys: make(map[*cluster.Place]string), publishers: make(map[string]int),
 	}
 }
 
@@ -296,19 +298,26 @@ func (v *view) tally(networkID string, p *cluster.Place, delta int) {
 		return
 	}
 	if p.Backend {
-		add(v.backends, p.Node, delta)
+		addIn(v.backends, networkID, p.Node, delta)
+	}
+	if len(p.IngressPorts) > 0 {
+		add(v.publishers, networkID, delta)
 	}
 	if p.Schema == cluster.FirstVersion {
 		add(v.ofFirstVersion, p.Node, delta)
 	}
-	if p.MAC.IsZero() {
-		return
+	if !p.MAC.IsZero() {
+		addIn(v.containers, networkID, p.Node, delta)
 	}
-	if v.containers[networkID] == nil {
-		v.containers[networkID] = make(map[string]int)
+}
+
+// addIn adds delta to counts[networkID][node], and deletes the entries that become empty.
+func addIn(counts map[string]map[string]int, networkID, node string, delta int) {
+	if counts[networkID] == nil {
+		counts[networkID] = make(map[string]int)
 	}
-	if add(v.containers[networkID], p.Node, delta); len(v.containers[networkID]) == 0 {
-		delete(v.containers, networkID)
+	if add(counts[networkID], node, delta); len(counts[networkID]) == 0 {
+		delete(counts, networkID)
 	}
 }
 
