@@ -25,7 +25,7 @@ func (t *Table) Legacy() (names []string) {
 		}
 	}
 	for node := range t.ofFirstVersion {
-		if _, reports := t.others[keyHost+node]; !reports && node != t.Node && !t.admissions[node].Worker {
+		if _, reports := t.others[keyHost+node]; !reports && node != t.Node && !restricted(t.admissions, node) {
 			names = append(names, cluster.ShortNode(node))
 		}
 	}
