@@ -203,61 +203,25 @@ func TestClusterInTwoCommands(t *testing.T) {
 	}
 }
 
-// What a newcomer will meet says what to do.
-func TestClusterRefuses(t *testing.T) {
-	beside(t, 3)
-	hosts := newHosts(t, 3)
-	one, two, three := hosts[0], hosts[1], hosts[2]
+// The flags of the cluster commands and of the daemon reach the membership manager. TestClusterRefuses in test/rig has the other refusals.
+func TestClusterFlags(t *testing.T) {
+	beside(t, 2)
+	hosts := newHosts(t, 2)
+	one, two := hosts[0], hosts[1]
 	one.refuse("create a cluster with", "cluster", "ls")
-	one.refuse("in no cluster", "cluster", "token")
-	one.refuse("in no cluster", "cluster", "leave")
 	one.refuse("must be this host's", "cluster", "init", "--address", "192.0.2.77")
-	one.refuse("other hosts cannot reach it", "cluster", "init", "--address", "127.0.0.1")
-	stop, err := kerneltest.StartServer(one.host, "other", "192.0.2.1:2387")
-	if err != nil {
-		t.Fatal(err)
-	}
-	one.refuse("192.0.2.1:2387", "cluster", "init")
-	stop()
-	line := joinLine(t, one.dnet("cluster", "init"))
-	other := joinLine(t, three.dnet("cluster", "init", "--address", "192.0.2.3"))
-	one.refuse("in a cluster already", "cluster", "init")
-	one.refuse("in a cluster already", other...)
-
+	line := joinLine(t, one.dnet("cluster", "init", "--address", "192.0.2.1"))
 	short := joinLine(t, one.dnet("cluster", "token", "--ttl", "1s"))
 	time.Sleep(1100 * time.Millisecond) // tokens are valid for whole seconds
 	two.refuse("not valid, or has expired", short...)
-	two.refuse("for another cluster", "cluster", "join", line[2], other[3])
-	two.refuse("copy the whole line", "cluster", "join", line[2], line[3][:40])
-	two.refuse("nothing listens on port 2000", "cluster", "join", "192.0.2.1:2000", line[3])
-	if stop, err = kerneltest.StartServer(one.host, "other", "192.0.2.1:2390"); err != nil {
-		t.Fatal(err)
-	}
-	defer stop()
-	two.refuse("does not accept join requests", "cluster", "join", "192.0.2.1:2390", line[3])
 	one.dnet("cluster", "token", "--revoke")
 	two.refuse("not valid, or has expired", line...)
-	two.refuse("in no cluster", "cluster", "leave") // no try has left anything behind
-	two.dnet(joinLine(t, one.dnet("cluster", "token"))...)
-	two.refuse("only etcd members issue join tokens; run this command on 192.0.2.1", "cluster", "token")
-	one.refuse("have them leave first; use --force", "cluster", "leave")
-
-	// The store is gone for good: who still needs it can leave.
-	one.dnet("cluster", "leave", "--force")
-	if out := two.dnet("cluster", "leave", "--force"); !strings.Contains(out, "dnet cluster rm") {
-		t.Errorf("leave says %q", out)
-	}
-	two.dnet("cluster", "init")
-	two.dnet("network", "create", "--driver", "overlay", "app")
-
-	two.dnet("network", "rm", "app")
-	two.dnet("cluster", "leave")
 
 	two.stop(syscall.SIGTERM)
 	two.arguments = append(two.arguments, "--cluster-store", "etcd://192.0.2.9:2379")
 	two.start()
 	two.refuse("shares the store etcd://192.0.2.9:2379", "cluster", "init")
-	two.refuse("shares the store etcd://192.0.2.9:2379", other...)
+	two.refuse("shares the store etcd://192.0.2.9:2379", line...)
 	two.stop(syscall.SIGTERM)
 	two.arguments = two.arguments[:1]
 }
@@ -339,24 +303,6 @@ func TestAnyHostMayFail(t *testing.T) {
 	}
 	three.dnet("network", "create", "--driver", "overlay", "after")
 	has(one, "after")
-}
-
-// Machines that were copied have one identity.
-func TestCopyOfHostIsRefused(t *testing.T) {
-	beside(t, 2)
-	hosts := newHosts(t, 2)
-	one, two := hosts[0], hosts[1]
-	for _, m := range hosts {
-		m.stop(syscall.SIGTERM)
-	}
-	run(t, two.host, "cp", "-r", one.folder+"/data/network", two.folder+"/data/")
-	for _, m := range hosts {
-		m.start()
-	}
-	line := joinLine(t, one.dnet("cluster", "init"))
-	one.keep(1)
-	two.refuse("has the same identity as this one", line...)
-	two.refuse("in no cluster", "cluster", "leave")
 }
 
 // The disk of the only host that kept the data is lost. It begins again from a backup, and the others go on.

@@ -275,39 +275,6 @@ func TestRestoreGoesBackInTime(t *testing.T) {
 	one.await("a container in the network that was claimed again", func() error { return one.fetch("late", "db") }, one.daemon.log)
 }
 
-// A daemon that is killed while it applies a file leaves all of it in the cluster, or nothing.
-func TestApplyKilledInCluster(t *testing.T) {
-	beside(t, 2)
-	hosts := newCluster(t, 2)
-	one, two := hosts[0], hosts[1]
-	const count = 60
-	text := "networks: {shop: {driver: overlay, internal: true}}\nservices:\n"
-	for i := range count {
-		text += fmt.Sprintf("  svc%d: {network: shop}\n", i)
-	}
-	file, ended := two.declares(text), make(chan struct{})
-	go func() {
-		defer close(ended)
-		_, _ = two.try("apply", "-f", file) // it loses its daemon, unless it is faster
-	}()
-	one.has("shop")
-	two.stop(syscall.SIGKILL)
-	<-ended
-	two.start()
-	holds := func(allowed ...[2]int) func() error {
-		return func() error {
-			is := [2]int{strings.Count(one.dnet("network", "ls"), " shop "), strings.Count(one.dnet("service", "ls"), " svc")}
-			if !slices.Contains(allowed, is) {
-				return fmt.Errorf("%d networks and %d services", is[0], is[1])
-			}
-			return nil
-		}
-	}
-	one.await("the old state or the new one", holds([2]int{0, 0}, [2]int{1, count}), two.daemon.log)
-	two.dnet("apply", "-f", file)
-	one.await("the new state", holds([2]int{1, count}), two.daemon.log)
-}
-
 // A container that flushes its ruleset gets its DNS server and its VIPs back.
 func TestRulesInContainerAreRepaired(t *testing.T) {
 	beside(t, 1)

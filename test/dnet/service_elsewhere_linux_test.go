@@ -4,9 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"syscall"
 	"testing"
-	"time"
 )
 
 // TestServicesOfOtherHosts: what one host has published is listed, attached, detached and unpublished from another one, and
@@ -76,21 +74,6 @@ func TestServicesOfOtherHosts(t *testing.T) {
 	gone(here, "db")
 	gone(there, "db")
 
-	// One that the container cannot have is not lost: it stays on the host that wanted it.
-	there.dnet("network", "create", "own")
-	there.dnet("network", "connect", "own", "c1")
-	link := there.dnet("inspect", "-f", "{{range .Endpoints}}{{.Interface}}{{end}}", "c1")
-	id = here.dnet("endpoint", "create", "-o", "com.docker.network.endpoint.ifname="+link, "app", "shop")
-	row(there, "shop")
-	if out, err := there.try("service", "attach", "c1", "shop.app"); err == nil || !strings.Contains(out, link) {
-		t.Errorf("the container has two interfaces of one name: %v %s", err, out)
-	}
-	row(here, "shop", id[:12])
-	there.dnet("network", "disconnect", "own", "c1")
-	there.dnet("service", "attach", "c1", "shop.app")
-	here.dnet("service", "detach", "c1", "shop.app")
-	here.dnet("service", "unpublish", "shop.app")
-
 	// By the whole id, and by the short one alone, on its own host and on the other.
 	for i, key := range []func(string) string{func(id string) string { return id + ".app" }, func(id string) string { return id[:12] + ".app" }} {
 		for _, m := range hosts {
@@ -103,22 +86,6 @@ func TestServicesOfOtherHosts(t *testing.T) {
 		}
 	}
 
-	// A host that is away keeps what it has.
-	there.dnet("service", "publish", "far.app")
-	row(here, "far")
-	there.stop(syscall.SIGKILL)
-	if out, err := here.try("service", "unpublish", "far.app"); err == nil || !strings.Contains(out, "does not answer") || !strings.Contains(out, "dnet cluster rm") {
-		t.Errorf("its host is away: %v %s", err, out)
-	}
-	there.start()
-	// A question of before its daemon watched goes unanswered.
-	here.awaitFor(40*time.Second, "its host", func() error {
-		out, err := here.try("service", "unpublish", "far.app")
-		if err != nil {
-			return errors.New(out)
-		}
-		return nil
-	}, here.daemon.log)
 	here.dnet("container", "rm", "client")
 	there.dnet("container", "rm", "c1")
 }

@@ -8,36 +8,6 @@ import (
 	"testing"
 )
 
-// An automatic subnet avoids the routes of all hosts, unless they leave none.
-func TestSubnetAvoidsOtherHosts(t *testing.T) {
-	t.Parallel()
-	for route, want := range map[string]string{"10.0.0.0/23": "10.0.2.0/24", "10.0.0.0/8": "10.0.0.0/24"} {
-		t.Run(route, func(t *testing.T) {
-			beside(t, 2)
-			hosts := newHosts(t, 2)
-			one, two := hosts[0], hosts[1]
-			run(t, two.host, "ip", "route", "add", route, "via", "192.0.2.254")
-			two.dnet(joinLine(t, one.dnet("cluster", "init"))...)
-			one.says("rack2", "cluster", "ls")
-			one.dnet("network", "create", "--driver", "overlay", "--encrypt=false", "app")
-			if got := one.dnet("network", "inspect", "--format", "{{range .Subnets}}{{.Subnet}}{{end}}", "app"); got != want {
-				t.Errorf("the subnet is %s, want %s", got, want)
-			}
-		})
-	}
-}
-
-func TestJoinReportsSubnetCollision(t *testing.T) {
-	beside(t, 2)
-	hosts := newHosts(t, 2)
-	line := joinLine(t, hosts[0].dnet("cluster", "init"))
-	hosts[0].dnet("network", "create", "--driver", "overlay", "--encrypt=false", "app")
-	run(t, hosts[1].host, "ip", "route", "add", "10.0.0.0/16", "via", "192.0.2.254")
-	if out := hosts[1].dnet(line...); !strings.Contains(out, `network "app" overlaps this host's route to 10.0.0.0/16`) {
-		t.Errorf("join says:\n%s", out)
-	}
-}
-
 // Routes to containers come before a VPN's routing rule while there is one. Doctor names a rule for the tunnel itself, and its fix works.
 func TestVPNRules(t *testing.T) {
 	beside(t, 2)

@@ -40,7 +40,6 @@ type host struct {
 	t       testing.TB
 	config  engine.Config
 	store   string
-	timeout time.Duration // for the store; zero is the default
 	machine *kerneltest.Fake
 	inside
 }
@@ -50,7 +49,7 @@ type inside = engine.Inside
 func (h *host) open() {
 	h.t.Helper()
 	var err error
-	if h.config.Shared, err = engine.OpenStore("etcd", h.store, engine.StoreOptions{Timeout: h.timeout}); err != nil {
+	if h.config.Shared, err = engine.OpenStore("etcd", h.store, engine.StoreOptions{}); err != nil {
 		h.t.Fatal(err)
 	}
 	e, err := engine.Open(context.Background(), h.config)

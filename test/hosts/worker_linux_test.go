@@ -1,220 +1,69 @@
 package hosts_test
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
-	"iter"
-	"maps"
-	"net/netip"
-	"slices"
+	"fmt"
+	"net"
 	"testing"
+	"time"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cluster"
-	"github.com/docker/libnetwork/internal/cluster/membership/worker"
 	"github.com/docker/libnetwork/internal/cluster/record"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/datastore/remotestore"
-	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/kernel"
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/fixture/testhost"
 )
 
-// gated is a store as an etcd member shows it to a worker.
-type gated struct {
-	cnm.Store
-	worker worker.Worker
+// pinging is a fake kernel that sends its pings from a real namespace.
+type pinging struct {
+	*kerneltest.Fake
+	path string
 }
 
-type txReader struct{ cnm.Tx }
+func (p pinging) Namespaces() kernel.Namespaces { return realHostPath{p.Fake.Namespaces(), p.path} }
 
-func (r txReader) Get(key string) ([]byte, bool, error) {
-	value, err := r.Tx.Get(key)
-	if errors.Is(err, cnm.NotFound) {
-		return nil, false, nil
-	}
-	return value, err == nil, err
+type realHostPath struct {
+	kernel.Namespaces
+	path string
 }
 
-func (g gated) Update(ctx context.Context, fn func(cnm.Tx) error) error {
-	return g.Store.Update(ctx, func(tx cnm.Tx) error {
-		draft := remotestore.NewTransaction(txReader{tx}, true)
-		err := draft.Run(fn)
-		if err == nil {
-			err = g.worker.May(txReader{tx}, draft.Writes())
-		}
-		for _, w := range draft.Writes() {
-			if err == nil && w.Delete {
-				err = tx.Delete(w.Key)
-			} else if err == nil {
-				err = tx.Put(w.Key, w.Value)
-			}
-		}
-		return err
-	})
-}
+func (n realHostPath) HostPath() string { return n.path }
 
-func (g gated) Watch(ctx context.Context, prefix string) iter.Seq2[[]cnm.StoreChange, error] {
-	return g.Store.(cnm.Watcher).Watch(ctx, prefix)
-}
-
-// site is a network with two administrators and a worker, whose daemon writes through the check of an etcd member.
-type site struct {
-	t                    *testing.T
-	admin, other, worker *host
-	network              *cnm.Network
-	// store is an administrator's connection, and gate the worker's.
-	store cnm.Store
-	gate  gated
-}
-
-// newSite calls prepare for each host before its daemon starts.
-func newSite(t *testing.T, prepare ...func(*host)) *site {
-	t.Helper()
-	hosts, network := newHosts(t, 3)
-	s := &site{t: t, admin: hosts[0], other: hosts[1], worker: hosts[2], network: hosts[0].View().Network(network)}
-	var err error
-	if s.store, err = engine.OpenStore("etcd", s.admin.store, engine.StoreOptions{}); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = s.store.Close() })
-	s.gate = gated{s.store, worker.Worker{ID: s.worker.ID(), Address: s.worker.config.Address}}
-	for _, h := range hosts {
-		h.Close()
-		a := cluster.Admission{Schema: cluster.RecordVersion, ID: h.config.ID, Address: h.config.Address}
-		s.must(s.put(s.store, cluster.Admissions+a.ID, record.Admission{Admission: a, Worker: h == s.worker}))
-		h.config.Machine = strict{Fake: h.machine}
-		for _, one := range prepare {
-			one(h)
+// Other hosts ping whatever address a worker publishes. TestWhatAWorkerCanStillDo in test/rig shows that it may publish any.
+func TestWorkerRedirectsPings(t *testing.T) {
+	const target, echoRequest = "203.0.113.9", 8
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
 		}
 	}
-	for _, h := range hosts[:2] {
-		h.open()
-	}
-	own, err := engine.OpenStore("etcd", s.admin.store, engine.StoreOptions{})
-	s.must(err)
-	s.worker.config.Shared = gated{own, s.gate.worker}
-	e, err := engine.Open(context.Background(), s.worker.config)
-	s.must(err)
-	s.worker.inside = e.Inside()
-	await(t, "the store", func() bool { return !slices.ContainsFunc(hosts, func(h *host) bool { return !h.Shared.Live() }) })
-	return s
-}
+	outside := kerneltest.NewNamespace(t)
+	testhost.Run(t, outside, "sh", "-ec", "ip link set lo up; ip address add "+target+" dev lo")
+	var pings net.PacketConn
+	must(kerneltest.Do(outside, func() (err error) { pings, err = net.ListenPacket("ip4:icmp", target); return err }))
+	defer func() { must(pings.Close()) }()
 
-// createNetwork creates an internal overlay network, and waits until the other administrator has it.
-func (s *site) createNetwork(draft engine.Network) *cnm.Network {
-	s.t.Helper()
-	draft.Driver, draft.EnableIPv4, draft.Internal = "overlay", true, true
-	n, err := s.admin.CreateNetwork(s.t.Context(), draft)
-	s.must(err)
-	await(s.t, "network "+n.Name, func() bool { return s.other.View().Network(n.ID) != nil })
-	return n
-}
-
-func encryptedNetwork() engine.Network {
-	return engine.Network{Name: "secret", Options: map[string]string{"encrypted": "true"}}
-}
-
-func (s *site) must(err error) {
-	s.t.Helper()
-	if err != nil {
-		s.t.Fatal(err)
-	}
-}
-
-func (s *site) put(store cnm.Store, key string, content any) error {
-	value, err := json.Marshal(content)
-	if err != nil {
-		return err
-	}
-	return store.Update(s.t.Context(), func(tx cnm.Tx) error { return tx.Put(key, value) })
-}
-
-// fields is a record as JSON has it.
-type fields map[string]json.RawMessage
-
-// edited returns the stored record of a key with the fields of a JSON object.
-func (s *site) edited(key, change string) fields {
-	s.t.Helper()
-	out := make(fields)
-	s.must(s.store.View(s.t.Context(), func(tx cnm.Tx) error {
-		value, found, err := txReader{tx}.Get(key)
-		if found {
-			err = json.Unmarshal(value, &out)
+	hosts, _ := newHosts(t, 2)
+	admin, worker := hosts[0], hosts[1]
+	worker.Close()
+	admin.Close()
+	admin.config.Machine = pinging{admin.machine, outside}
+	admin.open()
+	must(admin.Shared.Store().Update(t.Context(), func(tx cnm.Tx) (err error) {
+		for _, h := range hosts {
+			a := cluster.Admission{Schema: cluster.RecordVersion, ID: h.config.ID, Address: h.config.Address}
+			value, encodeErr := json.Marshal(record.Admission{Admission: a, Worker: h == worker})
+			err = errors.Join(err, encodeErr, tx.Put(cluster.Admissions+a.ID, value))
 		}
-		return err
+		return errors.Join(err, tx.Put(record.Hosts+worker.config.ID, fmt.Appendf(nil,
+			`{"schema":%d,"reads":%d,"id":%q,"address":%q,"reach":{"addresses":[%[4]q]}}`, cluster.RecordVersion, cluster.Reads, worker.config.ID, target)))
 	}))
-	var changed fields
-	s.must(json.Unmarshal([]byte(change), &changed))
-	maps.Copy(out, changed)
-	return out
-}
-
-// attach starts a container, and waits until the first administrator knows it.
-func (s *site) attach(h *host, draft engine.Endpoint) *engine.Endpoint {
-	s.t.Helper()
-	draft.NetworkID = s.network.ID
-	_, ep, err := h.Attach(s.t.Context(), engine.Sandbox{ContainerID: draft.Name}, draft)
-	s.must(err)
-	await(s.t, "container "+draft.Name, func() bool { return h == s.admin || s.admin.sendsTo(ep.MAC).IsValid() })
-	return ep
-}
-
-func (s *site) keyOf(id string) string { return record.Endpoints + s.network.ID + "/" + id }
-
-// serviceOf waits for a service of another host than the first administrator, and returns its ID.
-func (s *site) serviceOf(name string) (out string) {
-	s.t.Helper()
-	await(s.t, "service "+name, func() bool {
-		for id, p := range s.admin.Places(s.network.ID) {
-			if p.Service && p.Name == name {
-				out = id
-			}
-		}
-		return out != ""
-	})
-	return out
-}
-
-// observed returns all that the host's kernel has.
-func (h *host) observed() (all netstate.Part) {
-	parts, err := h.machine.Observe(h.t.Context(), "")
-	if err != nil {
-		h.t.Fatal(err)
+	must(pings.SetReadDeadline(time.Now().Add(kerneltest.Limit)))
+	for packet := make([]byte, 1500); packet[0] != echoRequest; {
+		_, _, err := pings.ReadFrom(packet)
+		must(err)
 	}
-	for _, p := range parts {
-		all.Forwards, all.Intents = append(all.Forwards, p.Forwards...), append(all.Intents, p.Intents...)
-		all.Neighbors = append(all.Neighbors, p.Neighbors...)
-	}
-	return all
-}
-
-// sendsTo returns where the host's kernel sends the frames for a MAC address; the zero Addr if nowhere.
-func (h *host) sendsTo(mac netstate.MAC) netip.Addr {
-	for _, f := range h.observed().Forwards {
-		if f.MAC == mac {
-			return f.Host
-		}
-	}
-	return netip.Addr{}
-}
-
-// opened returns the addresses that the host's policies let containers reach, or be reached from.
-func (h *host) opened() (out []netip.Addr) {
-	for _, i := range h.observed().Intents {
-		if i.Kind == netstate.Reach && i.Target.IsValid() {
-			out = append(out, i.Target)
-		} else if i.Kind == netstate.Permit && i.Source.IsValid() {
-			out = append(out, i.Source)
-		}
-	}
-	return out
-}
-
-// allowCache confines the containers labelled app=api to those labelled app=cache.
-func (s *site) allowCache() {
-	s.t.Helper()
-	s.must(s.admin.CreatePolicy(s.t.Context(), s.network, engine.Policy{
-		Name: "api", To: map[string]string{"app": "api"}, Egress: &cnm.Egress{Allow: []cnm.Destination{{Labels: map[string]string{"app": "cache"}}}},
-	}))
-	s.attach(s.admin, engine.Endpoint{Name: "api", Labels: map[string]string{"app": "api"}})
 }

@@ -1,22 +1,18 @@
-package hosts_test
+package rig_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"time"
+	"net"
 
 	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
-	"github.com/docker/libnetwork/internal/kernel/sys"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// strict is a fake kernel that refuses the forwarding entries that Linux refuses. Its WireGuard handshakes always succeed.
-type strict struct {
-	*kerneltest.Fake
-	// pingsFrom is a real namespace from which the host sends its pings. If it is empty, they fail.
-	pingsFrom string
-}
+// strict is a fake kernel that refuses the forwarding entries that Linux refuses.
+type strict struct{ kernel.Host }
 
 func (s strict) Apply(ctx context.Context, changes netstate.Changes) error {
 	for _, c := range changes {
@@ -24,7 +20,7 @@ func (s strict) Apply(ctx context.Context, changes netstate.Changes) error {
 			return fmt.Errorf("%v: invalid argument", f)
 		}
 	}
-	return s.Fake.Apply(ctx, changes)
+	return s.Host.Apply(ctx, changes)
 }
 
 // carries reports whether an entry has the address family of its VXLAN link.
@@ -40,32 +36,13 @@ func (s strict) carries(ctx context.Context, f netstate.Forward) bool {
 	return true // the same changes create the link
 }
 
-func (s strict) Namespaces() kernel.Namespaces {
-	if s.pingsFrom == "" {
-		return s.Fake.Namespaces()
-	}
-	return realHostPath{s.Fake.Namespaces(), s.pingsFrom}
-}
+// Ports returns ports that cannot dial. A host then publishes services without a userland proxy, which needs a real socket.
+func (s strict) Ports() kernel.Ports { return undialled{s.Host.Ports()} }
 
-type realHostPath struct {
-	kernel.Namespaces
-	path string
-}
+type undialled struct{ kernel.Ports }
 
-func (n realHostPath) HostPath() string { return n.path }
-
-func (s strict) WireGuard(string) (sys.WireGuard, error) { return s, nil }
-
-func (s strict) Met(_ context.Context, link string) (map[netstate.PublicKey]time.Time, error) {
-	out := make(map[netstate.PublicKey]time.Time)
-	for _, peer := range wireGuardLinks(s.Fake)[link].Peers {
-		out[peer.Key] = time.Now()
-	}
-	return out, nil
-}
-
-func (strict) Received(context.Context, string) (map[netstate.PublicKey]int64, error) {
-	return map[netstate.PublicKey]int64{}, nil
+func (undialled) Dial(context.Context, string, string) (net.Conn, error) {
+	return nil, errors.ErrUnsupported
 }
 
 // wireGuardLinks returns the keys and peers that a kernel has, by link.

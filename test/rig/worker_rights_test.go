@@ -1,4 +1,4 @@
-package hosts_test
+package rig_test
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"net/netip"
 	"os"
 	"slices"
@@ -21,10 +22,8 @@ import (
 	"github.com/docker/libnetwork/internal/cluster/store"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/ipams/shared"
-	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/plugin/plugintest"
-	"github.com/docker/libnetwork/test/fixture/testhost"
 )
 
 // TestWhatAWorkerCanStillDo has one test for each line of the list in SECURITY.md. They run in its order, on one cluster.
@@ -41,23 +40,18 @@ func TestWhatAWorkerCanStillDo(t *testing.T) {
 	}
 	_, list, _ := strings.Cut(string(page), "Each line is a test.\n\n")
 	list, _, _ = strings.Cut(list, "\n\n")
-	ipam, outside := newIPAMPlugin(t), kerneltest.NewNamespace(t)
-	s := newSite(t, func(h *host) {
-		h.config.Plugins.SocketFolders = []string{ipam.Folder}
-		if h.config.ID == hostID(0) {
-			h.config.Machine = strict{h.machine, outside}
+	runSite(t, func(s *site) {
+		for line := range strings.Lines(list) {
+			starts := slices.Collect(maps.Keys(tests))
+			i := slices.IndexFunc(starts, func(start string) bool { return strings.HasPrefix(line, "- "+start) })
+			if i < 0 {
+				s.t.Fatalf("no test for %q", line)
+			}
+			s.t.Log(starts[i])
+			tests[starts[i]](s)
+			delete(tests, starts[i])
 		}
-	})
-	for line := range strings.Lines(list) {
-		starts := slices.Collect(maps.Keys(tests))
-		i := slices.IndexFunc(starts, func(start string) bool { return strings.HasPrefix(line, "- "+start) })
-		if i < 0 {
-			t.Fatalf("no test for %q", line)
-		}
-		t.Log(starts[i])
-		tests[starts[i]](s)
-		delete(tests, starts[i])
-	}
+	}, newIPAMPlugin(t).Folder)
 	for start := range tests {
 		t.Errorf("SECURITY.md lacks the line %q", start)
 	}
@@ -65,7 +59,7 @@ func TestWhatAWorkerCanStillDo(t *testing.T) {
 
 func readsRecords(s *site) {
 	ep := s.attach(s.other, engine.Endpoint{Name: "db", Labels: map[string]string{"team": "billing"}})
-	await(s.t, "the labels", func() bool {
+	await(s.c, "the labels", func() bool {
 		p := s.worker.Places(s.network.ID)[ep.ID]
 		return p != nil && p.Labels["team"] == "billing"
 	})
@@ -81,7 +75,7 @@ func asksOthers(s *site) {
 }
 
 func attachesAnywhere(s *site) {
-	if ep := s.attach(s.worker, engine.Endpoint{Name: "guest"}); s.admin.sendsTo(ep.MAC) != s.worker.config.Address {
+	if ep := s.attach(s.worker, engine.Endpoint{Name: "guest"}); s.admin.sendsTo(ep.MAC) != s.worker.Address() {
 		s.t.Error("its frames go elsewhere")
 	}
 }
@@ -89,14 +83,14 @@ func attachesAnywhere(s *site) {
 func choosesLabels(s *site) {
 	s.allowCache()
 	ep := s.attach(s.worker, engine.Endpoint{Name: "pretender", Labels: map[string]string{"app": "cache"}})
-	await(s.t, "the policy to match", func() bool { return slices.Contains(s.admin.opened(), ep.IPv4.Addr()) })
+	await(s.c, "the policy to match", func() bool { return slices.Contains(s.admin.opened(), ep.IPv4.Addr()) })
 }
 
 func joinsService(s *site) {
 	_, err := s.other.CreateEndpoint(s.t.Context(), engine.Endpoint{Name: "web", NetworkID: s.network.ID, Balanced: true})
 	s.must(err)
 	client, ep := s.attach(s.admin, engine.Endpoint{Name: "client"}), s.attach(s.worker, engine.Endpoint{Name: "backend", MyAliases: []string{"web"}})
-	await(s.t, "the backend", func() bool {
+	await(s.c, "the backend", func() bool {
 		return slices.Contains(s.admin.Naming.Resolve(client.SandboxID, "tasks.web").Addresses, ep.IPv4.Addr())
 	})
 }
@@ -104,27 +98,28 @@ func joinsService(s *site) {
 func choosesMAC(s *site) {
 	victim := s.attach(s.other, engine.Endpoint{Name: "victim"})
 	ep := s.attach(s.worker, engine.Endpoint{Name: "twin", MAC: victim.MAC})
-	await(s.t, "the victim's frames to go to the worker", func() bool { return s.admin.sendsTo(victim.MAC) == s.worker.config.Address })
+	await(s.c, "the victim's frames to go to the worker", func() bool { return s.admin.sendsTo(victim.MAC) == s.worker.Address() })
 	s.must(s.worker.DeleteSandbox(s.t.Context(), s.worker.View().Sandbox(ep.SandboxID)))
-	await(s.t, "its frames to return", func() bool { return s.admin.sendsTo(victim.MAC) == s.other.config.Address })
+	await(s.c, "its frames to return", func() bool { return s.admin.sendsTo(victim.MAC) == s.other.Address() })
 }
 
 func publishesPorts(s *site) {
 	s.attach(s.worker, engine.Endpoint{Name: "shop", Service: "front", IngressPorts: []cnm.PortBinding{{Protocol: uint8(netstate.TCP), Port: 80, HostPort: 18080}}})
-	await(s.t, "the port", func() bool { return s.admin.publishes(18080) && s.other.publishes(18080) })
+	await(s.c, "the port", func() bool { return s.admin.publishes(18080) && s.other.publishes(18080) })
 }
 
 // publishes reports whether the host's firewall takes connections at a service's port.
-func (h *host) publishes(port uint16) bool {
-	return slices.ContainsFunc(h.machine.Tables(""), func(table netstate.Table) bool {
+func (h siteHost) publishes(port uint16) bool {
+	return slices.ContainsFunc(h.Kernel().Tables(""), func(table netstate.Table) bool {
 		ingress, is := table.(netstate.Ingress)
 		return is && slices.ContainsFunc(ingress.Ports, func(p netstate.IngressPort) bool { return p.Port == port && !p.Closed })
 	})
 }
 
-// newIPAMPlugin starts the plugin "leases", which gives out two addresses.
+// newIPAMPlugin starts the plugin "leases", which gives out two addresses. It closes each connection after one call,
+// because an idle one would stop virtual time.
 func newIPAMPlugin(t *testing.T) *plugintest.Plugin {
-	p := plugintest.Start(t, "leases", "IpamDriver")
+	p := plugintest.New(t, "leases", "IpamDriver")
 	p.Answer("IpamDriver.GetDefaultAddressSpaces", `{"LocalDefaultAddressSpace":"L","GlobalDefaultAddressSpace":"G"}`)
 	p.Answer("IpamDriver.RequestPool", `{"PoolID":"p1","Pool":"198.51.100.0/24"}`)
 	p.Handle("IpamDriver.RequestAddress", func(w http.ResponseWriter, call plugintest.Call) {
@@ -134,22 +129,32 @@ func newIPAMPlugin(t *testing.T) *plugintest.Plugin {
 		}
 		_, _ = fmt.Fprintf(w, `{"Address":%q}`, address)
 	})
+	listener, err := net.Listen("unix", p.Socket())
+	if err == nil {
+		err = os.Chmod(p.Socket(), 0o600)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := &httptest.Server{Listener: listener, Config: &http.Server{Handler: p, ReadHeaderTimeout: time.Minute}}
+	server.Config.SetKeepAlivesEnabled(false)
+	server.Start()
+	t.Cleanup(server.Close)
 	return p
 }
 
 // usesUnclaimedAddress also stops the worker's daemon, which would take back what the remaining tests write.
 func usesUnclaimedAddress(s *site) {
 	n := s.createNetwork(engine.Network{Name: "lan", IPAM: cnm.IPAMConfig{Driver: "leases"}})
-	_, client, err := s.admin.Attach(s.t.Context(), engine.Sandbox{ContainerID: "lan-client"}, engine.Endpoint{NetworkID: n.ID, Name: "lan-client"})
-	s.must(err)
-	s.worker.Close()
+	client := s.admin.MustAttach(n, engine.Endpoint{Name: "lan-client"}).Endpoint
+	s.worker.Stop()
 	address, mac := netip.MustParseAddr("198.51.100.7"), netstate.MAC{2, 0, 0, 0, 0, 7}
 	s.must(s.put(s.gate, record.Endpoints+n.ID+"/e", cluster.Place{
 		Schema: cluster.RecordVersion, Node: s.gate.worker.ID, NetworkID: n.ID, Name: cnm.YieldedName("any", "e"), Names: []string{"squatter"},
-		Addresses: []netip.Addr{address}, MAC: mac, Host: s.worker.config.Address,
+		Addresses: []netip.Addr{address}, MAC: mac, Host: s.worker.Address(),
 	}))
-	await(s.t, "packets for the address to go to the worker", func() bool {
-		return s.admin.sendsTo(mac) == s.worker.config.Address && slices.Contains(s.admin.Naming.Resolve(client.SandboxID, "squatter").Addresses, address) &&
+	await(s.c, "packets for the address to go to the worker", func() bool {
+		return s.admin.sendsTo(mac) == s.worker.Address() && slices.Contains(s.admin.Naming.Resolve(client.SandboxID, "squatter").Addresses, address) &&
 			slices.ContainsFunc(s.admin.observed().Neighbors, func(n netstate.Neighbor) bool { return n.IP == address && n.MAC == mac })
 	})
 }
@@ -161,18 +166,18 @@ func changesHandedService(s *site) {
 	}))
 	client, vip := s.attach(s.admin, engine.Endpoint{Name: "visitor"}), s.admin.Places(s.network.ID)[id].Addresses[0]
 	balanced := func() bool {
-		return slices.ContainsFunc(s.admin.machine.Tables(s.admin.View().Sandbox(client.SandboxID).Namespace.Path), func(table netstate.Table) bool {
+		return slices.ContainsFunc(s.admin.Kernel().Tables(s.admin.View().Sandbox(client.SandboxID).Namespace.Path), func(table netstate.Table) bool {
 			b, is := table.(netstate.Balancers)
 			return is && len(b.Except(netstate.Balancers{})[vip]) > 0
 		})
 	}
-	await(s.t, "the VIP", balanced)
+	await(s.c, "the VIP", balanced)
 	ports, err := json.Marshal([]cnm.PortBinding{{Protocol: uint8(netstate.TCP), Port: 80, HostPort: 18081}})
 	s.must(err)
 	s.must(s.put(s.gate, s.keyOf(id), s.edited(s.keyOf(id), fmt.Sprintf(`{"ingressPorts":%s}`, ports))))
-	await(s.t, "its new port", func() bool { return s.admin.publishes(18081) })
+	await(s.c, "its new port", func() bool { return s.admin.publishes(18081) })
 	s.must(s.gate.Update(s.t.Context(), func(tx cnm.Tx) error { return tx.Delete(s.keyOf(id)) }))
-	await(s.t, "its deletion", func() bool {
+	await(s.c, "its deletion", func() bool {
 		return !balanced() && !s.admin.publishes(18081) && s.admin.Places(s.network.ID)[id] == nil
 	})
 }
@@ -195,7 +200,7 @@ func usesUp(s *site) {
 func withholdsReceipts(s *site) {
 	ep := s.attach(s.other, engine.Endpoint{Name: "brief"})
 	s.must(s.other.DeleteSandbox(s.t.Context(), s.other.View().Sandbox(ep.SandboxID)))
-	await(s.t, "all but the worker", func() bool {
+	await(s.c, "all but the worker", func() bool {
 		release, done, err := s.other.Shared.Acks.Released(s.t.Context(), s.network.ID, ep.ID, ep.IPv4.Addr())
 		unaware, unawareErr := s.other.Shared.Acks.Unaware(s.t.Context(), release, false)
 		s.must(errors.Join(err, unawareErr))
@@ -207,13 +212,13 @@ func withholdsReceipts(s *site) {
 func (s *site) report(change string, has func(cluster.Host) bool) {
 	key := record.Hosts + s.gate.worker.ID
 	s.must(s.put(s.gate, key, s.edited(key, change)))
-	await(s.t, change, func() bool { return slices.ContainsFunc(s.admin.Shared.Others(), has) })
+	await(s.c, change, func() bool { return slices.ContainsFunc(s.admin.Shared.Others(), has) })
 }
 
 func lowersMTU(s *site) {
 	client := s.attach(s.admin, engine.Endpoint{Name: "bulk"})
 	mtu := func() int {
-		parts, err := s.admin.machine.Observe(s.t.Context(), s.admin.View().Sandbox(client.SandboxID).Namespace.Path)
+		parts, err := s.admin.Kernel().Observe(s.t.Context(), s.admin.View().Sandbox(client.SandboxID).Namespace.Path)
 		s.must(err)
 		for _, p := range parts {
 			if i := slices.IndexFunc(p.Links, func(l netstate.Link) bool { return l.MAC == client.MAC }); i >= 0 {
@@ -224,17 +229,17 @@ func lowersMTU(s *site) {
 	}
 	before := mtu()
 	s.report(`{"mtu":1400}`, func(h cluster.Host) bool { return h.MTU == 1400 })
-	await(s.t, "a container's MTU to fall", func() bool { return mtu() == before-100 })
+	await(s.c, "a container's MTU to fall", func() bool { return mtu() == before-100 })
 }
 
 func startsRotation(s *site) {
 	s.createNetwork(encryptedNetwork())
-	before := map[*host]netstate.PublicKey{s.admin: s.admin.Self().Keys[0].Key, s.other: s.other.Self().Keys[0].Key}
+	before := map[siteHost]netstate.PublicKey{s.admin: s.admin.Self().Keys[0].Key, s.other: s.other.Self().Keys[0].Key}
 	s.report(`{"rotation":7}`, func(h cluster.Host) bool { return h.Rotation == 7 })
 	for h, was := range before {
-		await(s.t, "a new key", func() bool {
+		await(s.c, "a new key", func() bool {
 			own := h.View().Self().WireGuard[0]
-			return own.PublicKey != was && len(wireGuardLinks(h.machine)[own.Name].Peers) > 0
+			return own.PublicKey != was && len(wireGuardLinks(h.Kernel())[own.Name].Peers) > 0
 		})
 	}
 }
@@ -248,26 +253,16 @@ func claimsNAT(s *site) {
 	s.attach(s.admin, engine.Endpoint{Name: "undeterred"})
 }
 
+// redirectsTunnel checks the forwarding entry. TestWorkerRedirectsPings in test/hosts receives the packets.
 func redirectsTunnel(s *site) {
 	target := netip.MustParseAddr("203.0.113.9")
-	outside := s.admin.config.Machine.(strict).pingsFrom
-	testhost.Run(s.t, outside, "sh", "-ec", "ip link set lo up; ip address add "+target.String()+" dev lo")
-	var pings net.PacketConn
-	s.must(kerneltest.Do(outside, func() (err error) { pings, err = net.ListenPacket("ip4:icmp", target.String()); return err }))
-	defer func() { s.must(pings.Close()) }()
 	s.report(fmt.Sprintf(`{"address":%q,"reach":{"addresses":[%[1]q]}}`, target), func(h cluster.Host) bool { return h.Address == target && !h.BehindNAT() })
 	for id, p := range s.admin.Places(s.network.ID) {
 		if p.Name == "guest" {
 			s.must(s.put(s.gate, s.keyOf(id), s.edited(s.keyOf(id), fmt.Sprintf(`{"host":%q}`, target))))
 		}
 	}
-	await(s.t, "the entry", func() bool {
+	await(s.c, "the entry", func() bool {
 		return slices.ContainsFunc(s.admin.observed().Forwards, func(f netstate.Forward) bool { return f.Host == target })
 	})
-	s.must(pings.SetReadDeadline(time.Now().Add(kerneltest.Limit)))
-	const echoRequest = 8
-	for packet := make([]byte, 1500); packet[0] != echoRequest; {
-		_, _, err := pings.ReadFrom(packet)
-		s.must(err)
-	}
 }

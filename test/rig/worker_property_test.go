@@ -1,4 +1,4 @@
-package hosts_test
+package rig_test
 
 import (
 	"errors"
@@ -6,7 +6,9 @@ import (
 	"maps"
 	"math/rand/v2"
 	"net/netip"
+	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -24,47 +26,54 @@ import (
 // each write the other hosts apply a change, have opened no address and hold no exec check. In the end they remove the worker.
 // SEED repeats a run.
 func TestWhateverAWorkerWrites(t *testing.T) {
-	t.Run("plain", func(t *testing.T) { forgeRecords(newSite(t)) })
-	t.Run("encrypted", func(t *testing.T) { forgeRecords(newEncryptedSite(t)) })
+	seed, err := strconv.ParseUint(os.Getenv("SEED"), 10, 64)
+	if err != nil {
+		seed = kerneltest.Seed(t)>>33 | 1
+	}
+	t.Logf("SEED=%d", seed)
+	forge := func(s *site) { forgeRecords(s, seed) }
+	t.Run("plain", func(t *testing.T) { runSite(t, forge) })
+	t.Run("encrypted", func(t *testing.T) { runEncryptedSite(t, forge) })
 }
 
-func newEncryptedSite(t *testing.T) *site {
-	s := newSite(t)
-	s.network = s.createNetwork(encryptedNetwork())
-	await(t, "the network", func() bool { return s.worker.View().Network(s.network.ID) != nil })
-	return s
+func runEncryptedSite(t *testing.T, test func(*site)) {
+	t.Helper()
+	runSite(t, func(s *site) {
+		s.network = s.createNetwork(encryptedNetwork())
+		await(s.c, "the network", func() bool { return s.worker.View().Network(s.network.ID) != nil })
+		test(s)
+	})
 }
 
 // No key that a worker publishes keeps other hosts from following their WireGuard peers.
 func TestWorkerClaimsKeys(t *testing.T) {
-	s := newEncryptedSite(t)
-	s.attach(s.admin, engine.Endpoint{Name: "client"})
-	s.attach(s.other, engine.Endpoint{Name: "db"})
-	s.attach(s.worker, engine.Endpoint{Name: "cache"})
-	s.worker.Close()
-	key := record.Hosts + s.gate.worker.ID
-	for i, change := range s.keyForgeries() {
-		t.Log(change)
-		s.must(s.put(s.store, key, s.edited(key, change)))
-		s.wantPeersFollowed(uint16(5000 + i))
-	}
+	runEncryptedSite(t, func(s *site) {
+		s.attach(s.admin, engine.Endpoint{Name: "client"})
+		s.attach(s.other, engine.Endpoint{Name: "db"})
+		s.attach(s.worker, engine.Endpoint{Name: "cache"})
+		s.worker.Stop()
+		key := record.Hosts + s.gate.worker.ID
+		for i, change := range s.keyForgeries() {
+			s.t.Log(change)
+			s.must(s.put(s.store, key, s.edited(key, change)))
+			s.wantPeersFollowed(uint16(5000 + i))
+		}
+	})
 }
 
-func forgeRecords(s *site) {
+func forgeRecords(s *site, seed uint64) {
 	t := s.t
-	seed := uint64(number("SEED", int(kerneltest.Seed(t)>>33|1)))
-	t.Logf("SEED=%d", seed)
 	random := rand.New(rand.NewPCG(seed, 0))
 	s.allowCache()
 	victim := s.attach(s.other, engine.Endpoint{Name: "db"})
 	own := s.attach(s.worker, engine.Endpoint{Name: "cache", Service: "own", Labels: map[string]string{"app": "cache"}})
 	service, id := s.serviceOf("own"), s.worker.ID()
 	tunnelAddress := s.admin.sendsTo(own.MAC)
-	s.worker.Close()
+	s.worker.Stop()
 
 	endpoint := endpointForgeries(victim.IPv4.Addr(), s.network.Subnets4[0].Pool.Prefix, s.admin.sendsTo(victim.MAC))
 	forgeries := map[string][]string{
-		s.keyOf(own.ID): endpoint, s.keyOf(service): endpoint, record.Hosts + id: hostForgeries(s.other.config.Address),
+		s.keyOf(own.ID): endpoint, s.keyOf(service): endpoint, record.Hosts + id: hostForgeries(s.other.Address()),
 		cluster.Admissions + id: {`{"schema":99}`, `{"name":7}`}, "global/endpoint-released/" + s.network.ID + "/" + id: {`{"count":"x"}`, `{"count":-1}`},
 		"global/known/" + s.network.ID + "/" + id: {`{"version":9}`, `{"policies/":[]}`},
 	}
@@ -144,15 +153,15 @@ func (s *site) keyForgeries() (out []string) {
 // owner.
 func (s *site) wantPeersFollowed(port uint16) {
 	s.t.Helper()
-	id, address := hostID(9), netip.MustParseAddr("192.0.2.10")
+	id, address := fmt.Sprintf("%04x%060x", 10, 10), netip.MustParseAddr("192.0.2.10")
 	bystander := cluster.Peer{Key: bystanderKey(), Endpoint: netip.AddrPortFrom(address, port)}
 	s.must(s.put(s.store, cluster.Admissions+id, record.Admission{Admission: cluster.Admission{Schema: cluster.RecordVersion, ID: id, Address: address}}))
 	s.must(s.put(s.store, record.Hosts+id, cluster.Host{
 		Schema: cluster.RecordVersion, ID: id, Address: address, Reads: cluster.Reads, Receipts: true, Keys: []cluster.Peer{bystander},
 	}))
 	for _, want := range []cluster.Peer{bystander, s.other.Self().Keys[0]} {
-		await(s.t, fmt.Sprint("the WireGuard peer at ", want.Endpoint), func() bool {
-			peers := wireGuardLinks(s.admin.machine)[s.admin.View().Self().WireGuard[0].Name].Peers
+		await(s.c, fmt.Sprint("the WireGuard peer at ", want.Endpoint), func() bool {
+			peers := wireGuardLinks(s.admin.Kernel())[s.admin.View().Self().WireGuard[0].Name].Peers
 			return slices.ContainsFunc(peers, func(p netstate.WireGuardPeer) bool { return p.Key == want.Key && p.Endpoint == want.Endpoint })
 		})
 	}
@@ -169,7 +178,7 @@ func (s *site) wantUnharmed(name string, claimed netip.Addr) {
 		}
 	}
 	s.must(s.other.DeleteSandbox(s.t.Context(), s.other.View().Sandbox(ep.SandboxID)))
-	await(s.t, "the end of "+name, func() bool { return !s.admin.sendsTo(ep.MAC).IsValid() })
+	await(s.c, "the end of "+name, func() bool { return !s.admin.sendsTo(ep.MAC).IsValid() })
 	for _, ep := range s.admin.View().WithServices().EndpointsOf(s.network.ID) {
 		if strings.HasPrefix(ep.HealthCheck, cnm.CheckByProgram) || ep.Balanced && slices.Contains(append(ep.MyAliases, ep.Name), "db") {
 			s.t.Fatalf("the administrator has the service %+v", ep)
@@ -198,7 +207,7 @@ func (s *site) wantRemoved(id string, tunnelAddress netip.Addr) {
 	if h, listed := find(); listed {
 		s.t.Errorf("still listed: %+v", h)
 	}
-	await(s.t, "the removal", func() bool {
+	await(s.c, "the removal", func() bool {
 		return len(s.admin.Shared.Ignored()) == 0 && !slices.ContainsFunc(s.admin.observed().Intents, func(i netstate.Intent) bool {
 			return i.Kind == netstate.Admit && i.Source == tunnelAddress
 		})
@@ -207,43 +216,60 @@ func (s *site) wantRemoved(id string, tunnelAddress netip.Addr) {
 
 // A worker that has only its admission left can still be removed.
 func TestWorkerWithoutRecordIsRemoved(t *testing.T) {
-	s := newSite(t)
-	id := s.worker.ID()
-	s.worker.Close()
-	s.must(s.gate.Update(t.Context(), func(tx cnm.Tx) error { return tx.Delete(record.Hosts + id) }))
-	s.wantRemoved(id, s.worker.config.Address)
+	runSite(t, func(s *site) {
+		id := s.worker.ID()
+		s.worker.Stop()
+		s.must(s.gate.Update(s.t.Context(), func(tx cnm.Tx) error { return tx.Delete(record.Hosts + id) }))
+		s.wantRemoved(id, s.worker.Address())
+	})
+}
+
+// An endpoint in the oldest format, of a host that has neither a record nor an admission, does not put the cluster in legacy mode.
+func TestHostWithoutAdmissionIsNoEarlierRelease(t *testing.T) {
+	runSite(t, func(s *site) {
+		id, key := s.worker.ID(), s.keyOf(s.attach(s.worker, engine.Endpoint{Name: "cache"}).ID)
+		s.worker.Stop()
+		s.must(s.put(s.store, key, s.edited(key, `{"schema":1}`)))
+		s.must(s.store.Update(s.t.Context(), func(tx cnm.Tx) error {
+			return errors.Join(tx.Delete(record.Hosts+id), tx.Delete(cluster.Admissions+id))
+		}))
+		s.c.Advance(time.Second)
+		s.wantUnharmed("probe", netip.Addr{})
+	})
 }
 
 // A removed host is not admitted for the 30 s that one gets whose last container has gone.
 func TestRemovedHostIsCutOffAtOnce(t *testing.T) {
-	s := newSite(t)
-	s.attach(s.worker, engine.Endpoint{Name: "sender", Service: "own"})
-	service, id, start := s.serviceOf("own"), s.worker.ID(), time.Now()
-	s.worker.Close()
-	if s.wantRemoved(id, s.worker.config.Address); time.Since(start) >= 30*time.Second {
-		t.Error("the host was admitted until its time had passed")
-	}
-	if err := s.store.View(t.Context(), func(tx cnm.Tx) error { _, err := tx.Get(cluster.Admissions + id); return err }); !errors.Is(err, cnm.NotFound) {
-		t.Errorf("its admission: %v", err)
-	}
-	await(t, "the end of its service", func() bool {
-		return s.admin.View().Endpoint(service) == nil && s.other.Places(s.network.ID)[service] == nil
+	runSite(t, func(s *site) {
+		s.attach(s.worker, engine.Endpoint{Name: "sender", Service: "own"})
+		service, id, start := s.serviceOf("own"), s.worker.ID(), time.Now()
+		s.worker.Stop()
+		if s.wantRemoved(id, s.worker.Address()); time.Since(start) >= 30*time.Second {
+			s.t.Error("the host was admitted until its time had passed")
+		}
+		if err := s.store.View(s.t.Context(), func(tx cnm.Tx) error { _, err := tx.Get(cluster.Admissions + id); return err }); !errors.Is(err, cnm.NotFound) {
+			s.t.Errorf("its admission: %v", err)
+		}
+		await(s.c, "the end of its service", func() bool {
+			return s.admin.View().Endpoint(service) == nil && s.other.Places(s.network.ID)[service] == nil
+		})
 	})
 }
 
 // A network keeps its policies when its record becomes unreadable.
 func TestUnreadablePolicyOpensNothing(t *testing.T) {
-	s := newSite(t)
-	s.allowCache()
-	await(t, "the policy", func() bool { return s.other.View().Network(s.network.ID).HasEgress() })
-	for i, change := range []string{`{"policies":[{"egress":{"allow":[7]}}]}`, `{"schema":99,"policies":[]}`} {
-		key := record.Networks + s.network.ID
-		s.must(s.put(s.store, key, s.edited(key, change)))
-		later, err := s.admin.CreateNetwork(t.Context(), engine.Network{Name: fmt.Sprint("later", i), Driver: "overlay", EnableIPv4: true, Internal: true})
-		s.must(err)
-		await(t, "a later network", func() bool { return s.other.View().Network(later.ID) != nil && len(s.other.Failures()) > 0 })
-		if !s.other.View().Network(s.network.ID).HasEgress() {
-			t.Fatalf("after %s the policy is gone", change)
+	runSite(t, func(s *site) {
+		s.allowCache()
+		await(s.c, "the policy", func() bool { return s.other.View().Network(s.network.ID).HasEgress() })
+		for i, change := range []string{`{"policies":[{"egress":{"allow":[7]}}]}`, `{"schema":99,"policies":[]}`} {
+			key := record.Networks + s.network.ID
+			s.must(s.put(s.store, key, s.edited(key, change)))
+			later, err := s.admin.CreateNetwork(s.t.Context(), engine.Network{Name: fmt.Sprint("later", i), Driver: "overlay", EnableIPv4: true, Internal: true})
+			s.must(err)
+			await(s.c, "a later network", func() bool { return s.other.View().Network(later.ID) != nil && len(s.other.Failures()) > 0 })
+			if !s.other.View().Network(s.network.ID).HasEgress() {
+				s.t.Fatalf("after %s the policy is gone", change)
+			}
 		}
-	}
+	})
 }
