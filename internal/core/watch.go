@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
 // Kinds of background work that undo other programs' changes to the host's firewall and links. Link repairs are queued
@@ -25,6 +26,9 @@ const (
 	// backoff is needed because a container can keep taking its own link down.
 	firstPause = time.Second
 	lastPause  = time.Minute
+	// lastConflictPause bounds the backoff while another operation holds the lock that a repair needs. It is short,
+	// because a busy network's lock may be free only for moments.
+	lastConflictPause = 100 * time.Millisecond
 )
 
 // Watch starts watching for other programs' changes to the kernel, and queues their repair until ctx is done. It returns
@@ -38,9 +42,9 @@ func (c *Core) Watch(ctx context.Context, run func(func(context.Context))) {
 	case !errors.Is(err, cnm.Unsupported):
 		c.log.Error("cannot watch the firewall; changes by other programs stay until Repair", "error", err)
 	}
-	pauses := make(map[string]*pause) // by owner tag
+	pauses, conflicts := make(map[string]*pause), make(map[string]*retry) // by owner tag
 	c.Queue.HandleTogether(kindLinks, func(ctx context.Context, owners []string) map[string]error {
-		c.restoreLinks(ctx, owners, pauses)
+		c.restoreLinks(ctx, owners, pauses, conflicts)
 		return nil
 	})
 	err := c.host.Watch(ctx, func(owners []string) {
@@ -68,7 +72,7 @@ func (c *Core) restoreFirewall(ctx context.Context, _ string) error {
 
 // restoreLinks restores the lost links, addresses and routes of the networks and endpoints with the given owner tags. A
 // failure is not retried, because a parent link may be gone for good.
-func (c *Core) restoreLinks(ctx context.Context, owners []string, pauses map[string]*pause) {
+func (c *Core) restoreLinks(ctx context.Context, owners []string, pauses map[string]*pause, conflicts map[string]*retry) {
 	select {
 	case <-ctx.Done():
 		return
@@ -81,9 +85,12 @@ func (c *Core) restoreLinks(ctx context.Context, owners []string, pauses map[str
 		}
 		restored, err := c.RestoreOwner(ctx, owner)
 		if errors.Is(err, cnm.Conflict) {
-			c.Queue.Add(kindLinks, owner)
-		} else if err != nil && ctx.Err() == nil {
-			c.log.Error("restore what other programs changed on the host", "owner", owner, "error", err)
+			conflicts[owner] = c.retryLinks(owner, conflicts[owner])
+		} else {
+			delete(conflicts, owner)
+			if err != nil && ctx.Err() == nil {
+				c.log.Error("restore what other programs changed on the host", "owner", owner, "error", err)
+			}
 		}
 		if restored {
 			pauses[owner] = pauses[owner].next()
@@ -93,10 +100,24 @@ func (c *Core) restoreLinks(ctx context.Context, owners []string, pauses map[str
 	}
 }
 
+// retryLinks queues a repair again that found its lock held: at once if r is nil, and later with backoff. It returns
+// the state for the next call.
+func (c *Core) retryLinks(owner string, r *retry) *retry {
+	if r == nil {
+		c.Queue.Add(kindLinks, owner)
+		return &retry{pause: backoff.Backoff{First: lossSettle, Max: lastConflictPause}}
+	}
+	if r.timer != nil {
+		r.timer.Stop()
+	}
+	r.timer = time.AfterFunc(r.pause.Next(), func() { c.Queue.Add(kindLinks, owner) })
+	return r
+}
+
 // pause is the backoff state of a network or endpoint whose links keep disappearing.
 type pause struct {
 	until  time.Time
-	length time.Duration
+	length backoff.Backoff
 }
 
 func (p *pause) left() time.Duration {
@@ -109,10 +130,10 @@ func (p *pause) left() time.Duration {
 // next returns the backoff after another loss. There is no delay after the first loss.
 func (p *pause) next() *pause {
 	if p == nil || time.Since(p.until) > lastPause {
-		return &pause{until: time.Now()}
+		return &pause{time.Now(), backoff.Backoff{First: firstPause, Max: lastPause}}
 	}
-	length := min(max(2*p.length, firstPause), lastPause)
-	return &pause{time.Now().Add(length), length}
+	p.until = time.Now().Add(p.length.Next())
+	return p
 }
 
 // RestoreOwner repairs the kernel state with the given owner tag, such as "network/ID", and reports whether anything
