@@ -11,6 +11,7 @@ import (
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/kernel/datagram"
 	"github.com/docker/libnetwork/internal/kernel/echo"
+	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
 const (
@@ -41,7 +42,7 @@ type measured struct {
 	// ceiling is this host's own MTU at the last measurement, or zero before the first.
 	ceiling int
 	due     time.Time
-	pause   time.Duration
+	pause   backoff.Backoff
 }
 
 // paths has the path MTUs to other hosts.
@@ -100,7 +101,7 @@ func (p *paths) startAt(self cluster.Host) {
 	}
 	p.from = from
 	for id, m := range p.to {
-		m.due, m.pause = time.Time{}, 0
+		m.due, m.pause = time.Time{}, backoff.Backoff{First: retryTime, Max: remeasure}
 		p.to[id] = m
 	}
 }
@@ -137,13 +138,13 @@ func (p *paths) note(ended *probe, ceiling int) {
 	if ended.result != 0 || m.ceiling != ceiling && m.mtu == m.ceiling {
 		m.mtu = ended.result
 	}
-	if m.destination != ended.destination || m.ceiling != ceiling {
-		m.pause = 0
+	switch {
+	case ended.result != 0:
+		m.pause = backoff.Backoff{First: remeasure, Max: remeasure}
+	case m.destination != ended.destination || m.ceiling != ceiling:
+		m.pause = backoff.Backoff{First: retryTime, Max: remeasure}
 	}
-	if m.pause = min(max(2*m.pause, retryTime), remeasure); ended.result != 0 {
-		m.pause = remeasure
-	}
-	m.destination, m.ceiling, m.due = ended.destination, ceiling, time.Now().Add(m.pause)
+	m.destination, m.ceiling, m.due = ended.destination, ceiling, time.Now().Add(m.pause.Next())
 	p.to[ended.host] = m
 }
 

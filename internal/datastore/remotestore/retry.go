@@ -29,12 +29,9 @@ const attempts = 3
 // doubles.
 const longestLogged = 8
 
-// pause waits before retry number n, counted from 1, or until ctx is done.
-func pause(ctx context.Context, n int, first, last time.Duration) error {
-	d := last
-	if n < 16 {
-		d = min(first<<(n-1), last)
-	}
+// pause waits for between half and all of the next pause of b, or until ctx is done.
+func pause(ctx context.Context, b *backoff.Backoff) error {
+	d := b.Next()
 	return backoff.Sleep(ctx, d/2+rand.N(d/2+1))
 }
 
@@ -42,7 +39,7 @@ func pause(ctx context.Context, n int, first, last time.Duration) error {
 // that time. If ctx is done first, Ask returns a Timeout error.
 func (o Options) Ask(ctx context.Context, store string, request func(context.Context) error) error {
 	start := time.Now()
-	end := start.Add(o.patience())
+	end, retry := start.Add(o.patience()), backoff.Backoff{First: firstAnswerPause, Max: lastAnswerPause}
 	for n := 1; ; n++ {
 		err := o.try(ctx, store, time.Until(end), request)
 		if err == nil {
@@ -58,7 +55,7 @@ func (o Options) Ask(ctx context.Context, store string, request func(context.Con
 			o.Log.Warn("store does not answer", "store", store, "error", err)
 		}
 		waiting, cancel := context.WithDeadline(ctx, end)
-		_ = pause(waiting, n, firstAnswerPause, lastAnswerPause)
+		_ = pause(waiting, &retry)
 		cancel()
 		if ctx.Err() != nil {
 			return Interrupted(ctx, store)
@@ -100,7 +97,7 @@ func Interrupted(ctx context.Context, store string) error {
 
 // Race calls attempt, and retries while it returns ErrLost, until ctx is done.
 func (o Options) Race(ctx context.Context, store string, attempt func(context.Context) error) error {
-	start := time.Now()
+	start, retry := time.Now(), backoff.Backoff{First: firstConflictPause, Max: lastConflictPause}
 	for n := 1; ; n++ {
 		if ctx.Err() != nil {
 			return Interrupted(ctx, store)
@@ -113,7 +110,7 @@ func (o Options) Race(ctx context.Context, store string, attempt func(context.Co
 			o.Log.Info("store: repeated write conflicts; retrying", "store", store, "tries", n,
 				"for", time.Since(start).Round(time.Millisecond))
 		}
-		if pause(ctx, n, firstConflictPause, lastConflictPause) != nil {
+		if pause(ctx, &retry) != nil {
 			return Interrupted(ctx, store)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/errno"
 	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
 // Filter manages our iptables chains. It is safe for concurrent use.
@@ -131,12 +132,13 @@ func (f *Filter) Apply(ctx context.Context, changes netstate.Changes) error {
 const (
 	// attempts limits the tries of an operation while other programs change the tables.
 	attempts = 7
-	// pause is the delay before the first retry. It doubles with each further one.
-	pause = 5 * time.Millisecond
+	// The delay before a retry doubles from firstPause to lastPause.
+	firstPause, lastPause = 5 * time.Millisecond, 160 * time.Millisecond
 )
 
 // persist calls try, and retries if the cached state may have been stale or another program was changing the tables.
 func (f *Filter) persist(ctx context.Context, try func(context.Context) error) error {
+	retry := backoff.Backoff{First: firstPause, Max: lastPause}
 	for n := 1; ; n++ {
 		known := slices.ContainsFunc(f.states, func(s *state) bool { return s != nil })
 		err := try(ctx)
@@ -148,12 +150,8 @@ func (f *Filter) persist(ctx context.Context, try func(context.Context) error) e
 		if ctx.Err() != nil || n == attempts || !busy && !known {
 			return err
 		}
-		if busy {
-			select {
-			case <-time.After(pause << (n - 1)):
-			case <-ctx.Done():
-				return err
-			}
+		if busy && retry.Wait(ctx) != nil {
+			return err
 		}
 	}
 }
