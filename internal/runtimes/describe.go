@@ -23,8 +23,8 @@ var errAgain = errors.New("the service is not ready for the container")
 
 // describe makes one attempt to fetch a container's name, labels and health from its runtime, and stores them in the
 // sandbox and its endpoints.
-func (f *follower) describe(ctx context.Context, r *runtime, sb *cnm.Sandbox) error {
-	ctx, cancel := context.WithTimeout(ctx, askTime)
+func (f *follower) describe(running context.Context, r *runtime, sb *cnm.Sandbox) error {
+	ctx, cancel := context.WithTimeout(running, askTime)
 	defer cancel()
 	// List the endpoints before asking the runtime, since its reply may not cover an endpoint that joins meanwhile.
 	members := f.Engine.View().Members(sb.ID)
@@ -59,6 +59,7 @@ func (f *follower) describe(ctx context.Context, r *runtime, sb *cnm.Sandbox) er
 	keys, unread := f.fromImage(ctx, r, listed{ID: c.ID, ImageID: c.Image, Labels: c.Config.Labels})
 	d.Image = imageRecord(d.Labels, keys, unread == nil, f.DistrustImages)
 	f.readService(sb, c, &d, keys, unread)
+	f.wakeAfterUpgrade(running, sb.ID, cnm.PortRequirements(d.service.ports))
 	err = f.recordWithService(ctx, sb, d)
 	if unread != nil && !errors.Is(unread, errNotFound) {
 		return errors.Join(err, errAgain)

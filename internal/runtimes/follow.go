@@ -79,13 +79,15 @@ type follower struct {
 	// again has an entry for each sandbox ID whose container is being inspected. The value is true if the container has
 	// changed meanwhile and must be inspected again.
 	again map[string]bool
+	// awaitsUpgrade has the IDs of the sandboxes whose labels need a later release than some host runs.
+	awaitsUpgrade map[string]bool
 }
 
 // Follow watches the container runtimes until ctx is done, and copies each container's name, labels and health into its
 // sandbox and endpoints.
 func Follow(ctx context.Context, o Options) {
 	f := &follower{
-		Options: o, again: make(map[string]bool),
+		Options: o, again: make(map[string]bool), awaitsUpgrade: make(map[string]bool),
 		docker:     runtime{api: api(o.Docker), name: "Docker", advice: "set DOCKER_HOST=unix://PATH in the daemon's environment"},
 		podman:     runtime{api: api(o.Podman), name: "podman", advice: "run: systemctl enable --now podman.socket"},
 		containerd: runtime{api: api(o.Containerd.Socket), name: "containerd"},
