@@ -15,6 +15,13 @@ func (e Inside) IngressPorts(networkID, service string) []PortBinding {
 	return e.nodeport.Published(networkID, service)
 }
 
+// DeclaredPorts returns the ports that the records of a network's services and backends publish, by service name. Unlike
+// IngressPorts, it includes changes that this host has not applied yet.
+func (e Inside) DeclaredPorts(networkID string) map[string][]PortBinding {
+	v := e.View()
+	return nodeport.PublishedPorts(v.EndpointsOf(networkID), v.Remotes(networkID))
+}
+
 // IngressTrouble returns the last error in publishing service ports on this host, or nil if they are all published.
 func (e Inside) IngressTrouble() error { return e.core.Queue.Err(nodeport.Kind, "") }
 

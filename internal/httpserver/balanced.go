@@ -1,6 +1,7 @@
 package httpserver
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -152,7 +153,7 @@ func (s *Server) createBalanced(r *request) (any, error) {
 	if draft.IngressPorts, err = cnm.Float(draft.IngressPorts, in.Floating); err != nil {
 		return nil, err
 	}
-	if err := s.checkHosts(in.IngressHosts); err != nil {
+	if err := cmp.Or(s.checkHosts(in.IngressHosts), s.checkFloatingPorts(&draft)); err != nil {
 		return nil, err
 	}
 	ep, err := s.engine.CreateEndpoint(r.Context(), draft)

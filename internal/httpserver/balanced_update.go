@@ -49,7 +49,10 @@ func (s *Server) serviceEdit(in *httpapi.BalancedServiceUpdate) (func(*engine.En
 		replace(&draft.ServicePorts, in.Ports, options.ServicePorts)
 		replace(&draft.IngressHosts, in.IngressHosts, given(in.IngressHosts))
 		draft.IngressPorts, err = updatePorts(draft.IngressPorts, ports, in)
-		return err
+		if err != nil || in.IngressPorts == nil && in.Floating == nil {
+			return err
+		}
+		return s.checkFloatingPorts(draft)
 	}, nil
 }
 

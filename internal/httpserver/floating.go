@@ -1,6 +1,8 @@
 package httpserver
 
 import (
+	"cmp"
+	"fmt"
 	"net/netip"
 	"slices"
 
@@ -48,4 +50,35 @@ func updatePorts(ports, updated []engine.PortBinding, in *httpapi.BalancedServic
 		return floating, nil
 	}
 	return ports, nil
+}
+
+// checkFloatingPorts returns an Exists error if another service already publishes one of a service's ports at the same
+// floating address. Hosts would give the port to only one of the two, and not always to the older one. Files are not
+// checked, because they may move a port between two services in either order.
+func (s *Server) checkFloatingPorts(draft *engine.Endpoint) error {
+	if len(cnm.FloatingAddresses(draft.IngressPorts)) == 0 {
+		return nil
+	}
+	for _, n := range s.engine.View().Networks() {
+		for name, taken := range s.engine.DeclaredPorts(n.ID) {
+			if at, shared := sharedFloatingPort(draft.IngressPorts, taken); shared && (n.ID != draft.NetworkID || name != draft.Name) {
+				return cnm.E("port "+at.String(), cnm.Exists, fmt.Errorf("service %q publishes it; choose another port or address", name+"."+n.Name))
+			}
+		}
+	}
+	return nil
+}
+
+// sharedFloatingPort returns a floating address and port that both lists publish for the same protocol.
+func sharedFloatingPort(wanted, taken []engine.PortBinding) (netip.AddrPort, bool) {
+	for _, w := range wanted {
+		w.HostPort = cmp.Or(w.HostPort, w.Port)
+		for _, t := range taken {
+			first := max(w.HostPort, t.HostPort)
+			if w.Floating && t.Floating && w.HostIP.Unmap() == t.HostIP && w.Protocol == t.Protocol && w.HostPorts().Contains(first) && t.HostPorts().Contains(first) {
+				return netip.AddrPortFrom(t.HostIP, first), true
+			}
+		}
+	}
+	return netip.AddrPort{}, false
 }

@@ -45,8 +45,8 @@ type member struct {
 // Indexes of IPv4 and IPv6 in per-family arrays.
 const four, six = 0, 1
 
-// publishedPorts returns the ports that services and their backends publish, by the name of the service.
-func publishedPorts(endpoints []*cnm.Endpoint, places map[string]*cnm.Remote) map[string][]cnm.PortBinding {
+// PublishedPorts returns the ports that services and their backends publish, by the name of the service.
+func PublishedPorts(endpoints []*cnm.Endpoint, places map[string]*cnm.Remote) map[string][]cnm.PortBinding {
 	ports := make(map[string][]cnm.PortBinding)
 	publish := func(service string, more []cnm.PortBinding) {
 		for _, p := range more {
@@ -82,7 +82,7 @@ func (f *Feature) read(v *cnm.View, n *cnm.Network) (out []service, known bool) 
 	if n.Scope == cnm.Global && places == nil {
 		return nil, false
 	}
-	ports := publishedPorts(v.EndpointsOf(n.ID), places)
+	ports := PublishedPorts(v.EndpointsOf(n.ID), places)
 	if len(ports) == 0 {
 		return nil, true
 	}
