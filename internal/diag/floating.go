@@ -61,7 +61,7 @@ func (w *walk) toFloating() bool {
 		w.step(place, holder+", which is this host", "", pass)
 		return true
 	case published && backends(answer) == 0:
-		w.drop(place, fmt.Sprintf("%s for service %q, which has no ready backend", holder, answer.Service), "", addBackend(answer.Network.Name, answer.Service))
+		w.dropWithoutBackend(place, fmt.Sprintf("%s for service %q", holder, answer.Service), answer)
 	default:
 		w.unknown, w.next = true, fmt.Sprintf("follow it on host %q, with outside as the source", plain(a.Host))
 		w.step(place, holder+", whose firewall this command does not check", "", "")

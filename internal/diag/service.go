@@ -57,6 +57,15 @@ func (w *walk) toMember(e engine.Inside, networkID, service string) bool {
 	return true
 }
 
+// dropWithoutBackend ends the trace at a published service that has no ready backend in the packet's IP family.
+func (w *walk) dropWithoutBackend(place, what string, a engine.PublishedService) {
+	what, next := what+", which has no ready backend", addBackend(a.Network.Name, a.Service)
+	if w.destination.Is6() && !a.Network.EnableIPv6 {
+		what, next = what+" with IPv6", fmt.Sprintf("connect by IPv4, or re-create network %q with --ipv6", a.Network.Name)
+	}
+	w.drop(place, what, "", next)
+}
+
 // toPublishedService follows a packet for a published service to a local backend, if there is one. Packets for other
 // hosts' backends are forwarded untranslated.
 func (w *walk) toPublishedService(a engine.PublishedService) {
@@ -67,7 +76,7 @@ func (w *walk) toPublishedService(a engine.PublishedService) {
 		w.unknown, w.next = true, "check on a manager that its tasks are running: "+shellcmd.Line("docker service ps", a.Service)
 		w.step(placeHost, what+": this host's load balancer sends each connection to one of the swarm's tasks, which this command does not check", "", translate)
 	case total == 0:
-		w.drop(placeHost, what+", which has no ready backend", "", addBackend(a.Network.Name, a.Service))
+		w.dropWithoutBackend(placeHost, what, a)
 	case len(a.Own) == 0:
 		w.next = "run the same command on one of those hosts to check whether a process listens"
 		w.arrive(placeHost, fmt.Sprintf("%s: this host forwards it to one of %d backends on other hosts, which see %s", what, total, w.seen()))

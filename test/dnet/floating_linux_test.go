@@ -331,6 +331,8 @@ func TestFloatingAddressesSharePorts(t *testing.T) {
 			}
 		}
 	}
+	wantTakenPortsRefused(hosts[1])
+	wantIPv6Explained(hosts)
 	holder := hosts[awaitHolder(hosts, "192.0.2.101")]
 	holder.says(`service "two"`, "why", "outside", "192.0.2.101:443")
 	for _, m := range hosts {
@@ -343,4 +345,22 @@ func TestFloatingAddressesSharePorts(t *testing.T) {
 	saved := filepath.Join(t.TempDir(), "nftables.conf")
 	run(t, holder.host, "sh", "-c", "nft list ruleset >"+saved)
 	run(t, kerneltest.NewNamespace(t), "nft", "-f", saved)
+}
+
+// wantTakenPortsRefused checks that no command takes a port at a floating address from the service that has it.
+func wantTakenPortsRefused(m *machine) {
+	m.refuse(`192.0.2.100:443: service "one.app" publishes it`, "service", "create", "--floating", "-p", "192.0.2.100:400-500:400-500/udp", "a.app")
+	m.refuse(`[2001:db8::100]:443: service "six.app" publishes it`, "service", "create", "--floating", "-p", "[2001:db8::100]::443", "a.app")
+	m.refuse(`192.0.2.102:150: service "range.app" publishes it`, "service", "update", "-p", "192.0.2.102:150:80", "mail.app")
+	m.dnet("service", "update", "-p", "192.0.2.100:80:80", "-p", "192.0.2.102:151:80", "mail.app")
+}
+
+// wantIPv6Explained checks what "why" says of an IPv6 address whose service is on a network without IPv6.
+func wantIPv6Explained(hosts []*machine) {
+	hosts[0].dnet("network", "create", "--driver", "overlay", "-o", "encrypted=false", "four")
+	hosts[0].dnet("service", "create", "--floating", "-p", "[2001:db8::104]:443:80", "old.four")
+	hosts[0].connect("four", "old1", "--service", "old")
+	for _, m := range hosts {
+		m.says(`re-create network "four" with --ipv6`, "why", "outside", "[2001:db8::104]:443")
+	}
 }
