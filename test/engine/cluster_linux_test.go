@@ -23,7 +23,8 @@ type clusterSite struct {
 	client string
 }
 
-func TestDockerOnClusterNetworks(t *testing.T) {
+func newClusterSite(t *testing.T) *clusterSite {
+	t.Helper()
 	kerneltest.RequireRoot(t)
 	path := program(t)
 	s := &clusterSite{site: newHost(t)}
@@ -33,7 +34,7 @@ func TestDockerOnClusterNetworks(t *testing.T) {
 	s.importImage()
 	daemon := s.start("daemon", "env", "DOCKER_HOST=unix://"+s.folder+"/d.sock", s.dnet, "daemon", "--host", "unix://"+s.folder+"/dnet.sock",
 		"--data-dir", s.folder+"/daemon", "--exec-root", s.folder+"/run", "--no-default-network", "--plugin", "cluster", "--dns", "172.17.0.1", "--cfg-file", "/dev/null")
-	defer s.end(&daemon, syscall.SIGTERM)
+	t.Cleanup(func() { s.end(&daemon, syscall.SIGTERM) })
 	s.await("the daemon", func() error { _, err := s.tryDnet("info"); return err })
 	s.dnetDo("cluster", "init")
 	for _, name := range []string{"app", "two"} {
@@ -43,8 +44,12 @@ func TestDockerOnClusterNetworks(t *testing.T) {
 	s.dnetDo("container", "create", "client")
 	s.dnetDo("network", "connect", "app", "client")
 	s.client = s.field("client", "{{.Key}}")
-	defer s.removeAll() // while the plugin answers
+	t.Cleanup(s.removeAll) // while the plugin answers
+	return s
+}
 
+func TestDockerOnClusterNetworks(t *testing.T) {
+	s := newClusterSite(t)
 	s.run("db", "--network", "app", "--dns", "172.17.0.1", "--label", "role=db", "--label", "name=other", "--publish", "8080:80")
 	s.await("the name", func() error { return s.says("db", "ps") })
 	s.policies()
