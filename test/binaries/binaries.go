@@ -65,6 +65,16 @@ func Path(t testing.TB, name string) string {
 	return filepath.Join(Dir(t, name), name)
 }
 
+// Previous returns the directory of the previous release's programs, which scripts/long builds from the git history.
+func Previous(t testing.TB) string {
+	t.Helper()
+	dir := os.Getenv("LIBNETWORK_PREVIOUS_PROGRAMS")
+	if dir == "" {
+		t.Skip("needs LIBNETWORK_PREVIOUS_PROGRAMS=DIRECTORY, which make long ONLY=full sets")
+	}
+	return dir
+}
+
 func raceEnabled() bool {
 	info, ok := debug.ReadBuildInfo()
 	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})

@@ -1,6 +1,7 @@
 package scenario
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -157,7 +158,7 @@ func (h *host) dnet(arguments ...string) error {
 	h.lab.note("%s$ dnet %s", h, strings.Join(arguments, " "))
 	ctx, cancel := context.WithTimeout(h.lab.ctx, kerneltest.Limit)
 	defer cancel()
-	command := exec.CommandContext(ctx, filepath.Join(h.lab.programs, "dnet"), arguments...)
+	command := exec.CommandContext(ctx, filepath.Join(cmp.Or(h.lab.outdated[h.number], h.lab.programs), "dnet"), arguments...)
 	command.Dir, command.Env = h.lab.dir, append(os.Environ(), "DNET_HOST="+h.socket())
 	if out, err := command.CombinedOutput(); err != nil {
 		return fmt.Errorf("%s: dnet %s: %w: %s", h, strings.Join(arguments, " "), errors.Join(err, ctx.Err()), out)

@@ -21,6 +21,10 @@ const watchedEachStep, probesEachWhy = 3, 16
 type options struct {
 	// programs is the directory of ours, and podman that of podman 5.
 	programs, podman string
+	// outdated has the directory of the previous release's programs for each host that runs them, by the host's number.
+	outdated map[int]string
+	// lifetime is how long a server keeps a connection open; zero for long enough to outlast an outage.
+	lifetime time.Duration
 	// patience is how long a change may take to reach all hosts.
 	patience time.Duration
 	// probes is how many are sent after each step.

@@ -1,6 +1,7 @@
 package scenario
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -38,7 +39,7 @@ func (h *host) programs() string {
 	if h.Runtime != model.NoRuntime {
 		return "/var/lib/bin"
 	}
-	return h.lab.programs
+	return cmp.Or(h.lab.outdated[h.number], h.lab.programs)
 }
 
 // cgroup is the parent of all the lab's containers.

@@ -1,6 +1,7 @@
 package scenario
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -81,7 +82,7 @@ func (s *server) streams() {
 		open.Store(conn, true)
 		s.group.Go(func() {
 			defer func() { _ = conn.Close(); open.Delete(conn) }()
-			_ = conn.SetDeadline(time.Now().Add(2 * (lostAfter + kerneltest.Limit)))
+			_ = conn.SetDeadline(time.Now().Add(cmp.Or(s.lab.lifetime, 2*(lostAfter+kerneltest.Limit))))
 			head := make([]byte, ticketSize)
 			if _, err := io.ReadFull(conn, head); err == nil {
 				s.lab.arrived(binary.BigEndian.Uint32(head), s.name)
