@@ -28,7 +28,7 @@ func gauges() []gauge {
 		{name: "etcd-KiB", percent: 20, warms: true, perRevision: true},
 		{name: "data-KiB", percent: 25, slack: 256, warms: true},
 		{name: "keys", slack: 20, warms: true},
-		{name: "fds", slack: 20},
+		{name: "fds", slack: 30}, // it swings by 8 per host, for minutes at a time
 		{name: "goroutines", slack: 20},
 		{name: "links", slack: 10},
 		{name: "routes", slack: 20},
