@@ -41,6 +41,9 @@ func selfChange(v *cnm.View, edit func(*cnm.Self)) *cnm.Change {
 	return &cnm.Change{Self: cnm.Pair[cnm.Self]{Was: was, Is: &is}}
 }
 
+// Hostname returns the current name of this host.
+func (c *Core) Hostname() (string, error) { return c.host.Hostname() }
+
 // LoadSelf sets fields of this host's own record while the engine opens. It changes neither the store nor the kernel.
 func (c *Core) LoadSelf(edit func(*cnm.Self)) { c.records.Put(selfChange(c.View(), edit)) }
 

@@ -206,4 +206,6 @@ func (h *host) Firewall() Firewall { return &h.firewall }
 
 func (h *host) Ports() Ports { return ports{h} }
 
+func (*host) Hostname() (string, error) { return os.Hostname() }
+
 func (h *host) Container() Container { return container{h} }

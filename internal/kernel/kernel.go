@@ -39,6 +39,8 @@ type Host interface {
 	Firewall() Firewall
 	// PacketLog returns a reader for the firewall's logged packets and counters.
 	PacketLog() sys.PacketLog
+	// Hostname returns the current host name, by which the cluster and --publish-on know the host.
+	Hostname() (string, error)
 	// Close waits for pending deletions and releases all descriptors. It leaves the network configuration in place.
 	Close() error
 }

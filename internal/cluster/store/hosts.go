@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"maps"
 	"net/netip"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -40,7 +39,7 @@ type reported struct {
 
 // report writes this host's record to the store, which also serves as a heartbeat.
 func (t *Table) report(ctx context.Context) error {
-	name, err := os.Hostname()
+	name, err := t.local.Core.Hostname()
 	if err != nil {
 		return err
 	}
@@ -376,7 +375,7 @@ func (t *Table) LastHosts() []cluster.Host {
 	}
 	own := t.local.Record()
 	own.ID, own.Reads = t.Node, cluster.Reads
-	own.Name, _ = os.Hostname() // empty on error
+	own.Name, _ = t.local.Core.Hostname() // empty on error
 	var all []*cluster.Place
 	t.mu.Lock()
 	for _, places := range t.places {

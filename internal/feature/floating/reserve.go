@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"os"
 	"slices"
 
 	"github.com/docker/libnetwork/internal/cnm"
@@ -83,7 +82,7 @@ func (f *Feature) check(ctx context.Context, v *cnm.View, address netip.Addr, d 
 	if d.global && d.local {
 		return cnm.E("", cnm.Invalid, errors.New("services of cluster networks and of local networks cannot share it; choose another address"))
 	}
-	name, err := os.Hostname()
+	name, err := f.Core.Hostname()
 	if err != nil {
 		return err
 	}

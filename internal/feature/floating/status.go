@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"net/netip"
-	"os"
 	"slices"
 
 	"github.com/docker/libnetwork/internal/cnm"
@@ -32,6 +31,7 @@ func (f *Feature) Addresses() (out []Status) {
 	}
 	v, electors := f.Core.View(), f.allElectors()
 	all, _ := declared(v)
+	name, _ := f.Core.Hostname() // on error, the host is still identified by its ID
 	for _, address := range slices.SortedFunc(maps.Keys(all), netip.Addr.Compare) {
 		s, own := Status{Address: address, Services: all[address].services}, &status{}
 		if e := electors[address]; e != nil {
@@ -40,14 +40,14 @@ func (f *Feature) Addresses() (out []Status) {
 		slices.SortFunc(s.Services, func(a, b Service) int {
 			return cmp.Or(cmp.Compare(a.NetworkID, b.NetworkID), cmp.Compare(a.Name, b.Name))
 		})
-		s.findHolder(v, own)
+		s.findHolder(v, name, own)
 		out = append(out, s)
 	}
 	return out
 }
 
-func (s *Status) findHolder(v *cnm.View, own *status) {
-	name, _ := os.Hostname() // on error, the host is still identified by its ID
+// findHolder fills in the holder or the problem. The name and own arguments describe this host.
+func (s *Status) findHolder(v *cnm.View, name string, own *status) {
 	if own.Held {
 		s.HostID, s.Host = v.Self().ID, name
 		return

@@ -91,6 +91,9 @@ func (w fakeFirewall) Watch(ctx context.Context, notify func()) error {
 // Ports returns a fake implementation, which binds no real ports and cannot dial.
 func (f *Fake) Ports() kernel.Ports { return fakePorts{f} }
 
+// Hostname returns the name of the real host.
+func (*Fake) Hostname() (string, error) { return os.Hostname() }
+
 type fakePorts struct{ f *Fake }
 
 func (fakePorts) Do(fn func() error) error { return fn() }

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"net/netip"
+	"os"
 	"reflect"
 	"runtime"
 
@@ -91,6 +92,9 @@ func (Host) Container() sys.Container { return container{} }
 
 // Ports returns an implementation that can dial from the host, but cannot bind ports.
 func (Host) Ports() sys.Ports { return ports{} }
+
+// Hostname returns the host name.
+func (Host) Hostname() (string, error) { return os.Hostname() }
 
 // Features returns a Prober that reports every kernel feature as Unsupported.
 func (Host) Features() sys.Prober { return prober{} }

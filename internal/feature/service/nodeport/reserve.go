@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"net/netip"
-	"os"
 	"slices"
 
 	"github.com/docker/libnetwork/internal/cnm"
@@ -26,14 +25,14 @@ type heldPort struct {
 // connections the firewall diverts. Ports that cannot be bound are marked as closed.
 func (f *Feature) reserve(ctx context.Context, wanted map[portKey]publication) (err error) {
 	for key, held := range f.held {
-		if p, still := wanted[key]; !still || !isNamed(p.hosts) || p.count != held.count || !slices.Equal(p.addresses, held.addresses) {
+		if p, still := wanted[key]; !still || !f.isNamed(p.hosts) || p.count != held.count || !slices.Equal(p.addresses, held.addresses) {
 			held.Release()
 			delete(f.held, key)
 		}
 	}
 	for _, key := range slices.SortedFunc(maps.Keys(wanted), portKey.compare) {
 		p := wanted[key]
-		if f.held[key] != nil || !isNamed(p.hosts) || key.floating.IsValid() { // no program of the host is reachable at a floating address
+		if f.held[key] != nil || !f.isNamed(p.hosts) || key.floating.IsValid() { // no program of the host is reachable at a floating address
 			continue
 		}
 		holder := portmap.Holder{ID: "ingress", Name: fmt.Sprintf("service %q", p.name)}
@@ -52,8 +51,8 @@ func (f *Feature) reserve(ctx context.Context, wanted map[portKey]publication) (
 }
 
 // isNamed reports whether this host's name is in hosts. An empty list means all hosts.
-func isNamed(hosts []string) bool {
-	name, err := os.Hostname()
+func (f *Feature) isNamed(hosts []string) bool {
+	name, err := f.Core.Hostname()
 	return len(hosts) == 0 || err == nil && slices.Contains(hosts, name)
 }
 
