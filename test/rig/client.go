@@ -15,8 +15,8 @@ import (
 
 // Uplink is a host's connection to the store and to other hosts. The zero Uplink works, without delay.
 type Uplink struct {
-	cut, storeCut, revoked atomic.Bool
-	side, latency, lag     atomic.Int64
+	cut, storeCut, revoked       atomic.Bool
+	side, latency, lag, distance atomic.Int64
 }
 
 // SetCut drops all traffic, or lets it pass again.
@@ -69,7 +69,7 @@ func (c *client) answers() bool {
 
 // travel waits for half a round trip. If the store does not answer, it waits until ctx is done and fails.
 func (c *client) travel(ctx context.Context) error {
-	if d := time.Duration(c.uplink.latency.Load()); d > 0 {
+	if d := c.uplink.storeRoundTrip(); d > 0 {
 		_ = backoff.Sleep(ctx, d/2) // ctx is checked below
 	}
 	if ctx.Err() == nil && c.answers() {
@@ -171,7 +171,7 @@ func (c *client) follow(ctx context.Context, prefix string, yield func([]cnm.Sto
 			}
 		}
 		changes := c.server.changes(w, known)
-		if delay := time.Duration(c.uplink.lag.Load() + c.uplink.latency.Load()/2); delay > 0 && backoff.Sleep(ctx, delay) != nil {
+		if delay := time.Duration(c.uplink.lag.Load()) + c.uplink.storeRoundTrip()/2; delay > 0 && backoff.Sleep(ctx, delay) != nil {
 			break
 		}
 		if (reconnects || len(changes) > 0) && !yield(changes, nil) {

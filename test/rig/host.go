@@ -20,6 +20,8 @@ type Host struct {
 	// Inside is the engine of the last Start.
 	inside
 	Uplink Uplink
+	// Name is the host name. Empty means the real machine's. Set it before Start.
+	Name string
 	// Configure, if it is not nil, changes the engine's configuration at each Start.
 	Configure func(*engine.Config)
 
@@ -28,6 +30,7 @@ type Host struct {
 	address      atomic.Pointer[netip.Addr]
 	disk         cnm.Store
 	diskWrites   atomic.Int64
+	diskFull     atomic.Bool
 	storeClients atomic.Int64
 	// machine is nil while the power is off, and process while the daemon is stopped.
 	machine atomic.Pointer[machine]

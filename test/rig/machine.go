@@ -101,6 +101,14 @@ func (p *process) Close() error {
 	return nil
 }
 
+// Hostname implements kernel.Host.
+func (p *process) Hostname() (string, error) {
+	if p.host.Name != "" {
+		return p.host.Name, nil
+	}
+	return p.Fake.Hostname()
+}
+
 // WireGuard implements kernel.Host.
 func (p *process) WireGuard(string) (sys.WireGuard, error) { return wireGuard{p.machine}, nil }
 
@@ -144,21 +152,3 @@ func (c container) Listen(ctx context.Context, namespace string, address netip.A
 	packets, streams := newSilentSocket(address.Addr()), newSilentSocket(address.Addr())
 	return packets, streams, c.Resume(ctx, namespace, address, packets, streams)
 }
-
-// disk is a host's local store as one process sees it.
-type disk struct {
-	cnm.Store
-	process *process
-}
-
-// Update implements cnm.Store.
-func (d disk) Update(ctx context.Context, fn func(cnm.Tx) error) error {
-	if err := d.process.check(); err != nil {
-		return err
-	}
-	d.process.host.diskWrites.Add(1)
-	return d.Store.Update(ctx, fn)
-}
-
-// Close implements cnm.Store. The records outlive the process.
-func (disk) Close() error { return nil }

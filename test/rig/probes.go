@@ -11,7 +11,7 @@ import (
 type probeSocket struct {
 	machine          *machine
 	link             string
-	answered, synced []netstate.MAC
+	answered, synced inbox[netstate.MAC]
 }
 
 func (m *machine) openProbes(link string) (kernel.ProbeSocket, error) {
@@ -31,14 +31,15 @@ func (s *probeSocket) Send(to netstate.MAC, synced bool) error {
 		return fmt.Errorf("link %q: does not exist", s.link)
 	}
 	if target, _ := s.machine.send(link.Tunnel.ID, to); target != nil && target.state().links[s.link].MAC == to {
+		roundTrip := s.machine.host.Uplink.roundTrip(&target.host.Uplink)
 		target.mu.Lock()
 		if theirs := target.probes[s.link]; theirs != nil && synced {
-			theirs.synced = append(theirs.synced, link.MAC)
+			theirs.synced.add(roundTrip/2, link.MAC)
 		}
 		target.mu.Unlock()
 		if back, _ := target.send(link.Tunnel.ID, link.MAC); back == s.machine {
 			back.mu.Lock()
-			s.answered = append(s.answered, to)
+			s.answered.add(roundTrip, to)
 			back.mu.Unlock()
 		}
 	}
@@ -49,8 +50,7 @@ func (s *probeSocket) Send(to netstate.MAC, synced bool) error {
 func (s *probeSocket) Receive() (answered, synced []netstate.MAC) {
 	s.machine.mu.Lock()
 	defer s.machine.mu.Unlock()
-	answered, synced, s.answered, s.synced = s.answered, s.synced, nil, nil
-	return answered, synced
+	return s.answered.take(), s.synced.take()
 }
 
 // Close implements kernel.ProbeSocket.

@@ -1,12 +1,9 @@
 package rig_test
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"net/netip"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -73,34 +70,11 @@ func TestHostsWithoutTunnelKeepReporting(t *testing.T) {
 	}
 }
 
-// fillable is a disk that only deletes while it is full.
-type fillable struct {
-	cnm.Store
-	full *atomic.Bool
-}
-
-type deleting struct{ cnm.Tx }
-
-func (deleting) Put(string, []byte) error {
-	return cnm.E("write store", cnm.Exhausted, errors.New("no space left on device"))
-}
-
-func (f fillable) Update(ctx context.Context, fn func(cnm.Tx) error) error {
-	return f.Store.Update(ctx, func(tx cnm.Tx) error {
-		if f.full.Load() {
-			tx = deleting{tx}
-		}
-		return fn(tx)
-	})
-}
-
 // withFullDisk runs test after the second host's disk has filled up, and the first host's jobs have gone round a small subnet twice.
 // The address of old, which that disk had, has been used again. Kept still runs on the first host.
-func withFullDisk(t *testing.T, test func(c *rig.Cluster, full *atomic.Bool, kept, old *rig.Container)) {
+func withFullDisk(t *testing.T, test func(c *rig.Cluster, kept, old *rig.Container)) {
 	rig.Run(t, 1, func(c *rig.Cluster) {
-		full, one, two := new(atomic.Bool), c.Hosts()[0], c.NewHost()
-		two.Configure = func(config *engine.Config) { config.Store = fillable{config.Store, full} }
-		two.Start()
+		one, two := c.Hosts()[0], c.AddHost()
 		draft := rig.Overlay("app", true)
 		draft.IPAM.IPv4 = []cnm.PoolConfig{{Pool: netip.MustParsePrefix("10.7.0.0/28")}}
 		n, err := one.CreateNetwork(c.T.Context(), draft)
@@ -110,7 +84,7 @@ func withFullDisk(t *testing.T, test func(c *rig.Cluster, full *atomic.Bool, kep
 		c.Advance(time.Second)
 		servers, old := populate(c, n), one.MustAttach(n, engine.Endpoint{Name: "old"})
 		c.Advance(time.Minute)
-		full.Store(true)
+		two.SetDiskFull(true)
 		for i, job := 0, old; i < 28; i++ {
 			if err := one.DeleteSandbox(c.T.Context(), job.Sandbox); err != nil {
 				c.T.Fatal(err)
@@ -124,7 +98,7 @@ func withFullDisk(t *testing.T, test func(c *rig.Cluster, full *atomic.Bool, kep
 		if count := strings.Count(c.Trace(), "level=ERROR"); count == 0 || count > 2 {
 			c.T.Errorf("%d errors were logged", count)
 		}
-		test(c, full, servers[0], old)
+		test(c, servers[0], old)
 	})
 }
 
@@ -138,7 +112,7 @@ func remembered(c *rig.Cluster, n *engine.Network) map[string]*cnm.Remote {
 }
 
 func TestFullDiskKeepsNoStaleRights(t *testing.T) {
-	withFullDisk(t, func(c *rig.Cluster, _ *atomic.Bool, _, old *rig.Container) {
+	withFullDisk(t, func(c *rig.Cluster, _, old *rig.Container) {
 		if p := remembered(c, old.Network)[old.Endpoint.ID]; p != nil {
 			c.T.Errorf("the host still takes %v for %q", p.Addresses, p.Name)
 		}
@@ -146,8 +120,8 @@ func TestFullDiskKeepsNoStaleRights(t *testing.T) {
 }
 
 func TestViewIsSavedWhenTheDiskHasRoom(t *testing.T) {
-	withFullDisk(t, func(c *rig.Cluster, full *atomic.Bool, kept, _ *rig.Container) {
-		full.Store(false)
+	withFullDisk(t, func(c *rig.Cluster, kept, _ *rig.Container) {
+		c.Hosts()[1].SetDiskFull(false)
 		c.Advance(time.Minute)
 		if places := remembered(c, kept.Network); len(places) != 2 || places[kept.Endpoint.ID] == nil {
 			c.T.Errorf("the host remembers %d endpoints, want %s and the last job", len(places), kept)

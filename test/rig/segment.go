@@ -58,7 +58,7 @@ func (p ports) Segments(_ context.Context, containing netip.Addr) (out []netstat
 type electionSocket struct {
 	process  *process
 	address  netip.Addr
-	received []netstate.ElectionMessage
+	received inbox[netstate.ElectionMessage]
 	wake     chan struct{}
 }
 
@@ -71,8 +71,8 @@ func (p ports) Election(_ context.Context, _ netstate.Segment, address netip.Add
 	return s, nil
 }
 
-// deliver gives a message to the host's sockets for an address.
-func (h *Host) deliver(address netip.Addr, message netstate.ElectionMessage) {
+// deliver gives a message to the host's sockets for an address, after a delay.
+func (h *Host) deliver(delay time.Duration, address netip.Addr, message netstate.ElectionMessage) {
 	m := h.machine.Load()
 	if m == nil {
 		return
@@ -83,7 +83,7 @@ func (h *Host) deliver(address netip.Addr, message netstate.ElectionMessage) {
 		if s.address != address {
 			continue
 		}
-		s.received = append(s.received, message)
+		s.received.add(delay, message)
 		select {
 		case s.wake <- struct{}{}:
 		default: // it is awake
@@ -104,8 +104,9 @@ func (s *electionSocket) Send(m netstate.ElectionMessage) error {
 	own, to := s.process.host, m.MAC
 	m.MAC = own.mac()
 	for _, h := range s.neighbours(to) {
-		if h.deliver(s.address, m); slices.Contains(h.Floating(), s.address) || h.Address() == s.address && h.Kernel() != nil {
-			own.deliver(s.address, netstate.ElectionMessage{MAC: h.mac()})
+		roundTrip := own.Uplink.roundTrip(&h.Uplink)
+		if h.deliver(roundTrip/2, s.address, m); slices.Contains(h.Floating(), s.address) || h.Address() == s.address && h.Kernel() != nil {
+			own.deliver(roundTrip, s.address, netstate.ElectionMessage{MAC: h.mac()})
 		}
 	}
 	return nil
@@ -114,13 +115,18 @@ func (s *electionSocket) Send(m netstate.ElectionMessage) error {
 // Announce implements sys.ElectionSocket.
 func (s *electionSocket) Announce(mac netstate.MAC) error {
 	for _, h := range s.neighbours(netstate.MAC{}) {
-		h.deliver(s.address, netstate.ElectionMessage{MAC: mac})
+		h.deliver(s.process.host.Uplink.roundTrip(&h.Uplink)/2, s.address, netstate.ElectionMessage{MAC: mac})
 	}
 	return nil
 }
 
 // Receive implements sys.ElectionSocket.
-func (s *electionSocket) Receive(ctx context.Context, until time.Time) (out []netstate.ElectionMessage, _ error) {
+func (s *electionSocket) Receive(ctx context.Context, until time.Time) ([]netstate.ElectionMessage, error) {
+	s.process.mu.Lock()
+	if s.received.countUntil(until) > 0 {
+		until = s.received[0].at
+	}
+	s.process.mu.Unlock()
 	select {
 	case <-s.wake:
 	case <-ctx.Done():
@@ -128,8 +134,7 @@ func (s *electionSocket) Receive(ctx context.Context, until time.Time) (out []ne
 	}
 	s.process.mu.Lock()
 	defer s.process.mu.Unlock()
-	out, s.received = s.received, nil
-	return out, nil
+	return s.received.take(), nil
 }
 
 // IsOwn implements sys.ElectionSocket.
