@@ -126,7 +126,9 @@ func (e opening) setServiceFeatures(ctx context.Context) {
 		Core: e.core, Drivers: e.providers, Ports: e.ports, Sockets: e.host.Ports(), Underlay: e.agent.Underlay, Rootless: rootless.Active(),
 		Mask: cmp.Or(e.config.ServiceMask, defaultServiceMask), Log: e.log,
 	})
-	e.floating = floating.New(floating.Options{Core: e.core, Segments: e.host.Ports(), Mask: e.nodeport.Mask, Transient: e.config.Transient, Log: e.log})
+	e.floating = floating.New(floating.Options{
+		Core: e.core, Segments: e.host.Ports(), Table: e.shared, Mask: e.nodeport.Mask, Transient: e.config.Transient, Log: e.log,
+	})
 	if e.shared != nil {
 		e.nodeport.LoadTunnels(ctx, e.store)
 	}

@@ -105,7 +105,7 @@ func (e *elector) step(ctx context.Context) {
 		e.locateAt = time.Now().Add(claimPause)
 		return
 	}
-	e.cutOff = cutOff(e.feature.Core.View())
+	e.cutOff = cutOff(e.feature.Core.View()) || e.feature.refused()
 	for _, m := range messages {
 		e.hear(ctx, m)
 	}
@@ -118,6 +118,16 @@ func (e *elector) step(ctx context.Context) {
 func cutOff(v *cnm.View) bool {
 	others := nodes(v)
 	return len(others) > 0 && !slices.ContainsFunc(others, func(n cnm.Node) bool { return !n.Down })
+}
+
+// refused reports whether the cluster store denies this host access, as after its removal. Removed hosts may still reach
+// each other, so probes do not show that they are cut off.
+func (f *Feature) refused() bool {
+	if f.Table == nil {
+		return false
+	}
+	outage := f.Table.Outage()
+	return outage != nil && errors.Is(outage.Err, cnm.Forbidden)
 }
 
 // locate finds the link that connects this host to the address's LAN segment. It gives the address up if that link
@@ -227,7 +237,9 @@ func (e *elector) report() {
 	}
 	// Wait a moment before reporting that a machine outside the cluster has the address. If it is one of our hosts, its
 	// election messages or its record in the cluster store will soon show that.
-	if !is.holder.IsZero() && !is.advertised && !recent(e.followed) && nodeAt(e.feature.Core.View(), e.address, is.holder) == nil {
+	// A host that has just sent ElectionLeave is not foreign, though it may have withdrawn that record already.
+	unidentified := !is.advertised && !recent(e.followed) && time.Now().After(e.alertUntil)
+	if !is.holder.IsZero() && unidentified && nodeAt(e.feature.Core.View(), e.address, is.holder) == nil {
 		is.Problem = fmt.Sprintf("another machine (%s) answers for it", is.holder)
 	}
 	was := e.status.Load()

@@ -11,11 +11,11 @@ import (
 	"log/slog"
 	"maps"
 	"net/netip"
-	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
 
+	"github.com/docker/libnetwork/internal/cluster/store"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/kernel/sys"
@@ -32,6 +32,8 @@ const (
 type Options struct {
 	Core     *core.Core
 	Segments sys.Segments
+	// Table tells whether the cluster store refuses this host. It is nil outside a cluster.
+	Table *store.Table
 	// Mask selects the connection mark bits that published services use.
 	Mask uint32
 	// Transient is true for an engine that exits after one operation.
@@ -124,7 +126,7 @@ func (f *Feature) allElectors() map[netip.Addr]*elector {
 // refresh starts and ends elections, so that there is one for each address that this host may hold.
 func (f *Feature) refresh(ctx context.Context, _ string) error {
 	f.inUse.Store(true) // so that Follow misses no change while the view is read
-	name, err := os.Hostname()
+	name, err := f.Core.Hostname()
 	if err = errors.Join(err, f.load(ctx)); err != nil {
 		return err
 	}
