@@ -64,3 +64,35 @@ func TestSpareIsYieldedForGood(t *testing.T) {
 		}
 	})
 }
+
+// Four hosts fill the part of a /26 that holds spares, so the owner finds no replacement.
+func TestSpareIsYieldedWithoutReplacement(t *testing.T) {
+	rig.Run(t, 4, func(c *rig.Cluster) {
+		draft, asker := rig.Overlay("shop", false), c.Hosts()[0]
+		draft.IPAM.IPv4 = []engine.PoolConfig{{Pool: netip.MustParsePrefix("10.7.0.0/26")}}
+		shop, err := asker.CreateNetwork(c.T.Context(), draft)
+		must(c, err)
+		asker.MustAttach(shop, withAddress("fixed", spareOf(c, c.Hosts()[1], shop)))
+	})
+}
+
+// Once a second host joins, the first claims spares, which it cannot save.
+func TestFullDiskFreesAddressesForOtherHosts(t *testing.T) {
+	rig.Run(t, 1, func(c *rig.Cluster) {
+		shop, full := c.CreateNetwork("shop", false), c.Hosts()[0]
+		old := full.MustAttach(shop, engine.Endpoint{Name: "old"})
+		c.Advance(time.Second)
+		full.SetDiskFull(true)
+		other := c.AddHost()
+		c.Advance(5 * time.Second)
+		stop(c, old)
+		other.MustAttach(shop, heirOf(old))
+
+		full.SetDiskFull(false)
+		c.Advance(time.Minute)
+		c.Store.SetQuorum(false)
+		full.Kill()
+		full.Start()
+		full.MustAttach(shop, engine.Endpoint{Name: "spare"}) // its spares are on disk by now
+	})
+}

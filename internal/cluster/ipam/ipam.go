@@ -15,6 +15,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/docker/libnetwork/internal/cluster/local"
 	"github.com/docker/libnetwork/internal/cluster/store"
@@ -55,6 +56,8 @@ type Ledger struct {
 	mu     sync.Mutex // guards what follows, and is not held across I/O
 	claims map[key]*claim
 	fences []fence
+	// yielded has the spare addresses that this host has recently freed for another, with the time.
+	yielded map[key]time.Time
 	// requests is the number of address requests ever started, and pending the number still running.
 	requests, pending int
 	// verified is true once this host's address claims have been compared with the cluster store. swept is true once
@@ -107,7 +110,7 @@ type fence struct {
 
 // NewLedger returns an empty ledger.
 func NewLedger(c *core.Core, disk cnm.Store) *Ledger {
-	return &Ledger{Core: c, Disk: disk, claims: make(map[key]*claim)}
+	return &Ledger{Core: c, Disk: disk, claims: make(map[key]*claim), yielded: make(map[key]time.Time)}
 }
 
 // New returns a Keeper, and registers its handlers for local.KindClaims and for other hosts' requests.
@@ -238,6 +241,26 @@ func (k *Keeper) use(ep *cnm.Endpoint) {
 func (l *Ledger) save(ctx context.Context) error {
 	l.saving.Lock()
 	defer l.saving.Unlock()
+	return l.writeRecord(ctx, l.current())
+}
+
+// saveRemovals is save for a caller that needs only the former spares gone from the disk. On a full disk it leaves out
+// the new spares, which a restart finds in the cluster store.
+func (l *Ledger) saveRemovals(ctx context.Context) error {
+	l.saving.Lock()
+	defer l.saving.Unlock()
+	r := l.current()
+	if err := l.writeRecord(ctx, r); !errors.Is(err, cnm.Exhausted) {
+		return err
+	}
+	var old record
+	_ = json.Unmarshal([]byte(l.saved), &old) // a missing or damaged record lists none
+	r.Spares = slices.DeleteFunc(r.Spares, func(at key) bool { return !slices.Contains(old.Spares, at) })
+	return l.writeRecord(ctx, r)
+}
+
+// current returns the record that the disk should have.
+func (l *Ledger) current() record {
 	l.mu.Lock()
 	r := record{Schema: recordVersion, Fences: slices.Clone(l.fences)}
 	for at, c := range l.claims {
@@ -247,6 +270,11 @@ func (l *Ledger) save(ctx context.Context) error {
 	}
 	l.mu.Unlock()
 	slices.SortFunc(r.Spares, func(a, b key) int { return a.Address.Compare(b.Address) })
+	return r
+}
+
+// writeRecord writes the record to disk unless it is there already. The caller holds saving.
+func (l *Ledger) writeRecord(ctx context.Context, r record) error {
 	value, err := json.Marshal(r)
 	if err != nil || string(value) == l.saved || l.saved == "" && len(r.Spares)+len(r.Fences) == 0 {
 		return err

@@ -224,7 +224,7 @@ func (k *Keeper) update(ctx context.Context, at key, seen claim, idle *shared.Id
 	k.mu.Unlock()
 	var err error
 	if idle == nil || seen.stored != nil && seen.stored.Spare {
-		err = k.save(ctx) // so that a restart does not load the address as a spare
+		err = k.saveRemovals(ctx) // so that a restart does not load the address as a spare
 	}
 	own := false
 	if err == nil {

@@ -97,7 +97,7 @@ func (l *Ledger) Withdraw(ctx context.Context, places map[string]*cnm.Remote, ou
 		return nil
 	}
 	l.Changed()
-	err := l.save(ctx)
+	err := l.saveRemovals(ctx)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.exposed = err != nil
@@ -156,7 +156,7 @@ func (k *Keeper) claimSpares(ctx context.Context, n *cnm.Network, poolID string,
 	bits := spareBits(n, poolID)
 	for offset := 1<<bits - topGap; count > 0 && offset > 1<<(bits-1); offset-- {
 		address := nth(automatic(n, poolID), uint16(offset))
-		if taken[address] {
+		if taken[address] || k.justYielded(key{poolID, address}) {
 			continue
 		}
 		_, claimed, err := k.Swap(ctx, poolID, address, func(c *shared.Claim) bool { return c.Node == "" && k.write(c, shared.Idle{Spare: true}) })

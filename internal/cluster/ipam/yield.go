@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"maps"
+	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/ipams/shared"
@@ -41,14 +43,23 @@ func (k *Keeper) askToYield(ctx context.Context, c shared.Claim) (answered, must
 func (k *Keeper) yield(ctx context.Context, from string, at key) yieldAnswer {
 	k.mu.Lock()
 	isSpare := k.claims[at] != nil && k.claims[at].state == spare
+	maps.DeleteFunc(k.yielded, func(_ key, since time.Time) bool { return time.Since(since) > restTime })
+	if isSpare {
+		k.yielded[at] = time.Now()
+	}
 	k.mu.Unlock()
-	if n := k.networkOf(at.Pool); n != nil && isSpare {
-		// Claim the replacement first, or stock would claim the freed address again.
-		err := k.claimSpares(ctx, n, at.Pool, 1)
-		if err = errors.Join(err, k.update(ctx, at, claim{state: spare}, nil)); err != nil && !errors.Is(err, cnm.NotFound) {
+	if isSpare {
+		if err := k.update(ctx, at, claim{state: spare}, nil); err != nil && !errors.Is(err, cnm.NotFound) {
 			k.Log.Warn("cannot free a spare address for another host", "address", at.Address, "host", k.Table.NameOf(from), "error", err)
 		}
 		k.Changed()
 	}
 	return yieldAnswer{Handled: true}
+}
+
+// justYielded reports whether the host that asked for an address may still be about to claim it.
+func (k *Keeper) justYielded(at key) bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return time.Since(k.yielded[at]) <= restTime
 }
