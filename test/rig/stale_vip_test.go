@@ -34,3 +34,30 @@ func TestBackendThatEndsWhileTheDaemonIsDownLeavesNoVIP(t *testing.T) {
 		})
 	}
 }
+
+// A restore can give two services one VIP. The operator then deletes one of them.
+func TestSharedVIPStaysWithRemainingService(t *testing.T) {
+	rig.Run(t, 2, func(c *rig.Cluster) {
+		shop, one, two := c.CreateNetwork("shop", false), c.Hosts()[0], c.Hosts()[1]
+		restore, vip := c.Store.Backup(), shop.Subnets4[0].Pool.Prefix.Addr().Next().Next()
+		declare := func(h *rig.Host, name string) *engine.Endpoint {
+			draft := withAddress(name, vip)
+			draft.NetworkID, draft.Balanced = shop.ID, true
+			service, err := h.CreateEndpoint(c.T.Context(), draft)
+			must(c, err)
+			return service
+		}
+		declare(one, "web")
+		backend := one.MustAttach(shop, engine.Endpoint{Name: "backend", Service: "web"})
+		one.Uplink.SetStoreCut(true)
+		restore()
+		c.Advance(time.Second)
+		rival := declare(two, "mail")
+		one.Uplink.SetStoreCut(false)
+		c.Advance(time.Minute)
+		must(c, two.DeleteEndpoint(c.T.Context(), rival, false))
+		if c.Advance(time.Second); len(backend.Backends(vip)) != 1 {
+			c.T.Errorf("the VIP of web leads to %v", backend.Backends(vip))
+		}
+	})
+}

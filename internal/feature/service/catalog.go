@@ -215,7 +215,7 @@ func (u *update) finish() (gone []netip.Addr, changed bool) {
 		}
 	}
 	for address := range u.addresses {
-		set(address, backendSet{})
+		set(address, u.remainingBackends(address))
 	}
 	for i := range drafts {
 		if len(u.groups[i].behind) == 0 {
@@ -229,6 +229,19 @@ func (u *update) finish() (gone []netip.Addr, changed bool) {
 		}
 	}
 	return gone, len(drafts) > 0
+}
+
+// remainingBackends returns the backends of a VIP that a service has given up. There are none, unless a restore of the
+// cluster store has given the VIP to a second service.
+func (c *catalog) remainingBackends(vip netip.Addr) backendSet {
+	for _, ids := range c.services {
+		for id := range ids {
+			if service := c.named[id]; slices.Contains(service.Addresses, vip) {
+				return c.readyBackends(service, vip)
+			}
+		}
+	}
+	return backendSet{}
 }
 
 // readyBackends returns the addresses of the ready backends of a VIP.
