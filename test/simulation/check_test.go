@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"net/netip"
@@ -55,6 +56,8 @@ type storedEndpoint struct {
 	Node, NetworkID, Name string
 	Addresses             []netip.Addr
 	Service, Implied      bool
+	IngressHosts          []string
+	IngressPorts          []struct{ HostIP netip.Addr }
 }
 
 func (s *simulation) storedEndpoints() (out []storedEndpoint) {
@@ -77,9 +80,11 @@ func (s *simulation) check() error {
 		}
 		if h.changed.Swap(false) {
 			s.readAddresses(h)
-			h.rights = s.readRights(h)
+			h.rights, h.floating = s.readRights(h), h.Floating()
 		}
 	}
+	endpoints := s.storedEndpoints()
+	s.noteTrouble(endpoints)
 	holders := make(map[location]*container)
 	for _, c := range s.containers {
 		for _, address := range c.addresses {
@@ -92,13 +97,7 @@ func (s *simulation) check() error {
 			}
 		}
 	}
-	if err := s.checkStore(holders); err != nil {
-		return err
-	}
-	if err := s.checkNames(); err != nil {
-		return err
-	}
-	return s.checkRights(holders)
+	return cmp.Or(s.checkStore(endpoints, holders), s.checkNames(), s.checkRights(holders), s.checkFloating(endpoints))
 }
 
 func (s *simulation) readAddresses(h *host) {
@@ -227,9 +226,9 @@ func sorted(addresses []netip.Addr) []netip.Addr {
 }
 
 // checkStore checks that the store has each name and address of a network once, and that no container has a service's VIP.
-func (s *simulation) checkStore(holders map[location]*container) error {
+func (s *simulation) checkStore(endpoints []storedEndpoint, holders map[location]*container) error {
 	names, addresses := make(map[[2]string]storedEndpoint), make(map[location]storedEndpoint)
-	for _, e := range s.storedEndpoints() {
+	for _, e := range endpoints {
 		if other, twice := names[[2]string{e.NetworkID, e.Name}]; twice && other.Node != e.Node { // a host withdraws its own leftovers soon
 			return fmt.Errorf("the store has two endpoints of one name: %+v and %+v", other, e)
 		}

@@ -1,9 +1,11 @@
-// Package simulation runs seeded histories of whole clusters on the rig: containers, networks, services and policies come and go
-// while hosts fail, restart, join and are removed, and the store lags, loses quorum and is restored.
+// Package simulation runs seeded histories of whole clusters on the rig: containers, networks, services, floating addresses and
+// policies come and go while hosts fail, restart, join and are removed, a disk fills up, and the store lags, loses quorum and is
+// restored. In some seeds, the round trip between two hosts takes up to 300 ms.
 //
 // Whenever a kernel has changed, it checks that no address or name has two holders, and that no policy, VIP or DNS name gives a
-// container the rights of an earlier holder of its address. Once the faults end, the hosts must agree with the simulation's own
-// list of containers, and each kernel must equal a fresh start from the same records.
+// container the rights of an earlier holder of its address. Hosts that reach each other must have one holder of each floating
+// address within the manual's times. Distance, or another host's full disk, must make no operation fail. Once the faults end, the
+// hosts must agree with the simulation's own list of containers, and each kernel must equal a fresh start from the same records.
 //
 // A seed fixes the events. It does not fix the order of goroutines or the random IDs, so a failure may need several runs:
 //

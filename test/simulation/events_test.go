@@ -39,6 +39,10 @@ const (
 	killDaemon     kind = "kill daemon"
 	powerOff       kind = "power off"
 	startDaemon    kind = "start daemon"
+	createFloating kind = "create floating service"
+	deleteFloating kind = "delete floating service"
+	fillDisk       kind = "fill the disk"
+	freeDisk       kind = "free disk space"
 )
 
 // faultKinds returns the events that a seed chooses its faults from.
@@ -84,6 +88,7 @@ type event struct {
 	network     networkSpec
 	container   containerSpec
 	service     string
+	floating    floatingSpec
 	// to and from are the app labels of a policy.
 	to, from string
 	delay    time.Duration
@@ -107,7 +112,9 @@ func (e event) String() string {
 		what = fmt.Sprintf("%+v", e.network)
 	case deleteNetwork:
 		what = e.network.name
-	case createService, deleteService:
+	case createFloating:
+		what = fmt.Sprintf("%s in %s at %s, on %v", e.service, e.network.name, e.floating.at, e.floating.hosts)
+	case createService, deleteService, deleteFloating:
 		what = e.service + " in " + e.network.name
 	case createPolicy, deletePolicy:
 		what = e.policyName() + " in " + e.network.name
@@ -128,7 +135,9 @@ type history struct {
 	hosts int
 	// previous is the host that has the previous release's record format; -1 for none.
 	previous int
-	events   []event
+	// distances has the round-trip time that each distant host adds, from start to end.
+	distances map[int]time.Duration
+	events    []event
 }
 
 // generator makes a history without looking at a cluster. It assumes that each event succeeds.
@@ -189,7 +198,7 @@ func generate(seed uint64) history {
 	for range 20 + g.IntN(30) {
 		g.step()
 	}
-	return g.history
+	return extend(seed, g.history)
 }
 
 func (g *generator) add(e event) {

@@ -9,6 +9,8 @@ type restores struct {
 	holder map[location]string
 	// moved has the addresses that have changed hands since the backup, and forgotten those that had at a restore.
 	moved, forgotten map[location]bool
+	// restored is true once the store has been restored.
+	restored bool
 }
 
 func newRestores() restores {
@@ -18,6 +20,7 @@ func newRestores() restores {
 func (s *simulation) noteBackup() { clear(s.moved) }
 
 func (s *simulation) noteRestore() {
+	s.restored = true
 	for at := range s.moved {
 		s.forgotten[at] = true
 	}

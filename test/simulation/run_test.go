@@ -24,9 +24,15 @@ type host struct {
 	disconnected, delayed bool
 	// lastFault is the last time at which it could not follow the store at once.
 	lastFault time.Time
-	// changed is set by each change of its kernel, and cleared when rights and its containers' addresses are read.
-	changed atomic.Bool
-	rights  []right
+	// changed is set by each change of its kernel, and cleared when rights, floating and its containers' addresses are read.
+	changed  atomic.Bool
+	rights   []right
+	floating []netip.Addr
+	// side is its side of the partition, and lastFull the last time at which its disk was full.
+	side     int
+	lastFull time.Time
+	// lastEdit is when it last began to create or delete a service.
+	lastEdit time.Time
 }
 
 // container exists from when its namespace is created until that is deleted.
@@ -41,6 +47,9 @@ type container struct {
 	// addresses are those in its namespace, and since is when it got them.
 	addresses []netip.Addr
 	since     time.Time
+	// began is when its start began. excused is true if there has been a reason to refuse that.
+	began   time.Time
+	excused bool
 }
 
 func (c *container) String() string {
@@ -64,8 +73,12 @@ type simulation struct {
 	// had has the IPv4 address of each container that ever got one, by its ID.
 	had map[int]netip.Addr
 	// decoded caches the store's endpoints by their text.
-	decoded map[string]storedEndpoint
-	stats   *statistics
+	decoded   map[string]storedEndpoint
+	stats     *statistics
+	distances map[int]time.Duration
+	floating  []*floatingState
+	// lastTrouble is the last time at which the cluster was not calm.
+	lastTrouble time.Time
 
 	// pending counts the operations under way. Each sends finished a function that records its outcome.
 	pending  int
@@ -79,6 +92,7 @@ func run(c *rig.Cluster, h history, stats *statistics) error {
 	s := &simulation{
 		Cluster: c, ctx: c.T.Context(), hosts: make(map[int]*host), restores: newRestores(), services: make(map[location][]string), stats: stats,
 		names: make(map[string][]string), had: make(map[int]netip.Addr), decoded: make(map[string]storedEndpoint), finished: make(chan func(), 1024), wake: make(chan struct{}, 1),
+		distances: h.distances, floating: newFloatingStates(),
 	}
 	for i := range h.hosts {
 		s.join(i, i == h.previous)
@@ -145,13 +159,17 @@ func (s *simulation) wait(d time.Duration) {
 
 // begin runs an operation on a host in the background, as a client of its daemon would. Then is called with the outcome, unless it is nil.
 func (s *simulation) begin(h *host, what kind, operation func(engine.Inside) error, then func(error)) {
-	daemon := h.Inside()
+	daemon, start := h.Inside(), time.Now()
+	if what == createFloating || what == deleteFloating || what == deleteService {
+		h.lastEdit = start
+	}
 	s.pending++
 	go func() {
 		err := operation(daemon)
 		s.finished <- func() {
 			if h.changed.Store(true); err != nil {
 				s.Logf("REFUSED %s: %s: %v", h, what, err)
+				s.fail(s.checkRefusal(h, what, start, err))
 			} else {
 				s.stats.add(string(what))
 			}
@@ -165,6 +183,12 @@ func (s *simulation) begin(h *host, what kind, operation func(engine.Inside) err
 
 func (s *simulation) join(i int, previous bool) {
 	h := &host{Host: s.NewHost()}
+	h.Name = h.String()
+	if d := s.distances[i]; d > 0 {
+		s.Logf("%s is %s away", h, d)
+		s.stats.add(distantHost)
+		h.Uplink.SetDistance(d)
+	}
 	if previous {
 		s.Logf("%s has the previous record format", h)
 		s.stats.add(previousHost)
@@ -196,6 +220,9 @@ func (s *simulation) apply(e event) {
 			s.restore()
 			s.stats.add(string(e.kind))
 		}
+	case h != nil && (e.kind == fillDisk || e.kind == freeDisk):
+		h.SetDiskFull(e.kind == fillDisk)
+		s.stats.add(string(e.kind))
 	case e.kind == stopContainer:
 		if i := slices.IndexFunc(s.containers, func(c *container) bool { return c.id == e.container.id }); i >= 0 {
 			s.stopContainer(s.containers[i])
@@ -225,7 +252,7 @@ func (s *simulation) applyFault(h *host, e event) bool {
 		h.disconnected = true
 	case partition:
 		h.Uplink.SetSide(1)
-		h.disconnected = true
+		h.disconnected, h.side = true, 1
 	case lagWatches:
 		h.Uplink.SetLag(e.delay)
 		h.delayed = true
@@ -252,6 +279,7 @@ func (s *simulation) applyFault(h *host, e event) bool {
 		return false
 	}
 	s.stats.add(string(e.kind))
+	s.restartElections()
 	h.lastFault = time.Now()
 	h.changed.Store(true)
 	return true
@@ -263,11 +291,12 @@ func (h *host) reconnect() {
 	h.Uplink.SetSide(0)
 	h.Uplink.SetLag(0)
 	h.Uplink.SetLatency(0)
-	h.disconnected, h.delayed = false, false
+	h.disconnected, h.delayed, h.side = false, false, 0
 }
 
 func (s *simulation) powerOff(h *host) {
 	h.PowerOff()
+	s.restartElections()
 	h.changed.Store(true)
 	s.containers = slices.DeleteFunc(s.containers, func(c *container) bool { return c.host == h })
 }
@@ -282,8 +311,12 @@ func (n networkSpec) draft() engine.Network {
 }
 
 func (s *simulation) applyInNetwork(h *host, n *engine.Network, e event) {
-	if e.kind == startContainer {
+	switch e.kind {
+	case startContainer:
 		s.startContainer(h, n, e.container)
+		return
+	case createFloating:
+		s.createFloating(h, n, e)
 		return
 	}
 	s.begin(h, e.kind, func(d engine.Inside) (err error) {
@@ -292,7 +325,7 @@ func (s *simulation) applyInNetwork(h *host, n *engine.Network, e event) {
 			err = d.DeleteNetwork(s.ctx, n)
 		case createService:
 			_, err = d.CreateEndpoint(s.ctx, engine.Endpoint{Name: e.service, NetworkID: n.ID, Balanced: true})
-		case deleteService:
+		case deleteService, deleteFloating:
 			err = s.deleteService(d, n, e.service)
 		case createPolicy:
 			var p engine.Policy
@@ -322,19 +355,21 @@ func (s *simulation) deleteService(d engine.Inside, n *engine.Network, name stri
 func (s *simulation) startContainer(h *host, n *engine.Network, spec containerSpec) {
 	path, err := h.CreateNamespace(s.ctx)
 	s.fail(err)
-	c := &container{containerSpec: spec, host: h, network: n, namespace: path}
+	spec.address = cmp.Or(spec.address, s.had[spec.heirOf])
+	c := &container{containerSpec: spec, host: h, network: n, namespace: path, began: time.Now()}
 	s.containers, s.names[n.ID] = append(s.containers, c), append(s.names[n.ID], spec.name)
 	draft := engine.Endpoint{Name: spec.name, NetworkID: n.ID, Labels: map[string]string{"app": spec.app}, Service: spec.service}
-	if draft.SetAddresses(cmp.Or(spec.address, s.had[spec.heirOf]), netip.Addr{}, nil); spec.alias != "" {
+	if draft.SetAddresses(spec.address, netip.Addr{}, nil); spec.alias != "" {
 		draft.MyAliases = []string{spec.alias}
 	}
 	sandbox := engine.Sandbox{ContainerID: fmt.Sprint("container-", spec.id), Namespace: engine.Namespace{Kind: engine.Given, Path: path}}
+	c.excused = s.collides(c, s.storedEndpoints(), s.pending+1)
 	attached := &rig.Container{Host: h.Host, Network: n}
 	s.begin(h, startContainer, func(d engine.Inside) (err error) {
 		attached.Sandbox, attached.Endpoint, err = d.Attach(s.ctx, sandbox, draft)
 		return err
 	}, func(err error) {
-		if err != nil {
+		if s.fail(s.checkStart(c, err)); err != nil {
 			s.deleteNamespace(c)
 			return
 		}

@@ -31,7 +31,9 @@ const (
 func (s *simulation) finish() {
 	s.Logf("EVENT end all faults")
 	s.Store.SetQuorum(true)
+	s.restartElections()
 	for _, h := range s.order {
+		h.SetDiskFull(false)
 		if h.reconnect(); !h.removed && !h.Running() {
 			h.Start()
 			h.changed.Store(true)
@@ -105,12 +107,28 @@ func (s *simulation) operate() {
 			}
 		}
 	}
+	s.deleteSharedVIP(members[0])
 	for _, c := range slices.Clone(s.containers) { // a restore has given an address to two containers
 		shares := func(other *container) bool {
 			return other.network.ID == c.network.ID && !other.host.removed && slices.ContainsFunc(other.addresses, func(a netip.Addr) bool { return slices.Contains(c.addresses, a) })
 		}
 		if others := slices.DeleteFunc(slices.Clone(s.containers), func(o *container) bool { return o == c }); !c.host.removed && slices.ContainsFunc(others, shares) {
 			s.stopContainer(c)
+		}
+	}
+}
+
+// deleteSharedVIP deletes one of two services to which a restore has given the same VIP.
+func (s *simulation) deleteSharedVIP(h *host) {
+	services := slices.DeleteFunc(s.storedEndpoints(), func(e storedEndpoint) bool { return !e.Service })
+	for _, e := range services {
+		shares := func(other storedEndpoint) bool {
+			return other.id != e.id && other.NetworkID == e.NetworkID && slices.ContainsFunc(other.Addresses, func(a netip.Addr) bool { return slices.Contains(e.Addresses, a) })
+		}
+		if n := h.View().Network(e.NetworkID); n != nil && !e.Implied && slices.ContainsFunc(services, shares) {
+			s.Logf("EVENT %s: delete service %s, which shares its VIP", h, e.Name)
+			s.begin(h, deleteService, func(d engine.Inside) error { return s.deleteService(d, n, e.Name) }, nil)
+			return
 		}
 	}
 }
@@ -142,7 +160,7 @@ func (s *simulation) converged() error {
 			all, attached = append(all, c), append(attached, c.attached)
 		}
 	}
-	if err := cmp.Or(s.storeConverged(endpoints, all), rig.Connected(attached...)); err != nil {
+	if err := cmp.Or(s.storeConverged(endpoints, all), s.floatingConverged(), rig.Connected(attached...)); err != nil {
 		return err
 	}
 	for _, c := range all {
@@ -188,10 +206,15 @@ func (s *simulation) hostConverged(h *host, networks map[string]*engine.Network)
 	return nil
 }
 
+// poolSize returns how many IPv4 addresses a network has for endpoints.
+func poolSize(n *engine.Network) int {
+	const reserved = 2 // the network's and the broadcast address
+	return 1<<(32-n.Subnets4[0].Pool.Prefix.Bits()) - reserved
+}
+
 // poolFull reports whether containers and services have all IPv4 addresses of a network. Resting and spare addresses do not count.
 func (s *simulation) poolFull(n *engine.Network) bool {
-	const reserved = 2 // the network's and the broadcast address
-	free := 1<<(32-n.Subnets4[0].Pool.Prefix.Bits()) - reserved
+	free := poolSize(n)
 	for _, e := range s.storedEndpoints() {
 		if e.NetworkID == n.ID && slices.ContainsFunc(e.Addresses, netip.Addr.Is4) {
 			free--
@@ -292,19 +315,22 @@ func (s *simulation) compareWithFreshStart() {
 	}
 	for _, h := range s.order {
 		h.Kill()
+		h.changed.Store(true)
+		h.lastFault = time.Now()
 	}
+	s.restartElections()
 	for _, h := range s.members() {
 		h.ResetKernel()
 		h.Start()
 	}
 	s.eventually("equal a fresh start", func() error {
-		s.Advance(0)
+		s.wait(0)
 		for _, h := range s.members() {
 			if fresh := s.picture(h); !slices.Equal(before[h], fresh) {
 				return errors.New(h.String() + " differs (- only before, + only fresh):" + missing("\n- ", before[h], fresh) + missing("\n+ ", fresh, before[h]))
 			}
 		}
-		return nil
+		return s.floatingConverged()
 	})
 }
 
@@ -338,7 +364,9 @@ func (s *simulation) picture(h *host) (lines []string) {
 	}
 	for _, namespace := range namespaces {
 		for _, table := range h.Kernel().Tables(namespace) {
-			if _, is := table.(netstate.Balancers); !is {
+			switch table.(type) {
+			case netstate.Balancers, netstate.Floating: // the first is listed above, and another host may win the election
+			default:
 				content, err := json.Marshal(table)
 				s.fail(err)
 				lines = append(lines, fmt.Sprintf("%s %s %s", namespace, table, content))

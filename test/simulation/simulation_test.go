@@ -84,21 +84,21 @@ func TestSeeds(t *testing.T) {
 }
 
 func TestFixedListHasEveryEvent(t *testing.T) {
-	seen, previous, largest := make(map[kind]bool), false, 0
+	seen, previous, distant, largest := make(map[kind]bool), false, false, 0
 	for _, seed := range fixedSeeds() {
 		h := generate(seed)
-		previous, largest = previous || h.previous >= 0, max(largest, h.hosts)
+		previous, distant, largest = previous || h.previous >= 0, distant || len(h.distances) > 0, max(largest, h.hosts)
 		for _, e := range h.events {
 			seen[e.kind] = true
 		}
 	}
-	for _, k := range append(faultKinds(), restore, createService, deleteService, deletePolicy, deleteNetwork) {
+	for _, k := range append(faultKinds(), restore, createService, deleteService, deletePolicy, deleteNetwork, createFloating, deleteFloating, fillDisk, freeDisk) {
 		if !seen[k] {
 			t.Errorf("no seed has the event %q", k)
 		}
 	}
-	if !previous || largest < 10 {
-		t.Errorf("a host of the previous format: %t; the largest cluster has %d hosts, want 10", previous, largest)
+	if !previous || !distant || largest < 10 {
+		t.Errorf("a host of the previous format: %t; a distant host: %t; the largest cluster has %d hosts, want 10", previous, distant, largest)
 	}
 }
 
