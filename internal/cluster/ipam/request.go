@@ -206,12 +206,7 @@ func (k *Keeper) inUse(at key) bool {
 // unaware result lists the hosts whose answer or acknowledgement is missing. The start parameter is the time at which
 // the address request began.
 func (k *Keeper) takeIdle(ctx context.Context, n *cnm.Network, r cnm.AddressRequest, claims []shared.Claim, start time.Time) (_ netip.Addr, unaware []string, _ error) {
-	claims = slices.DeleteFunc(claims, func(c shared.Claim) bool {
-		wanted := r.Address == c.Address || !r.Address.IsValid() && automatic(n, r.PoolID).Contains(c.Address)
-		// Another host is asked for a spare only if the caller requested that specific address and the host is up.
-		spare := c.Spare && (c.Node == k.Node || r.Address.IsValid() && !k.Table.Down(c.Node))
-		return !wanted || !spare && !c.Resting || k.inUse(key{c.Pool, c.Address})
-	})
+	claims = slices.DeleteFunc(claims, func(c shared.Claim) bool { return !k.mayTake(n, r, c) })
 	slices.SortFunc(claims, func(a, b shared.Claim) int { return int(a.Count - b.Count) })
 	tried := make(map[string]bool) // try only each host's oldest release: later ones are acknowledged later
 	for _, c := range claims {
@@ -242,6 +237,14 @@ func (k *Keeper) takeIdle(ctx context.Context, n *cnm.Network, r cnm.AddressRequ
 		}
 	}
 	return netip.Addr{}, unaware, nil
+}
+
+// mayTake reports whether a claim is a spare or resting address that would satisfy a request.
+func (k *Keeper) mayTake(n *cnm.Network, r cnm.AddressRequest, c shared.Claim) bool {
+	wanted := r.Address == c.Address || !r.Address.IsValid() && automatic(n, r.PoolID).Contains(c.Address)
+	// Another host is asked for a spare only if the caller requested that specific address and the host is up.
+	spare := c.Spare && (c.Node == k.Node || r.Address.IsValid() && !k.Table.Down(c.Node))
+	return wanted && (spare || c.Resting) && !k.inUse(key{c.Pool, c.Address})
 }
 
 // seize takes over a spare or resting claim for this host. It returns false if the claim has changed since it was read.

@@ -24,7 +24,7 @@ func (c *clusterClient) openStore() (cnm.Store, error) {
 	case host == nil:
 		return nil, errOutside
 	case c.current.Held() != nil:
-		return heldStore{c.current}, nil
+		return heldStore{c.current}, nil //nolint:nilerr // that store returns the error for every request
 	}
 	return c.etcd.Open(host.ID, access, c.current.Endpoints)
 }
