@@ -1,4 +1,4 @@
-// Package server serves the REST API for a controller of libnetwork.New.
+// Package server serves the REST API for a controller created by libnetwork.New.
 //
 // Deprecated: Use api.NewHTTPHandler, or run dnetd.
 package server
@@ -62,7 +62,8 @@ type Server struct {
 	server *httpserver.Server
 }
 
-// New returns a server. Without a controller of libnetwork.New, it answers every request with status 501.
+// New returns a server for o.Controller. If o holds no controller created by libnetwork.New, the server answers every
+// request with status 501 (Not Implemented).
 func New(o Options) *Server {
 	e, err := unwrap.Engine(o.Controller, o.Inspector)
 	if err != nil || o.Controller == nil {
@@ -99,5 +100,6 @@ func Document(version string) map[string]any { return httpserver.Document(versio
 // unless its Host header is an IP address, "localhost" or one of the given hosts.
 func Guard(next http.Handler, hosts ...string) http.Handler { return httpserver.Guard(next, hosts...) }
 
-// OwnerOf returns the process that a sandbox with these labels is tied to, if any.
+// OwnerOf reads a sandbox's owner process from the sandbox's labels. The boolean result is false if the labels name no
+// owner.
 func OwnerOf(labels map[string]any) (Owner, bool) { return httpserver.OwnerOf(labels) }
