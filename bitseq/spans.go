@@ -21,13 +21,14 @@ func (s spans) has(n uint64) bool {
 	return i < len(s) && s[i].First <= n
 }
 
-// free returns the lowest number from first to last that is not in the set.
+// free returns the lowest number in the inclusive range [first, last] that the set does not contain. It returns ok ==
+// false if there is no such number.
 func (s spans) free(first, last uint64) (n uint64, ok bool) {
 	i := s.at(first)
 	if i == len(s) || first < s[i].First {
 		return first, first <= last
 	}
-	// Ranges never touch, so the number after this one is free.
+	// The set never holds two adjacent ranges, so the number just past the end of s[i] is free.
 	return s[i].Last + 1, s[i].Last < last
 }
 
