@@ -27,9 +27,9 @@ func (c *Client) Declaration(ctx context.Context, owner string) (httpapi.Declara
 	return out, err
 }
 
-// Confirm keeps the changes of an Apply call that set ConfirmSeconds. Without it, the daemon rolls them back after that
-// time. The owner argument is the owner name given to Apply. A NotFound error means that the rollback has already
-// happened.
+// Confirm makes permanent the changes of an Apply call that set ConfirmSeconds. Unless Confirm is called within that
+// many seconds, the daemon rolls the changes back. The owner argument is the owner name given to Apply. A NotFound
+// error means that the rollback has already happened.
 func (c *Client) Confirm(ctx context.Context, owner string) error {
 	return c.execute(ctx, post(nil, "apply", owner, "confirm"))
 }

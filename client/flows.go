@@ -22,7 +22,8 @@ type FlowFilter struct {
 	Network string
 	// Verdict is httpapi.FlowAllowed, FlowDropped or FlowAudited.
 	Verdict string
-	// Policy selects the flows whose verdict this policy decided. It has the form NAME or NAME.NETWORK.
+	// Policy is the name of a policy, as NAME or NAME.NETWORK. It selects the flows whose verdict was decided by the
+	// named policy.
 	Policy string
 	Port   uint16
 	// Since omits flows whose most recent connection is older than this duration.
@@ -40,9 +41,11 @@ func (r request) local(local bool) request {
 	return r.where("local", "true")
 }
 
-// Flows returns the flows that the hosts have observed. These are packets on which a policy gave a verdict, and
-// connections captured by RecordFlows. It fetches all pages of the report, so the result's More field is true only if
-// new flows arrive faster than they can be read.
+// Flows returns the traffic flows that the hosts have observed. A flow is reported if a policy gave a verdict on its
+// packets, or if RecordFlows captured it.
+//
+// Flows fetches all pages of the report. The result's More field is therefore true only if new flows arrive faster than
+// they can be read.
 func (c *Client) Flows(ctx context.Context, f FlowFilter) (httpapi.FlowReport, error) {
 	const mostPages = 100 // more pages than a host's full flow table needs
 	all := []httpapi.Flow{}

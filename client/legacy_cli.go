@@ -31,7 +31,8 @@ type NetworkCli struct {
 	call     CallFunc
 }
 
-// NewNetworkCli returns commands that print results to out and usage messages to err.
+// NewNetworkCli returns a NetworkCli that sends its API requests through the given CallFunc. Its commands print results
+// to the writer out, and usage messages to the writer err.
 func NewNetworkCli(out, err io.Writer, call CallFunc) *NetworkCli { return &NetworkCli{out, err, call} }
 
 // Cmd runs the command named by args, such as "network", "create", "web". The chain parameter holds the words that

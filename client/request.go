@@ -15,7 +15,6 @@ import (
 	"github.com/docker/libnetwork/internal/util/apiconn"
 )
 
-// Constants for requests and responses.
 const (
 	// errorLimit is the maximum number of bytes read from an error response or a discarded response.
 	errorLimit = 64 << 10
@@ -37,7 +36,7 @@ type request struct {
 }
 
 // send sends a request, and returns a response whose body the caller must close. An HTTP status of 400 or above is
-// returned as an error, unless the caller lists that status in the variadic parameter.
+// returned as an error, except for the status codes listed in the "also" parameter.
 func (c *Client) send(ctx context.Context, r request, also ...int) (*http.Response, error) {
 	address := c.base
 	escaped := make([]string, len(r.path))

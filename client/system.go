@@ -123,7 +123,8 @@ func (c *Client) copy(ctx context.Context, r request, to io.Writer) error {
 	return nil
 }
 
-// reader records read errors, to distinguish them from write errors after io.Copy.
+// reader wraps an io.Reader and remembers its read error. When io.Copy fails, the caller can then tell whether the read
+// or the write failed.
 type reader struct {
 	from io.Reader
 	err  error
