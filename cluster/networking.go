@@ -12,7 +12,7 @@ type NetworkingConfig struct {
 // EndpointSettings describes a container's attachment to one network. Empty fields are unknown, or left for the library
 // to choose.
 type EndpointSettings struct {
-	// IPAMConfig holds the requested addresses; nil requests none in particular.
+	// IPAMConfig holds the requested static addresses. If it is nil, addresses are allocated automatically.
 	IPAMConfig *EndpointIPAMConfig
 	// Aliases are further names of the container in the network.
 	Aliases    []string

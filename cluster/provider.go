@@ -41,9 +41,11 @@ type Provider interface {
 	// AttachNetwork makes a cluster network available on this node for a container. Its arguments are the network, the
 	// container, and the addresses that the container requests.
 	AttachNetwork(string, string, []string) (*NetworkingConfig, error)
-	// DetachNetwork undoes AttachNetwork. Arguments: network, container.
+	// DetachNetwork undoes AttachNetwork. Its arguments are the network and the container that were passed to
+	// AttachNetwork.
 	DetachNetwork(string, string) error
-	// UpdateAttachment reports a container's allocated settings to the cluster. Arguments: network, container.
+	// UpdateAttachment tells the cluster manager which network settings were allocated to a container. Its arguments
+	// are the network, the container and the settings.
 	UpdateAttachment(string, string, *NetworkingConfig) error
 	// WaitForDetachment blocks until a container's attachment to a network is gone. Its arguments after the context are
 	// the network ID, the network name, the task ID and the container ID.
