@@ -20,7 +20,8 @@ import (
 const (
 	// whole is the name of the full plugin's binary.
 	whole = "dnet-cni"
-	// folder is where packages install the full plugin. It is searched after this binary's own directory.
+	// folder is the directory in which packages install the dnet-cni binary. It is searched after the directory of the
+	// running binary.
 	folder = "/usr/libexec/dnet"
 )
 

@@ -176,8 +176,9 @@ func dialUDP(at netip.AddrPort) (net.PacketConn, error) {
 	return connected{udpbatch.New(conn)}, nil
 }
 
-// use relays frames over the session s. It returns nil when s fails or ctx is done. If s runs over TLS, use
-// periodically tries to connect over UDP, and returns the new UDP session as soon as that succeeds.
+// use relays frames over the session s. It returns nil when the session fails or ctx is done. While a session runs over
+// TLS, the method periodically tries to reconnect over UDP. As soon as an attempt succeeds, it returns the new UDP
+// session.
 func (c *client) use(ctx context.Context, s *session) *session {
 	ctx, cancel := context.WithCancel(ctx)
 	var group sync.WaitGroup

@@ -11,8 +11,8 @@ const (
 	headerBytes = 12
 	// longestFrame is the largest payload that pion/turn carries, in bytes.
 	longestFrame = 1536
-	// queued is how many frames may wait for one host. Further frames are dropped, so that a slow host does not delay
-	// the others.
+	// queued is the maximum number of frames in the queue for one host. Further frames are dropped, so that a slow host
+	// does not delay the others.
 	queued = 512
 	realm  = "dnet"
 )

@@ -99,7 +99,7 @@ func (p *port) WriteTo(data []byte, _ net.Addr) (int, error) {
 	return len(data), nil
 }
 
-// ReadFrom returns the next frame for this host.
+// ReadFrom implements net.PacketConn. It waits for the next frame addressed to the host that owns this TURN allocation.
 func (p *port) ReadFrom(data []byte) (int, net.Addr, error) {
 	select {
 	case f := <-p.queue:

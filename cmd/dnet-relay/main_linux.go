@@ -29,8 +29,8 @@ func main() {
 	}
 }
 
-// complain reports err to the daemon, which reads the file that this process has as stderr. It truncates the file and
-// then writes err to it. If err is nil, the file is left empty.
+// complain reports err to the daemon through stderr, which is a file that the daemon reads. The error replaces the
+// file's previous content. A nil err leaves the file empty.
 func complain(err error) {
 	_ = os.Stderr.Truncate(0) // this fails harmlessly if stderr is a terminal
 	if err != nil {
@@ -64,7 +64,8 @@ func run(directory relay.Directory) error {
 		} else if err != nil {
 			return err
 		}
-		// Configure the server on every pass, because a listen address may appear or a port become free later.
+		// Configure the server even if the file is unchanged, to retry listen addresses that failed. A missing IP
+		// address may have been assigned by now, or a busy port freed.
 		if err := server.configure(config); fmt.Sprint(err) != complaint {
 			complaint = fmt.Sprint(err)
 			complain(err)

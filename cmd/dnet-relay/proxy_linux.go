@@ -14,8 +14,8 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/udpbatch"
 )
 
-// proxy connects the local WireGuard interface to the relay servers. WireGuard sends the packets for all relayed peers
-// to its loopback socket.
+// proxy connects the local WireGuard interface to the relay servers. The proxy listens on one loopback socket, to which
+// WireGuard sends the packets for all relayed peers.
 type proxy struct {
 	socket *udpbatch.Conn
 	routes atomic.Pointer[routes]
@@ -93,9 +93,11 @@ func (p *proxy) forward() {
 	}
 }
 
-// wireGuardData is the first byte of a WireGuard data packet. Only data packets are batched on their way to the local
-// WireGuard interface. Any other packet may be a NAT traversal probe. Probes are read from a raw socket, which would
-// see a whole batch as one packet.
+// wireGuardData is the message type, found in the first byte, of a WireGuard data packet.
+//
+// The proxy batches only data packets when it delivers to the local WireGuard interface. Other packets may be NAT
+// traversal probes, which must be sent singly: they are read from a raw socket, and a raw socket sees a whole batch as
+// one packet.
 const wireGuardData = 4
 
 // deliver passes the packet in a frame from a relay server to the local WireGuard interface. It sends the packet from

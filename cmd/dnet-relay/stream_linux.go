@@ -8,10 +8,11 @@ import (
 	"time"
 )
 
-// streamSilence is how long a read or write on a TLS connection may block. A live client sends a frame every checkEach.
+// streamSilence is the timeout for a read or write on a TLS connection. A healthy connection never reaches it, because
+// clients send keepalive frames much more often (see checkEach).
 const streamSilence = 15 * time.Second
 
-// stream is a TLS connection that ends when its peer stalls.
+// stream wraps a TLS connection to put a timeout, streamSilence, on every read and write.
 type stream struct{ net.Conn }
 
 // Read implements net.Conn. It times out after streamSilence.
@@ -30,8 +31,8 @@ func (s stream) Write(data []byte) (int, error) {
 	return n, err
 }
 
-// streams is a TLS listener that wraps each connection in a stream, because pion/turn would not close a bare tls.Conn
-// whose handshake fails.
+// streams is a TLS listener whose connections have the wrapper type stream. The wrapper is needed because pion/turn
+// does not close a bare tls.Conn after a failed handshake.
 type streams struct {
 	net.Listener
 	config *tls.Config

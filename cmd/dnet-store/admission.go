@@ -24,8 +24,8 @@ import (
 // still valid, and lets hosts with the worker role write only their own records. It checks every request and stream
 // message, because a host can keep a connection open indefinitely.
 type gate struct {
-	// own is this host's certificate. A client with the same public key is always accepted. A new cluster has no list
-	// of admitted hosts yet, and this host needs access to write that list.
+	// own is this host's certificate. A client with the same public key is accepted even if the list of admitted hosts
+	// does not include it. Otherwise this host could not write the first such list in a new cluster.
 	own *x509.Certificate
 	// member is the local etcd server; nil until it has started.
 	member atomic.Pointer[etcdserver.EtcdServer]
@@ -81,7 +81,8 @@ func (g *gate) check(ctx context.Context) (host ca.Host, err error) {
 			return host, nil
 		}
 	}
-	// The local copy may lag behind the other etcd members, so confirm with a linearizable read.
+	// The local etcd database does not list the host as admitted, but it may lag behind the other members. Check again
+	// with a linearizable read.
 	latest, err := member.Range(ctx, &pb.RangeRequest{Key: key})
 	switch {
 	case err != nil && ctx.Err() != nil:

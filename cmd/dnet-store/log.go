@@ -8,8 +8,9 @@ import (
 	"go.uber.org/zap/zapcore"
 )
 
-// harmless returns the etcd log messages to suppress. The first two warn about settings that we chose deliberately. The
-// next two are logged by a new member until it has received the cluster's data.
+// harmless returns the etcd log messages to suppress. The messages about the single port and the simple token concern
+// settings that we chose deliberately. The messages about the schema and storage versions are logged by a new member
+// until it has received the cluster's data.
 func harmless() []string {
 	return []string{
 		"Running http and grpc server on single port. This is not recommended for production.",

@@ -22,13 +22,12 @@ import (
 // peerSocket is the Unix socket on which etcd receives peer traffic. It is in the membership directory, which only root can enter.
 const peerSocket = "peers.sock"
 
-// Limits of connections between etcd members.
 const (
 	// mostPeers is the maximum number of peer connections. Each member opens several.
 	mostPeers = 256
 	// greetTime is the timeout for the TLS handshake.
 	greetTime = 10 * time.Second
-	// peerSilence is the timeout for each write.
+	// peerSilence is the timeout for each write on a proxied connection between etcd members.
 	peerSilence = 5 * time.Second
 	// peerBuffer is the size of the copy buffer, in bytes.
 	peerBuffer = 32 << 10
@@ -124,9 +123,11 @@ func (d *peerDoor) pass(to, from net.Conn, host netip.Addr) {
 	}
 }
 
-// keeps reports whether a host is an etcd member, according to the local copy of the member list. That copy may be
-// stale after this member was down, but it is sure to include the current leader. The reason is that while one of three
-// members is down, the other two can make only one membership change: removing the member that is down.
+// keeps reports whether a host is an etcd member, according to the local copy of the member list.
+//
+// The local copy may be stale after downtime, but it always includes the current leader. While one of three members is
+// down, the other two cannot add a member. The only membership change that they can make is to remove the member that
+// is down.
 func (d *peerDoor) keeps(host netip.Addr) bool {
 	url := at(host, membership.PeerPort)[0].String()
 	for _, m := range d.member.Cluster().Members() {

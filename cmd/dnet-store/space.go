@@ -15,7 +15,8 @@ import (
 const (
 	// spaceCheck is how often the database size is checked. The check needs no I/O.
 	spaceCheck = time.Second
-	// reclaimTime is the timeout for one size check, including the steps to reclaim space, which need quorum.
+	// reclaimTime is the timeout for checking the database size and, if necessary, reclaiming space. Reclaiming space
+	// needs an etcd quorum.
 	reclaimTime = time.Minute
 )
 
@@ -43,8 +44,8 @@ func keepSpace(ctx context.Context, member *etcdserver.EtcdServer) {
 	}
 }
 
-// maintenance overrides the Defragment method of etcd's in-process client, which panics because that client has no
-// health notifier.
+// maintenance replaces the Defragment method of etcd's in-process client. The original method panics, because the
+// in-process client has no health notifier.
 type maintenance struct {
 	clientv3.Maintenance
 	member *etcdserver.EtcdServer

@@ -28,11 +28,12 @@ const (
 	txnMethod   = "/etcdserverpb.KV/Txn"
 )
 
-// Key prefixes in etcd; see package datastore/etcd.
+// These etcd key prefixes must match the key layout of package datastore/etcd.
 const (
 	// root is the key prefix of records.
 	root = remotestore.DefaultPrefix + "/"
-	// slots is the key prefix of the markers that clients write to find out whether a transaction was committed.
+	// slots is the etcd key prefix of commit markers. A client writes a marker in a transaction, so that it can later
+	// find out whether the transaction was committed.
 	slots = remotestore.DefaultPrefix + ".commits/"
 )
 
@@ -47,8 +48,9 @@ func (g *gate) serveWorker(ctx context.Context, w worker.Worker, method string, 
 	if !ok || method != txnMethod {
 		return nil, errWorker
 	}
-	// Reject a transaction whose failure branch writes a record. Such a write could not be authorized safely, because
-	// the failure branch also runs when one of the revision comparisons added below fails.
+	// Collect the records that the transaction writes. Only the success branch may write records. A write in the
+	// failure branch could not be authorized safely: this method adds its own revision comparisons, and the failure
+	// branch also runs when one of those fails.
 	writes, plain := recordWrites(w, txn.Success)
 	if onFailure, plainToo := recordWrites(w, txn.Failure); !plain || !plainToo || len(onFailure) > 0 {
 		return nil, errWorker
@@ -64,9 +66,9 @@ func (g *gate) serveWorker(ctx context.Context, w worker.Worker, method string, 
 	if !errors.Is(verdict, cnm.Forbidden) {
 		return nil, status.Error(codes.Unavailable, verdict.Error())
 	}
-	// The write is forbidden, but perhaps only because the worker lost a race, for example for a free address. Run the
-	// transaction without its success branch: if its comparisons fail, the worker gets the usual conflict response and
-	// tries again.
+	// The write is forbidden. The cause may be only that the worker lost a race, for example to claim a free address.
+	// To find out, run the transaction without its success branch. If the comparisons fail, the worker gets the usual
+	// conflict response and retries.
 	answer, err := handle(ctx, &pb.TxnRequest{Compare: txn.Compare, Failure: txn.Failure})
 	if response, ok := answer.(*pb.TxnResponse); err != nil || ok && !response.Succeeded {
 		return answer, err
@@ -74,9 +76,11 @@ func (g *gate) serveWorker(ctx context.Context, w worker.Worker, method string, 
 	return nil, status.Error(codes.PermissionDenied, verdict.Error())
 }
 
-// recordWrites returns the record writes among the operations, including those in nested transactions. The boolean
-// result is false if it finds an operation that the daemon never sends, such as a write to a key range or a write with
-// a lease. It is also false for a write to a key that is neither a record nor one of this worker's commit markers.
+// recordWrites returns the record puts and deletes in a worker's etcd operations, including nested transactions.
+//
+// It returns plain == false if an operation is of a kind that the daemon never sends, such as a write to a key range or
+// a write with a lease. It does the same if a written key is neither a record nor one of the worker's own commit
+// markers.
 func recordWrites(w worker.Worker, operations []*pb.RequestOp) (writes []remotestore.Write, plain bool) {
 	for _, op := range operations {
 		var write remotestore.Write
@@ -115,7 +119,7 @@ type snapshot struct {
 	ctx      context.Context
 	member   *etcdserver.EtcdServer
 	revision int64
-	// read maps each key passed to Get to its revision, or to 0 if it is missing.
+	// read maps each key passed to snapshot.Get to the key's etcd revision. The revision of a missing key is 0.
 	read  map[string]int64
 	lists map[string][]cnm.KeyValue
 }
@@ -168,7 +172,7 @@ func (s *snapshot) guards() (out []*pb.Compare) {
 	return out
 }
 
-// register adds members.ListMethod to etcd's server.
+// register adds a custom gRPC method, members.ListMethod, to etcd's server. The method lists the etcd members.
 func (g *gate) register(server *grpc.Server) {
 	service, method, _ := strings.Cut(members.ListMethod[1:], "/")
 	list := func(ctx context.Context, _ any) (any, error) {

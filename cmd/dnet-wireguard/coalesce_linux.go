@@ -6,7 +6,8 @@ import (
 	"syscall"
 )
 
-// Header offsets and flags of a packet between hosts, which is VXLAN (RFC 7348) over IPv6 without a UDP checksum.
+// These constants locate the headers in an overlay packet, and define its VXLAN flag. Overlay packets are VXLAN (RFC
+// 7348) over IPv6, without a UDP checksum.
 const (
 	outerUDPAt  = ipv6Size
 	vxlanAt     = outerUDPAt + udpSize

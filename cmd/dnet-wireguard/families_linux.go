@@ -8,9 +8,11 @@ import (
 	"golang.zx2c4.com/wireguard/conn"
 )
 
-// families wraps two instances of wireguard-go's default Bind, one for sending over IPv4 and one for IPv6. This works
-// around a bug: a single instance reuses pooled destination addresses across both families, and after an IPv4 packet it
-// overwrites only four bytes of an IPv6 address, so the packet goes to the wrong host.
+// families is a conn.Bind that uses two instances of wireguard-go's default Bind: one sends IPv4 and the other IPv6.
+//
+// It works around a bug in the default Bind, which takes destination address buffers for both families from one pool.
+// Once a buffer has held an IPv4 address, only four bytes of an IPv6 address are copied into it. The IPv6 packet then
+// goes to the wrong host.
 type families struct {
 	conn.Bind // for the methods that need no socket
 	open      atomic.Pointer[[2]conn.Bind]
@@ -18,8 +20,8 @@ type families struct {
 
 func newFamilies() *families { return &families{Bind: conn.NewStdNetBind()} }
 
-// Open implements conn.Bind. It opens one Bind for IPv4, and copies that struct to get a second Bind for IPv6. The two
-// share their sockets. They do not share buffers, because the buffer pools are still empty at the time of the copy.
+// Open implements conn.Bind. It opens a Bind for IPv4, and makes a shallow copy of it for IPv6. The two Binds share
+// their sockets. Each gets its own buffers, because the buffer pools are still empty when the copy is made.
 func (f *families) Open(port uint16) ([]conn.ReceiveFunc, uint16, error) {
 	if f.open.Load() != nil {
 		return nil, 0, conn.ErrBindAlreadyOpen

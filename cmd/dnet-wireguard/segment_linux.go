@@ -10,7 +10,7 @@ import (
 type segmenter struct {
 	header
 	packet []byte
-	// done counts the segments that next has returned.
+	// done is the number of segments produced so far.
 	done int
 }
 
@@ -78,8 +78,8 @@ func (s *segmenter) next(to []byte) int {
 	} else {
 		s.packet = nil
 	}
-	// The checksum field holds the pseudo-header sum for the unsegmented packet. Replace that packet's length in the
-	// sum with this segment's.
+	// Compute the segment's TCP checksum. The checksum field starts with the pseudo-header sum of the unsegmented
+	// packet, so subtract that packet's TCP length and add the segment's TCP length.
 	put16(tcp[tcpChecksum:], ^sum(tcp, uint32(^uint16(len(whole)-s.checksumStart))+uint32(len(tcp))))
 	return size
 }

@@ -111,7 +111,7 @@ func run(ctx context.Context, config engine.Config, out io.Writer) error {
 	if err := e.Cluster().Matched(waiting); err != nil {
 		return err
 	}
-	// An internal network needs no gateway bridge, NAT or forwarding on the host.
+	// Make the network internal, so that it needs no gateway bridge, NAT or IP forwarding on the host.
 	n, err := e.EnsureNetwork(ctx, networkName, engine.WithDriver("overlay"), engine.WithoutOutside())
 	if err != nil {
 		return err

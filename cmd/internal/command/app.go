@@ -24,7 +24,8 @@ type Options struct {
 	Stdin, Stdout, Stderr *os.File
 	Getenv                func(string) string
 	Version               string
-	// Daemon implements "dnet daemon" and "dnet config". It may be nil only if no command is run.
+	// Daemon implements "dnet daemon" and "dnet config". It is required for running commands. Callers that only inspect
+	// the command tree may leave it nil.
 	Daemon Daemon
 	Plugin Plugin
 	// Compose reads Compose files. Commands that read declarations require it.
@@ -156,7 +157,8 @@ func (a *app) client() (*client.Client, error) {
 	return client.New(host, options...)
 }
 
-// asking adapts a function that needs a client to a cobra run function.
+// asking returns a cobra RunE function that creates a client for the daemon, passes the client to the callback, and
+// then closes the client.
 func (a *app) asking(do func(ctx context.Context, c *client.Client, args []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		c, err := a.client()

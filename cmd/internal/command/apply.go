@@ -140,9 +140,10 @@ func (a *app) approve(ctx context.Context, c *client.Client, declared httpapi.Ap
 
 // sendDeclaration sends a declaration (the desired networks and services) to the daemon.
 //
-// An older daemon does not record which file each object came from, so it might delete objects that another file
-// declared. With such a daemon, sendDeclaration first does a dry run, and fails if that would delete anything.
-// Deletions are allowed only if the user gave --owner explicitly and declared.Keep is empty.
+// An older daemon does not record which file each object came from, and might delete objects that another file
+// declared. With such a daemon, sendDeclaration first does a dry run, and fails if the dry run lists any deletion. The
+// exception is when the user gave --owner and no objects need protecting (declared.Keep is empty): deletions are then
+// allowed.
 func sendDeclaration(ctx context.Context, c *client.Client, declared httpapi.Apply, dryRun bool) (httpapi.ApplyReport, error) {
 	report, err := c.Apply(ctx, declared, dryRun)
 	if !errors.Is(err, cnm.Invalid) || !strings.Contains(err.Error(), "json: unknown field") {
@@ -164,9 +165,9 @@ func sendDeclaration(ctx context.Context, c *client.Client, declared httpapi.App
 	return c.Apply(ctx, declared, dryRun)
 }
 
-// declare sends a declaration to the daemon, prints the resulting changes, and reports whether there are any. In a dry
-// run it prints the changes that would be made, followed by the command argument, which is the command line that would
-// apply them.
+// declare sends a declaration to the daemon, prints the resulting changes, and reports whether there are any. A dry run
+// only prints the planned changes, and then suggests a command line that would apply them. The caller supplies that
+// command line in the "command" parameter.
 func (a *app) declare(ctx context.Context, c *client.Client, declared httpapi.Apply, dryRun bool, form *formatter, command string) (differs bool, err error) {
 	report, err := sendDeclaration(ctx, c, declared, dryRun)
 	if err != nil {

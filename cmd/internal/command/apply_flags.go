@@ -36,8 +36,9 @@ func (a *app) source(f declarationFlags) declaration.Source {
 	return declaration.Source{Files: f.files, Owner: f.owner, Stdin: a.Stdin, Compose: a.Compose, ComposeOptions: f.compose}
 }
 
-// defaultFiles returns the paths to read when -f is not given. It returns "." if a Compose flag or $COMPOSE_FILE is
-// set. Failing that, it returns "-" if the standard input is redirected, and otherwise nil.
+// defaultFiles returns the paths to read when the user gives no -f flag. If a Compose flag or $COMPOSE_FILE is set, the
+// result is the current directory. Otherwise, if stdin is redirected, the result is "-" (stdin). In all other cases the
+// result is nil.
 func (a *app) defaultFiles(f declarationFlags) []string {
 	if a.Getenv("COMPOSE_FILE") != "" || f.compose.ProjectName != "" || len(f.compose.Profiles)+len(f.compose.EnvFiles) > 0 {
 		a.notef("note: no -f: using the Compose project of the current directory\n")
@@ -54,7 +55,8 @@ func (a *app) applyLine(f declarationFlags) string {
 	if slices.ContainsFunc(slices.Concat(f.files, f.compose.EnvFiles), declaration.IsPipe) {
 		return `give the same input and flags to "apply", without --dry-run`
 	}
-	// Repeat the Compose environment variables, because the user may have set them for this invocation only.
+	// Prefix the suggested command line with the Compose environment variables, because the user may have set them only
+	// for the dry run.
 	line := ""
 	for _, name := range []string{"COMPOSE_FILE", "COMPOSE_PATH_SEPARATOR", "COMPOSE_PROJECT_NAME", "COMPOSE_PROFILES", "COMPOSE_ENV_FILES", "COMPOSE_DISABLE_ENV_FILE"} {
 		if value := a.Getenv(name); value != "" {

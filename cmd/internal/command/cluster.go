@@ -128,8 +128,8 @@ In a cluster created by "dnet cluster init", STORE shows which hosts are etcd me
 // rotationPause is the polling interval while waiting for a key rotation.
 const rotationPause = 300 * time.Millisecond
 
-// quietTime is how long a command waits for a host that sends no heartbeats. The oldest dnet release sends one every 30
-// seconds.
+// quietTime is the maximum age of a host's last heartbeat. Beyond it, a command that follows a key rotation stops
+// waiting for the host. The oldest dnet release sends a heartbeat every 30 seconds.
 const quietTime = 90 * time.Second
 
 func (a *app) clusterRotateCommand() *cobra.Command {
@@ -191,7 +191,8 @@ func (a *app) followRotation(ctx context.Context, c *client.Client, number int) 
 	}
 }
 
-// outsideCluster adds advice to the error that this host is not in a cluster.
+// outsideCluster adds advice on creating or joining a cluster if err is an Unsupported error, which here means that the
+// host is not in a cluster. Other errors are returned unchanged.
 func outsideCluster(err error) error {
 	if errors.Is(err, cnm.Unsupported) {
 		return advise(err, "create a cluster with \"dnet cluster init\", or join one")

@@ -65,7 +65,8 @@ func serviceNames(ctx context.Context, c *client.Client) (out []string, err erro
 	return out, err
 }
 
-// inOrder completes the nth argument with the nth completion, and offers nothing beyond the last.
+// inOrder returns a shell completion function that completes positional argument i with steps[i]. It offers no
+// completions for any further arguments.
 func inOrder(steps ...completion) completion {
 	return func(cmd *cobra.Command, args []string, begun string) ([]string, cobra.ShellCompDirective) {
 		if len(args) >= len(steps) {

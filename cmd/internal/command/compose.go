@@ -32,9 +32,9 @@ func wantContainers(ctx context.Context, c *client.Client, project declaration.D
 		"start each with: "+shellcmd.New("dnet run -d --network none").Flag("--name", names[0]).String()+" PROGRAM")
 }
 
-// avoidInternal corrects a Compose project that publishes ports on an existing internal network. This can happen
-// because the Compose file does not say that such a network is internal. The ports are moved from the network
-// attachment to the container itself, and are then published on the network that provides the container's default
+// avoidInternal corrects a Compose project that publishes ports on an existing internal network. A Compose file does
+// not say whether an existing network is internal, so the daemon is asked. Each affected port is moved from the network
+// attachment to the container itself. The port is then published on the network that provides the container's default
 // route.
 func (a *app) avoidInternal(ctx context.Context, c *client.Client, project httpapi.Declaration) error {
 	existing, err := c.Networks(ctx, client.NetworkFilter{})

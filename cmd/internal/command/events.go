@@ -33,7 +33,7 @@ func eventFilters() map[string]func(httpapi.Event, string) bool {
 // eventFlags holds the flags of dnet events.
 type eventFlags struct {
 	since uint64
-	// from hides events before this time; zero hides none.
+	// from is the time of the earliest event to show. The zero time shows all events.
 	from    time.Time
 	count   int
 	form    formatter
@@ -90,7 +90,7 @@ func (a *app) follow(ctx context.Context, c *client.Client, v view[httpapi.Event
 		if err != nil {
 			return err
 		}
-		// A notice of missed events passes every filter.
+		// Never filter out a "missed" event, which tells the user that some events were lost.
 		if event.Action != "missed" && (event.Time.Before(f.from) || len(v.keep([]httpapi.Event{event}, f.filters)) == 0) {
 			continue
 		}

@@ -68,8 +68,8 @@ on the daemon's host.`,
 }
 
 // programOf validates the arguments of a command that runs a program, such as "dnet exec CONTAINER [--] PROGRAM". It
-// returns args without the optional "--". The strings after args are the names of the positional arguments that must
-// precede the program, such as "CONTAINER". The program's own arguments are not validated, so they may be empty.
+// returns args without the optional "--". The "before" parameter names the positional arguments that must precede the
+// program, such as "CONTAINER". The program's own arguments are not validated, and may be empty strings.
 func programOf(args []string, before ...string) ([]string, error) {
 	words := len(before)
 	if len(args) > words && args[words] == "--" {
@@ -108,8 +108,10 @@ func findProgram(name string) (string, error) {
 }
 
 // notStarted prints why a program cannot be started, and returns an error that carries the exit code a shell would use.
-// The string slice holds the program's arguments. If the program is not found but its first argument is an executable,
-// the user probably began with a Docker image name, so notStarted suggests omitting the image.
+// The "follows" parameter holds the program's arguments.
+//
+// If the program is not found but follows[0] is an executable, the user probably typed an image name first, as in
+// "docker run IMAGE COMMAND". notStarted then suggests omitting the image name.
 func (a *app) notStarted(err error, follows []string) error {
 	if errors.Is(err, cnm.Invalid) {
 		return err // a mistake in dnet's own flags

@@ -31,10 +31,10 @@ func advise(err error, advice string) error {
 	return &advised{err, advice}
 }
 
-// Error returns the error without the advice.
+// Error returns the wrapped error's message. It omits the advice for the user, which is printed separately.
 func (a *advised) Error() string { return a.err.Error() }
 
-// Unwrap returns the error without the advice.
+// Unwrap returns the wrapped error.
 func (a *advised) Unwrap() error { return a.err }
 
 // end prints an error and returns the exit code.

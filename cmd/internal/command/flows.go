@@ -123,12 +123,12 @@ func (a *app) followFlows(ctx context.Context, c *client.Client, filter client.F
 	return nil
 }
 
-// newConnections returns the number of connections in f that have not been printed yet. The "shown" parameter is the
-// report that was last printed for the same flow.
+// newConnections returns how many of a flow's connections have not been printed yet. f is the flow's latest report, and
+// "shown" is the report that was last printed.
 //
-// The result is normally the difference between the two counts, because the hosts at both ends report the same
-// connections at about the same time. But if f began after the printed report ended, the result is f's whole count.
-// That happens when a restarted daemon counts from zero.
+// The result is normally f.Count minus shown.Count. The counts are comparable even if they come from the hosts at
+// opposite ends of the flow, because both hosts report the same connections at about the same time. If f began after
+// the printed report ended, as when a restarted daemon counts from zero, the result is f.Count.
 func newConnections(shown, f httpapi.Flow) uint64 {
 	switch {
 	case f.First.After(shown.Last.Add(time.Second)):
@@ -154,7 +154,8 @@ func (a *app) showFlow(form *formatter, f httpapi.Flow, count uint64) error {
 	return form.print(f)
 }
 
-// warnOfFlowHosts warns of hosts that have failed or missed flows since the previous report.
+// warnOfFlowHosts compares each host's status with the previous flow report. It prints a warning for a host that has a
+// new error, and for a host that has failed to record more flows because of its limits.
 func (a *app) warnOfFlowHosts(before, hosts []httpapi.FlowHost) {
 	for _, h := range hosts {
 		var was httpapi.FlowHost

@@ -18,7 +18,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// shortID is how many characters of an id are shown.
+// shortID is the number of characters to which IDs are truncated for display.
 const shortID = 12
 
 // cut truncates an ID for display, unless the whole argument is true.
@@ -29,8 +29,8 @@ func cut(id string, whole bool) string {
 	return id[:shortID]
 }
 
-// cutName truncates a container ID for display, unless the "whole" parameter is true. Only long hexadecimal IDs are
-// truncated, because a container ID can also be a name that the user chose.
+// cutName shortens a container ID for display, unless the "whole" parameter is true. It shortens only long hexadecimal
+// IDs. Any other ID may be a name that the user chose, and is returned in full.
 func cutName(name string, whole bool) string {
 	if whole {
 		return name
@@ -51,7 +51,8 @@ type formatter struct {
 	of reflect.Type
 }
 
-// addFormat adds the flag --format. Templates are executed with a T, once for each item of a list.
+// addFormat adds the --format flag to cmd. T is the type of the values that a --format template is executed with. For a
+// list, T is the item type, and the template is executed once per item.
 func addFormat[T any](a *app, cmd *cobra.Command, form *formatter, normal string) {
 	bindFormat[T](a, cmd, form, normal, "")
 }
@@ -137,7 +138,8 @@ func (f *formatter) print(value any) error {
 
 func (f *formatter) execute(out io.Writer, value any) error {
 	if f.of.Kind() == reflect.Interface {
-		// The value's type is known only now, so check the template's fields again.
+		// The template was first checked against an interface type, which has no fields. Check it again against the
+		// value's concrete type.
 		of := formatter{app: f.app, of: reflect.TypeOf(value)}
 		if err := of.Set(f.text); err != nil {
 			return invalid("format", f.text, err.Error())

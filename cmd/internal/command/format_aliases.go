@@ -16,8 +16,8 @@ import (
 // This file lets --format templates use Docker's and podman's field names. Each such alias is a function that takes one
 // of dnet's API types, and returns a value with the nested fields that Docker has.
 
-// dockerFields returns the functions that compute Docker's and podman's template fields from dnet's API types. They are
-// keyed by API type and then by field name.
+// dockerFields returns the functions that compute Docker's and podman's template fields from dnet's API types. The
+// outer map is keyed by dnet's API type, and the inner map by Docker's or podman's field name.
 func dockerFields() map[reflect.Type]map[string]any {
 	return map[reflect.Type]map[string]any{
 		reflect.TypeFor[httpapi.Network](): {
@@ -178,12 +178,14 @@ func dockerFunctions() template.FuncMap {
 
 func dockerFunction(of reflect.Type, field string) string { return "docker" + of.Name() + "_" + field }
 
-// otherwise rewrites a template field chain that starts with one of Docker's field names. For example, .IPAM.Config
-// becomes (f .).Config, where f is the function that computes Docker's IPAM field. The receiver argument is "." or a
-// template variable, and has the given type.
+// otherwise translates a template expression that uses a Docker field name into a function call. For example,
+// .IPAM.Config becomes (f .).Config, where f is the function that computes Docker's IPAM field.
 //
-// It returns the new node, the remaining field names, and the result type of f. The node is nil if names[0] is not one
-// of Docker's fields.
+// The expression is given in parts: receiver is "." or a template variable, "of" is the receiver's type, and names
+// lists the fields that follow.
+//
+// The results are the new parse node, names[1:], and the result type of f. The node is nil if names[0] is not a Docker
+// field.
 func otherwise(of reflect.Type, receiver string, names []string) (node parse.Node, rest []string, result reflect.Type) {
 	for of != nil && of.Kind() == reflect.Pointer {
 		of = of.Elem()

@@ -77,8 +77,9 @@ func (c *fieldChecker) pipe(pipe *parse.PipeNode, dot reflect.Type) reflect.Type
 	return value
 }
 
-// argument checks one argument of a template command, and returns its type. If the argument uses one of Docker's field
-// names, it is replaced in the parse tree, through *place, with a call of the function that computes the field.
+// argument checks the fields in one argument of a template command, and returns the argument's type. The "place"
+// parameter points to the argument's position in the parse tree. If the argument uses a Docker field name, *place is
+// overwritten with a call to the function that computes the field.
 func (c *fieldChecker) argument(place *parse.Node, node parse.Node, dot reflect.Type) reflect.Type {
 	own := func(receiver string, of reflect.Type, names []string) reflect.Type {
 		if !hasField(of, names[0]) {
@@ -120,7 +121,8 @@ func hasField(t reflect.Type, name string) bool {
 	return found
 }
 
-// fields returns the type at the end of a chain of field names.
+// fields returns the type of a field selector such as .A.B, applied to a value of type t. It returns nil if the type is
+// unknown, and also records an error in c.err if a field does not exist.
 func (c *fieldChecker) fields(t reflect.Type, names []string) reflect.Type {
 	for _, name := range names {
 		if t == nil {
@@ -157,7 +159,8 @@ func (c *fieldChecker) fields(t reflect.Type, names []string) reflect.Type {
 	return t
 }
 
-// elementOf returns the element type of a range over t.
+// elementOf returns the type of the items that a template's {{range}} action yields for a value of type t. It returns
+// nil if the item type is unknown.
 func elementOf(t reflect.Type) reflect.Type {
 	if t == nil {
 		return nil

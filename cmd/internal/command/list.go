@@ -32,7 +32,7 @@ type listFlags struct {
 	filters      []string
 }
 
-// bindList adds the flags to a command that lists the items of a view.
+// bindList adds the flags --format, --quiet, --no-trunc and --filter to a list command, and binds them to f.
 func bindList[T any](a *app, cmd *cobra.Command, v view[T], f *listFlags) {
 	flags, filters := cmd.Flags(), v.keys()
 	addFormat[T](a, cmd, &f.form, "table")

@@ -12,9 +12,11 @@ import (
 // another program.
 const program = "program"
 
-// normalize rewrites arguments from the syntax of moby/libnetwork's dnet into the syntax that cobra expects. In the old
-// syntax, a long flag may have one dash (-no-trunc). Also, -d before any command name selects the "daemon" command, and
-// the other flags at that position belong to "daemon". Flag values and arguments after "--" are left unchanged.
+// normalize rewrites command-line arguments from the legacy syntax of moby/libnetwork's dnet into the syntax that cobra
+// expects. Flag values and arguments after "--" are left unchanged.
+//
+// The legacy syntax differs in two ways. A long flag may have one dash, as in -no-trunc. And "dnet -d FLAGS" means
+// "dnet daemon FLAGS".
 //
 // The "bare" parameter, if not empty, is the default command to insert when args name no command.
 func normalize(root *cobra.Command, args []string, bare string) []string {
@@ -48,10 +50,10 @@ type normalizer struct {
 	out     []string
 	// daemon is set if the arguments select the "daemon" command.
 	daemon bool
-	// first is the index of the first command name among the rewritten arguments, or negative if none has been seen
-	// yet.
+	// first is the index in normalizer.out of the first subcommand name. It is negative until a subcommand has been
+	// parsed.
 	first int
-	// words is set once a positional argument has been seen.
+	// words is true once a positional argument has been parsed. Later arguments are then not treated as subcommands.
 	words bool
 }
 
@@ -106,9 +108,11 @@ func (n *normalizer) word(arg string, rest []string) []string {
 
 // flagged is the result of parsing one command-line argument that sets a flag.
 type flagged struct {
-	// arg is the argument with the right number of dashes, or empty if it held only -d.
+	// arg is the command-line argument as cobra expects it, with two dashes before a long flag. It is empty if the
+	// argument was only -d or --daemon.
 	arg string
-	// daemon is set if -d or --daemon was removed from the argument, before any command.
+	// daemon is true if the argument contained -d or --daemon and came before any subcommand. The flag is then omitted
+	// from the arg field.
 	daemon bool
 	// takesNext says that the next argument is the flag's value.
 	takesNext bool

@@ -27,7 +27,8 @@ func checkName(what, name string) error {
 	return nil
 }
 
-// checkNewNames validates the names of objects that are about to be created.
+// checkNewNames returns an error if any of the names is invalid for a new object. The "what" parameter describes the
+// name in the error message.
 func checkNewNames(what string, names ...string) error {
 	for _, name := range names {
 		if err := cnm.CheckNewName(what, name); err != nil {
@@ -122,9 +123,10 @@ func parsePairs(what string, texts []string) (map[string]string, error) {
 	return out, nil
 }
 
-// splitOptions splits options at commas, as in a=1,b=2, like the dnet of moby/libnetwork. It does not split at a comma
-// if the next piece has no "=" or starts with "net.". No option's name starts with "net.", so such a piece must
-// continue a value that is a list of sysctls.
+// splitOptions splits each text into options at commas, as in a=1,b=2. The dnet of moby/libnetwork does the same.
+//
+// A comma stays part of the preceding value if the text up to the next comma has no "=" or starts with "net.". The
+// "net." rule keeps a list of sysctls in one value. It is safe because no option name starts with "net.".
 func splitOptions(texts []string) (out []string) {
 	for _, text := range texts {
 		for i, piece := range strings.Split(text, ",") {

@@ -122,7 +122,8 @@ func (e *egressFlags) rule(flags *pflag.FlagSet, policy string) (_ *httpapi.Egre
 	return &e.EgressRule, err
 }
 
-// allPolicies returns the ingress policies of a network, or of all, and then the egress policies.
+// allPolicies returns a network's ingress policies followed by its egress policies. If network is empty, it returns the
+// policies of all networks.
 func allPolicies(ctx context.Context, c *client.Client, network string) ([]httpapi.Policy, error) {
 	ingress, err := c.Policies(ctx, network)
 	if err != nil {

@@ -30,7 +30,8 @@ func (f *processFlags) bind(flags *pflag.FlagSet) {
 type process struct {
 	path, dir string
 	env       []string
-	// background is the pipe on which a detached command's start is reported, or nil.
+	// background is the pipe used to tell the foreground dnet process that a detached command has started. It is nil if
+	// the command is not detached.
 	background *os.File
 }
 
@@ -89,8 +90,8 @@ func (a *app) backgroundPipe() *os.File {
 	return os.NewFile(backgroundDescriptor, "background")
 }
 
-// released tells the foreground dnet process that the detached command has started, by sending it the container's name.
-// That process prints the name and exits.
+// released writes the container's name to the pipe, to tell the foreground dnet process that the detached command has
+// started. The foreground process then prints the name and exits.
 func (a *app) released(pipe *os.File, name string) {
 	_, _ = io.WriteString(pipe, name+"\n") // the foreground process may have been killed
 	_ = pipe.Close()

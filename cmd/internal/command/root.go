@@ -108,8 +108,8 @@ func group(cmd *cobra.Command, below ...*cobra.Command) *cobra.Command {
 	return cmd
 }
 
-// exactly returns a validator that requires one positional argument for each of the names. Its error names the missing
-// arguments.
+// exactly returns a cobra validator that requires exactly len(names) positional arguments. The names appear in the
+// error message for missing arguments.
 func exactly(names ...string) cobra.PositionalArgs {
 	return func(_ *cobra.Command, args []string) error { return count(args, len(names), names) }
 }
@@ -120,7 +120,7 @@ func atLeast(names ...string) cobra.PositionalArgs {
 	return func(_ *cobra.Command, args []string) error { return count(args, -1, names) }
 }
 
-// atMost returns a validator that allows at most as many positional arguments as there are names.
+// atMost returns a cobra validator that allows at most len(names) positional arguments.
 func atMost(names ...string) cobra.PositionalArgs {
 	return func(_ *cobra.Command, args []string) error { return count(args, len(names), nil) }
 }

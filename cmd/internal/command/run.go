@@ -18,7 +18,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// cleanWait is the timeout for deleting the sandbox after the command exits. The daemon deletes whatever remains.
+// cleanWait is the timeout for deleting a container's sandbox after its command exits. If the request fails, the daemon
+// deletes the sandbox when the "dnet run" process exits.
 const cleanWait = 30 * time.Second
 
 // runFlags holds the flags of dnet run.

@@ -124,7 +124,8 @@ func findService(ctx context.Context, c *client.Client, argument string) (httpap
 	if errors.Is(err, cnm.NotFound) {
 		return found, advise(err, "to list services, run: dnet service ls")
 	}
-	// A name without a network refers to the default network, so reject a match that the daemon found in another one.
+	// A service name without a .NETWORK suffix refers to the default network. If the daemon found the name in a
+	// different network, report "not found" and suggest the full name.
 	if err == nil && network == "" && info.DefaultNetwork != "" && !strings.HasPrefix(found.ID, argument) {
 		err = fmt.Errorf("service %q: not found in network %q; did you mean \"%s.%s\"?", name, info.DefaultNetwork, found.Name, found.Network)
 		return found, cnm.E("", cnm.NotFound, err)

@@ -12,7 +12,8 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 )
 
-// nameWidth limits names so that an IPv6 VIP and the backend count still fit in lineWidth.
+// nameWidth is the maximum width of a service or network name in the table of services. It leaves room on the line for
+// an IPv6 VIP and the backend count.
 const nameWidth = 24
 
 const floatingUsage = "keep each IP address of --publish on one live host, which announces it"

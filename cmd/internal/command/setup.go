@@ -110,8 +110,8 @@ func (a *app) setupContainerdCommand() *cobra.Command {
 	return cmd
 }
 
-// carryOut prints a setup plan, and applies it unless this is a dry run. Its error parameter takes the error from
-// building the plan. If that error is not nil, carryOut returns it and does nothing else.
+// carryOut prints a setup plan, and applies it unless this is a dry run. The "failed" parameter is the error from
+// building the plan. If it is not nil, carryOut only returns it.
 func (a *app) carryOut(ctx context.Context, f setupFlags, plan *setup.Plan, failed error) error {
 	if failed != nil {
 		return failed

@@ -18,5 +18,5 @@ func ownSession() *syscall.SysProcAttr { return nil }
 
 func keepFromPrograms(int) {}
 
-// signalNumber returns the number of SIGINT, the only signal here.
+// signalNumber always returns 2, the number of SIGINT, because dnet handles no other signal on non-Unix systems.
 func signalNumber(os.Signal) int { return 2 }

@@ -7,7 +7,8 @@ import (
 	"syscall"
 )
 
-// programSignals returns the signals to forward to the child, and those to ignore because the terminal also sends them to the child.
+// programSignals returns two lists of signals. dnet must forward the signals in the first list to its child process. It
+// must ignore the signals in the second list, because the terminal already sends them to the child.
 func programSignals(atTerminal bool) (passOn, here []os.Signal) {
 	passOn = []os.Signal{syscall.SIGTERM, syscall.SIGHUP, syscall.SIGUSR1, syscall.SIGUSR2}
 	keys := []os.Signal{syscall.SIGINT, syscall.SIGQUIT}

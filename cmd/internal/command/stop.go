@@ -23,7 +23,8 @@ import (
 // stopWait is the default grace period of dnet stop, in seconds, as in Docker.
 const stopWait = 10
 
-// killWait is how long to wait for the daemon to remove a killed container by itself, before asking it to.
+// killWait is how long to wait for the daemon to remove a killed container automatically. After this time, dnet
+// requests the removal explicitly.
 const killWait = 2 * time.Second
 
 func (a *app) stopCommand() *cobra.Command {
@@ -140,8 +141,8 @@ func stop(ctx context.Context, c *client.Client, name string, wait time.Duration
 			return nil
 		}
 	}
-	// The daemon has not yet deleted the sandbox by itself, so request the deletion explicitly. If the daemon is just
-	// slow, the request waits for it. If the deletion fails, the request returns the cause.
+	// The daemon has not yet deleted the sandbox automatically, so request the deletion. If the automatic deletion is
+	// merely slow, the request blocks until it has finished. If the deletion fails, the request returns the cause.
 	ctx, cancel := context.WithTimeout(ctx, cleanWait)
 	defer cancel()
 	if err := c.DeleteSandbox(ctx, id, true); !errors.Is(err, cnm.NotFound) {

@@ -14,7 +14,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// daemonName is the command that `dnet -d` means.
+// daemonName is the name of the subcommand that runs the daemon. "dnet -d" is short for "dnet daemon".
 const daemonName = "daemon"
 
 func (a *app) daemonCommand() *cobra.Command {

@@ -88,7 +88,8 @@ func (a *app) measure(ctx context.Context, c *client.Client, form *formatter, co
 	return nil
 }
 
-// difference returns the rates between two readings, highest first. A new or re-created interface counts from zero.
+// difference returns each interface's traffic rate between two readings of the counters, highest rate first. For an
+// interface that was created or re-created in between, the earlier reading is taken to be zero.
 func difference(before, now []httpapi.SandboxStatistics, seconds float64) []rate {
 	type key struct{ sandbox, name string }
 	old := map[key]httpapi.InterfaceStatistics{}

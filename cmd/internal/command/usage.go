@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// lineWidth is the number of columns that flag lists and compact tables fit in.
+// lineWidth is the maximum width, in characters, of a line in flag lists and compact tables.
 const lineWidth = 120
 
 // writeUsage replaces cobra's usage text, which omits aliases from command lists and appends

@@ -31,17 +31,18 @@ import (
 type sources struct {
 	declaration.ComposeRequest
 	environment types.Mapping
-	// paths lists Files and the files that they include or extend.
+	// paths lists the paths of the project's Compose files, and of all files that they include or extend.
 	paths []string
 	// places maps keys such as "networks/web" to positions such as "compose.yaml:3".
 	places map[string]string
-	// emptyServices and emptyNetworks record an explicit "services: {}" and "networks: {}".
+	// emptyServices is true if a Compose file explicitly contains "services: {}". emptyNetworks is the same for
+	// "networks: {}".
 	emptyServices, emptyNetworks bool
 	notes                        []string
 }
 
-// projectDirectory returns the directory against which relative paths are resolved. It also provides the default
-// project name.
+// projectDirectory returns the Compose project's directory. Relative paths are resolved against this directory, and the
+// default project name is derived from it.
 func (s *sources) projectDirectory() string {
 	if len(s.Files) == 0 || declaration.IsPipe(s.Files[0].Path) {
 		return "."
@@ -189,7 +190,8 @@ func (s *sources) expand(path string) string {
 	return path
 }
 
-// checkIncludedEnvironment limits the size of an included project's environment files, which the loader reads by itself.
+// checkIncludedEnvironment returns an error if an environment file of an included Compose project exceeds
+// inputfile.MaxSize. The check is needed because the Compose loader reads those files directly.
 func (s *sources) checkIncludedEnvironment(directory string, include *yaml.Node) error {
 	fields := inputfile.Fields(include)
 	var paths []string

@@ -43,10 +43,12 @@ type File struct {
 type ComposeRequest struct {
 	ComposeOptions
 	Files []File
-	// Directory is set if the user gave the project's directory instead of its files.
+	// Directory is the path of the Compose project's directory, if the user named a directory. It is empty if the user
+	// named the Compose files.
 	Directory string
-	// Defaults counts the entries at the start of Files that the user did not name. They were found in Directory under
-	// default names such as compose.yaml. If $COMPOSE_FILE is set, its files replace those entries.
+	// Defaults is the number of files that were found automatically in the project's directory, under default names
+	// such as compose.yaml. These files come first in the Files field. If $COMPOSE_FILE is set, the files that it lists
+	// are used in their place.
 	Defaults int
 }
 
@@ -57,7 +59,8 @@ type ComposeProject struct {
 	Files []string `json:"files,omitempty"`
 	// NetworkNames maps each network's key in the Compose file to its actual name.
 	NetworkNames map[string]string `json:"network_names,omitempty"`
-	// Extensions are the x-dnet sections, each as a declaration.
+	// Extensions holds the Compose file's "x-dnet" sections, which contain dnet's own settings. Each section is encoded
+	// as a dnet declaration in JSON.
 	Extensions []json.RawMessage `json:"extensions,omitempty"`
 }
 
@@ -119,8 +122,8 @@ func dropLines(nodes []*yaml.Node) {
 	}
 }
 
-// skip handles files that are in the project's directory but are not part of the project. For each such file it adds a
-// note for the user. It also adds the file's policies to p.Keep, so that applying the project does not delete them.
+// skip adds a note for the user about each file that is in the Compose project's directory but is not part of the
+// project. It also lists the policies of such a file in p.Keep, so that applying the project does not delete them.
 func (p *ComposeProject) skip(others []document) {
 	read := make(map[string]bool)
 	for _, path := range p.Files {

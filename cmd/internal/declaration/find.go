@@ -39,15 +39,18 @@ func (d document) top() map[string]*yaml.Node {
 	return inputfile.Fields(d.nodes[0])
 }
 
-// found holds the files at the paths that the user gave, sorted into Compose files, dnet declarations and others.
+// found holds the input files that the user's paths refer to, grouped by kind: Compose files, dnet declarations and
+// other files.
 type found struct {
 	compose, declarations []document
-	// directory is set if the user gave the Compose project's directory instead of its files.
+	// directory is the path of the Compose project's directory, if the user named a directory. It is empty if the user
+	// named the Compose files.
 	directory string
-	// defaults is how many of the leading Compose files were found in the directory by their default names, such as
-	// compose.yaml.
+	// defaults is the number of Compose files that were found automatically, under default names such as compose.yaml.
+	// These files come first in found.compose.
 	defaults int
-	// others are the remaining files in the directories of a project.
+	// others holds all YAML and JSON files in the Compose project's directories. It is used to tell the user which
+	// files are not applied.
 	others []document
 	notes  []string
 }
@@ -140,7 +143,8 @@ func setsComposeFile(directory string, envFiles []string) bool {
 	return false
 }
 
-// IsPipe reports whether a path is a stream or a file descriptor, whose name says nothing about its content.
+// IsPipe reports whether path refers to stdin, an inherited file descriptor, or a special file such as a named pipe.
+// Such a path says nothing about the format of the content.
 func IsPipe(path string) bool {
 	if path == Stdin || path == "/dev/stdin" || strings.HasPrefix(path, "/dev/fd/") || strings.HasPrefix(path, "/proc/self/fd/") {
 		return true
@@ -174,9 +178,9 @@ var (
 	composeChanges = []string{"compose.override.yml", "compose.override.yaml", "docker-compose.override.yml", "docker-compose.override.yaml"}
 )
 
-// projectIn returns the files that make up a Compose project, or nil if there are none. If the list has just one file,
-// that file may have any name. In a longer list, the main file must have a default name such as compose.yaml; it is
-// returned together with its override file, if any.
+// projectIn picks the files of a Compose project from the files of a directory. It returns nil if there is no project.
+// If the directory has only one file, the Compose file may have any name. Otherwise the main file must have a default
+// name such as compose.yaml, and the result also includes the override file, if there is one.
 func projectIn(all []document) (out []document) {
 	if len(all) == 1 {
 		if isCompose(all[0]) {
@@ -219,8 +223,8 @@ func isDeclaration(d document) bool {
 // onlyPolicies reports whether a file adds policies to networks that it does not define.
 func onlyPolicies(d document) bool { return isDeclaration(d) && onlyNetworkNames(d) }
 
-// brokenPolicies returns the parse errors of a file that looks like a damaged policy file, and otherwise nil. Silently
-// skipping such a file would delete the policies that it declared before.
+// brokenPolicies returns the parse errors of d if d looks like a malformed policy file, and otherwise nil. Such a file
+// must not be skipped silently, because the apply would then delete the policies previously created from the file.
 func brokenPolicies(d document) error {
 	if d.err != nil && bytes.Contains(d.Text, []byte("policies")) && bytes.Contains(d.Text, []byte("networks")) {
 		return d.err

@@ -175,7 +175,8 @@ func splitSelector(a, b *yaml.Node) bool {
 	return labelA && labelB && keyA != keyB && adjacent(a, b)
 }
 
-// adjacent reports whether only a comma is between two unquoted list items.
+// adjacent reports whether the YAML list items a and b are unquoted and separated by a comma without spaces, as in
+// [a,b].
 func adjacent(a, b *yaml.Node) bool {
 	return a.Style == 0 && b.Style == 0 && a.Line == b.Line && a.Column+utf8.RuneCountInString(a.Value)+1 == b.Column
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Stdin stands for the standard input in place of a file.
+// Stdin is the special file name "-", which selects the standard input.
 const Stdin = inputfile.Stdin
 
 // Source identifies the files of a declaration.
@@ -66,8 +66,8 @@ func Read(ctx context.Context, from Source) (out Declared, err error) {
 	return out, err
 }
 
-// OwnerOf returns the name with which the objects declared in the given files are labelled; see Source.Owner. The files
-// need not exist.
+// OwnerOf returns the owner name of the declaration in the given files. The owner name labels the objects that the
+// declaration creates; see Source.Owner. The files need not exist.
 func OwnerOf(ctx context.Context, from Source) (string, error) {
 	if from.Owner != "" {
 		return from.Owner, nil
@@ -117,8 +117,8 @@ func hasSection(node *yaml.Node) bool {
 	return slices.ContainsFunc([]string{"networks", "services", "containers"}, func(key string) bool { return top[key] != nil && top[key].Tag != "!!null" })
 }
 
-// errEmpty returns the error for a file that declares nothing. Such a file is rejected so that an interrupted download
-// cannot delete everything.
+// errEmpty returns the error for a file that declares nothing. An empty file may come from an interrupted download, and
+// applying it would delete every object that the file declared before.
 func errEmpty(path string) error {
 	return invalid("%s: is empty or declares nothing; to delete all that it has declared, write \"networks: {}\"", inputfile.Name(path))
 }

@@ -193,7 +193,8 @@ func (r *reader) fields(node *yaml.Node, into reflect.Value, path string) {
 	}
 }
 
-// checkIPv6 refuses an IPv6 subnet beside "enable_ipv6: false": the daemon would enable IPv6 for it.
+// checkIPv6 reports an error if a network has both an IPv6 subnet and "enable_ipv6: false". Without this check, the
+// subnet would make the daemon enable IPv6 anyway.
 func (r *reader) checkIPv6(node *yaml.Node, n *httpapi.DeclaredNetwork, path string) {
 	for _, s := range n.IPAM.Config {
 		if n.EnableIPv6 || !s.Subnet.Addr().Is6() {
@@ -205,7 +206,7 @@ func (r *reader) checkIPv6(node *yaml.Node, n *httpapi.DeclaredNetwork, path str
 	}
 }
 
-// keys returns the names of a type's fields in JSON, in their order.
+// keys returns the JSON names of the fields of the struct type t, in declaration order.
 func keys(t reflect.Type) (out []string) {
 	for i := range t.NumField() {
 		name, _, _ := strings.Cut(t.Field(i).Tag.Get("json"), ",")

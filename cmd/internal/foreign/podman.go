@@ -148,9 +148,9 @@ func (p *plugin) UnmarshalJSON(text []byte) error {
 	if err := cmp.Or(json.Unmarshal(text, (*plain)(p)), json.Unmarshal(text, &sections)); err != nil {
 		return err
 	}
-	// Collect the keys that are not imported, to report them to the user. The lists below name the keys to leave out of
-	// that report. They include the keys for hairpin NAT, the firewall backend and isolation between networks, for
-	// which dnet needs no setting.
+	// Collect the CNI settings that the import ignores, to report them to the user. Each string below lists keys that
+	// need no report, because they are imported or because dnet needs no such setting. The latter include hairpin NAT,
+	// the firewall backend and isolation between networks.
 	p.ignored = slices.Concat(
 		otherKeys(text, "", "cniVersion name args type capabilities bridge master mode mtu vlan isGateway isDefaultGateway ipMasq ipam "+
 			"portIsolation dns sysctl hairpinMode backend ipMasqBackend ingressPolicy snat"),

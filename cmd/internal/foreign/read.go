@@ -85,7 +85,8 @@ func invalid(format string, args ...any) error {
 	return cnm.E("", cnm.Invalid, errors.New(inputfile.Shorten(fmt.Sprintf(format, args...))))
 }
 
-// one detects the format of one JSON value, and adds its network.
+// one imports the network described by a single JSON object. It detects from the object's keys whether the format is
+// Docker's, CNI's or netavark's.
 func (n *Networks) one(place string, text []byte) error {
 	var keys map[string]json.RawMessage
 	if err := json.Unmarshal(text, &keys); err != nil {
@@ -161,8 +162,8 @@ func (n *network) refuse(format string, args ...any) error {
 	return invalid("network %q: %s", n.name, fmt.Sprintf(format, args...))
 }
 
-// subnet adds a subnet to the network. The arguments named first and last are the bounds of the range from which
-// addresses are allocated automatically. The gateway and either bound may be empty.
+// subnet adds a subnet to the network. Addresses are allocated automatically from the range [first, last]. The gateway
+// and either bound of the range may be empty.
 func (n *network) subnet(subnet, gateway, first, last string) error {
 	pool, err := netip.ParsePrefix(subnet)
 	if err != nil {
@@ -197,8 +198,8 @@ func (n *network) subnet(subnet, gateway, first, last string) error {
 	return nil
 }
 
-// families enables IPv4 and IPv6 on the network according to the subnets that it has. A non-nil ipv6 argument overrides
-// this for IPv6: true enables IPv6, and false disables it and drops the IPv6 subnets.
+// families enables each IP family for which the network has a subnet. If the ipv6 argument is not nil, it alone decides
+// about IPv6: true enables IPv6, and false disables IPv6 and drops the IPv6 subnets.
 func (n *network) families(ipv6 *bool) {
 	n.IPAM.Config = slices.DeleteFunc(n.IPAM.Config, func(s httpapi.DeclaredSubnet) bool {
 		off := ipv6 != nil && !*ipv6 && s.Subnet.Addr().Is6()
@@ -221,7 +222,7 @@ func (n *network) families(ipv6 *bool) {
 	}
 }
 
-// known sets the driver, and skips the network if dnet has no such driver.
+// known sets the driver of the imported network. If dnet has no such driver, the network is left out of the import.
 func (n *network) known(driver string) {
 	if n.Driver = driver; !slices.Contains([]string{"bridge", "macvlan", "ipvlan", "overlay"}, driver) {
 		n.leave("driver %q is not supported", driver)

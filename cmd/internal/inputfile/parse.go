@@ -13,7 +13,8 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// Limits of a file after its aliases are expanded.
+// These are the maximum nesting depth, number of values and size of an input file. They apply after YAML aliases are
+// expanded.
 const (
 	maxDepth    = 100
 	maxValues   = 500_000

@@ -13,12 +13,11 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Limits of size, in bytes.
 const (
-	// MaxSize applies to declarations, Compose files and environment files.
+	// MaxSize is the maximum size in bytes of a declaration, a Compose file or an environment file.
 	MaxSize = 4 << 20
-	// MaxImportSize applies to the input of "dnet import". It is larger because "docker network inspect" lists every
-	// container.
+	// MaxImportSize is the maximum size in bytes of the input of "dnet import". It is larger than MaxSize because
+	// "docker network inspect" lists every container.
 	MaxImportSize = 16 << 20
 )
 

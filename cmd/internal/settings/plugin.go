@@ -9,16 +9,18 @@ import (
 // DefaultPlugin is the plugin's default name.
 const DefaultPlugin = "dnet"
 
-// Plugin holds the flags of the standalone Docker plugin. Zero fields are left to the configuration file, and then to the defaults.
+// Plugin holds the flags of the standalone Docker plugin. A field with its zero value takes its setting from the
+// configuration file, or else the default.
 type Plugin struct {
 	// Name is the driver's name in Docker; empty means DefaultPlugin. Socket is the path to listen on; empty means Docker's default
 	// path for Name.
 	Name, Socket string
-	// ConfigFile is an optional file in the daemon's format. Its settings for the daemon's networks and listeners are ignored.
+	// ConfigFile is the path of an optional configuration file, in the same format as dnetd's. The plugin ignores the
+	// file's settings for dnetd's own networks and API listeners.
 	ConfigFile string
-	// DataDir defaults to plugin/NAME in the daemon's data directory. The other three fields mean the same as in
-	// config.DaemonCfg. Here, however, FirewallBackend defaults to iptables, because Docker drops packets that no
-	// iptables rule has accepted.
+	// DataDir, ExecRoot, HostNamespace and FirewallBackend mean the same as in config.DaemonCfg, but two defaults
+	// differ. DataDir defaults to plugin/NAME in the daemon's data directory. FirewallBackend defaults to iptables,
+	// because Docker drops packets that no iptables rule has accepted.
 	DataDir, ExecRoot, HostNamespace, FirewallBackend string
 	// LogFormat is "text" or "json".
 	LogFormat string

@@ -12,7 +12,7 @@ import (
 	"github.com/docker/libnetwork/internal/util/defaultpath"
 )
 
-// Environment variables and defaults.
+// These constants name the environment variables that dnet and dnetd read, and give the default paths and API address.
 const (
 	// ConfigVariable is the environment variable with the configuration file's path.
 	ConfigVariable = "LIBNETWORK_CFG"
@@ -31,9 +31,9 @@ const (
 // Flags holds the daemon's command-line settings. A field with its zero value takes its setting from the configuration
 // file, or else the default.
 type Flags struct {
-	// ConfigFile is the path of the configuration file. Empty means $LIBNETWORK_CFG or, if that is not set,
-	// DefaultConfigFile. The file must exist, unless it is DefaultConfigFile chosen in this way. Unknown keys in the
-	// file are errors.
+	// ConfigFile is the path of the configuration file. If it is empty, $LIBNETWORK_CFG is used. If both are empty,
+	// DefaultConfigFile is used. A file named by this field or by the variable must exist. Unknown keys in the file are
+	// errors.
 	ConfigFile string
 	// Hosts are the API's listen addresses: unix:///path, tcp://address:port, or fd:// for the sockets that systemd has
 	// opened. Empty means $DNET_HOST or, if that is not set, the addresses in the configuration file.

@@ -12,7 +12,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/fileowner"
 )
 
-// Limits of a token's length, in characters. A shorter one could be guessed.
+// These are the minimum and maximum length of a bearer token, in characters. The minimum keeps tokens from being
+// guessed.
 const (
 	leastToken = 16
 	mostToken  = 1024

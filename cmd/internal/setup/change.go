@@ -23,15 +23,17 @@ type Plan struct {
 	Changes []Change
 	// Notes tell the user what remains to be done by hand.
 	Notes []string
-	// Activate are the commands that put the changes into effect.
+	// Activate lists the commands to run after the files are changed, such as restarts of services. Each command is a
+	// program name followed by its arguments.
 	Activate [][]string
 }
 
-// Change replaces a file's content, Was, with Is. Empty content means that the file does not exist.
+// Change describes an edit to one file. The Was field holds the old content, and the Is field the new content. Empty
+// content means that the file does not exist.
 type Change struct {
 	Path    string
 	Was, Is string
-	// Link says that the content is the target of a symbolic link.
+	// Link is true if Path is a symbolic link. The Was and Is fields then hold link targets instead of file content.
 	Link bool
 }
 

@@ -14,26 +14,27 @@ import (
 
 // Options configures a setup command.
 type Options struct {
-	// Root is the directory that stands for "/".
+	// Root is the directory that setup treats as the file system root. It is prepended to the paths of the files that
+	// setup edits.
 	Root string
 	Undo bool
-	// Config is the path of the daemon's configuration, below Root.
+	// Config is the path of dnetd's configuration file, relative to the Root directory.
 	Config string
 	// DNS is the address of the dnet daemon's DNS server, to be configured as the name server of all Docker containers.
 	// If it is zero, Docker 28 or later gets no such setting, and older versions get docker0's address.
 	DNS netip.Addr
-	// NoDNS makes setup do nothing but remove the daemon's DNS server from Docker's settings.
+	// NoDNS removes dnetd's DNS server from Docker's settings. When it is set, setup makes no other change.
 	NoDNS bool
 	// DockerSocket is the path of Docker's API socket.
 	DockerSocket string
 }
 
-// live reports whether the files are those of the running system.
+// live reports whether setup operates on the running system, that is, whether o.Root is empty or "/".
 func (o Options) live() bool { return filepath.Clean(cmp.Or(o.Root, "/")) == filepath.Clean("/") }
 
-// usersDNS is a marker line in dnetd's configuration file. Setup writes it if the user had already configured Docker to
-// use dnetd's DNS server. When the setup is later undone and the marker is present, the "dns" entry in Docker's
-// daemon.json is kept.
+// usersDNS is a comment line that setup writes to dnetd's configuration file. It records that the user, and not setup,
+// configured Docker to use dnetd's DNS server. If the line is present, undoing the setup keeps the "dns" entry in
+// Docker's daemon.json.
 const usersDNS = "# Docker was set to use this DNS address before " + marker
 
 // dockerSetup builds the plan for dnet setup docker.
@@ -45,7 +46,7 @@ type dockerSetup struct {
 	settings daemonJSON
 	// servers is the "dns" entry of daemon.json.
 	servers []string
-	// address is the address of the daemon's DNS server, or empty.
+	// address is the IP address of dnetd's DNS server, or empty if none is configured.
 	address string
 	// theirs is true if the user, and not setup, configured Docker to use the dnet daemon's DNS server.
 	theirs bool
@@ -60,7 +61,8 @@ func Docker(ctx context.Context, o Options) (*Plan, error) {
 
 func planDocker(o Options, d dockerd) (*Plan, error) {
 	s, path := &dockerSetup{Plan: &Plan{}, Options: o, dockerd: d}, filepath.Join(o.Root, d.configFile())
-	// Each file's changes depend on the other's content, so daemon.json is read first and edited last.
+	// The edits to Docker's daemon.json and to dnetd's configuration file each depend on the other file's content. So
+	// read daemon.json first, then edit dnetd's file, and edit daemon.json last.
 	if err := s.edit(path, func(text string) (string, error) { return text, s.read(text) }); err != nil {
 		return nil, err
 	}
@@ -74,7 +76,8 @@ func planDocker(o Options, d dockerd) (*Plan, error) {
 	if !o.NoDNS {
 		s.Activate = append(s.Activate, []string{"systemctl", "try-restart", "dnet.service"})
 	}
-	// Restart Docker if daemon.json changes now, or if an earlier run may have changed it without a restart.
+	// Restart Docker if this plan changes daemon.json. Also restart it if daemon.json may hold a change from an earlier
+	// "dnet setup" that Docker has not loaded yet.
 	if len(s.Changes) > own || o.NoDNS || s.wantsDNS() && !o.Undo && s.usesDaemon() || s.settings[markOption] != nil && s.usesNFTables() {
 		s.Activate = append(s.Activate, []string{"systemctl", "try-restart", "docker.service"})
 	}
@@ -91,7 +94,7 @@ func (s *dockerSetup) read(text string) (err error) {
 
 func (s *dockerSetup) wantsDNS() bool { return s.DNS.IsValid() || !s.dockerd.current }
 
-// usesDaemon reports whether daemon.json names the daemon as the only DNS server.
+// usesDaemon reports whether Docker's daemon.json lists dnetd as the only DNS server.
 func (s *dockerSetup) usesDaemon() bool { return slices.Equal(s.servers, []string{s.address}) }
 
 func (s *dockerSetup) editConfig(text string) (string, error) {

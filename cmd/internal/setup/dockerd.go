@@ -23,7 +23,8 @@ type dockerd struct {
 	arguments []string
 	// directory is the working directory of the running dockerd.
 	directory string
-	// current is true for version 28 or later, which creates a container's namespace before it calls plugins.
+	// current is true for Docker 28 or later. These versions create a container's network namespace before they call
+	// network plugins.
 	current bool
 	// nftables is true if Docker reports nftables as its firewall backend.
 	nftables bool
@@ -31,9 +32,9 @@ type dockerd struct {
 	detached []string
 }
 
-// findDockerd returns the version and settings of this host's Docker daemon. It asks the running daemon, and falls back
-// to inspecting the installed binary. If o.Root is not "/", it does neither, and reads only the dockerd process's
-// command line and working directory.
+// findDockerd returns the version and settings of this host's Docker daemon. It always reads the command line and
+// working directory of the dockerd process. It then queries Docker's API or, if the query fails, inspects the installed
+// binary. This second step is skipped if o.Root is not "/", or if o.Undo or o.NoDNS is set.
 func findDockerd(ctx context.Context, o Options) (d dockerd) {
 	pid, _ := os.ReadFile(filepath.Join(o.Root, "/run/docker.pid")) // ignore errors: Docker may not be running
 	process := filepath.Join(o.Root, "/proc", strings.TrimSpace(string(pid)))
@@ -99,7 +100,8 @@ func (d dockerd) configFile() string {
 
 // ask queries Docker's API for its version, firewall backend and networks, and stores the results in d.
 func (d *dockerd) ask(ctx context.Context, socket string) error {
-	// Detect Docker 28 by its API version, 1.48, because builds from source report no other usable version.
+	// Detect Docker 28 by its API version, 1.48. The release number cannot be used, because builds from source do not
+	// report a usable one.
 	const firstCurrent, patience = 48, 10 * time.Second
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()

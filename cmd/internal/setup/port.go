@@ -27,8 +27,8 @@ func portTaken(address netip.Addr) bool {
 	return errors.Is(errors.Join(udpErr, tcpErr), syscall.EADDRINUSE)
 }
 
-// daemonServes reports whether a running dnetd serves DNS on the address. It checks the process's flags and sockets
-// rather than the configuration file, which an undo may have changed since the daemon started.
+// daemonServes reports whether a running dnetd serves DNS on the address. It checks the process's flags and sockets. It
+// does not rely on the configuration file, because undoing the setup may have changed the file since dnetd started.
 func daemonServes(o Options, address netip.Addr) bool {
 	sockets, _ := os.ReadFile("/proc/net/udp") // on error, the port is assumed to belong to another program
 	return slices.ContainsFunc(processes(o, "dnetd"), func(process string) bool {

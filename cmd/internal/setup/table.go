@@ -88,7 +88,7 @@ func (t *table) add(key, value string) error {
 	return nil
 }
 
-// insert adds a line below the header, which must exist.
+// insert adds a line directly below the "[dnet]" header. The file must already have that header.
 func (t *table) insert(line string) { t.lines = slices.Insert(t.lines, t.header+1, line) }
 
 // String returns the whole file.

@@ -20,7 +20,7 @@ type Input struct {
 	For map[string]string
 	// Name is the prefix of the suggested policies' names.
 	Name string
-	// Flows are the flows that the daemon reported for the selector For.
+	// Flows lists the flows that the daemon reported for the containers selected by Input.For.
 	Flows []httpapi.Flow
 	// Dropped makes the suggested policies also allow flows that existing policies have dropped.
 	Dropped bool
@@ -45,20 +45,22 @@ type set = map[string]bool
 type builder struct {
 	Input
 	// allow maps each network to the destinations that its suggested egress policy allows. Every network of a selected
-	// container has an entry, even if that is empty.
+	// container is a key, even if its set of destinations is empty.
 	allow map[string]set
-	// sources holds the clients that have connected, by network and port.
+	// sources holds the sources of inbound connections to the selected containers. It is keyed by network, and then by
+	// destination port.
 	sources map[string]map[string]set
-	// The "audits" set holds the existing policies, as NAME.NETWORK, that decided the verdict of some flow. The "named"
-	// set holds the DNS names allowed so far. The "notes" set holds messages for the user.
+	// The "audits" set holds the existing policies, as NAME.NETWORK, that decided the verdict of a flow. The "named"
+	// set holds the DNS names that the suggested policies allow so far. The "notes" set holds messages for the user.
 	audits, named, notes set
-	// keepOpen maps each network to the longest KeepOpen setting (how long an address from a DNS answer stays allowed)
-	// among the existing audit policies that are merged into the suggestion.
+	// keepOpen holds the KeepOpen setting for each network's suggested egress policy. KeepOpen is how long an address
+	// from a DNS answer stays allowed. The value is the maximum over the existing audit policies that the suggestion
+	// includes.
 	keepOpen map[string]time.Duration
 }
 
-// Policies returns an egress policy for each network in which the containers were seen, and ingress policies where they have accepted
-// connections.
+// Policies suggests policies that allow the flows in the input. Each network in which the selected containers have
+// flows gets an egress policy. Networks in which they accepted connections also get ingress policies.
 func Policies(in Input) (out Suggestion) {
 	b := &builder{Input: in, allow: map[string]set{}, sources: map[string]map[string]set{}, audits: set{}, named: set{}, notes: set{}, keepOpen: map[string]time.Duration{}}
 	for _, f := range in.Flows {
@@ -108,8 +110,9 @@ func (b *builder) add(f httpapi.Flow) {
 	}
 }
 
-// lookup handles a flow that is a DNS query for a non-address record, such as SRV. It adds the queried name to the
-// suggested policy, for lookups only. It does nothing if the policy already allows the name.
+// lookup handles a flow that is a DNS query for a non-address record, such as SRV. It makes the suggested policy allow
+// DNS queries for the name, but no connections to the name's addresses. It does nothing if the policy already allows
+// the name.
 func (b *builder) lookup(f httpapi.Flow) {
 	name := f.To.Name
 	if f.RecordType == "" || b.named[name] || !cnm.PlainDomain(name) {
@@ -120,14 +123,14 @@ func (b *builder) lookup(f httpapi.Flow) {
 	}
 }
 
-// selects reports whether a policy in the given network can apply to the container at this end of a flow. That requires
-// the network to exist on this host, and the user's selector to match the container there.
+// selects reports whether a policy in the given network can apply to the container at one end of a flow. The network
+// must exist on this host, and the user's label selector must match the container in that network.
 func (b *builder) selects(end httpapi.FlowEnd, network string) bool {
 	return slices.Contains(end.SelectedIn, network) && slices.Contains(b.Networks, network)
 }
 
-// home returns the network in which to put the egress policy for the container at this end of a flow. It returns "" if
-// the user's selector does not match that container in any of this host's networks.
+// home returns the network in which to put a container's egress policy. The container is given as one end of a flow.
+// The result is "" if the user's label selector matches the container in none of this host's networks.
 func (b *builder) home(end httpapi.FlowEnd) string {
 	for _, network := range append([]string{end.Network}, end.SelectedIn...) {
 		if b.selects(end, network) {
@@ -214,14 +217,14 @@ func peerIn(to httpapi.FlowEnd, ports cnm.PolicyPorts) cnm.Destination {
 	return d
 }
 
-// mayName reports whether a policy in the home network may refer to the other network. A cluster network's policy may
-// refer only to cluster networks.
+// mayName reports whether a policy that belongs to the network "home" may refer to the network "other". The latter must
+// exist on this host. A policy in a cluster network may refer only to cluster networks.
 func (b *builder) mayName(home, other string) bool {
 	return slices.Contains(b.Networks, other) && (slices.Contains(b.Shared, other) || !slices.Contains(b.Shared, home))
 }
 
-// permit adds an allowed destination to a network's egress policy, and reports whether it did. Policies hold
-// destinations as text, so it rejects a destination that does not survive formatting and parsing unchanged.
+// permit adds an allowed destination to a network's egress policy, and reports whether it did. Policies store
+// destinations as text, so permit rejects d unless parsing d.String() yields d again.
 func (b *builder) permit(network string, d cnm.Destination) bool {
 	read, err := cnm.ParseDestination(d.String())
 	if err != nil || !reflect.DeepEqual(read, d) {

@@ -17,22 +17,23 @@ import (
 // fields, so two successive overviews are equal unless something has changed.
 type Overview struct {
 	Topology
-	// LastView is true if the cluster store does not answer. The hosts' states are then current, but their lists of
-	// containers may be stale.
+	// LastView is true if the cluster store does not answer, and the overview shows the last data read from the store.
+	// The state of each host is still current, but its list of containers may be stale.
 	LastView bool `json:"last_view"`
 	// Problems lists the current problems, the most severe first.
 	Problems []Problem        `json:"problems"`
 	Policies []httpapi.Policy `json:"policies"`
 }
 
-// States of hosts.
+// These constants are the values of Host.State.
 const (
 	StateUp = "up"
 	// StateDown is for a host that answers no probes.
 	StateDown = "down"
 	// StateSilent is for a host whose daemon sends no heartbeats. Its containers may still work.
 	StateSilent = "silent"
-	// StateUnknown is for a host that is not probed, and whose heartbeats cannot be read.
+	// StateUnknown means that nothing is known about the host: it is not probed, and its heartbeats cannot be read from
+	// the cluster store.
 	StateUnknown = "unknown"
 )
 
@@ -73,8 +74,8 @@ func ReadOverview(ctx context.Context, c *client.Client) (Overview, error) {
 	return out, nil
 }
 
-// overview builds the Overview, except for its policies. If the request for the list of hosts failed, the caller passes
-// that error as the last parameter.
+// overview builds the Overview, except for its policies. The "unlisted" parameter is the error from listing the
+// cluster's hosts, or nil if the listing succeeded.
 func (b *builder) overview(health httpapi.Health, unlisted error) Overview {
 	b.hideGateways()
 	b.distinguishHosts()
@@ -92,15 +93,15 @@ func (b *builder) overview(health httpapi.Health, unlisted error) Overview {
 		if i > 0 {
 			host.State = stateOf(h, out.LastView)
 		}
-		// Record when an unresponsive host was last heard from. Skip a host that is down but whose heartbeats still
-		// arrive, which happens if only its overlay traffic is blocked.
+		// For an unresponsive host, record the time of its last heartbeat. Omit the time if the heartbeat is recent. A
+		// host can be down and still send heartbeats if only its overlay traffic is blocked.
 		if host.State == StateSilent || host.State == StateDown && time.Since(h.Seen) > heardTime {
 			host.Silent = h.Seen.Truncate(time.Second)
 		}
 		down[host.Name] = host.State == StateDown
 	}
-	// Mark a backend as failing if its host is down. The daemon does not always report such a backend as failing,
-	// because it keeps using the backend when the service has no others.
+	// Mark every backend on a down host as failing. The daemon's own report is not enough: if a service has no other
+	// backends, the daemon keeps using these and may not report them as failing.
 	for _, s := range out.Services {
 		for i := range s.Members {
 			if m := &s.Members[i]; down[m.Host] {

@@ -22,8 +22,8 @@ type Problem struct {
 	Command string `json:"command,omitempty"`
 }
 
-// problems returns the cluster's current problems. Errors come before warnings, and causes before their effects. If the
-// request for the list of hosts failed, the caller passes that error, and it becomes one of the problems.
+// problems returns the cluster's current problems. Errors come before warnings, and causes before their effects. The
+// "unlisted" parameter is the error from listing the cluster's hosts. If it is not nil, it is included as a problem.
 func (o *Overview) problems(health httpapi.Health, unlisted error) []Problem {
 	out := []Problem{}
 	if unlisted != nil {

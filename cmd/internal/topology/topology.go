@@ -20,27 +20,30 @@ import (
 type Topology struct {
 	// Hosts lists the daemon's host first, then the others by name. Outside a cluster there is one host, without a name.
 	Hosts []Host `json:"hosts"`
-	// Services are sorted by name.
+	// Services lists the load-balanced services, sorted by name.
 	Services []Service `json:"services"`
 }
 
 // Host is a machine with containers.
 type Host struct {
-	// ID is empty for a host that is known only by its containers.
+	// ID is the host's ID. It is empty if the host is missing from the cluster's list of hosts, and only its
+	// containers' endpoints mention it.
 	ID   string `json:"id,omitempty"`
 	Name string `json:"name"`
 	// Address is where other hosts reach this one; zero if there are no other hosts.
 	Address netip.Addr `json:"address,omitzero"`
-	// Away is true if the host's daemon has not been heard for a while. Its containers may still work.
+	// Away is true if the host's daemon has sent no heartbeat for quietTime (90 seconds). The host's containers may
+	// still work.
 	Away bool `json:"away"`
 	// State is one of the State constants, such as StateUp. The fields State, Silent, Etcd and Relay are set only if
 	// the Host is part of an Overview.
 	State string `json:"state,omitempty"`
-	// Silent is when the host was last heard, if it is not up.
+	// Silent is the time of the host's last heartbeat. It is set only if the host is not up and its heartbeats have
+	// stopped.
 	Silent time.Time `json:"silent,omitzero"`
 	// Etcd is true if the host runs an etcd member.
 	Etcd bool `json:"etcd,omitempty"`
-	// Relay names the host that relays packets to this one.
+	// Relay is the name of the host that relays packets to this host. It is empty if no relay is used.
 	Relay string `json:"relay,omitempty"`
 	// Networks lists the host's networks, sorted by name. For the daemon's own host these are all networks; for another
 	// host, only those in which it has containers.
@@ -59,13 +62,14 @@ type Network struct {
 	// Internal is true for a network without external connectivity.
 	Internal bool           `json:"internal"`
 	Subnets  []netip.Prefix `json:"subnets"`
-	// Containers are sorted by name.
+	// Containers lists one host's containers in the network, sorted by name.
 	Containers []Container `json:"containers"`
 }
 
-// Container is a container's presence in one network. An endpoint without a container is a Container with an empty ID.
+// Container describes a container's attachment to one network. An endpoint that has no container is also listed as a
+// Container, with an empty ID.
 type Container struct {
-	// ID identifies the container to other commands.
+	// ID is the container's ID, which can be passed to other dnet commands.
 	ID string `json:"id"`
 	// Name is for display. A name that a user chose is preferred to an ID.
 	Name string `json:"name"`
@@ -90,12 +94,14 @@ type Service struct {
 	Network   string       `json:"network"`
 	NetworkID string       `json:"network_id"`
 	Addresses []netip.Addr `json:"addresses"`
-	// Ports are published on all hosts, or on those named in PortHosts.
+	// Ports lists the service's published ports. They are published on the hosts listed in PortHosts, or on all hosts
+	// if PortHosts is empty.
 	Ports     []httpapi.PortMapping `json:"ports"`
 	PortHosts []string              `json:"port_hosts"`
-	// Floating lists the floating addresses of Ports, each with the host that currently has it.
+	// Floating lists the floating IP addresses on which the service's ports are published, each with the host that
+	// currently holds the address.
 	Floating []httpapi.FloatingAddress `json:"floating,omitempty"`
-	// Members are sorted by name.
+	// Members lists the service's backends, sorted by name.
 	Members []Member `json:"members"`
 }
 
@@ -124,7 +130,8 @@ func Read(ctx context.Context, c *client.Client) (Topology, error) {
 	return b.build(), nil
 }
 
-// read fetches the networks, endpoints, sandboxes and services, which the daemon can list without the cluster store.
+// read fetches the networks, endpoints, sandboxes and services from the daemon. These requests succeed even while the
+// cluster store is unreachable.
 func (b *builder) read(ctx context.Context, c *client.Client) (err error) {
 	if b.networks, err = c.Networks(ctx, client.NetworkFilter{}); err != nil {
 		return err
@@ -214,10 +221,12 @@ func (b *builder) build() Topology {
 	return out
 }
 
-// quietTime is the silence after which a host counts as away. The oldest release sends a heartbeat every 30 seconds.
+// quietTime is the time without a heartbeat after which a host is marked Away. The oldest dnet release sends a
+// heartbeat every 30 seconds.
 const quietTime = 90 * time.Second
 
-// places returns the list of hosts, with the daemon's own first. Their networks are not filled in yet.
+// places returns the list of hosts, starting with the host that the daemon runs on. Each Host's Networks field is left
+// empty for the caller to fill.
 func (b *builder) places() []Host {
 	own := Host{}
 	var others []Host
@@ -295,7 +304,8 @@ func container(e httpapi.Endpoint) Container {
 	return out
 }
 
-// together merges the two mappings of a port that is published on 0.0.0.0 and :: into one without a HostIP.
+// together merges dual-stack port mappings. If a port is published on both 0.0.0.0 and ::, the result has a single
+// mapping for it, with an empty HostIP.
 func together(ports []httpapi.PortMapping) []httpapi.PortMapping {
 	out := []httpapi.PortMapping{}
 	for _, p := range ports {
@@ -327,7 +337,6 @@ func name(e httpapi.Endpoint) string {
 	return short(cmp.Or(e.Container, e.Name))
 }
 
-// Lengths of IDs.
 const (
 	// shortID is the displayed length of an ID.
 	shortID = 12

@@ -14,7 +14,7 @@ import (
 const (
 	// flowWindow is how long a flow is shown after its last connection.
 	flowWindow = 5 * time.Minute
-	// mostFlows limits the flows in a reply; the page cannot show more.
+	// mostFlows is the maximum number of flows in a response. The web page cannot show more.
 	mostFlows = 200
 	// flowsFor is how long the flows are cached, since fetching them queries all hosts.
 	flowsFor = 2 * time.Second

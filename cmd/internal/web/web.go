@@ -23,7 +23,8 @@ import (
 var files embed.FS
 
 const (
-	// atOnce limits concurrent requests to the daemon, which any viewer could otherwise keep busy.
+	// atOnce is the maximum number of concurrent requests to the daemon. The limit keeps viewers of the web page from
+	// overloading the daemon.
 	atOnce = 4
 	// streams is how many pages can follow events at a time. Each holds a connection to the daemon.
 	streams = 64

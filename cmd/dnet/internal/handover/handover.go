@@ -23,7 +23,7 @@ const (
 	Name = "dnetd"
 	// Compose is the binary that reads Compose files.
 	Compose = "dnet-compose"
-	// Folder is where packages install these binaries, outside $PATH.
+	// Folder is the directory in which packages install dnetd and dnet-compose. It is not in $PATH.
 	Folder = "/usr/libexec/dnet"
 )
 
@@ -34,19 +34,22 @@ type Daemon struct {
 	Args []string
 }
 
-// Run execs dnetd to run the daemon. The flags are already in Args.
+// Run execs dnetd to run the daemon. It ignores its parameters, because dnetd parses the flags again from d.Args.
 func (d Daemon) Run(context.Context, settings.Flags) error { return d.become("start the daemon") }
 
-// Check execs dnetd to check a configuration file. The path is already in Args.
+// Check execs dnetd to check a configuration file. It ignores its parameters, because dnetd gets the file's path from
+// d.Args.
 func (d Daemon) Check(string, io.Writer) error { return d.become("check the configuration") }
 
-// Serve execs dnetd to run the Docker plugin. The flags are already in Args.
+// Serve execs dnetd to run the Docker plugin. It ignores its parameters, because dnetd parses the flags again from
+// d.Args.
 func (d Daemon) Serve(context.Context, settings.Plugin) error {
 	return d.become("run the Docker plugin")
 }
 
 func (d Daemon) become(operation string) error {
-	// Ignore the error: without this binary's path, find just skips the directory that contains it.
+	// Ignore the error. If the running binary's path is unknown, the search for dnetd just skips that binary's
+	// directory.
 	self, _ := os.Executable()
 	path, err := find(Name, self, Folder)
 	if err == nil {

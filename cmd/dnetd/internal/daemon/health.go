@@ -16,10 +16,11 @@ import (
 // Thresholds of the DNS health check, which reports a problem if all upstream queries in an observation window have
 // failed.
 const (
-	// fewQuestions is how many upstream DNS queries an observation window must contain before their failure is
-	// reported.
+	// fewQuestions is the minimum number of upstream DNS queries that must fail in one observation window before the
+	// health check reports a problem.
 	fewQuestions = 5
-	// judgedTime is the minimum length of an observation window of the DNS health check.
+	// judgedTime is the minimum length of an observation window, the period over which the DNS health check counts
+	// failed upstream queries.
 	judgedTime = time.Minute
 )
 
@@ -30,7 +31,7 @@ type health struct {
 	mu sync.Mutex // guards what follows
 	// before holds the DNS forwarder's counters at the start of the current observation window.
 	before resolver.ForwarderStatistics
-	// since is when the current observation window started.
+	// since is when the DNS health check began its current period of counting failed upstream queries.
 	since time.Time
 }
 

@@ -33,12 +33,12 @@ type lifetimes struct {
 	group  sync.WaitGroup
 
 	mu sync.Mutex
-	// followed maps a sandbox ID to the function that stops watching the process that the sandbox is tied to.
+	// followed maps each sandbox ID to a function that cancels the watch on the sandbox's owner process.
 	followed map[string]context.CancelFunc
 	stopped  bool
 }
 
-// mortality is the subset of the engine's methods that the lifetimes type needs.
+// mortality is the subset of the engine's methods needed to delete a sandbox when its owner process exits.
 type mortality interface {
 	View() *engine.View
 	Events(ctx context.Context, after uint64) iter.Seq[engine.Event]
@@ -123,8 +123,9 @@ func (l *lifetimes) Follow(sandboxID string, owner httpserver.Owner) error {
 	ctx, cancel := context.WithCancel(l.ctx)
 	l.followed[sandboxID] = cancel
 	l.group.Go(func() {
-		// Remove this sandbox from l.followed when the goroutine ends. The sandbox's delete event normally removes it,
-		// but no event arrives if the sandbox was deleted before the watch began.
+		// Remove the sandbox's entry from l.followed when the goroutine ends. Normally the handler of the sandbox's
+		// delete event removes the entry. But that event never arrives if the sandbox was deleted before the watch
+		// began.
 		defer l.end(func(id string) bool { return id == sandboxID })
 		if p != nil {
 			err := p.Wait(ctx)

@@ -11,8 +11,9 @@ import (
 // refusalTime is the timeout for telling a client that the connection limit is reached.
 const refusalTime = 100 * time.Millisecond
 
-// clientsPart limits API connections to 1/clientsPart of the process's file descriptors. Half of all descriptors are
-// reserved for published ports, and the remainder is left for containers.
+// clientsPart divides the process's file descriptor limit to give the maximum number of API connections. Half of all
+// descriptors are reserved for published ports. The descriptors used by neither the API nor published ports are left
+// for containers.
 const clientsPart = 8
 
 // mostClients returns the limit on concurrent API connections.
@@ -23,10 +24,11 @@ func mostClients(configured, descriptors int) int {
 	return min(configured, max(1, descriptors/clientsPart))
 }
 
-// limitedListener enforces a connection limit that all listeners share. At the limit, a new connection evicts an
-// existing one, taken from another listener or client that holds more connections. This keeps TCP clients from locking
-// out the Unix socket. If nothing can be evicted, the new connection is refused: a plain HTTP client gets an error
-// response, and a TLS connection is just closed.
+// limitedListener enforces one connection limit across all API listeners.
+//
+// At the limit, a new connection evicts a connection from another listener or client that holds more connections. TCP
+// clients therefore cannot lock out clients of the Unix socket. If nothing can be evicted, the new connection is
+// refused. A refused plain HTTP client gets an error response, and a refused TLS connection is just closed.
 type limitedListener struct {
 	net.Listener
 	level *connlimit.Level

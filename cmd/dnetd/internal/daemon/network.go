@@ -31,7 +31,7 @@ func (d *daemon) makeDefaultNetwork(ctx context.Context, name string) error {
 	}
 	draft := engine.Network{Name: name, EnableIPv4: true}
 	if d.config.Daemon.DefaultDriver == defaultDriver {
-		// An existing bridge of that name is adopted unchanged.
+		// If the configured bridge already exists on the host, the driver adopts it unchanged.
 		draft.Options = map[string]string{optBridge: d.config.Dnet.DefaultBridge}
 		pool, err := d.defaultSubnet(ctx)
 		if err != nil {

@@ -96,7 +96,7 @@ func (d *daemon) dump() {
 	if err := encoder.Encode(diag.State(d.engine().Engine)); err != nil {
 		d.log.Error("dump the state", "error", err)
 	}
-	// Level 2 is the format of a panic, which shows how long each goroutine has waited.
+	// Debug level 2 prints the stacks as a panic does, including how long each goroutine has been blocked.
 	if err := pprof.Lookup("goroutine").WriteTo(&out, 2); err != nil {
 		d.log.Error("dump the goroutines", "error", err)
 	}

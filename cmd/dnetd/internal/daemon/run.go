@@ -41,9 +41,10 @@ type daemon struct {
 	token atomic.Pointer[string]
 	// labels are reported by GET /info. A reload replaces them.
 	labels atomic.Pointer[[]string]
-	// sockets keeps the containers' DNS sockets across restarts.
+	// sockets keeps the containers' DNS sockets open while the daemon restarts.
 	sockets *fdstore.Store
-	// proxies keeps the userland proxies running while the engine is reopened.
+	// proxies keeps the userland proxies of published ports running while the daemon closes one engine and opens the
+	// next.
 	proxies portmap.Standby
 	gate    gate
 	cluster *manager.Manager

@@ -14,8 +14,9 @@ import (
 	"github.com/docker/libnetwork/internal/httpserver"
 )
 
-// Timeouts and the header size limit for API requests. Headers are small and a body is at most 1 MiB, so only a stalled
-// client needs longer. Responses have their own limits.
+// These are the timeouts and the maximum header size for reading API requests. Headers are small and a body is at most
+// 1 MiB, so only a stalled client reaches a timeout. The limits do not apply to writing responses, which is limited
+// separately.
 const (
 	headTime = 5 * time.Second
 	bodyTime = 30 * time.Second
@@ -114,7 +115,8 @@ func (d *daemon) shutDown(servers []*http.Server) {
 	}
 	group.Wait()
 	if d.config.Dnet.ShutdownClean {
-		// Delete all sandboxes and networks. There is no timeout, because a second signal can interrupt the wait.
+		// Delete all sandboxes and networks. No timeout is needed, because the user can abort the shutdown with a
+		// second termination signal.
 		d.clean(context.Background())
 		if err := d.cluster.StopRelay(); err != nil {
 			d.log.Warn("dnet-relay keeps running", "error", err)

@@ -92,7 +92,8 @@ func (s *session) close() {
 // gate routes API requests to the current session, and makes them wait while the session is being replaced.
 type gate struct {
 	current atomic.Pointer[session]
-	// requests is read-locked by each request, and write-locked while there is no session.
+	// requests keeps the engine from being replaced during an API request. Each request holds the read lock. The write
+	// lock is held while no engine is open.
 	requests sync.RWMutex
 	// ending is set during shutdown, when new streaming requests must be refused.
 	ending atomic.Bool
@@ -104,7 +105,7 @@ type gate struct {
 // errEnding is returned for requests that arrive during shutdown.
 var errEnding = cnm.E("", cnm.Unavailable, errors.New("the daemon is shutting down; try again after it has restarted"))
 
-// passKey is the context key under which an API request carries the function that releases its read lock on
+// passKey is a key in the context of an API request. Its value is a function that releases the request's read lock on
 // gate.requests.
 type passKey struct{}
 
@@ -123,7 +124,8 @@ func (g *gate) endStreams() {
 	_ = g.current.Load().handler.Close() // Close always returns nil
 }
 
-// close closes the last session. It does not wait for requests, whose grace period has passed.
+// close closes the current session and its engine at shutdown. It does not wait for API requests in progress, because
+// their grace period has already ended.
 func (g *gate) close() {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -6,7 +6,7 @@ import "os"
 
 func handledSignals() []os.Signal { return []os.Signal{os.Interrupt} }
 
-// This system has no signals for reload and dump.
+// Non-Unix systems have no signals with which to request a configuration reload or a state dump.
 
 func signalReload() os.Signal { return nil }
 

@@ -29,7 +29,8 @@ type Setup struct {
 	Name string
 	// Socket is the path to listen on. Empty means Docker's default path for Name.
 	Socket string
-	// Engine holds the networks. The addresses allocated for Docker are also stored in its data directory.
+	// Engine is the engine in which the plugin creates Docker's networks. The plugin keeps its database of address
+	// leases in the engine's data directory.
 	Engine *engine.Engine
 	// EngineSocket is the path of Docker's API socket, if the daemon watches containers through it; otherwise empty.
 	EngineSocket string
@@ -65,7 +66,8 @@ func Open(ctx context.Context, s Setup) (*Plugin, error) {
 func (p *Plugin) open(ctx context.Context) error {
 	s := p.setup
 	config := s.Engine.Inside().Config
-	// Assign the store only on success: a nil pointer would make a non-nil interface.
+	// Do not assign the result directly to p.store, which is an interface. After an error it would hold a nil pointer,
+	// and would then compare as non-nil.
 	store, err := bolt.Open(filepath.Join(config.DataDir, "leases-"+s.Name+".db"), bolt.Options{})
 	if err != nil {
 		return err
@@ -85,8 +87,9 @@ func (p *Plugin) open(ctx context.Context) error {
 	return err
 }
 
-// pools returns a configuration for the plugin's IPAM driver with the same address pools as the engine. Sharing the
-// pools is safe, because each network gets its subnet from either the engine or the plugin.
+// pools returns the configuration of the plugin's IPAM driver, which uses the same address pools as the engine. Sharing
+// the pools is safe, because only one of the two allocators, the engine's or the plugin's, assigns a given network's
+// subnet.
 func pools(config engine.Config, id string) builtin.Config {
 	out := builtin.Config{ULA: builtin.ULAFor(id), NeverUse: config.NeverUse}
 	for _, pool := range config.Pools {
