@@ -29,7 +29,7 @@ const (
 	Internal    = cnm.Internal
 )
 
-// Records, and the types of their fields.
+// These aliases export the record types (Network, Endpoint and Sandbox), and the types of the records' fields.
 //
 //nolint:revive // each type is documented where it is defined
 type (
@@ -48,7 +48,7 @@ type (
 	Peer         = cnm.Peer
 )
 
-// Stores, IPAM drivers and errors.
+// These aliases export the types used by stores, IPAM drivers and errors.
 //
 //nolint:revive // each type is documented where it is defined
 type (
@@ -76,7 +76,8 @@ type AddressPlan struct {
 // used as the cause.
 func E(op string, kind Kind, cause error) error { return cnm.E(op, kind, cause) }
 
-// Wrap adds an operation to err and keeps its kind. It returns nil for nil.
+// Wrap prefixes err's message with op, the name of the operation that failed. The result has the same error kind as
+// err. If err is nil, Wrap returns nil.
 func Wrap(op string, err error) error { return cnm.Wrap(op, err) }
 
 // Kinds returns all error kinds.
