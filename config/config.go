@@ -12,7 +12,7 @@ import (
 	"github.com/docker/libnetwork/internal/util/defaultpath"
 )
 
-// Defaults, which ParseConfig and ParseConfigOptions start from.
+// ParseConfig and ParseConfigOptions use these default values for settings that the caller omits.
 const (
 	// DefaultDataDir is the default of DaemonCfg.DataDir.
 	DefaultDataDir = datastore.DefaultDataDir

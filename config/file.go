@@ -106,7 +106,7 @@ func (d *DaemonCfg) Pools() (pools []PoolPrefix, never []netip.Prefix, err error
 // DnetCfg configures the dnet daemon. Zero fields select the daemon's defaults.
 type DnetCfg = configfile.Dnet
 
-// OrchestrationCfg configures dnet as a node of a cluster that dnet runs itself, without an external cluster manager.
+// OrchestrationCfg configures this host as a node of dnet's built-in cluster, which needs no external cluster manager.
 type OrchestrationCfg = configfile.Orchestration
 
 // Values of DnetCfg.LogFormat.

@@ -11,7 +11,7 @@ import (
 	"github.com/docker/libnetwork/internal/configfile"
 )
 
-// Keys of OptionKVOpts.
+// These are the keys that OptionKVOpts accepts in its map.
 const (
 	kvAuthority   = "kv.cacertfile"
 	kvCertificate = "kv.certfile"

@@ -4,8 +4,8 @@ package config
 
 import "net"
 
-// Watcher reports the nodes of a cluster. With the build tag dockerengine, this and the plugin types are aliases of
-// Docker's.
+// Watcher reports the nodes of a cluster. With the build tag dockerengine, Watcher and this package's plugin types are
+// aliases of Docker's own types.
 type Watcher interface {
 	// Watch returns two channels. The first delivers the complete list of nodes whenever it changes, and the second
 	// delivers errors. Watching ends when stopCh is closed.
@@ -41,7 +41,8 @@ type Plugin interface {
 	// BasePath returns the prefix for paths that the plugin reports; empty for plugins that share the host's file
 	// system.
 	BasePath() string
-	// IsV1 reports whether this is a legacy plugin, discovered by its socket instead of installed.
+	// IsV1 reports whether the plugin is a legacy (v1) plugin, which is discovered by its socket. It is false for a
+	// plugin that was installed through Docker.
 	IsV1() bool
 	Client() PluginClient
 }
