@@ -6,7 +6,6 @@ import (
 	"github.com/docker/libnetwork/types"
 )
 
-// First elements of keys.
 const (
 	// NetworkKeyPrefix is the first element of a network's key.
 	NetworkKeyPrefix = "network"

@@ -18,7 +18,7 @@ type KVObject interface {
 	SetValue([]byte) error
 	// Index returns the store revision at which the object was last read or written, or 0 for a new object.
 	Index() uint64
-	// SetIndex records that revision. The store calls it.
+	// SetIndex records the store revision at which the object was read or written. The store calls it.
 	SetIndex(uint64)
 	// Exists reports whether the object was read from or written to the store, that is, whether SetIndex was called.
 	Exists() bool

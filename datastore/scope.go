@@ -9,7 +9,7 @@ import (
 	"github.com/docker/libnetwork/internal/util/defaultpath"
 )
 
-// Scopes of data.
+// A scope says which hosts share a store's data.
 const (
 	// LocalScope is the scope of data that belongs to one host.
 	LocalScope = "local"
@@ -17,7 +17,7 @@ const (
 	GlobalScope = "global"
 )
 
-// Names of stores, as in ScopeClientCfg.Provider.
+// These constants are the values of ScopeClientCfg.Provider, one for each kind of store.
 const (
 	// ProviderBolt is a local go.etcd.io/bbolt database file. Its address is the file's path.
 	ProviderBolt = "boltdb"
@@ -46,7 +46,7 @@ type ScopeCfg struct {
 	Client ScopeClientCfg
 }
 
-// ScopeClientCfg says which store it is and how to reach it.
+// ScopeClientCfg holds the provider, address and connection settings of a scope's store.
 type ScopeClientCfg struct {
 	// Provider names the kind of store, such as ProviderBolt.
 	Provider string

@@ -131,7 +131,8 @@ func (s *store) put(o KVObject, allowed func(entry) error) error {
 
 func always(entry) error { return nil }
 
-// unchanged returns a check that the stored revision is still the one that o was read with.
+// unchanged returns a function that compares a stored entry's revision with the revision at which o was read. The
+// function returns ErrKeyModified if the revisions differ.
 func unchanged(o KVObject) func(entry) error {
 	expected := uint64(0)
 	if o != nil && o.Exists() {
@@ -222,7 +223,8 @@ func fill(o KVObject, from entry) error {
 	return nil
 }
 
-// Map implements DataStore. It returns the objects under key, by their own keys.
+// Map implements DataStore. It returns the objects stored under the given key prefix, in a map keyed by each object's
+// store key.
 func (s *store) Map(key string, o KVObject) (map[string]KVObject, error) {
 	out := make(map[string]KVObject)
 	err := s.each(key, o, func(key string, object KVObject) { out[key] = object })

@@ -35,7 +35,8 @@ func Disturbed(t *testing.T, s cnm.Store, rounds int, disturb func(done <-chan s
 	storetest.Disturbed(t, s, rounds, disturb)
 }
 
-// Outage tests a store through a server outage. gone must stop the servers, and back restart them.
+// Outage tests how a store behaves while its servers are down. The "gone" callback must stop the servers, and the
+// "back" callback must restart them.
 func Outage(t *testing.T, s cnm.Store, timeout time.Duration, gone, back func()) {
 	storetest.Outage(t, s, timeout, gone, back)
 }
