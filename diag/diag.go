@@ -18,9 +18,11 @@ import (
 
 // Options configure the diagnostic functions of this package.
 type Options struct {
-	// Controller is the controller to diagnose. It must be a value returned by libnetwork.New, unless Inspector is one.
+	// Controller is the controller to diagnose. Either Controller or Inspector must be a value returned by
+	// libnetwork.New.
 	Controller libnetwork.NetworkController
-	// Inspector is used instead of Controller if that does not come from libnetwork.New.
+	// Inspector is needed only if Controller was not returned by libnetwork.New, as with a wrapper. Set it to the
+	// controller that libnetwork.New returned.
 	Inspector libnetwork.Inspector
 	// Version is the calling program's version. It may be empty.
 	Version string
@@ -64,8 +66,8 @@ func Dump(ctx context.Context, o Options, to io.Writer) error {
 	return diag.Dump(ctx, options, to)
 }
 
-// State returns the controller's state, to be encoded as JSON. If inspector does not come from libnetwork.New, State
-// returns only its records.
+// State returns a controller's state, to be encoded as JSON. If inspector was not returned by libnetwork.New, the
+// result is only inspector.Records().
 func State(inspector libnetwork.Inspector) any {
 	e, err := unwrap.Engine(nil, inspector)
 	if err != nil {
@@ -83,7 +85,8 @@ func Handler(o Options) http.Handler {
 	return diag.Handler(options)
 }
 
-// NewCollector returns the metrics for a Prometheus registry. With invalid options, registering it fails.
+// NewCollector returns a Prometheus collector for the controller's metrics. If the options are invalid, registering the
+// collector fails.
 func NewCollector(o Options) prometheus.Collector {
 	options, err := o.convert()
 	if err != nil {
