@@ -68,9 +68,9 @@ func FailCommand(err error) *HTTPResult { return &HTTPResult{"FAIL", &ErrorCmd{e
 // WrongCommand returns the result for a malformed request.
 func WrongCommand(message, usage string) *HTTPResult { return &HTTPResult{message, &UsageCmd{usage}} }
 
-// Payloads of results.
+// These types are the payloads that an HTTPResult can carry.
 type (
-	// StringCmd is plain text.
+	// StringCmd is a response payload that holds plain text.
 	StringCmd struct {
 		Info string
 	}
@@ -82,7 +82,7 @@ type (
 	ErrorCmd struct {
 		Error string `json:"error"`
 	}
-	// TableObj is a list of rows.
+	// TableObj is a response payload that holds the rows of a table and their count.
 	TableObj struct {
 		Length   int               `json:"size"`
 		Elements []StringInterface `json:"entries"`

@@ -16,7 +16,8 @@ import (
 	"time"
 )
 
-// HTTPHandlerFunc handles one path. Its first argument is the value given to RegisterHandler.
+// HTTPHandlerFunc handles the requests for one URL path. Besides the usual HTTP arguments, it receives the ctx value
+// that was passed to Server.RegisterHandler.
 type HTTPHandlerFunc func(any, http.ResponseWriter, *http.Request)
 
 // Server serves the registered handlers.
