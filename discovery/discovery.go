@@ -8,14 +8,14 @@ import (
 	"github.com/docker/libnetwork/internal/datastore/discovery"
 )
 
-// Defaults of Options and Source.
+// These are the default values for the fields of Options and Source.
 const (
 	DefaultHeartbeat = discovery.DefaultHeartbeat
 	DefaultTTL       = discovery.DefaultTTL
 	DefaultPath      = discovery.DefaultPath
 )
 
-// Nodes, and the two kinds of Watcher: Static and Registry.
+// These aliases export the node discovery types. Static and Registry are the two implementations of Watcher.
 //
 //nolint:revive // each type is documented where it is defined
 type (
