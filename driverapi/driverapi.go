@@ -22,7 +22,7 @@ type Capability struct {
 // EventType identifies the kind of change to an entry in one of the cluster's gossip tables.
 type EventType uint8
 
-// Types of event.
+// These constants are the values of EventType. Each describes a change to an entry in a gossip table.
 const (
 	// Create means that the entry is new.
 	Create EventType = 1 + iota
@@ -35,7 +35,7 @@ const (
 // ObjectType identifies the kind of object that the entries of a gossip table describe.
 type ObjectType int
 
-// Types of object.
+// These constants are the values of ObjectType. Each says what the entries of a gossip table describe.
 const (
 	// EndpointObject is for tables about endpoints.
 	EndpointObject ObjectType = 1 + iota
@@ -45,7 +45,7 @@ const (
 	OpaqueObject
 )
 
-// IsValidType reports whether objType is one of the constants.
+// IsValidType reports whether objType is EndpointObject, NetworkObject or OpaqueObject.
 func IsValidType(objType ObjectType) bool {
 	return objType >= EndpointObject && objType <= OpaqueObject
 }
@@ -89,7 +89,8 @@ type Driver interface {
 type DriverCallback interface {
 	// GetPluginGetter returns the source of plugins, or nil if there is none.
 	GetPluginGetter() config.PluginGetter
-	// RegisterDriver returns ErrActiveRegistration for a name in use.
+	// RegisterDriver registers a network driver under the given name. It returns ErrActiveRegistration if a driver with
+	// that name is already registered.
 	RegisterDriver(name string, driver Driver, capability Capability) error
 }
 
