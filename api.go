@@ -212,7 +212,8 @@ type NetworkWalker func(nw Network) bool
 // EndpointWalker is called for each endpoint until it returns true.
 type EndpointWalker func(ep Endpoint) bool
 
-// SandboxWalker is called for each sandbox until it returns true.
+// SandboxWalker is the callback of WalkSandboxes. It is called once for each sandbox, and returns true to stop the
+// walk.
 type SandboxWalker func(sb Sandbox) bool
 
 // SandboxContainerWalker returns a walker that stores the sandbox of the given container in out.
@@ -226,7 +227,8 @@ func SandboxContainerWalker(out *Sandbox, containerID string) SandboxWalker {
 	}
 }
 
-// SandboxKeyWalker returns a walker that stores the sandbox with the given namespace path in out.
+// SandboxKeyWalker returns a walker that finds the sandbox whose namespace path is key. The walker assigns the sandbox
+// to *out, and stops the walk.
 func SandboxKeyWalker(out *Sandbox, key string) SandboxWalker {
 	return func(sb Sandbox) bool {
 		if sb.Key() != key {
