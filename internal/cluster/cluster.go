@@ -16,7 +16,8 @@ import (
 // Format versions of the records that hosts share. They are numbered separately from the versions of local records. Each
 // record is written with the lowest version that can represent its contents.
 const (
-	// FirstVersion is the lowest record version, the only one that the release at commit 5e3af66 reads.
+	// FirstVersion is the lowest format version of shared records. The release built from commit 5e3af66 can read only
+	// this version.
 	FirstVersion = 1
 	// RecordVersion is the highest version written while the cluster has hosts that run the release at commit bd2ecaa.
 	// Those hosts treat any record of a higher version as deleted.
@@ -55,11 +56,13 @@ type Host struct {
 	Address netip.Addr `json:"address,omitzero"`
 	// MTU is the largest packet that the host can send to other hosts, in bytes, or zero if unknown.
 	MTU int `json:"mtu,omitzero"`
-	// Subnets are private IPv4 subnets that the host has routes to, which new networks avoid.
+	// Subnets are the private IPv4 subnets to which the host has routes. Subnets for new networks are chosen not to
+	// overlap them.
 	Subnets []netip.Prefix `json:"subnets,omitempty"`
-	// Segments are the subnets of the host's Ethernet links, in which it can hold floating addresses.
+	// Segments are the subnets of the host's Ethernet links. The host can take over only floating addresses that lie in
+	// one of these subnets.
 	Segments []netip.Prefix `json:"segments,omitempty"`
-	// Candidacies have the host's state in the election for each floating address.
+	// Candidacies describe the host's part in the elections that decide which host gets each floating address.
 	Candidacies []cnm.Candidacy `json:"floating,omitempty"`
 	// Keys are the host's WireGuard public keys and endpoints. A host without WireGuard has none, and a host has two
 	// during a key rotation.
@@ -73,10 +76,11 @@ type Host struct {
 	Waits string `json:"waits,omitempty"`
 	// Seen is the time of the host's last heartbeat, by its own clock.
 	Seen time.Time `json:"seen"`
-	// Reads is the highest version of shared records that the host reads; zero means RecordVersion or less.
+	// Reads is the highest format version of shared records that the host can read. Zero means that the host can read
+	// at most RecordVersion.
 	Reads int `json:"reads,omitempty"`
-	// Receipts is true if the host supports the newer form of endpoint acknowledgements, with one store record per pair
-	// of hosts, and lets hosts with the worker role write them.
+	// Receipts is true if the host supports receipts, the newer way of acknowledging another host's endpoints. Receipts
+	// use one store record per pair of hosts. Such a host also allows workers to write receipts.
 	Receipts bool `json:"receipts,omitempty"`
 	// Quiet is true if the host has stopped writing heartbeats to the store, because the liveness probes that it sends
 	// already show that its daemon is running.
@@ -104,8 +108,8 @@ type Question struct {
 	To []string `json:"to,omitempty"`
 	// Text is the request's payload. The table does not interpret it.
 	Text json.RawMessage `json:"text,omitempty"`
-	// Once is true if the request changes state on the receiving host. The receiver must not carry out such a request
-	// after the sender has withdrawn it.
+	// Once is true if the request has side effects on the receiving host. The receiver must then skip the request if
+	// the sender has already withdrawn it.
 	Once bool `json:"once,omitempty"`
 }
 

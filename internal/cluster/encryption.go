@@ -10,9 +10,9 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// EncryptedPort is the UDP port for encrypted traffic between hosts. It is near the VXLAN port, and avoids WireGuard's
-// default port, which the host may already use. A host alternates between it and OtherPort at each key rotation,
-// because the old and new keys are both in use for a while.
+// EncryptedPort and OtherPort are the UDP ports for encrypted traffic between hosts. A host switches from one to the
+// other at each key rotation, because the old and new keys are both in use for a while. The ports are near the VXLAN
+// port. They avoid WireGuard's default port, which the host may already use.
 const (
 	EncryptedPort = 4787
 	OtherPort     = 4786
@@ -83,8 +83,8 @@ type Keys struct {
 	Own OwnKey `json:"own"`
 	// Next is the key that will replace Own. It is set while a rotation waits for all other hosts to learn it.
 	Next *OwnKey `json:"next,omitempty"`
-	// Last is the previous value of Own. It is set while a rotation waits for other hosts to stop using that old key.
-	// Last and Next are never both set.
+	// Last is the key that this host sent with before the current rotation. It is kept until the other hosts stop using
+	// it, and is nil otherwise. Last and Next are never both set.
 	Last *OwnKey `json:"last,omitempty"`
 	// Rotation is the number of the latest cluster-wide key rotation request that this host has acted on. On a new host
 	// it is 0 until the host has learned the current number.

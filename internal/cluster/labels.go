@@ -2,8 +2,8 @@ package cluster
 
 import "github.com/docker/libnetwork/internal/cnm"
 
-// ContainerLabels returns the labels of each container in a network. It takes local containers from v, and the
-// containers of other hosts from remote.
+// ContainerLabels returns the labels of each container in a network. Local containers are read from the view v. The
+// remote parameter lists the network's endpoints on other hosts.
 func ContainerLabels(v *cnm.View, networkID string, remote []*Place) (out []map[string]string) {
 	for _, ep := range v.EndpointsOf(networkID) {
 		if ep.SandboxID != "" {
@@ -18,8 +18,8 @@ func ContainerLabels(v *cnm.View, networkID string, remote []*Place) (out []map[
 	return out
 }
 
-// PolicyWarnings returns a function that lists the warnings about a policy of a network. The remote argument returns a
-// network's endpoints on other hosts.
+// PolicyWarnings returns a function that checks a policy of network n, and returns warnings such as a selector that
+// matches no container. The remote callback must return a network's endpoints on other hosts.
 func PolicyWarnings(v *cnm.View, n *cnm.Network, remote func(networkID string) []*Place) func(*cnm.Policy) []string {
 	warnings := TypedPolicyWarnings(v, n, remote)
 	return func(p *cnm.Policy) (out []string) {

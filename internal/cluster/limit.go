@@ -18,8 +18,8 @@ func MostHosts(serviceMask uint32) int {
 	return 1 << (min(max(bits.OnesCount32(serviceMask), defaultMarkBits), widest) - 1)
 }
 
-// CheckRoom returns a Forbidden error if a cluster is full. The hosts parameter is the current number of hosts, and the
-// most parameter is the maximum, or zero for no limit.
+// CheckRoom returns a Forbidden error if a cluster is full. The "hosts" parameter is the current number of hosts. The
+// "most" parameter is the maximum number, or zero for no limit.
 func CheckRoom(hosts, most int) error {
 	if most == 0 || hosts < most {
 		return nil

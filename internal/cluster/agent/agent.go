@@ -36,15 +36,16 @@ type Options struct {
 	Drivers *providers.Set
 	Outbox  *outbox.Outbox
 	Overlay *overlay.Feature
-	// Running is done when the engine is closed.
+	// Running is a context that is cancelled when the engine is closed.
 	Running context.Context
 	// Disk is the store of this host's own records. Shared is the cluster store, or nil if there is none.
 	Disk, Shared cnm.Store
 	// Pools configures the subnets of cluster networks.
 	Pools builtin.Config
-	// ServesDNS is true if the host has a DNS address, which answers for all networks.
+	// ServesDNS is true if this host runs the DNS server that resolves the container names of all networks
+	// (engine.Config.DNS).
 	ServesDNS bool
-	// Address and the next five fields are copies of the engine.Config fields of the same names.
+	// Address, Toward, Site, GossipMTU, ServiceMask and Transient are copied from engine.Config, which documents them.
 	Address     netip.Addr
 	Toward      func() netip.Addr
 	Site        *paths.Finder
@@ -165,8 +166,8 @@ func (a *Agent) Load(ctx context.Context, messages []*cnm.Message) {
 	}
 }
 
-// Start copies the known hosts and their endpoints into this host's in-memory records. It then passes each of the
-// agent's background loops to run, which must start the loop in a goroutine.
+// Start copies the known hosts and their endpoints into this host's in-memory records, and then starts the agent's
+// background loops. It passes each loop to the run callback, which must start the loop in a goroutine.
 func (a *Agent) Start(run func(func(context.Context))) {
 	a.learn(true, a.core.View().Networks())
 	if a.Member != nil {
@@ -186,9 +187,9 @@ func (a *Agent) Start(run func(func(context.Context))) {
 
 // followStore watches the cluster store and probes the other hosts until ctx is done.
 func (a *Agent) followStore(ctx context.Context) {
-	// Enforce the cluster's host limit only on a new host: one with no NAT traversal (Options.Site), no cluster network
-	// and no cached copy of the store. Any of these shows that the host joined earlier, even if the store has since lost
-	// its record. NAT traversal shows it because only an admitted host has it.
+	// Enforce the cluster's host limit only if this host is new. A host has joined earlier if it has a cluster network,
+	// a cached copy of the store, or NAT traversal (Options.Site), which only admitted hosts get. Such a host is exempt
+	// even if the store has since lost its record.
 	if networks, _ := a.clusterNetworks(); a.options.Site == nil && len(networks) == 0 && a.Table.Others() == nil {
 		a.Table.AwaitRoom(ctx, cluster.MostHosts(a.options.ServiceMask))
 	}

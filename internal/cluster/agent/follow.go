@@ -43,15 +43,15 @@ func (a *Agent) followSelf(p cnm.Pair[cnm.Self]) {
 	}
 }
 
-// selfChanged writes this host's new address or keys to the cluster store. It also recomputes the local records of the
-// other hosts, since the paths to them depend on those values.
+// selfChanged handles a change of this host's address or keys. It writes the new values to the cluster store. It also
+// recomputes this host's records of the other hosts, because the paths to those hosts depend on the new values.
 func (a *Agent) selfChanged() {
 	a.Table.Report()
 	a.learnHosts()
 }
 
-// publish marks the local endpoints that a commit has affected for sending to the other hosts, through the cluster store
-// or gossip.
+// publish schedules the local endpoints that a commit has affected to be sent to the other hosts. They are sent through
+// the cluster store or by gossip.
 func (a *Agent) publish(v *cnm.View, c *cnm.Change) {
 	if slices.ContainsFunc(c.Networks, func(p cnm.Pair[cnm.Network]) bool { return isGlobal(p.Is) || isGlobal(p.Was) }) {
 		for _, table := range a.tables {

@@ -34,8 +34,9 @@ func (a *Agent) probe(ctx context.Context) {
 	}
 }
 
-// hasClients reports whether anything on this host can look up or connect to the services of a network. Host access and
-// WireGuard peers have endpoints, like containers.
+// hasClients reports whether anything on this host can look up or connect to the services of a network. That is the
+// case if the host serves DNS for all networks, or has an endpoint in the network. The endpoint may belong to a
+// container, a WireGuard peer or the host itself (host access).
 func (a *Agent) hasClients(networkID string) bool {
 	return a.options.ServesDNS || len(a.core.View().EndpointsOf(networkID)) > 0
 }
@@ -99,8 +100,8 @@ func (a *Agent) lost(n *cnm.Network, node string) bool {
 	return a.monitor.Lost(liveness.Path{Node: node, Encrypted: a.options.Drivers.PlanOf(n).Encrypted})
 }
 
-// Fences reports whether this host blocks traffic from the host node in a network. Such a block is set when this host
-// reuses an address before node has acknowledged that the address's previous endpoint is gone.
+// Fences reports whether this host blocks another host, given by ID, from a network. This host sets such a block when
+// it reuses an address before the other host has acknowledged that the address's previous endpoint is gone.
 func (a *Agent) Fences(networkID, node string) bool { return a.claims.Fences(networkID, node) }
 
 // Peer is another host's record, with its reachability from this host.

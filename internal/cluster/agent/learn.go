@@ -10,15 +10,15 @@ import (
 // This file is the only place where other hosts' state, from the cluster store, gossip and liveness probes, is copied
 // into this host's in-memory records.
 
-// learnQueued copies the remote endpoints of the given networks into this host's in-memory records. If one of the IDs is
-// empty, it also refreshes the list of hosts. It is the queue handler for local.KindLearn, and waits for nothing except
-// other calls of Agent.learn.
+// learnQueued is the queue handler for local.KindLearn. It copies the remote endpoints of the networks with the given
+// IDs into this host's in-memory records. An empty ID also refreshes the list of hosts. The handler blocks only on
+// concurrent calls of Agent.learn.
 func (a *Agent) learnQueued(_ context.Context, ids []string) map[string]error {
 	hosts, v := slices.Contains(ids, ""), a.core.View()
 	var networks []*cnm.Network
 	for _, id := range ids {
-		// learnHosts covers only the cluster networks that this host knows. Add the others explicitly, because another
-		// host's endpoints may arrive before their network.
+		// Another host's endpoints may arrive before their network does. learnHosts, called below, skips networks that
+		// this host does not know as cluster networks, so list those networks explicitly.
 		if id != "" && (!hosts || !isGlobal(v.Network(id))) {
 			networks = append(networks, &cnm.Network{ID: id})
 		}
@@ -38,13 +38,14 @@ func (a *Agent) learnHosts(more ...*cnm.Network) {
 	a.Underlay.Look()
 }
 
-// learn updates the core's records of the remote endpoints in networks. If hosts is true, it also updates the list of
-// other hosts.
+// learn copies the other hosts' endpoints in the given networks into this host's in-memory records. If the hosts
+// parameter is true, it also refreshes the list of other hosts.
 func (a *Agent) learn(hosts bool, networks []*cnm.Network) {
 	a.learning.Lock()
 	defer a.learning.Unlock()
 	v, change := a.core.View(), &cnm.Change{}
-	// Hosts of the first release have no host record, and are only visible through their endpoints.
+	// Also refresh the host list if the set of hosts on old releases has changed. Hosts of the first release write no
+	// host record, so they are noticed only when their endpoints arrive.
 	if a.Table != nil && (hosts || !slices.Equal(a.Table.Legacy(), v.Legacy())) {
 		change.Cluster = a.Table.Cluster()
 	}
@@ -58,9 +59,9 @@ func (a *Agent) learn(hosts bool, networks []*cnm.Network) {
 	a.core.Learn(change)
 }
 
-// remote returns the record of the other hosts' endpoints in the network with the given ID. The parameter n is this
-// host's copy of that network, or nil if it has none. The result is nil until the endpoints are known. It is also nil if
-// n is nil and the network has no remote endpoints.
+// remote returns the other hosts' endpoints in the network with the given ID, as one record. The parameter n is this
+// host's copy of the network, or nil if this host has no copy. The result is nil in two cases: the endpoints are not
+// known yet, or the network has neither a local copy nor remote endpoints.
 func (a *Agent) remote(id string, n *cnm.Network) *cnm.Elsewhere {
 	out := &cnm.Elsewhere{NetworkID: id, Down: make(map[string]bool), Fenced: make(map[string]bool), Lost: make(map[string]bool)}
 	clustered := n != nil && a.Table != nil

@@ -10,7 +10,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// clusterNetworks returns the cluster networks, and this host's endpoints in them except host access endpoints.
+// clusterNetworks returns the cluster networks and this host's endpoints in them. It omits the endpoints that give the
+// host's own processes access to a network.
 func (a *Agent) clusterNetworks() (networks []*cnm.Network, endpoints []*cnm.Endpoint) {
 	v := a.core.View()
 	for _, n := range v.Networks() {
@@ -44,7 +45,8 @@ func (a *Agent) Leave(ctx context.Context) (err error) {
 	return errors.Join(a.Table.Discard(ctx), a.claims.Discard(ctx))
 }
 
-// MayLeave returns an error if this host has endpoints on cluster networks that no other host can take over.
+// MayLeave returns an error if this host still has endpoints on cluster networks. A service's endpoint does not count
+// if another host can take the service over.
 func (a *Agent) MayLeave() error {
 	_, all := a.clusterNetworks()
 	var left []*cnm.Endpoint

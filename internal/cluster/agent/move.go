@@ -14,11 +14,11 @@ import (
 // sends its record to the new host, which creates the endpoint. If the new host does not confirm the move, an outbox
 // message recreates the endpoint on the old host, even after a restart.
 
-// moveTimeout is how long the other host has to create the endpoint and to confirm that.
+// moveTimeout is how long the destination host of an endpoint move has to create the endpoint and confirm the move.
 const moveTimeout = 20 * time.Second
 
-// BeginMove deletes an endpoint that another host has asked for. The endpoint is recreated here unless that host
-// creates it within moveTimeout.
+// BeginMove starts moving an endpoint to another host by deleting it on this host. If the other host does not create
+// the endpoint within moveTimeout, this host recreates it.
 func (a *Agent) BeginMove(ctx context.Context, ep *cnm.Endpoint) error {
 	m := moveMessage(ep)
 	m.NotBefore = time.Now().Add(moveTimeout)

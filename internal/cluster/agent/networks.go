@@ -12,9 +12,9 @@ import (
 	"github.com/docker/libnetwork/internal/core"
 )
 
-// syncNetworks syncs this host's copies of cluster networks with the store. It compares contents rather than
-// revisions, since a store restored from a backup goes back in time. It rereads each record before acting, because the
-// watch may lag behind this host's own operations.
+// syncNetworks makes this host's copies of cluster networks match the cluster store. It compares contents rather than
+// revision numbers, because restoring a backup can lower the revisions. It rereads each record before acting, because
+// the store watch may lag behind this host's own operations.
 func (a *Agent) syncNetworks(ctx context.Context) error {
 	a.following.Lock()
 	defer a.following.Unlock()
@@ -83,9 +83,9 @@ func unlessDeleted(id string, err error) error {
 	return err
 }
 
-// missing handles a cluster network that this host has but the cluster store lacks. It deletes the local copy of an
-// unused network, and writes a network that is in use back to the store. The latter is needed if the store was restored
-// from an older backup, or if a container started in the network during a loss of quorum.
+// missing handles a cluster network that exists on this host but not in the cluster store. If the network is unused,
+// the local copy is deleted. If it is in use, it is written back to the store. A network in use can be missing because
+// the store was restored from an older backup, or because a container started in the network during a loss of quorum.
 func (a *Agent) missing(ctx context.Context, id string) error {
 	if a.core.View().InUse(id) {
 		if err := a.Table.ForgetTaken(ctx); err != nil { // another host may have deleted its services
@@ -108,7 +108,7 @@ func (a *Agent) missing(ctx context.Context, id string) error {
 	return unlessDeleted(id, err)
 }
 
-// reclaim writes a network and its pools to the store again.
+// reclaim writes a network that the cluster store has lost back to the store, together with its address pools.
 func (a *Agent) reclaim(ctx context.Context, n *cnm.Network) error {
 	err := a.eachPool(ctx, n, func(subnet cnm.Subnet) error {
 		requests := []cnm.AddressRequest{{PoolID: subnet.Pool.ID, Address: subnet.Gateway.Addr(), Gateway: true}}
@@ -137,8 +137,8 @@ func (a *Agent) reclaim(ctx context.Context, n *cnm.Network) error {
 	return nil
 }
 
-// eachPool calls the do function for each subnet of n, provided that n uses the cluster's address space. Before each
-// call it makes sure that the cluster store assigns the subnet to n. It fails if another network has the subnet.
+// eachPool reserves each subnet of n in the cluster store, and then calls the given function with that subnet. It fails
+// if another network has the subnet. It does nothing unless n uses the cluster's address space.
 func (a *Agent) eachPool(ctx context.Context, n *cnm.Network, do func(cnm.Subnet) error) error {
 	_, space, err := a.pools.AddressSpaces(ctx)
 	if err != nil || n.IPAM.Driver != "default" || n.IPAM.AddressSpace != space {
@@ -155,9 +155,9 @@ func (a *Agent) eachPool(ctx context.Context, n *cnm.Network, do func(cnm.Subnet
 	return nil
 }
 
-// Deliver resolves an interrupted network change, described by an outbox message, that may have reached only the local
-// store or only the cluster store. It completes or rolls back the change in the cluster store to match the local
-// records.
+// Deliver handles an outbox message about an interrupted change to a network. The change may have reached only the
+// local store, or only the cluster store. Deliver makes the cluster store match the local records, by completing the
+// change or rolling it back.
 func (a *Agent) Deliver(ctx context.Context, m *cnm.Message) error {
 	if a.Table == nil {
 		return nil // this host has left that cluster

@@ -51,9 +51,9 @@ func (a *Agent) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.
 	return a.catchUp(ctx, u, after, c)
 }
 
-// catchUp makes the start of this host's first container in an overlay network wait until the local copy of the cluster
-// store is up to date. In a stale copy, a reused address would still have the DNS names and policy permissions of the
-// container that had it before.
+// catchUp waits until the local copy of the cluster store is up to date, if the change attaches this host's first
+// container to an overlay network. In a stale copy, a reused address would still have the DNS names and policy
+// permissions of its previous container.
 func (a *Agent) catchUp(ctx context.Context, u *undo.Stack, after *cnm.View, c *cnm.Change) error {
 	for _, p := range c.Endpoints {
 		if !cnm.Joins(p) {
@@ -93,7 +93,8 @@ func (a *Agent) heldElsewhere(ep *cnm.Endpoint) bool {
 	})
 }
 
-// checkUnencrypted refuses unencrypted overlay networks, and containers in them, where their tunnels cannot work.
+// checkUnencrypted returns an error if the change creates an unencrypted overlay network, or attaches a container to
+// one, and unencrypted tunnels cannot connect the hosts involved. Such tunnels cannot cross NAT or mix IP families.
 func (a *Agent) checkUnencrypted(after *cnm.View, c *cnm.Change) (err error) {
 	unencrypted := func(n *cnm.Network) bool {
 		return isGlobal(n) && n.TunnelID != 0 && !a.options.Drivers.PlanOf(n).Encrypted

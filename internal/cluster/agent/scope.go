@@ -31,7 +31,8 @@ func (a *Agent) MayCreate(ctx context.Context, network *cnm.Network, tunnel bool
 // mode.
 const clusterTime = 10 * time.Second
 
-// awaitManaged waits until this host has joined the cluster whose manager created the network.
+// awaitManaged waits until this host has joined an externally managed cluster, such as a Docker Swarm. The given
+// network needs that cluster. If the host has not joined within clusterTime, awaitManaged returns an Unavailable error.
 func (a *Agent) awaitManaged(ctx context.Context, network *cnm.Network) error {
 	if a.Member != nil {
 		ctx, cancel := context.WithTimeout(ctx, clusterTime)

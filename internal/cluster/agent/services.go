@@ -46,8 +46,8 @@ func (a *Agent) handOver(ctx context.Context, n *cnm.Network, id, to string, rem
 	})
 }
 
-// adoptQueued takes over a service that another host has transferred to this one. The argument names it as
-// "NETWORK-ID/SERVICE-ID". It is the queue handler for local.KindAdopt.
+// adoptQueued is the queue handler for local.KindAdopt. It takes over a service that another host has transferred to
+// this host. The scope parameter identifies the service, as "NETWORK-ID/SERVICE-ID".
 func (a *Agent) adoptQueued(ctx context.Context, scope string) error {
 	networkID, id, _ := strings.Cut(scope, "/")
 	err := a.adopt(ctx, networkID, id)
@@ -57,7 +57,8 @@ func (a *Agent) adoptQueued(ctx context.Context, scope string) error {
 	return err
 }
 
-// adopt stores a service that was transferred to this host, and publishes it as this host's own.
+// adopt saves the record of a service that another host has transferred to this host. It then publishes the service to
+// the cluster, with this host as its owner.
 func (a *Agent) adopt(ctx context.Context, networkID, id string) error {
 	a.adopting.Lock()
 	defer a.adopting.Unlock()
@@ -65,7 +66,8 @@ func (a *Agent) adopt(ctx context.Context, networkID, id string) error {
 	if n == nil {
 		return nil // the next sync with the store retries
 	}
-	// First drop any stale local record from before another host took the service.
+	// This host may have owned the service before another host took it over. Drop any stale local record from that time
+	// first.
 	if err := a.Table.ForgetTaken(ctx); err != nil {
 		return err
 	}

@@ -9,8 +9,9 @@ import (
 	"github.com/docker/libnetwork/internal/ipams/shared"
 )
 
-// ReleaseHost frees the addresses of a removed host, whose endpoints are already gone from the store. This host takes
-// over the addresses in overlay networks, and does not reuse them until the other hosts acknowledge their release.
+// ReleaseHost frees the addresses of a removed host. That host's endpoints must already be gone from the cluster store.
+// Addresses in overlay networks are first transferred to this host, which keeps them unused until the other hosts
+// acknowledge their release.
 func (k *Keeper) ReleaseHost(ctx context.Context, node string) error {
 	defer k.Verify() // Verify adds the inherited claims to the ledger
 	for poolID, n := range k.sharedPools(ctx) {
@@ -41,9 +42,9 @@ func (k *Keeper) inherit(ctx context.Context, n *cnm.Network, poolID, node strin
 			if err != nil {
 				return err
 			}
-			// Other hosts acknowledge a release before the address is reused, but this host does not wait for itself. It
-			// must therefore first remove the departed host's endpoints from its own kernel, and save that state to
-			// disk.
+			// Before an address is reused, the other hosts must acknowledge that its old endpoint is gone. No such
+			// check covers this host. So remove the departed host's endpoints from the local kernel now, and save that
+			// state to disk.
 			if err := errors.Join(k.applyFences(ctx, n.ID), k.Table.Save(ctx)); err != nil {
 				return err
 			}
@@ -63,9 +64,9 @@ func (k *Keeper) inherit(ctx context.Context, n *cnm.Network, poolID, node strin
 	return nil
 }
 
-// inheritFence repairs a fence that could never be lifted. A fence blocks a host until that host acknowledges an address
-// release, which is impossible once the releasing host has left the cluster. In that case inheritFence makes f wait for
-// a new release by this host, and returns true.
+// inheritFence handles a fence whose address release can no longer be acknowledged, because the host that released the
+// address has left the cluster. Such a fence would block its target host forever. inheritFence makes f wait for a new
+// release by this host instead, and returns true. For any other fence it returns false.
 func (k *Keeper) inheritFence(ctx context.Context, f fence) (bool, error) {
 	if f.Node == k.Node || k.Core.View().Network(f.NetworkID) == nil {
 		return false, nil

@@ -49,22 +49,23 @@ type Keeper struct {
 type Ledger struct {
 	Core *core.Core
 	Disk cnm.Store
-	// saving is held while the spare addresses and blocked hosts are encoded and written to disk.
+	// saving serializes writes of the ledger's on-disk record, which lists the spare addresses and blocked hosts. It is
+	// held from encoding the record until the write ends.
 	saving sync.Mutex
 	saved  string
 
 	mu     sync.Mutex // guards what follows, and is not held across I/O
 	claims map[key]*claim
 	fences []fence
-	// yielded has the spare addresses that this host has recently freed for another, with the time.
+	// yielded maps each spare address that this host has recently freed for another host to the time when it was freed.
 	yielded map[key]time.Time
 	// requests is the number of address requests ever started, and pending the number still running.
 	requests, pending int
 	// verified is true once this host's address claims have been compared with the cluster store. swept is true once
 	// SweepPools has run.
 	verified, swept bool
-	// exposed is true if the list of spare addresses on disk is out of date: it may still list an address whose endpoint
-	// is about to be published to other hosts.
+	// exposed is true if the on-disk list of spare addresses must be rewritten before endpoints are published to other
+	// hosts. The list may still contain an address that one of those endpoints now uses.
 	exposed bool
 }
 
@@ -84,11 +85,11 @@ const (
 // claim is an address that this host holds, or is about to hold, in the cluster store.
 type claim struct {
 	state
-	// endpoint is the ID of the endpoint that has or had the address. rights is a hash of that endpoint's names and
-	// labels (cnm.Remote.Rights). Either is empty if unknown.
+	// endpoint is the ID of the endpoint that uses the address, or used it last. rights is a hash of that endpoint's
+	// names and labels (cnm.Remote.Rights). Each field is empty if its value is unknown.
 	endpoint, rights string
-	// release identifies the release that other hosts must acknowledge. It is set once the endpoint's record has been
-	// deleted from the cluster store.
+	// release is what the other hosts must acknowledge before this address can be reused. It is nil until the
+	// endpoint's record has been deleted from the cluster store.
 	release *store.Release
 	// stored is the claim's state in the cluster store, or nil if unknown.
 	stored *shared.Idle
@@ -101,8 +102,9 @@ type claim struct {
 	private bool
 }
 
-// fence blocks another host from this host's containers in a network until that host acknowledges an address release. A
-// fence with an empty Host, set by Keeper.Isolate, blocks all other hosts.
+// fence is a block on another host's traffic to this host's containers in one network. The block lasts until the other
+// host acknowledges that an address was released. A fence with an empty Host blocks all other hosts; Keeper.Isolate
+// creates such fences.
 type fence struct {
 	Host string `json:"host"`
 	store.Release
@@ -158,7 +160,8 @@ func (k *Keeper) networkOf(poolID string) *cnm.Network {
 	return nil
 }
 
-// Key and version of the local record that stores the spares and fences, which cannot be derived from other records.
+// The store key and format version of the ledger's on-disk record. The record lists the spare addresses and blocked
+// hosts, which cannot be derived from other records.
 const (
 	keyRecord     = "claims"
 	recordVersion = 1
@@ -244,8 +247,9 @@ func (l *Ledger) save(ctx context.Context) error {
 	return l.writeRecord(ctx, l.current())
 }
 
-// saveRemovals is save for a caller that needs only the former spares gone from the disk. On a full disk it leaves out
-// the new spares, which a restart finds in the cluster store.
+// saveRemovals writes the ledger to disk, like Ledger.save, but guarantees only that addresses which are no longer
+// spare are removed. If the disk is full, it retries without the newly claimed spares. After a restart, those are found
+// in the cluster store.
 func (l *Ledger) saveRemovals(ctx context.Context) error {
 	l.saving.Lock()
 	defer l.saving.Unlock()
@@ -259,7 +263,7 @@ func (l *Ledger) saveRemovals(ctx context.Context) error {
 	return l.writeRecord(ctx, r)
 }
 
-// current returns the record that the disk should have.
+// current builds the ledger's on-disk record from the spare addresses and blocked hosts in memory.
 func (l *Ledger) current() record {
 	l.mu.Lock()
 	r := record{Schema: recordVersion, Fences: slices.Clone(l.fences)}
@@ -273,7 +277,7 @@ func (l *Ledger) current() record {
 	return r
 }
 
-// writeRecord writes the record to disk unless it is there already. The caller holds saving.
+// writeRecord writes r to disk, unless the disk already holds the same content. The caller must hold l.saving.
 func (l *Ledger) writeRecord(ctx context.Context, r record) error {
 	value, err := json.Marshal(r)
 	if err != nil || string(value) == l.saved || l.saved == "" && len(r.Spares)+len(r.Fences) == 0 {
@@ -286,7 +290,7 @@ func (l *Ledger) writeRecord(ctx context.Context, r record) error {
 	return nil
 }
 
-// Discard forgets all claims, also on disk. It is for a host that leaves the cluster.
+// Discard drops all of this host's address claims, in memory and on disk. Call it when the host leaves the cluster.
 func (k *Keeper) Discard(ctx context.Context) error {
 	k.mu.Lock()
 	clear(k.claims)
@@ -315,8 +319,9 @@ func (k *Keeper) ReleaseAddress(_ context.Context, poolID string, address netip.
 	case c.private && !published:
 		c.state, c.endpoint, c.private = spare, "", false
 	default:
-		// The endpoint may already be gone from the local copy of the cluster store. In that case, keep the hash of its
-		// names and labels (rights) that was noted when it was last written to the store.
+		// The variable rights, a hash of the endpoint's names and labels, is empty if the endpoint is already gone from
+		// the local copy of the cluster store. In that case keep c.rights, which was set when the endpoint was last
+		// published.
 		c.state, c.rights, c.release, c.private = resting, cmp.Or(rights, c.rights), nil, false
 	}
 	k.mu.Unlock()

@@ -30,7 +30,7 @@ func (k *Keeper) Isolate(ctx context.Context, networkID string) error {
 // Isolated reports whether Isolate has cut off all other hosts from a network.
 func (k *Keeper) Isolated(networkID string) bool { return k.Fences(networkID, "") }
 
-// stillNeeded reports whether this host must keep blocking the host or hosts that f names.
+// stillNeeded reports whether the fence f, which blocks other hosts from a network, must stay in place.
 func (k *Keeper) stillNeeded(ctx context.Context, f fence) (bool, error) {
 	if f.Host == "" {
 		joined := func(ep *cnm.Endpoint) bool { return ep.SandboxID != "" }

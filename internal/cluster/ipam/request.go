@@ -20,12 +20,13 @@ const (
 	restTime = 6 * time.Second
 	// yieldTime is how long a request waits for another host to free a spare address, before it asks again.
 	yieldTime = 4 * time.Second
-	// contendPause is the interval at which contend polls a pool's claims.
+	// contendPause is the polling interval of Keeper.contend, which waits for an address that is claimed but unused.
 	contendPause = 100 * time.Millisecond
 )
 
-// RequestAddress implements cnm.IPAM. It prefers an address that an endpoint with the same names and labels has just
-// released on this host, then a free address from the store, then a spare address if the store is unreachable.
+// RequestAddress implements cnm.IPAM. It tries three sources in order. The first is an address that was just released
+// on this host by an endpoint with the same names and labels. The second is a free address from the cluster store. The
+// third, used if the store is unreachable, is a spare address that this host has claimed in advance.
 func (k *Keeper) RequestAddress(ctx context.Context, r cnm.AddressRequest) (cnm.Address, error) {
 	r.Address = r.Address.Unmap()
 	k.mu.Lock()
@@ -69,7 +70,8 @@ func prefixed(n *cnm.Network, address netip.Addr) cnm.Address {
 	return cnm.Address{Prefix: netip.PrefixFrom(address, cnm.PoolOf(n, address).Prefix.Bits())}
 }
 
-// isLast reports whether a pool is the network's last of its IP family, so that allocation has no further pool to try.
+// isLast reports whether the given pool is the network's last IPv4 pool or its last IPv6 pool. If so, allocation has no
+// further pool to try.
 func isLast(n *cnm.Network, poolID string) bool {
 	return slices.ContainsFunc([][]cnm.Subnet{n.Subnets4, n.Subnets6}, func(s []cnm.Subnet) bool { return len(s) > 0 && s[len(s)-1].Pool.ID == poolID })
 }
@@ -90,8 +92,9 @@ func (k *Keeper) claimed(at key, r cnm.AddressRequest) {
 	k.claims[at] = &claim{endpoint: r.Endpoint, stored: &shared.Idle{}}
 }
 
-// take finds the lowest address in the request's pool for which the fits function returns true, marks it as used, and
-// returns it. It skips claims that are being updated in the store. The busy result is true if only such claims matched.
+// take picks one of this host's claimed addresses in the request's pool, marks it as used, and returns it. It picks the
+// lowest address whose claim the fits callback accepts. Claims that are being updated in the store are skipped. The
+// busy result is true if all matching claims were skipped for that reason.
 func (k *Keeper) take(n *cnm.Network, r cnm.AddressRequest, fits func(*claim) bool) (address netip.Addr, busy bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -118,8 +121,8 @@ func (k *Keeper) take(n *cnm.Network, r cnm.AddressRequest, fits func(*claim) bo
 	return address, busy && best == nil
 }
 
-// takeBack reuses a resting address that an endpoint with the same names and labels had on this host. It returns the
-// zero Addr if there is none.
+// takeBack reuses an address that was recently released on this host by an endpoint with the same names and labels as
+// the requesting endpoint. It returns the zero Addr if there is no such address.
 func (k *Keeper) takeBack(ctx context.Context, n *cnm.Network, r cnm.AddressRequest) (netip.Addr, error) {
 	same := func(c *claim) bool { return c.state == resting && r.Rights != "" && c.rights == r.Rights }
 	address, busy := k.take(n, r, same)
@@ -146,8 +149,8 @@ func (k *Keeper) takeBack(ctx context.Context, n *cnm.Network, r cnm.AddressRequ
 	return netip.Addr{}, nil
 }
 
-// write makes this host the owner of the address claim c, and sets c.Idle, which marks an address as spare or released.
-// It changes nothing and returns false if another host owns c.
+// write sets the owner of the address claim c to this host, and sets c.Idle, which says whether the address is spare,
+// released or in use. It only modifies c in memory. If another host owns c, write changes nothing and returns false.
 func (k *Keeper) write(c *shared.Claim, idle shared.Idle) bool {
 	if c.Node != "" && c.Node != k.Node {
 		return false
@@ -202,9 +205,9 @@ func (k *Keeper) inUse(at key) bool {
 	return k.claims[at] != nil && k.claims[at].state == used
 }
 
-// takeIdle takes over a spare or recently released address from claims, and returns it. If none is available yet, the
-// unaware result lists the hosts whose answer or acknowledgement is missing. The start parameter is the time at which
-// the address request began.
+// takeIdle takes over one of the given claims whose address is spare or recently released, and returns that address. If
+// none can be taken yet, it returns the IDs of the hosts whose answer or acknowledgement is still missing. The start
+// parameter is the time at which the address request began.
 func (k *Keeper) takeIdle(ctx context.Context, n *cnm.Network, r cnm.AddressRequest, claims []shared.Claim, start time.Time) (_ netip.Addr, unaware []string, _ error) {
 	claims = slices.DeleteFunc(claims, func(c shared.Claim) bool { return !k.mayTake(n, r, c) })
 	slices.SortFunc(claims, func(a, b shared.Claim) int { return int(a.Count - b.Count) })
@@ -242,7 +245,8 @@ func (k *Keeper) takeIdle(ctx context.Context, n *cnm.Network, r cnm.AddressRequ
 // mayTake reports whether a claim is a spare or resting address that would satisfy a request.
 func (k *Keeper) mayTake(n *cnm.Network, r cnm.AddressRequest, c shared.Claim) bool {
 	wanted := r.Address == c.Address || !r.Address.IsValid() && automatic(n, r.PoolID).Contains(c.Address)
-	// Another host is asked for a spare only if the caller requested that specific address and the host is up.
+	// This host's own spare addresses always qualify. Another host's spare qualifies only if the request names that
+	// exact address and the other host is up.
 	spare := c.Spare && (c.Node == k.Node || r.Address.IsValid() && !k.Table.Down(c.Node))
 	return wanted && (spare || c.Resting) && !k.inUse(key{c.Pool, c.Address})
 }
@@ -274,8 +278,8 @@ func (k *Keeper) seize(ctx context.Context, idle shared.Claim, r cnm.AddressRequ
 	return taken, err
 }
 
-// fence blocks hosts that are down from a network, so that an address can be reused before they acknowledge its
-// release.
+// fence blocks the given hosts, which are down, from this host's containers in a network. A released address can then
+// be reused without waiting for those hosts to acknowledge the release.
 func (k *Keeper) fence(ctx context.Context, release store.Release, hosts []string) error {
 	if len(hosts) == 0 {
 		return nil

@@ -31,7 +31,8 @@ func (k *Keeper) settle(ctx context.Context) error {
 			break
 		}
 	}
-	// Save even after an error: a claim made just before an outage must survive a restart during the outage.
+	// Save the spare addresses to disk even after an error. If a store outage has just begun and this host restarts
+	// during it, the host must still know the addresses that it has claimed.
 	if err := errors.Join(append(errs, k.save(ctx))...); err != nil || !pending {
 		return err
 	}
@@ -66,7 +67,8 @@ func (k *Keeper) verify(ctx context.Context) (err error) {
 		err = k.SweepPools(ctx)
 	}
 	for poolID, n := range k.sharedPools(ctx) {
-		// NotFound means that the network was deleted, or is being written to the store again.
+		// Ignore NotFound: it means that the network was deleted, or that its record is being written back to the
+		// cluster store.
 		if poolErr := k.verifyPool(ctx, n, poolID); err == nil && !errors.Is(poolErr, cnm.NotFound) {
 			err = poolErr
 		}
@@ -167,13 +169,13 @@ func (k *Keeper) settleClaims(ctx context.Context) error {
 	return core.ErrPending
 }
 
-// acknowledged caches, by network ID, the sequence number (store.Release.Count) of the earliest address release that
-// some host has not acknowledged yet. It is valid for one call of settleClaims.
+// acknowledged maps a network ID to the sequence number (store.Release.Count) of the earliest address release that is
+// still waiting for an acknowledgement. It is a cache that lasts for one call of settleClaims.
 type acknowledged map[string]int64
 
-// rest frees a released address once all hosts have acknowledged that its endpoint is gone. Until then it marks the
-// address in the cluster store as resting (unused, but not yet reusable), so that a host that needs the address can find
-// it.
+// rest frees a released address once all hosts have acknowledged that its endpoint is gone. While acknowledgements are
+// missing, it marks the address in the cluster store as resting (unused, but not yet reusable). The mark lets a host
+// that needs the address find it.
 func (k *Keeper) rest(ctx context.Context, n *cnm.Network, at key, c claim, acks acknowledged) error {
 	if c.release == nil {
 		release, done, err := k.Table.Acks.Released(ctx, n.ID, c.endpoint, at.Address)

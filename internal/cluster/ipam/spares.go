@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	// baseSpares is how many addresses a host claims in advance per network, so that this many new containers can start
-	// without quorum. The host claims one more address for each Docker, Podman or CNI container, because such a
-	// container may look like a new one after a restart.
+	// baseSpares is the number of addresses that a host claims in advance per network, so that this many new containers
+	// can start without quorum. The host claims one extra address for each Docker, Podman or CNI container, because
+	// such a container may not be recognized after a restart, and then needs a new address.
 	baseSpares = 4
 	// Spare addresses are taken from the end of a range, but not from its last topGap addresses, which people like to
 	// assign by hand. A range with more than 2^mostBits addresses is treated as ending after that many. A range with
@@ -25,10 +25,10 @@ const (
 	mostBits, leastBits = 16, 6
 )
 
-// stock keeps spare addresses claimed in the first pool of each network and IP family, so that containers can start
-// without quorum. All hosts together take at most a quarter of a pool, and none once it is half full. No spares are kept
-// while the cluster has hosts of earlier releases, because such a host cannot take over another host's spare when a user
-// requests that address.
+// stock claims spare addresses in advance, so that containers can start without quorum. It uses the first IPv4 pool and
+// the first IPv6 pool of each network. The spares of all hosts together fill at most a quarter of a pool, and a pool
+// that is half full gets none. No spares are kept while any host runs an earlier release, because such a host cannot
+// obtain another host's spare when a user requests that address.
 func (k *Keeper) stock(ctx context.Context) error {
 	hosts := len(k.Table.Others()) + 1
 	wanted := hosts > 1 && len(k.Table.Legacy()) == 0
@@ -50,7 +50,8 @@ func (k *Keeper) stock(ctx context.Context) error {
 				err = errors.Join(err, k.update(ctx, at, claim{state: spare}, nil))
 			}
 		}
-		// Those errors mean that the network is being deleted, or that this host was removed.
+		// Ignore NotFound, which means that the network is being deleted, and Forbidden, which means that this host was
+		// removed from the cluster.
 		if !errors.Is(err, cnm.NotFound) && !errors.Is(err, cnm.Forbidden) {
 			errs = append(errs, err)
 		}
@@ -138,7 +139,8 @@ func (k *Keeper) spares(n *cnm.Network, poolID string) (out []key) {
 	return out
 }
 
-// spareBits returns the size of the part of a pool that may hold spare addresses, as a number of host bits.
+// spareBits returns the number of host bits in the address range from which a pool's spare addresses are taken. For
+// example, it returns 8 for an IPv4 /24.
 func spareBits(n *cnm.Network, poolID string) int {
 	within := automatic(n, poolID)
 	return min(within.Addr().BitLen()-within.Bits(), mostBits)
@@ -175,7 +177,8 @@ func (k *Keeper) claimSpares(ctx context.Context, n *cnm.Network, poolID string,
 	return nil
 }
 
-// nth returns the address at offset in a range. The range must have more than offset addresses.
+// nth returns the prefix's first address plus offset. The offset must be less than the number of addresses in the
+// prefix.
 func nth(within netip.Prefix, offset uint16) netip.Addr {
 	bytes := within.Masked().Addr().AsSlice()
 	last := bytes[len(bytes)-2:]

@@ -11,8 +11,9 @@ import (
 	"github.com/docker/libnetwork/internal/ipams/shared"
 )
 
-// A host that has lost the cluster store gives its spare addresses to containers without telling anyone. So a host that
-// needs one of them for "--ip" does not take it from the store. It asks the owner to free it.
+// This file lets a host ask another host to give up a spare address, when a user requests that address with "--ip".
+// Taking over the claim directly in the cluster store would be unsafe: an owner that cannot reach the store gives its
+// spare addresses to containers without telling anyone.
 
 // yieldRequest asks a host to free one of its spare addresses.
 type yieldRequest struct {
@@ -21,7 +22,7 @@ type yieldRequest struct {
 
 // yieldAnswer is the answer to a yieldRequest.
 type yieldAnswer struct {
-	// Handled is false in the answer of an earlier release, which does not know the request.
+	// Handled is true if the answering host understood the request. Hosts of earlier releases leave it false.
 	Handled bool `json:"handled"`
 }
 
@@ -57,7 +58,8 @@ func (k *Keeper) yield(ctx context.Context, from string, at key) yieldAnswer {
 	return yieldAnswer{Handled: true}
 }
 
-// justYielded reports whether the host that asked for an address may still be about to claim it.
+// justYielded reports whether this host has freed the address for another host within the last restTime. The other host
+// may still be about to claim the address, so this host must not claim it as a spare again.
 func (k *Keeper) justYielded(at key) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()

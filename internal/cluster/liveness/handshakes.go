@@ -25,7 +25,8 @@ const (
 // collide again. Restarting the handshake at one end breaks that lockstep. Handshakes is not safe for concurrent use.
 type Handshakes struct {
 	WireGuard sys.WireGuard
-	// Steer calls decide for each peer of a WireGuard link, and applies the result; see kernel.Host.Steer.
+	// Steer passes each peer of a WireGuard link to the decide callback, and applies the callback's result to that peer
+	// in the kernel. See kernel.Host.Steer.
 	Steer func(ctx context.Context, link string, decide func(netstate.PublicKey, netstate.Session) netstate.Course) error
 	// attempts tracks the peers that have no WireGuard session, by link name and then public key.
 	attempts map[string]map[netstate.PublicKey]attempt
@@ -35,10 +36,10 @@ type Handshakes struct {
 type attempt struct {
 	// met is the time of the last completed handshake.
 	met time.Time
-	// received is the number of bytes that had been received from the peer when its session was found expired.
+	// received is the peer's received-bytes counter at the time when Check found that the peer's session had expired.
 	received int64
-	// since is the time at which the peer's byte count first rose after its session expired, or zero until then. Such
-	// bytes can only be a handshake initiation.
+	// since is when bytes first arrived from the peer after its session expired, or zero if none have. Without a
+	// session, those bytes can only be a handshake initiation.
 	since time.Time
 }
 

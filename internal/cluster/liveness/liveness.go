@@ -1,5 +1,6 @@
-// Package liveness decides which other hosts are down, by one rule: a host is down on a path when its kernel has left several probes
-// in a row unanswered there. Probes take the tunnels that containers' packets take, and need neither quorum nor the peer's daemon.
+// Package liveness detects which other hosts are down. It sends probes through the same tunnels as container traffic. A
+// host counts as down on a tunnel after several consecutive probes go unanswered. The remote kernel answers the probes,
+// so detection needs neither quorum nor the remote daemon.
 package liveness
 
 import (
@@ -17,14 +18,16 @@ import (
 
 // Durations, counted in probe intervals.
 const (
-	// idleTicks is the pause between answered probes to a host whose backends, if any, are not used here.
+	// idleTicks is the number of ticks between probes to a host that is up, if this host uses none of that host's
+	// service backends.
 	idleTicks = 12
-	// These tick counts delay the first probe on a new path, so that containers' packets, not probes, start the
-	// WireGuard handshake. The delay is firstTicks, or firstIdleTicks if no backend of the host is used. The host with
-	// the higher ID waits staggerTicks longer, because simultaneous handshakes both fail and are retried only after 5 s.
+	// The first probe on a new path is delayed, so that container traffic rather than a probe starts the WireGuard
+	// handshake. The delay is firstTicks if this host uses a service backend on the remote host, and firstIdleTicks
+	// otherwise. Of the two hosts, the one with the higher ID adds staggerTicks, because simultaneous handshakes both
+	// fail and are retried only after 5 s.
 	firstTicks, firstIdleTicks, staggerTicks = 4, 25, 2
-	// downTicks is the number of ticks between checks of the WireGuard handshake of a path that is down. The monitor
-	// requests each check by setting Result.Unanswered.
+	// downTicks is the number of ticks between WireGuard handshake checks while a path is down. The monitor asks its
+	// caller for each check by setting Result.Unanswered.
 	downTicks = 2
 )
 
@@ -52,11 +55,11 @@ type path struct {
 	State
 	mac      netstate.MAC
 	backends bool
-	// wanted is the last tick in which the path was among those to probe. answered is the last tick in which a reply
-	// arrived.
+	// wanted is the number of the last tick in which the caller asked to probe this path. answered is the number of the
+	// last tick in which a reply arrived.
 	wanted, answered int
-	// age counts the ticks since the path was added, idle the ticks since its last reply, and misses the probes sent
-	// since that reply.
+	// age is the number of ticks since the path was added. idle is the number of ticks since the last reply. misses is
+	// the number of probes sent since the last reply.
 	age, idle, misses int
 }
 
@@ -73,7 +76,7 @@ type Monitor struct {
 
 	mu    sync.Mutex // guards what follows
 	paths map[Path]*path
-	// silent has the hosts that cannot be probed and that Ping has found to be down.
+	// silent is the set of hosts that do not support liveness probes and that Ping has found to be down.
 	silent map[string]bool
 	// unanswered counts the consecutive unanswered pings of each host in silent.
 	unanswered map[string]int
@@ -131,10 +134,11 @@ type Result struct {
 	Unanswered bool
 }
 
-// Tick reads the replies and sends the probes that are due. Call it once per probe interval. It counts probes rather
-// than time, so a stall of this process marks no host down. The keys of peers are the IDs of the hosts to probe, and a
-// value is true if this host uses its backends. The synced flag is sent in each probe to tell the peer whether this
-// host can reach the cluster store.
+// Tick reads probe replies and sends the probes that are due. Call it once per probe interval. It counts unanswered
+// probes rather than elapsed time, so a stall of this process cannot mark a host as down.
+//
+// The peers map has the IDs of the hosts to probe. A host's value is true if this host uses service backends on it. The
+// synced parameter says whether this host can reach the cluster store, and is sent in each probe.
 func (m *Monitor) Tick(ctx context.Context, peers map[string]bool, synced bool) (out Result) {
 	m.ticks++
 	tunnels := make(map[bool]bool)
@@ -161,7 +165,8 @@ func (m *Monitor) Tick(ctx context.Context, peers map[string]bool, synced bool) 
 	return out
 }
 
-// want returns a tunnel's paths to the given peers, creating missing ones, and marks them as wanted in this tick.
+// want returns the paths through a tunnel to the given peers, and creates those that do not exist yet. It stamps each
+// path with the current tick, so that Tick does not delete the path as unused.
 func (m *Monitor) want(tunnel cnm.IngressTunnel, peers map[string]bool) []*path {
 	m.mu.Lock()
 	defer m.mu.Unlock()

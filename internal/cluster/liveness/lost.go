@@ -7,12 +7,13 @@ import (
 	"github.com/docker/libnetwork/internal/util/intervals"
 )
 
-// LostAfter is how long a host is down before connections to its backends are reset. It outlasts a link that flaps, a failover of
-// the switch or router, and several WireGuard handshakes, which are 5 s apart. It is counted in probes or pings, so a stall of this
-// process does not add to it.
+// LostAfter is how long a host must be down before connections to its backends are reset. It is long enough to ride out
+// a link flap, a switch or router failover, or several WireGuard handshake attempts, which are 5 s apart. The time is
+// measured by counting probes or pings, so a stall of this process does not count towards it.
 const LostAfter = 30 * time.Second
 
-// lostPings is LostAfter expressed in calls of Ping, including the call that first finds the host down.
+// lostPings is the number of consecutive unanswered pings after which a host has been down for LostAfter. It includes
+// the ping that first finds the host down.
 const lostPings = 1 + int(LostAfter/PingInterval)
 
 // lostMisses returns the number of consecutive unanswered probes after which a path has been down for the duration
@@ -37,8 +38,8 @@ func (m *Monitor) noteLost(p *path, out *Result) {
 	}
 }
 
-// countPings counts one more unanswered ping for each host in silent, and resets the other hosts. It reports whether
-// any host has just reached LostAfter.
+// countPings increments the count of unanswered pings for each of the given hosts, and resets the count for all other
+// hosts. It reports whether any host has just reached LostAfter.
 func (m *Monitor) countPings(silent map[string]bool) (lost bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

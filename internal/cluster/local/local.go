@@ -26,7 +26,8 @@ const (
 	KindClaims = "address claims"
 	// KindResync compares this host's networks and address claims with the cluster store, which may have lost records.
 	KindResync = "the comparison with the cluster store"
-	// KindAdopt stores a service that was transferred to this host. Its ID is "NETWORK-ID/SERVICE-ID".
+	// KindAdopt is the task that stores a service transferred to this host. It is queued with an ID of the form
+	// "NETWORK-ID/SERVICE-ID".
 	KindAdopt = "a service from another host"
 )
 
@@ -44,12 +45,12 @@ func (h *Host) ID() string { return h.Core.View().Self().ID }
 // EndpointsChanged tells the agent, through the queue, that a network's endpoints on other hosts have changed.
 func (h *Host) EndpointsChanged(networkID string) { h.Core.Queue.Add(KindLearn, networkID) }
 
-// HostsChanged tells the agent, through the queue, that other hosts or their liveness have changed. This affects all
-// cluster networks.
+// HostsChanged queues a task for the cluster agent after other hosts' records or liveness have changed. The task
+// refreshes all cluster networks.
 func (h *Host) HostsChanged() { h.Core.Queue.Add(KindLearn, "") }
 
-// AwaitLearned waits until this host's in-memory records include the remote endpoints of a network that have arrived so
-// far.
+// AwaitLearned waits until the remote endpoints received so far for a network have been copied into this host's
+// in-memory records.
 func (h *Host) AwaitLearned(ctx context.Context, networkID string) error {
 	if h.Core.Queue.Wait(ctx, KindLearn, networkID); ctx.Err() != nil {
 		return cnm.E("", cnm.Timeout, context.Cause(ctx))

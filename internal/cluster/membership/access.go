@@ -19,8 +19,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/connlimit"
 )
 
-// directLead is the head start of a direct connection to an etcd member. After it, a tunnel through another host is
-// tried too.
+// directLead is how long to wait for a direct connection to an etcd member before also trying a tunnel through another
+// host.
 const directLead = 500 * time.Millisecond
 
 // maxTunnels limits how many etcd connections a host forwards for other hosts.
@@ -34,8 +34,9 @@ type Access struct {
 }
 
 // Access returns the TLS configuration and dialer with which a host connects to etcd. A host behind 1:1 NAT dials its
-// own member on loopback, since it may not reach its public address. A host behind NAT, or one that reached no member
-// directly when it joined, falls back to a tunnel through a join server.
+// own etcd member on loopback, because it may be unable to reach its own public address. Two kinds of host fall back to
+// a tunnel through a join server: those that accept no inbound connections, and those that could not reach any member
+// directly when they joined.
 func (c Client) Access(host *Host) (Access, error) {
 	configuration, err := c.TLS()
 	if err != nil {
@@ -44,7 +45,7 @@ func (c Client) Access(host *Host) (Access, error) {
 	return Access{TLS: configuration, client: c, host: host}, nil
 }
 
-// Dial opens the connection that TLS runs over, to the address and port of an etcd member.
+// Dial opens a plain connection to the etcd member at the given IP:port address. The caller runs TLS on top of it.
 func (a Access) Dial(ctx context.Context, address string) (net.Conn, error) {
 	at, err := netip.ParseAddrPort(address)
 	switch {
@@ -224,7 +225,8 @@ func (d *JoinServer) dialMember(r *http.Request) (net.Conn, error) {
 	return conn, nil
 }
 
-// releaseJoinSlot stops counting a tunnel against the join server's connection limit, which is meant for short requests.
+// releaseJoinSlot stops counting conn against the join server's connection limit. That limit is meant for short
+// requests, and conn has become a long-lived tunnel to etcd.
 func releaseJoinSlot(conn net.Conn) {
 	if secured, is := conn.(*tls.Conn); is {
 		if bounded, is := secured.NetConn().(*boundedConn); is {

@@ -53,9 +53,9 @@ func admissionOf(certificate *x509.Certificate, name string) (*Admission, error)
 	return &Admission{Admission: cluster.Admission{Schema: cluster.RecordVersion, ID: owner.ID, Name: name, Address: owner.Address, KeySum: sum[:]}, Worker: owner.Worker}, nil
 }
 
-// Identify returns the host that a certificate was issued to. The value parameter is that host's encoded Admission
-// record, or empty if it has none. The admitted result is true if the record has the same host ID and public key as the
-// certificate.
+// Identify checks a certificate against the encoded Admission record in value, which is empty if the host has no
+// record. If the record has the same host ID and public key as the certificate, Identify returns the host's identity
+// and true. Otherwise it returns false.
 func Identify(certificate *x509.Certificate, value []byte) (owner ca.Host, admitted bool) {
 	own, err := admissionOf(certificate, "")
 	there, decodeErr := record.DecodeAdmission(value)
@@ -82,15 +82,17 @@ func Admissions(ctx context.Context, store cnm.Store) (map[string]Admission, err
 	return out, err
 }
 
-// Admit stores the admission record of the host that a certificate was issued to, under the given name. It refuses a
-// host whose ID or address collides with another's. Set the begins parameter if the host is starting a new store. A
-// colliding record can then only come from a backup, so Admit replaces that record instead of refusing the host.
+// Admit stores an admission record, with the given host name, for the host that owns the certificate. It refuses the
+// host if its ID or address collides with an existing record.
+//
+// Pass begins as true if the host is starting a new cluster store. A colliding record can then only come from a backup,
+// so Admit replaces that record instead of refusing the host.
 func Admit(ctx context.Context, store cnm.Store, certificate []byte, name string, begins bool) error {
 	return admitAmong(ctx, store, certificate, name, begins, 0)
 }
 
-// admitAmong stores the admission record of the host that a certificate was issued to, like [Admit], but refuses a new
-// host if the cluster is full. The most parameter is the maximum number of hosts, or zero for no limit.
+// admitAmong is like [Admit], but also refuses a new host if the cluster is full. The "most" parameter is the maximum
+// number of hosts, or zero for no limit.
 func admitAmong(ctx context.Context, store cnm.Store, certificate []byte, name string, begins bool, most int) error {
 	parsed, err := ca.ParseCertificate(certificate)
 	if err != nil {
@@ -104,7 +106,8 @@ func admitAmong(ctx context.Context, store cnm.Store, certificate []byte, name s
 	})
 }
 
-// Move updates a host's admission to the address in its new certificate. It refuses an address that another host has.
+// Move updates a host's admission record with the address in the host's new certificate. It returns an error if another
+// host has that address.
 func Move(ctx context.Context, store cnm.Store, certificate *x509.Certificate, name string) error {
 	return writeAdmission(ctx, store, certificate, name, 0, func(own, other *Admission) (replaced bool, err error) {
 		if own.ID != other.ID {
@@ -116,9 +119,9 @@ func Move(ctx context.Context, store cnm.Store, certificate *x509.Certificate, n
 	})
 }
 
-// writeAdmission stores the admission record of the host that a certificate was issued to. It calls meet with the new
-// record and each existing one, and deletes the existing one if meet returns true. The most parameter limits the number
-// of hosts, and applies only to a host that has no record yet.
+// writeAdmission stores an admission record for the host that owns the certificate. It first passes the new record and
+// each existing record to the meet callback. If the callback returns true, the existing record is deleted. The "most"
+// parameter is the maximum number of hosts, and is checked only if the host has no record yet.
 func writeAdmission(ctx context.Context, store cnm.Store, certificate *x509.Certificate, name string, most int, meet func(own, other *Admission) (replaced bool, err error)) error {
 	own, err := admissionOf(certificate, name)
 	if err != nil {
@@ -155,8 +158,9 @@ func writeAdmission(ctx context.Context, store cnm.Store, certificate *x509.Cert
 	})
 }
 
-// collision returns an error if two admissions share an ID but not an address, or an address but not an ID. Such hosts
-// would take each other's names and addresses, or receive each other's packets.
+// collision returns an error if two admission records have the same ID and different addresses, or the same address and
+// different IDs. Two hosts with one ID would take each other's endpoint names and addresses. Two hosts with one address
+// would receive each other's packets.
 func collision(own, other *Admission) error {
 	free := shellcmd.Line("dnet cluster rm", other.ID[:min(12, len(other.ID))])
 	switch {
@@ -170,9 +174,9 @@ func collision(own, other *Admission) error {
 	return nil
 }
 
-// admitted returns the host that a certificate was issued to, with its stored role, and the address in its admission
-// record. It returns a Forbidden error if the host is no longer in the cluster. If the store cannot be read, it returns
-// the error together with the identity in the certificate.
+// admitted looks up the admission record of the host that owns the certificate. It returns the host's identity,
+// including its stored role, and the address in the record. It returns a Forbidden error if the host is no longer in
+// the cluster. If the store cannot be read, it returns that error together with the identity from the certificate.
 func (d *JoinServer) admitted(ctx context.Context, certificate *x509.Certificate) (owner ca.Host, at netip.Addr, err error) {
 	if owner, err = ca.Owner(certificate); err != nil {
 		return owner, at, cnm.E("", cnm.Forbidden, err)

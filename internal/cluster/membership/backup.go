@@ -21,7 +21,8 @@ const (
 	restoredAtOnce = 500
 )
 
-// Backup holds a cluster's CA and all store records. A store restored from it is accepted by the existing hosts.
+// Backup holds a cluster's CA and all records of its store. Because it includes the CA, existing hosts trust a store
+// that is restored from it.
 type Backup struct {
 	Version      int            `json:"version"`
 	Authority    []byte         `json:"authority"`
@@ -67,8 +68,8 @@ func ReadBackup(path string) (*Backup, error) {
 	return b, nil
 }
 
-// Restore writes the records into an empty store. Admissions come last, so that no other host can read a partly
-// restored store.
+// Restore writes the backup's records into an empty store. It writes the admission records last, because they give
+// other hosts access, and no host should read a partly restored store.
 func (b *Backup) Restore(ctx context.Context, store cnm.Store) error {
 	var records, admissions []cnm.KeyValue
 	for _, record := range b.Records {

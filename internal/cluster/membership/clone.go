@@ -18,24 +18,24 @@ import (
 // A host that boots with a different address has either moved or is a clone of another host's disk. This file finds out
 // which.
 
-// identityName is the TLS server name (SNI) that makes a host present its own certificate at JoinPort. Hosts of older
-// releases do not support it.
+// identityName is a special TLS server name (SNI). When a client sends it to JoinPort, the host presents its own host
+// certificate, which proves the host's identity. Hosts of older releases do not support this name.
 const identityName = "host.dnet.invalid"
 
-// probeTime is the timeout of the search for another running machine with a host's identity, such as the original of a
-// clone.
+// probeTime is the timeout of a clone check. The check looks for another running machine that has the same host
+// identity.
 const probeTime = 30 * time.Second
 
 // probeReply is the answer to a host that asks whether another instance of it is running.
 type probeReply struct {
-	// Address is the host's address according to the cluster.
+	// Address is the cluster address of the host that requested the clone check, as recorded by the cluster.
 	Address netip.Addr `json:"address"`
-	// Alive is true if an instance of the host answers at Address.
+	// Alive is true if a machine with the requesting host's identity answers at Address.
 	Alive bool `json:"alive"`
 }
 
-// identify implements tls.Config.GetCertificate. It returns the host's certificate for identityName, and nil for other
-// names.
+// identify implements tls.Config.GetCertificate. It returns the host's certificate if the client requested the server
+// name identityName, and nil otherwise.
 func (f Directory) identify(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 	if hello.ServerName != identityName {
 		return nil, nil
@@ -91,8 +91,8 @@ func (c Client) FindOriginal(ctx context.Context, host *Host) (netip.Addr, error
 		return netip.Addr{}, nil
 	case c.Answers(ctx, ca.Host{ID: host.ID, Address: host.Address}):
 		return host.Address, nil
-	// A peer answered, but runs an older release that cannot do this check. Its answer shows that our network works, so
-	// the failed direct check above means that no other instance is running.
+	// The peer runs an older release that cannot check for clones. Its reply still shows that this host's network
+	// works. Nothing answered at this host's cluster address either, so no other instance of this host is running.
 	case errors.Is(err, cnm.Unsupported):
 		return netip.Addr{}, ctx.Err()
 	}

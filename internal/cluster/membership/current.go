@@ -14,10 +14,11 @@ type Current struct {
 	held      atomic.Pointer[error]
 }
 
-// Host returns the membership, which must not be modified, or nil outside a cluster.
+// Host returns this host's membership record, or nil outside a cluster. The caller must not modify the record.
 func (c *Current) Host() *Host { return c.host.Load() }
 
-// SetHost replaces the membership. With nil, Endpoints keeps its result, for etcd clients that are still open.
+// SetHost replaces this host's membership record. After SetHost(nil), Endpoints still returns the previous etcd
+// endpoints, because open etcd clients may need them.
 func (c *Current) SetHost(host *Host) {
 	if host != nil {
 		var endpoints []string
@@ -29,7 +30,8 @@ func (c *Current) SetHost(host *Host) {
 	c.host.Store(host)
 }
 
-// Credentials returns the membership, which is nil outside a cluster, and the settings for connecting to etcd.
+// Credentials returns this host's membership record and the settings for connecting to etcd. The record is nil outside
+// a cluster.
 func (c *Current) Credentials() (*Host, Access) {
 	host := c.Host()
 	if access := c.access.Load(); access != nil {
@@ -59,7 +61,8 @@ func (c *Current) Members() (out []netip.Addr) {
 	return out
 }
 
-// Toward returns the address of another host. The route to it determines this host's own address.
+// Toward returns the address of another cluster host, if one is known. The engine uses the source address of the route
+// to that host as this host's own address.
 func (c *Current) Toward() netip.Addr {
 	host := c.Host()
 	if host == nil {
@@ -89,5 +92,5 @@ func (c *Current) Held() error {
 	return nil
 }
 
-// SetHeld replaces the result of Held.
+// SetHeld records the reason why this host is kept out of the cluster as a possible clone. Nil clears the reason.
 func (c *Current) SetHeld(why error) { c.held.Store(&why) }

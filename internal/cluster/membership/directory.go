@@ -28,8 +28,8 @@ const (
 	PeerPort  = 2388
 )
 
-// RecoverFlag makes dnet-store restart its etcd member as the only member of the cluster. It follows the directory
-// argument.
+// RecoverFlag is the dnet-store flag that restarts an etcd member as the only member of its cluster. On the command
+// line, the flag must come after the directory argument.
 const RecoverFlag = "--recover"
 
 // Directory is the path of the directory that holds a host's cluster membership and credentials. The directory is
@@ -54,7 +54,7 @@ const (
 
 // Host is a host's stored membership: its identity, role and the addresses of the etcd members.
 type Host struct {
-	// Version is the format of the whole directory. The first format, 0, omits it.
+	// Version is the format version of the membership directory. Version 0 is omitted from the JSON.
 	Version int `json:"version,omitempty"`
 	// ID is the host's engine ID.
 	ID string `json:"id"`
@@ -62,13 +62,13 @@ type Host struct {
 	Name string `json:"name"`
 	// Address is where the other hosts reach this one.
 	Address netip.Addr `json:"address"`
-	// Named is true if the user chose Address. Otherwise Address follows the source address of the route to the other
-	// hosts.
+	// Named is true if the user set Address explicitly. If it is false, Address is detected automatically, and is
+	// updated whenever the source address of the route to the other hosts changes.
 	Named bool `json:"named,omitempty"`
 	// Local is the address of the host's interface. It is set only if NAT hides that address from the other hosts.
 	Local netip.Addr `json:"local,omitzero"`
-	// NAT is true if other hosts cannot connect to this host at all. Address is then only a placeholder for
-	// certificates.
+	// NAT is true if this host is behind NAT and accepts no inbound connections. The Address field then holds a
+	// placeholder, which is used only in certificates.
 	NAT bool `json:"nat,omitempty"`
 	// Detour is true if the host could not connect directly to any etcd member when it joined. It then also tries to
 	// reach etcd through a join server.
@@ -84,10 +84,10 @@ type Host struct {
 	StoreToken string `json:"store_token,omitempty"`
 	// Member is true if the daemon runs an etcd member.
 	Member bool `json:"member"`
-	// MemberID is the ID of that etcd member, or 0 if it has only just started.
+	// MemberID is the ID of this host's etcd member. It is 0 while a newly started member's ID is still unknown.
 	MemberID uint64 `json:"member_id,omitempty"`
-	// Peers are the addresses of the etcd members at the time this host became one, including itself. It is empty on a
-	// cluster's first member.
+	// Peers are the addresses of all etcd members, including this host, at the time this host became a member. The list
+	// is empty on the host that created the cluster.
 	Peers []netip.Addr `json:"peers,omitempty"`
 }
 
@@ -202,7 +202,7 @@ func (f Directory) Remove() error {
 // Tidy cleans up after a process that was killed during a join, leave or restore.
 func (f Directory) Tidy() error {
 	for _, left := range []Directory{f + suffixNew, f + suffixOld} {
-		// Check first: on a read-only file system, even removing a missing path fails.
+		// Skip a path that does not exist, because on a read-only file system RemoveAll fails even for a missing path.
 		if _, err := os.Lstat(string(left)); errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
@@ -281,7 +281,7 @@ func (f Directory) TLS() (*tls.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The configuration outlives a certificate, so load the current one for each new connection.
+	// The certificate may be renewed while this tls.Config is in use, so reload it from disk for each new connection.
 	out.Certificates, out.GetClientCertificate = nil, func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 		pair, err := tls.LoadX509KeyPair(f.CertificateFile(), f.KeyFile())
 		return &pair, err

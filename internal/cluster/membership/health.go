@@ -9,8 +9,8 @@ import (
 type Health struct {
 	// Held is the reason why this host is kept out of the cluster, such as being a possible clone. It is nil otherwise.
 	Held error
-	// Starts and Expires are the validity period of this host's certificate, and CAStarts and CAExpires that of the CA
-	// certificate. They are zero if the certificate cannot be read.
+	// This host's certificate is valid from Starts to Expires. The CA certificate is valid from CAStarts to CAExpires.
+	// The times of a certificate that cannot be read are zero.
 	Starts, Expires, CAStarts, CAExpires time.Time
 	// Members are the voting etcd members. It is empty while Held is set.
 	Members []MemberHealth

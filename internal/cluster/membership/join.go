@@ -78,7 +78,8 @@ func Join(ctx context.Context, n Network, a JoinOptions) (*Joined, error) {
 	if err := k.check(); err != nil {
 		return nil, cnm.Wrap(op, err)
 	}
-	// NAT may rewrite the request's source address, so also serve a proof at the claimed address.
+	// NAT may rewrite the request's source address. So also listen at this host's claimed address, where the join
+	// server can fetch a random string as proof that this host owns the address.
 	proof, stop, err := serveProof(n, a.Address)
 	if err == nil {
 		defer stop()

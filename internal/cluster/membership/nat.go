@@ -23,7 +23,8 @@ const blockedFile = "udp-blocked"
 // has.
 func (h *Host) Translated() bool { return h.Local.IsValid() && !h.NAT }
 
-// LinkAddress returns the address that the host's interface had when the host last took part in the cluster.
+// LinkAddress returns the last recorded IP address of the host's network interface. That is h.Local for a host behind
+// NAT, and h.Address otherwise.
 func (h *Host) LinkAddress() netip.Addr { return cmp.Or(h.Local, h.Address) }
 
 // ListenAddress returns where the host's servers listen.
@@ -34,7 +35,8 @@ func (h *Host) ListenAddress() netip.Addr {
 	return h.Address
 }
 
-// Resolve returns the address of an interface, or else of a DNS name. It prefers IPv4.
+// Resolve returns the IP address of the network interface with the given name. If there is no such interface, it looks
+// the name up in DNS. It prefers IPv4 addresses.
 func Resolve(ctx context.Context, name string) (netip.Addr, error) {
 	op := fmt.Sprintf("address %q", name)
 	var all []netip.Addr
@@ -63,9 +65,10 @@ func Resolve(ctx context.Context, name string) (netip.Addr, error) {
 	return found, nil
 }
 
-// placeholderAddress returns the address to put in the certificate of a host that accepts no inbound connections. Its
-// real addresses are not unique: the private one may also belong to a host at another site or an etcd member, and the
-// public one may be shared. The result is in an unrouted unique local prefix (RFC 4193).
+// placeholderAddress returns the address to put in the certificate of a host that accepts no inbound connections. The
+// result is in an unrouted unique local prefix (RFC 4193). The host's real addresses cannot be used, because they are
+// not unique. Its private address may also belong to a host at another site, or to an etcd member. Its public address
+// may be shared with other hosts.
 func placeholderAddress(k *joinRequest, from string) netip.Addr {
 	source, _ := netip.ParseAddrPort(from)
 	address, sum := netip.MustParseAddr("fd48:abaf:7439::").As16(), sha256.Sum256(fmt.Append(nil, k.ID, k.Address, source.Addr()))

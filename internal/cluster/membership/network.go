@@ -61,7 +61,7 @@ type Client struct {
 // Client returns a Client that uses the directory's credentials and the real network.
 func (f Directory) Client() Client { return Client{f, HostNetwork{}} }
 
-// handshake dials address on n and completes a TLS handshake, like tls.Dialer.
+// handshake opens a TLS connection to the address, like tls.Dialer, but dials through the given Network.
 func handshake(ctx context.Context, n Network, address string, configuration *tls.Config) (*tls.Conn, error) {
 	plain, err := n.Dial(ctx, address)
 	if err != nil {

@@ -19,9 +19,9 @@ func (f Directory) Due(at time.Time) (bool, error) {
 	return ca.Due(certificate, at), nil
 }
 
-// Renew gets a new certificate for the host's existing key. This host signs it if it has the CA key, and otherwise asks
-// a host that does. Renew writes the certificate file, which clients and servers reread. Set the moved parameter if the
-// host's IP address has changed, so that the certificate is issued for the new one.
+// Renew gets a new certificate for the host's existing key, and writes it to the certificate file, which clients and
+// servers reread. If this host has the CA key, it signs the certificate itself. Otherwise it asks a host that has the
+// key. Pass moved as true if the host's IP address has changed, to get a certificate for the new address.
 func (c Client) Renew(ctx context.Context, moved bool) error {
 	const op = "renew the certificate of this host"
 	key, err := os.ReadFile(c.KeyFile())
@@ -85,7 +85,8 @@ func (c Client) TakeKey(ctx context.Context) error {
 	return cnm.Wrap(op, c.write(authorityKeyFile, answer.AuthorityKey))
 }
 
-// ask sends a request to each join server in turn until one succeeds. limit is the timeout for each.
+// ask sends a request to each known join server in turn, until one succeeds. The limit parameter is the timeout per
+// server.
 func (c Client) ask(ctx context.Context, path string, limit time.Duration, in renewRequest, out any) error {
 	host, err := c.Load()
 	if err != nil {

@@ -27,9 +27,9 @@ func (f Directory) Owns(b *Backup) error {
 	return err
 }
 
-// BeginRestore makes a host without an etcd member the only member of a new, empty store. If the restore is interrupted
-// before EndRestore, [Directory.Tidy] rolls it back. Otherwise the host would conclude from the empty store that all
-// networks had been deleted.
+// BeginRestore starts restoring a backup on a host that has no etcd member. It makes the host the only member of a new,
+// empty store. If the restore is interrupted before EndRestore, [Directory.Tidy] rolls it back. Without that rollback,
+// the host would see the empty store and conclude that all networks had been deleted.
 func (f Directory) BeginRestore(host Host, b *Backup) error {
 	before, err := os.ReadFile(f.file(hostFile))
 	if err == nil {

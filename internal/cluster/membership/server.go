@@ -25,8 +25,8 @@ import (
 
 // Limits of the join server, whose clients are not authenticated yet.
 const (
-	// maxJoinConnections limits concurrent connections. At the limit, a connection of the client that has the most is
-	// closed.
+	// maxJoinConnections is the maximum number of concurrent connections to the join server. At the limit, the server
+	// closes a connection of the client that has the most connections open.
 	maxJoinConnections = 32
 	joinTimeout        = 10 * time.Second
 	maxHeaderSize      = 8 << 10
@@ -58,16 +58,17 @@ type joinRequest struct {
 	Proof string `json:"proof,omitempty"`
 	// Request is a certificate signing request in PEM form.
 	Request []byte `json:"request"`
-	// Roles is true if the host's release supports the worker role. Releases without it also lack NAT traversal.
+	// Roles is true if the joining host's release supports the worker role. False also means that the release does not
+	// support NAT traversal.
 	Roles bool `json:"roles,omitempty"`
-	// NAT asks to join even if Address accepts no inbound connections.
+	// NAT is true if the host wants to join even if other hosts cannot connect to its Address, as behind NAT.
 	NAT bool `json:"nat,omitempty"`
 	// Reads is the highest version of shared records that the host can read. Release 52b1347 and earlier ones do not
 	// send it.
 	Reads int `json:"reads,omitempty"`
 }
 
-// format returns the highest version of shared records that the host reads.
+// format returns the highest format version of cluster store records that the joining host can read.
 func (k *joinRequest) format() int {
 	if k.Roles {
 		return max(k.Reads, cluster.EgressVersion)
@@ -77,7 +78,7 @@ func (k *joinRequest) format() int {
 
 // joinReply is the reply to a joinRequest.
 type joinReply struct {
-	// Name is the host name of the join server.
+	// Name is the name of the host that runs the join server.
 	Name        string           `json:"name"`
 	Authority   []byte           `json:"authority"`
 	Certificate []byte           `json:"certificate"`
@@ -90,7 +91,8 @@ type joinReply struct {
 // renewRequest asks for a new certificate for the host that the TLS client certificate identifies.
 type renewRequest struct {
 	Request []byte `json:"request"`
-	// Moved requests a certificate for the request's source address.
+	// Moved is true if the host's IP address has changed. The new certificate is then issued for the source address of
+	// the request.
 	Moved bool `json:"moved,omitempty"`
 }
 
@@ -102,8 +104,8 @@ type credentialsReply struct {
 
 // JoinServer admits hosts to the cluster and renews their certificates. It is safe for concurrent use.
 type JoinServer struct {
-	// Tunnel reports whether the WireGuard link of the host with the given ID answers. If it is nil, no link counts as
-	// answering. Set it before using the server.
+	// Tunnel reports whether the host with the given ID answers on its WireGuard link. The clone check uses it. A nil
+	// Tunnel behaves as if it returned false. Set it before using the server.
 	Tunnel func(ctx context.Context, id string) bool
 	// Enforced returns an error unless all etcd members enforce the worker role. If it is nil, workers are refused. Set
 	// it before using the server.
@@ -123,14 +125,14 @@ type JoinServer struct {
 	// store opens the cluster store, which holds the admissions.
 	store func() (cnm.Store, error)
 	log   *slog.Logger
-	// tunnels limits the etcd connections forwarded for other hosts.
+	// tunnels limits the number of etcd connections that this server forwards for other hosts.
 	tunnels *connlimit.Level
 
 	mu sync.Mutex // guards the file with the tokens
 }
 
-// NewJoinServer returns a join server, or a NotFound error if this host lacks the CA key. The server calls store to
-// open the cluster store, and closes it after each use.
+// NewJoinServer returns a join server, or a NotFound error if this host lacks the CA key. The store parameter is a
+// function that opens the cluster store. The server opens and closes the store for each use.
 func NewJoinServer(c Client, store func() (cnm.Store, error), log *slog.Logger) (*JoinServer, error) {
 	a, err := c.Authority()
 	if err != nil {
@@ -223,9 +225,9 @@ func reply(w http.ResponseWriter, answer any) {
 	_ = json.NewEncoder(w).Encode(answer) // the host may have gone
 }
 
-// certified reports whether a request has a usable client certificate; the TLS handshake has already verified its
-// signature. A certificate outside its validity period is accepted only for a renewal, which is checked against the
-// host's admission record instead.
+// certified reports whether a request has a usable client certificate. The TLS handshake has already verified the
+// signature, so only the validity period is checked here. Renewal requests are exempt, because their handler checks the
+// certificate against the host's admission record instead.
 func certified(r *http.Request) bool {
 	return len(r.TLS.PeerCertificates) > 0 && (r.URL.Path == renewPath && r.Method == http.MethodPost || ca.Current(r.TLS.PeerCertificates[0], time.Now()))
 }
@@ -270,8 +272,8 @@ func (d *JoinServer) serveMember(w http.ResponseWriter, r *http.Request) {
 	reply(w, out)
 }
 
-// shareCAKey returns the CA key if the requesting host is an etcd member. Members hold all cluster data anyway, and with the
-// key they can admit hosts when this one is gone.
+// shareCAKey returns the CA key if the requesting host is an etcd member, and a Forbidden error otherwise. The key lets
+// a member admit new hosts after this host is gone. Sharing it is safe because members already hold all cluster data.
 func (d *JoinServer) shareCAKey(with ca.Host) ([]byte, error) {
 	host, err := d.client.Load()
 	if err != nil {
@@ -330,12 +332,14 @@ func (d *JoinServer) admit(ctx context.Context, from string, k *joinRequest, wor
 	return &joinReply{Name: host.Name, Authority: own, Certificate: certificate, Stores: host.Stores, Worker: worker, StandIn: instead}, nil
 }
 
-// checkWorker returns an error if the worker role could not be enforced for the joining host.
+// checkWorker checks that a host can join as a worker. The host's release must support the worker role, and all etcd
+// members must enforce the role's restrictions.
 func (d *JoinServer) checkWorker(ctx context.Context, k *joinRequest) error {
 	if !k.Roles {
 		return cnm.E("", cnm.Forbidden, errors.New("the token is for workers, which the release of the joining host cannot be; upgrade it"))
 	}
-	// Reject a slash in the ID: a worker may write the store keys under prefixes that end with its ID.
+	// A worker may write the store keys whose prefix ends with its ID. A slash in the ID could extend that permission
+	// to keys of another host.
 	if strings.Contains(k.ID, "/") {
 		return cnm.E("", cnm.Invalid, errors.New("id of the host: must not contain a slash"))
 	}
@@ -360,8 +364,8 @@ func CheckAddress(a netip.Addr) error {
 	return nil
 }
 
-// Bound returns a listener that keeps at most the given number of connections open. At that limit, it closes a
-// connection of the client that has the most connections.
+// Bound wraps l to limit the number of open connections to the given maximum. At the limit, the listener closes a
+// connection of the client that has the most connections open.
 func Bound(l net.Listener, most int) net.Listener {
 	return &boundedListener{Listener: l, level: connlimit.New(most)}
 }
@@ -372,7 +376,8 @@ type boundedListener struct {
 	level *connlimit.Level
 }
 
-// Accept returns the next connection that gets a slot under the limit, and closes those that get none.
+// Accept returns the next connection that the connection limiter admits. It closes the connections that the limiter
+// refuses.
 func (l *boundedListener) Accept() (net.Conn, error) {
 	for {
 		conn, err := l.Listener.Accept()
@@ -402,8 +407,9 @@ func (c *boundedConn) Close() error {
 	return c.Conn.Close()
 }
 
-// moved returns the new address of a host, which is the source of its request. It refuses the address of another etcd
-// member, since a certificate for that address would let the host impersonate the member.
+// moved returns the new address of a host whose IP address has changed, which is the source address of the host's
+// request. It returns an error if another etcd member has that address, because a certificate for the address would let
+// the host impersonate that member.
 func (d *JoinServer) moved(owner ca.Host, from string) (netip.Addr, error) {
 	at, err := netip.ParseAddrPort(from)
 	if err != nil {

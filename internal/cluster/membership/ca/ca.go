@@ -21,8 +21,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// HostLife is how long a host certificate is valid after it is issued. All certificates are valid from 1970 and the
-// CA's never expires, so a wrong clock cannot make them "not yet valid" or expire the CA.
+// HostLife is how long a host certificate is valid after it is issued. To tolerate wrong clocks, the validity of every
+// certificate starts in 1970, and the CA certificate never expires.
 const HostLife = 365 * 24 * time.Hour
 
 // ClockSkew is how far the clocks of two hosts may differ before one counts as wrong.

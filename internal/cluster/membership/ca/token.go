@@ -43,7 +43,8 @@ func (a *Authority) Invite() Token {
 // Sum returns the secret's hash. The secret is random, so a single round of SHA-256 is enough.
 func (s Secret) Sum() Sum { return sha256.Sum256(s[:]) }
 
-// tokenEncoding returns a base32 encoding of digits and lower-case letters, without those that are easily confused.
+// tokenEncoding returns the base32 encoding of join tokens. Its alphabet has lower-case letters and digits, and omits
+// the easily confused characters l, o, 0 and 1.
 func tokenEncoding() *base32.Encoding {
 	return base32.NewEncoding("abcdefghijkmnpqrstuvwxyz23456789").WithPadding(base32.NoPadding)
 }

@@ -12,8 +12,8 @@ import (
 )
 
 // chosenAddress returns the cluster address that the user chose for this host, or the zero Addr if the user chose none.
-// A request may give either an IP address (the asked parameter) or a name to resolve. Without either, the address comes
-// from the settings.
+// The user's request may contain an IP address, or an interface or DNS name to resolve, but not both. If it contains
+// neither, the address comes from the daemon's configuration.
 func (m *Manager) chosenAddress(ctx context.Context, asked netip.Addr, name string) (netip.Addr, error) {
 	switch {
 	case asked.IsValid() && name != "":
@@ -42,7 +42,8 @@ func (m *Manager) sourceAddress(ctx context.Context) netip.Addr {
 	}
 }
 
-// reconnect replaces the etcd client when the host's address changes. Its old connections would take half a minute to fail.
+// reconnect replaces the etcd client if this host's source address has changed. The old client's connections would
+// otherwise take half a minute to fail.
 func (r *reconciler) reconnect(ctx context.Context) error {
 	address := r.sourceAddress(ctx)
 	if !r.address.IsValid() || address == r.address {

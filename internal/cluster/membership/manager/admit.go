@@ -16,13 +16,13 @@ import (
 
 // This file has the checks that the join server makes before it admits a host.
 
-// tunnelTimeout is how long a live WireGuard peer may take to answer a packet: it sends a keepalive after 10 s
-// (KEEPALIVE_TIMEOUT).
+// tunnelTimeout is how long to wait for a WireGuard peer to answer a packet. A live peer sends a keepalive after at
+// most 10 s (WireGuard's KEEPALIVE_TIMEOUT).
 const tunnelTimeout = 15 * time.Second
 
 // checkRolesEnforced returns an error unless all voting etcd members enforce the restrictions of the worker role.
-// Learners need no check: they serve no writes, and once there is a worker, the leader removes any that run an older
-// release.
+// Non-voting members (learners) are not checked, because they serve no writes. Also, once the cluster has a worker, the
+// leader removes learners that run an older release.
 func (c *clusterClient) checkRolesEnforced(ctx context.Context) error {
 	host, access := c.current.Credentials()
 	if host == nil {
@@ -58,8 +58,8 @@ func (c *clusterClient) checkNATSupported() error {
 	return nil
 }
 
-// checkFormat returns an error if the cluster uses options that a joining host would misread, given the highest record
-// format version that it supports.
+// checkFormat returns an error if the cluster uses options that a joining host would misread. The format parameter is
+// the highest record format version that the joining host supports.
 func (c *clusterClient) checkFormat(format int) error {
 	t, err := c.table()
 	if err != nil {

@@ -15,12 +15,13 @@ import (
 )
 
 const (
-	// bootFile is created in ExecRoot when this host first joins its cluster after a boot.
+	// bootFile is the name of a marker file in ExecRoot. It is created the first time that the cluster services start
+	// after a boot, and so distinguishes a daemon restart from a boot.
 	bootFile = "cluster-boot"
-	// originalGrace is how long a host that was seen alive must be silent before its clone may take over. It is longer
-	// than a reboot.
+	// originalGrace is how long a clone waits before it takes over from the original host, once the original has
+	// stopped answering. The wait is longer than a reboot of the original.
 	originalGrace = 5 * time.Minute
-	// bootReadTimeout is how long a boot waits to read this host's address from the store.
+	// bootReadTimeout is the timeout for reading this host's recorded address from the cluster store after a boot.
 	bootReadTimeout = time.Second
 	// addressCheck is how often a host that is kept out as a possible clone checks whether its cluster address has been
 	// configured, which may happen late in a boot.
@@ -34,17 +35,18 @@ func (m *Manager) recordBoot() {
 	}
 }
 
-// displaced reports whether this host may be a clone. It returns true if the host has just booted and either lacks its
-// cluster address or has been replaced in the cluster by a copy of itself. In the second case, successor is the copy's
-// address. A replacement is detected only if the store answers quickly, because a boot must not wait for the store.
+// displaced reports whether this host may be a clone. It checks only after a boot, and returns true in two cases.
+// Either no interface has this host's address, or the cluster store records a different address for this host's ID. The
+// second case means that a copy of this host has replaced it, and the successor result is the copy's address. That case
+// is detected only if the store answers quickly, because a boot must not wait for the store.
 func (m *Manager) displaced(host *membership.Host) (displaced bool, successor netip.Addr) {
 	if _, err := os.Stat(filepath.Join(m.ExecRoot, bootFile)); err == nil {
 		return false, successor
 	}
 	others := otherStores(host)
 	if !membership.IsLocal(m.Network, host.LinkAddress()) {
-		// Do not treat the only etcd member as a clone if it is behind 1:1 NAT: it has no peer to ask, and the NAT
-		// decides which copy the other hosts reach.
+		// Make an exception for a host behind 1:1 NAT that runs the cluster's only etcd member. Such a host has no peer
+		// to ask about clones. Even if it was cloned, the NAT decides which copy the other hosts reach.
 		return !host.Translated() || len(others) > 0, successor
 	}
 	access, err := m.dir.Access(host)
@@ -133,8 +135,8 @@ func (m *Manager) seekOriginal(ctx context.Context, host *membership.Host, clear
 	}
 }
 
-// release lets a host that was suspected of being a clone take part in the cluster. It returns false if another
-// membership change is in progress.
+// release ends the isolation of this host once it is known not to be a clone. It starts the cluster services and
+// reopens the engine. It does nothing and returns false if another membership change is in progress.
 func (m *Manager) release(ctx context.Context, stopSeeking func()) bool {
 	if !m.changing.TryLock() {
 		return false

@@ -7,5 +7,6 @@ import (
 	"syscall"
 )
 
-// detach puts a program into its own process group, so that a terminal's signals do not end it while the daemon needs it.
+// detach makes the command run in its own process group. Terminal signals such as Ctrl-C then cannot kill the command
+// while the daemon still needs it.
 func detach(command *exec.Cmd) { command.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} }

@@ -18,8 +18,8 @@ func (m *Manager) Configure(c *engine.Config) (err error) {
 	case host == nil:
 		return nil
 	case held:
-		// A possible clone must not start tunnels. Do not give the engine this host's old address, because the engine
-		// restores its cached tunnels when its address is unchanged.
+		// This host may be a clone, so it must not start tunnels. The engine restores its cached tunnels if its address
+		// is unchanged, so do not give it this host's old address.
 		c.Address, c.Toward = successor, m.current.Toward
 	case host.Local.IsValid(): // behind NAT, no interface has the configured address
 		c.Address, c.Toward = netip.Addr{}, m.current.Toward

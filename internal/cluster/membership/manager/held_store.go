@@ -26,7 +26,8 @@ func (s heldStore) Update(context.Context, func(cnm.Tx) error) error { return wh
 // Close does nothing, since there is no connection.
 func (heldStore) Close() error { return nil }
 
-// Watch yields the reason why this host is kept out of the cluster, every heldRetry until ctx is done.
+// Watch yields only errors, one every heldRetry, until ctx is done. Each error says why this host is kept out of the
+// cluster.
 func (s heldStore) Watch(ctx context.Context, _ string) iter.Seq2[[]cnm.StoreChange, error] {
 	return func(yield func([]cnm.StoreChange, error) bool) {
 		for yield(nil, whyHeld(s.current)) {

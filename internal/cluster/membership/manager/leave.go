@@ -43,9 +43,9 @@ func (m *Manager) Leave(ctx context.Context, force bool) (out httpapi.ClusterLef
 	return out, cnm.Wrap(op, err)
 }
 
-// retire removes this host's etcd member, if it has one. The result named last is true if this host runs the only
-// member, in which case leaving ends the cluster. Unless force is true, it changes nothing while the cluster needs this
-// host.
+// retire removes this host's etcd member, if it has one, before the host leaves. It returns true if that member is the
+// only one, in which case leaving ends the cluster. If the cluster still needs this host and force is false, retire
+// returns an error and changes nothing.
 func (m *Manager) retire(ctx context.Context, force bool) (last bool, err error) {
 	e := m.engine().Cluster()
 	if !force {
@@ -80,7 +80,8 @@ func (m *Manager) retire(ctx context.Context, force bool) (last bool, err error)
 	return true, err
 }
 
-// deleteRecords deletes this host's records from the store. If it cannot, the warning says how to do that from another host.
+// deleteRecords deletes this host's records from the cluster store. On failure it returns a warning that tells the user
+// how to delete them from another host.
 func (m *Manager) deleteRecords(ctx context.Context, host *membership.Host) (warning string) {
 	remove := shellcmd.Line("dnet cluster rm", engine.ShortID(host.ID))
 	if m.current.Held() != nil {
@@ -104,9 +105,9 @@ func (m *Manager) deleteRecords(ctx context.Context, host *membership.Host) (war
 	return "the cluster store does not answer, and keeps this host's names and addresses; to free them, run on another host: " + remove
 }
 
-// Expel implements httpserver.Membership. It removes another host from the cluster: it removes that host's etcd member,
-// and then calls the remove function to delete that host's records. The etcd leader would drop the member anyway a few
-// seconds later, but until then the member would receive every write.
+// Expel implements httpserver.Membership. It removes the host at the given address from the cluster. It first removes
+// that host's etcd member, and then calls the remove callback to delete the host's records. Without the first step, the
+// member would keep receiving every write for a few seconds, until the etcd leader dropped it.
 func (m *Manager) Expel(ctx context.Context, address netip.Addr, remove func(context.Context) error) error {
 	op := "remove host at " + address.String()
 	host, access := m.current.Credentials()

@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	// storeTimeout bounds a change of the member list, and the removal of a leaving host's records.
+	// storeTimeout is the timeout for changing the etcd member list, and for deleting a leaving host's records.
 	storeTimeout = 15 * time.Second
 	// networksTimeout is how long a join or a restore waits for the cluster's networks.
 	networksTimeout = 15 * time.Second
@@ -36,8 +36,8 @@ var (
 type Daemon interface {
 	// Engine returns the running engine; nil before the first one is open.
 	Engine() *engine.Engine
-	// Reopen closes the engine, calls change if it is not nil, and opens a new engine configured by
-	// [Manager.Configure].
+	// Reopen closes the engine and opens a new one, configured by [Manager.Configure]. In between it runs the change
+	// callback, which may be nil.
 	Reopen(ctx context.Context, change func(context.Context) error) error
 }
 
@@ -46,15 +46,18 @@ type Options struct {
 	Daemon Daemon
 	// DataDir and ExecRoot are the engine's directories for persistent and run-time files. ExecRoot must exist.
 	DataDir, ExecRoot string
-	// Address is the cluster address from the settings; the zero Addr if they have none.
+	// Address is this host's cluster address as set in the daemon's configuration, or the zero Addr if it is not set.
 	Address netip.Addr
-	// ExternalStore is the URL of a cluster store from the settings. With one, the manager neither creates nor joins a cluster.
+	// ExternalStore is the URL of a user-managed cluster store from the daemon's configuration. If it is set, the
+	// manager refuses to create or join a cluster.
 	ExternalStore string
-	// ServiceMask has the packet mark bits that services use; see engine.Config. Its width limits the number of hosts.
+	// ServiceMask is the value of engine.Config.ServiceMask: the connection mark bits that published services may use.
+	// The number of bits determines the maximum number of hosts in the cluster.
 	ServiceMask uint32
 	Log         *slog.Logger
 
-	// HostName, Network and Etcd default to this machine's host name, its TCP stack, and the program dnet-store.
+	// HostName defaults to this machine's host name. Network defaults to the machine's TCP stack. Etcd defaults to
+	// running the dnet-store program.
 	HostName string
 	Network  membership.Network
 	Etcd     Etcd
@@ -67,10 +70,11 @@ type Manager struct {
 	Options
 	*clusterClient
 	dir membership.Client
-	// changing is held during a membership change. Only Start blocks on it. Request handlers must use TryLock to avoid a
-	// deadlock, because a change waits for all other requests to finish.
+	// changing is a mutex that is held during a membership change, such as a join or leave. Only Start may block on it.
+	// Request handlers must use TryLock: a change waits for all other requests to finish, so a blocked handler would
+	// deadlock.
 	changing sync.Mutex
-	// joining is true while Join starts the host's services. It is guarded by changing.
+	// joining is true while Join starts the host's services. It is guarded by the mutex Manager.changing.
 	joining bool
 
 	mu sync.Mutex // guards what follows, and is held while the current membership is replaced
@@ -191,7 +195,8 @@ func (m *Manager) Stop() {
 	m.current.SetHeld(nil)
 }
 
-// background calls run in a goroutine. The returned stop function cancels its context and waits for it to return.
+// background starts the given function in a goroutine. The returned stop function cancels the goroutine's context and
+// waits for the goroutine to end.
 func background(ctx context.Context, run func(context.Context)) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var group sync.WaitGroup

@@ -25,7 +25,8 @@ const (
 type Etcd interface {
 	// Installed returns an error if this host cannot run a member.
 	Installed() error
-	// Run runs the member that the directory describes, until it exits or ctx is done. It calls ready when the member answers.
+	// Run runs the etcd member configured in dir, until the member exits or ctx is done. It calls the ready callback
+	// once the member answers requests.
 	Run(ctx context.Context, dir membership.Directory, flags []string, ready func()) error
 	// Open returns an etcd client for the given host. The endpoints function returns the current members, as host:port.
 	Open(hostID string, access membership.Access, endpoints func() []string) (cnm.Store, error)
@@ -84,7 +85,8 @@ func (m *Manager) stopMember() {
 	}
 }
 
-// await returns the result of the member's first start.
+// await waits until the etcd member first answers requests. It returns an error if the member exits before that, or
+// does not answer within startTimeout.
 func (l *localMember) await(ctx context.Context) error {
 	select {
 	case err := <-l.started:

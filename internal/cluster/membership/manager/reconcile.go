@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// heartbeatTimeout is how long a host may send no heartbeat and still become an etcd member.
+	// heartbeatTimeout is the maximum time since a host's last heartbeat for the host to be chosen as an etcd member.
 	heartbeatTimeout = 100 * time.Second
 	// certificateInterval is how often the host checks whether its certificate is due for renewal.
 	certificateInterval = time.Hour
@@ -35,7 +35,7 @@ type reconciler struct {
 	// stopListening closes the join port.
 	stopListening      func()
 	certificateChecked time.Time
-	// address is the source address of the client's connections.
+	// address is the local source address of the etcd client's connections. A change of it triggers a reconnect.
 	address netip.Addr
 	// refused is the most recent new IP address of this host that could not become its cluster address. It is kept so
 	// that the error is logged only once.
@@ -180,9 +180,10 @@ func (m *Manager) syncMember(all []members.Member) (*membership.Host, error) {
 	}
 	slices.SortFunc(is.Stores, netip.AddrPort.Compare)
 	slices.SortFunc(peers, netip.Addr.Compare)
-	// Replace the local etcd member if this host joins or leaves the member list, or if its member ID has changed. Also
-	// replace a member that has not started yet if its peers have changed, because its first start needs the exact list.
-	// An ID that was zero has not changed: the cluster's first member learns its ID only here.
+	// Replace the local etcd member in three cases. First, this host was added to or removed from the member list.
+	// Second, its member ID has changed; an old ID of zero does not count, because the cluster's first member learns
+	// its ID only here. Third, the member has not started yet and its peers have changed, because a first start needs
+	// the exact peer list.
 	replace := is.Member != was.Member || was.MemberID != 0 && is.MemberID != was.MemberID ||
 		is.Member && !started && was.Peers != nil && !slices.Equal(peers, was.Peers)
 	if !replace && is.MemberID == was.MemberID && slices.Equal(is.Stores, was.Stores) {
@@ -252,9 +253,10 @@ func (r *reconciler) candidates(ctx context.Context) (out []members.Host, err er
 			continue
 		}
 		alive := !silent[h.ID]
-		// When choosing new members, check a candidate directly by its TLS identity. A host that passes counts as alive
-		// even without heartbeats. Hosts of older releases fail the check, and so never become members in a cluster with
-		// workers. As members, they would give the workers full access.
+		// When choosing new etcd members, check a candidate with a direct TLS handshake if its heartbeats are missing
+		// or the cluster has workers. A host that proves its identity counts as alive. Hosts of older releases always
+		// fail this check. That keeps them from becoming members in a cluster with workers, where they would give the
+		// workers full access.
 		if choosing && (!alive || workers > 0) && !slices.Contains(voters, h.Address) {
 			alive = r.dir.Answers(ctx, ca.Host{ID: h.ID, Address: h.Address})
 		}
@@ -263,8 +265,8 @@ func (r *reconciler) candidates(ctx context.Context) (out []members.Host, err er
 	return out, nil
 }
 
-// canBeMember reports whether host h can be an etcd member alongside the member at address own. Members must reach each
-// other directly.
+// canBeMember reports whether host h can become an etcd member. Members must reach each other directly, so h needs an
+// address of the same IP family as this host's address, and must not depend on a tunnel to reach etcd.
 func canBeMember(h engine.ClusterHost, own netip.Addr) bool {
 	return h.Address.IsValid() && h.Address.Is4() == own.Is4() && (h.Reach == nil || !h.Reach.Detour)
 }

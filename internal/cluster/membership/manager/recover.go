@@ -97,7 +97,8 @@ func (m *Manager) mayTakeOver(ctx context.Context, host *membership.Host) error 
 	return nil
 }
 
-// restoreHere restores a backup on a host of the same cluster, which keeps its identity and its containers.
+// restoreHere restores a backup on this host, which must already belong to the cluster that the backup was taken from.
+// The host keeps its identity and its containers.
 func (m *Manager) restoreHere(ctx context.Context, host *membership.Host, asked httpapi.ClusterCreate) error {
 	backup, err := membership.ReadBackup(asked.Backup)
 	if err == nil {

@@ -8,7 +8,8 @@ import (
 )
 
 const (
-	// The interval between two logged summaries of a repeated message grows from firstSummary to lastSummary.
+	// A repeated etcd log message is summarised at growing intervals. firstSummary is the initial interval, and
+	// lastSummary is the maximum.
 	firstSummary, lastSummary = 5 * time.Minute, 24 * time.Hour
 	// forgetAfter is how long a message must be absent before its next occurrence counts as a new fault.
 	forgetAfter = 10 * time.Minute
@@ -27,7 +28,8 @@ type repeated struct {
 	pause     backoff.Backoff
 }
 
-// admit reports whether to log a line, and how many of its kind were left out since the last one that was logged.
+// admit reports whether to log a line of etcd's output. If so, it also returns how many similar lines were suppressed
+// since the last one was logged.
 func (r repeats) admit(line string) (admitted bool, omitted int) {
 	kind, now := kindOf(line), time.Now()
 	m := r[kind]

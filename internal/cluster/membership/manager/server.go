@@ -65,7 +65,8 @@ func (m *Manager) Backup(ctx context.Context, to io.Writer) error {
 	return errors.Join(server.Backup(ctx, store, to), store.Close())
 }
 
-// joinServer returns this host's join server, or an error that says where to find one.
+// joinServer returns this host's membership record and its join server. If the host runs no join server, the error
+// tells the user on which host to run the command.
 func (m *Manager) joinServer() (*membership.Host, *membership.JoinServer, error) {
 	host, server := m.state()
 	switch {
@@ -90,9 +91,10 @@ func (m *Manager) newJoinServer() (*membership.JoinServer, error) {
 	return server, err
 }
 
-// listen (re)opens the join port. It serves join requests, or only proves the host's identity if server is nil. Unless
-// the user chose the host's address, it also listens on the other IP family, for joining hosts that have only that
-// family.
+// listen opens the join port, after closing any previous listener. The port serves join requests. If the server
+// parameter is nil, the port only completes TLS handshakes, which prove this host's identity. A join server also
+// listens on the other IP family, so that hosts with only that family can join, unless the user chose this host's
+// address.
 func (r *reconciler) listen(ctx context.Context, server *membership.JoinServer, host *membership.Host) {
 	r.stopListening()
 	if host.NAT {
@@ -122,7 +124,8 @@ func (r *reconciler) listen(ctx context.Context, server *membership.JoinServer, 
 	})
 }
 
-// serveOtherFamily serves join requests on all IPv6 addresses if own is IPv4, and the reverse.
+// serveOtherFamily serves join requests on the IP family that this host's cluster address does not use. For example, it
+// listens on all IPv6 addresses if the cluster address is IPv4.
 func (m *Manager) serveOtherFamily(ctx context.Context, server *membership.JoinServer, own netip.Addr) {
 	network := "tcp6"
 	if own.Is6() {
@@ -133,7 +136,8 @@ func (m *Manager) serveOtherFamily(ctx context.Context, server *membership.JoinS
 	}
 }
 
-// startJoinServer fetches the CA key and starts a join server, so that the cluster outlives its first host.
+// startJoinServer fetches the CA key from another host and starts a join server on this host. New hosts can then join
+// even after the host that created the cluster is gone.
 func (r *reconciler) startJoinServer(ctx context.Context) error {
 	if err := r.dir.TakeKey(ctx); err != nil {
 		return err

@@ -33,11 +33,12 @@ type Client struct {
 	worker bool
 	// own is the connection to this host's etcd member. It is nil until it is needed, and again after an error.
 	own *grpc.ClientConn
-	// Store is the etcd cluster ID from the last List. It changes when the store is recreated.
+	// Store is the etcd cluster ID that the last call of List received. The ID changes when the etcd cluster is
+	// recreated.
 	Store uint64
 }
 
-// Open returns a client for the etcd members that host knows. It does not connect yet.
+// Open returns a client for the etcd members listed in host.Stores. It does not connect yet.
 func Open(host *membership.Host, access membership.Access) (*Client, error) {
 	c, err := clientv3.New(clientv3.Config{
 		Endpoints: endpoints(host.Stores), TLS: access.TLS.Clone(), DialTimeout: connectTime,
@@ -73,8 +74,8 @@ func (c *Client) closeOwn() {
 	}
 }
 
-// leads reports whether this host's member is the etcd leader. It runs every few seconds, so unlike Client.status it
-// reuses a connection to avoid a TLS handshake.
+// leads reports whether this host's etcd member is the leader. It is called every few seconds, so it keeps its
+// connection open to avoid repeated TLS handshakes.
 func (c *Client) leads(ctx context.Context, own netip.Addr) bool {
 	ctx, cancel := context.WithTimeout(ctx, connectTime)
 	defer cancel()
@@ -195,13 +196,13 @@ func (c *Client) remove(ctx context.Context, id uint64) error {
 	return nil
 }
 
-// Alone reports whether the member at own is the only voting member.
+// Alone reports whether the etcd member at the given address is the only voting member.
 func (c *Client) Alone(ctx context.Context, own netip.Addr) (bool, error) {
 	members, err := c.List(ctx)
 	return err == nil && len(voters(members, own)) == 0, err
 }
 
-// voters returns the client endpoints of the voting members other than own.
+// voters returns the client endpoints of the voting etcd members, excluding the member at the given address.
 func voters(members []Member, own netip.Addr) (out []netip.AddrPort) {
 	for _, m := range members {
 		if m.Address != own && m.Started && !m.Learner {

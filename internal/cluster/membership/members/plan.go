@@ -10,7 +10,7 @@ import (
 	"slices"
 )
 
-// Enough is the number of etcd members in a cluster that has at least that number of hosts.
+// Enough is the target number of etcd members. A cluster with fewer hosts than this runs a single member.
 const Enough = 3
 
 // Host is a host that is or could become an etcd member.
@@ -38,8 +38,9 @@ type change struct {
 	promote []uint64
 }
 
-// Settled reports whether the etcd member list already suits a cluster whose administrator hosts have the given
-// addresses, so that Lead would change nothing.
+// Settled reports whether the etcd member list needs no change by Lead. That is the case if the list has the target
+// size, and all its members vote and run on administrator hosts. The administrators parameter lists the addresses of
+// those hosts.
 func Settled(members []Member, administrators []netip.Addr) bool {
 	want := 1
 	if len(administrators) >= Enough {
@@ -48,7 +49,8 @@ func Settled(members []Member, administrators []netip.Addr) bool {
 	return len(members) == want && !slices.ContainsFunc(members, func(m Member) bool { return m.Learner || !slices.Contains(administrators, m.Address) })
 }
 
-// plan returns the next change to the member list. own is the address of the leader, whose member is never removed.
+// plan returns the next change to the etcd member list. The "own" parameter is the address of the etcd leader, which is
+// never removed.
 func plan(members []Member, hosts []Host, own netip.Addr) (c change) {
 	alive := make(map[netip.Addr]bool)
 	for _, h := range hosts { // a reinstalled host may be listed twice
@@ -83,7 +85,8 @@ func plan(members []Member, hosts []Host, own netip.Addr) (c change) {
 		c.learn = c.learn[:min(lacking, len(c.learn))]
 		return c
 	}
-	// Promote all learners together, to avoid a cluster of two voters.
+	// Promote the learners only once all of them are ready, so that the cluster is not left with exactly two voting
+	// members.
 	if !slices.ContainsFunc(learners, func(m Member) bool { return !m.Ready }) {
 		for _, m := range learners {
 			c.promote = append(c.promote, m.ID)

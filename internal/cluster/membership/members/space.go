@@ -12,19 +12,20 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// Space keeps a member's database below its quota. etcd itself compacts by age only, never shrinks its file while it runs, and
-// never clears the alarm NOSPACE.
+// Space keeps an etcd member's database below its size quota. This is needed because etcd compacts only by age, never
+// shrinks its file while it runs, and never clears its NOSPACE alarm.
 type Space struct {
-	// Client and Endpoint connect to the etcd member.
+	// Client is an etcd client. Endpoint is the client endpoint of the etcd member whose database is managed.
 	Client   *clientv3.Client
 	Endpoint string
 	// Quota is the size limit of the member's database, in bytes.
 	Quota int64
 
-	// floor is the size of the database file right after the last compaction. reclaimed is the revision up to which that
-	// compaction ran.
+	// floor is the size in bytes of the database file right after the last compaction. reclaimed is the etcd revision
+	// up to which the last compaction discarded history.
 	floor, reclaimed int64
-	// earlier is the revision at the previous check. Compacting only up to it does not break running transactions.
+	// earlier is the etcd revision that the previous call of Check saw. Routine compaction stops at this revision, so
+	// that running transactions can still read newer ones.
 	earlier int64
 }
 
@@ -56,7 +57,8 @@ func (s *Space) Check(ctx context.Context) (cleared bool, err error) {
 	return true, s.disarm(ctx)
 }
 
-// reclaim drops the history before a revision on all members, shrinks this member's file, and returns its size.
+// reclaim compacts etcd's history up to revision upTo on all members, and then defragments this member's database file.
+// It returns the new file size in bytes.
 func (s *Space) reclaim(ctx context.Context, upTo int64) (int64, error) {
 	_, err := s.Client.Compact(ctx, upTo, clientv3.WithCompactPhysical())
 	if err != nil && !errors.Is(err, rpctypes.ErrCompacted) { // another member may have compacted first

@@ -60,7 +60,8 @@ func listAsAdministrator(ctx context.Context, conn *grpc.ClientConn) (*pb.Member
 	return pb.NewClusterClient(conn).MemberList(ctx, &pb.MemberListRequest{Linearizable: true})
 }
 
-// Quorum reports whether any of the members has quorum. The error is Forbidden if one says that this host was removed.
+// Quorum reports whether any of the given etcd members has quorum. It returns a Forbidden error if a member replies
+// that this host was removed from the cluster.
 func Quorum(ctx context.Context, stores []netip.AddrPort, access membership.Access) (bool, error) {
 	for _, a := range askEach(ctx, stores, access, listAsAdministrator) {
 		if a.err == nil || status.Code(a.err) == codes.PermissionDenied {
@@ -70,9 +71,9 @@ func Quorum(ctx context.Context, stores []netip.AddrPort, access membership.Acce
 	return false, nil
 }
 
-// Dismissed reports whether another member has a quorum that excludes this host's member, because the cluster was
-// recovered or restored, or the member was removed. The local data is then stale, even if it could form a quorum with
-// other stale members.
+// Dismissed reports whether the cluster has dropped this host's etcd member, according to another member that has
+// quorum. This happens after a recovery, a restore or a removal. The local etcd data is then stale, even if the local
+// member could form a quorum with other dropped members.
 func Dismissed(ctx context.Context, host *membership.Host, access membership.Access) bool {
 	ctx, cancel := context.WithTimeout(ctx, connectTime)
 	defer cancel()
@@ -83,7 +84,8 @@ func Dismissed(ctx context.Context, host *membership.Host, access membership.Acc
 	})
 }
 
-// Enforced returns an error unless all members are known to enforce the worker role.
+// Enforced returns nil if all the given etcd members confirm that they restrict the permissions of worker hosts. It
+// returns an error if a member runs an older release or does not answer.
 func Enforced(ctx context.Context, stores []netip.AddrPort, access membership.Access) error {
 	var old []string
 	var silent error
