@@ -6,7 +6,8 @@ import (
 	"github.com/docker/libnetwork/internal/core"
 )
 
-// SetHostAccess enables or disables access to an overlay network from the processes of all hosts.
+// SetHostAccess sets whether processes that run directly on the cluster's hosts, outside containers, can reach an
+// overlay network.
 func (e Inside) SetHostAccess(ctx context.Context, n *Network, on bool) (err error) {
 	defer e.begin("update network")(&err)
 	return named("update "+subject(core.OfNetwork(n)), e.core.SetHostAccess(ctx, n.ID, on))

@@ -77,8 +77,8 @@ func (e Cluster) Hosts(ctx context.Context) ([]ClusterHost, error) {
 // services, which keep their names and addresses. If h has sent a heartbeat recently, the call fails unless force is
 // true.
 //
-// With a user-managed store, h does not lose its access. If h is still running, it will then write its endpoints to the
-// store again.
+// If the cluster uses a user-managed store rather than the built-in etcd, RemoveHost cannot revoke h's access to the
+// store. If h is still running, it then writes its endpoints to the store again.
 func (e Cluster) RemoveHost(ctx context.Context, h ClusterHost, force bool) error {
 	err := e.MayRemove(h, force)
 	if err == nil {
@@ -90,8 +90,9 @@ func (e Cluster) RemoveHost(ctx context.Context, h ClusterHost, force bool) erro
 // releaseWait is how long to wait for this host to learn that another host has released a name or address.
 const releaseWait = 5 * time.Second
 
-// WhileTaken calls the given function, and retries for up to five seconds while that returns an Exists error. Use it to
-// reserve a name or address that another host has just freed, because this host may not have learned of that yet.
+// WhileTaken calls the given function, and retries it for up to five seconds while it returns an Exists error. Use
+// WhileTaken to reserve a name or address that another host has just freed, because the news of the release may not
+// have reached this host yet.
 func (Inside) WhileTaken(ctx context.Context, do func() error) error {
 	for end := time.Now().Add(releaseWait); ; time.Sleep(releaseWait / 100) {
 		if err := do(); !errors.Is(err, cnm.Exists) || ctx.Err() != nil || time.Now().After(end) {
@@ -118,9 +119,10 @@ func (e Cluster) MayLeave() error {
 	return e.agent.MayLeave()
 }
 
-// Leave transfers this host's services to another host, and deletes its endpoints on cluster networks and its local
-// copies of those networks. Other hosts keep their copies. Afterwards, close the engine and reopen it without the
-// shared store; ForgetHost then cleans up the store.
+// Leave prepares this host to leave the cluster. It transfers the host's services to another host. It then deletes the
+// host's endpoints on cluster networks, and its local copies of those networks. Other hosts keep their copies.
+// Afterwards, close the engine, reopen it without the cluster store, and call ForgetHost to remove this host's records
+// from the cluster store.
 func (e Cluster) Leave(ctx context.Context) error {
 	defer e.access.Hold()() // keep WireGuard peers from rejoining the networks
 	if e.shared != nil {
@@ -128,7 +130,7 @@ func (e Cluster) Leave(ctx context.Context) error {
 			return err
 		}
 	}
-	// Drop the WireGuard keys, so that the host joins its next cluster with a new one.
+	// Delete the WireGuard keys, so that the host generates a new key when it next joins a cluster.
 	return overlay.ForgetKeys(ctx, e.store)
 }
 

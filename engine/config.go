@@ -39,8 +39,8 @@ type Config struct {
 	StorePath string
 	// Store, if not nil, holds the records instead of the file at StorePath.
 	Store Store
-	// Shared is the store shared by all hosts of a cluster; nil for a standalone host. The engine opens even if it is
-	// unreachable.
+	// Shared is the store shared by all hosts of a cluster; nil for a standalone host. Open succeeds even if this store
+	// is unreachable.
 	Shared Store
 	// Address is the IP address to which other hosts send overlay traffic for this host. If it is zero, the engine uses
 	// the source address of its route to the other hosts, and notifies them whenever that address changes.
@@ -88,7 +88,7 @@ type Config struct {
 	// AnnounceCount is how many gratuitous ARPs or neighbour advertisements are sent for a new address. Zero sends
 	// none.
 	AnnounceCount int
-	// AnnounceInterval is the time between those gratuitous ARPs or neighbour advertisements.
+	// AnnounceInterval is the time between the gratuitous ARPs or neighbour advertisements that announce a new address.
 	AnnounceInterval time.Duration
 	// Plugins configures plugin discovery and timeouts.
 	Plugins PluginOptions

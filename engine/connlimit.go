@@ -13,8 +13,8 @@ func (e Inside) ConnectionLimit(ctx context.Context) (netstate.ConnectionLimit, 
 	return e.host.Firewall().ConnectionLimit(ctx)
 }
 
-// Tracked counts the host's conntrack entries by source address. The integer parameter is a threshold: if the whole
-// table has fewer entries than that, Tracked returns nil.
+// Tracked counts the host's conntrack entries by source address. It returns nil if the total number of entries in the
+// table is below the given minimum.
 func (e Inside) Tracked(ctx context.Context, least int) (map[netip.Addr]int, error) {
 	return e.host.Firewall().Tracked(ctx, least)
 }

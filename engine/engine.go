@@ -154,7 +154,7 @@ type background struct {
 	group  sync.WaitGroup
 }
 
-// run starts do in a goroutine. Close cancels its context and waits for it.
+// run starts the given function in a goroutine. Engine.Close cancels the function's context and waits for it to return.
 func (b *background) run(do func(context.Context)) { b.group.Go(func() { do(b.ctx) }) }
 
 // await makes Close wait for goroutines that were started elsewhere. The given function must block until those

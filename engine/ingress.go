@@ -15,8 +15,9 @@ func (e Inside) IngressPorts(networkID, service string) []PortBinding {
 	return e.nodeport.Published(networkID, service)
 }
 
-// DeclaredPorts returns the ports that the records of a network's services and backends publish, by service name. Unlike
-// IngressPorts, it includes changes that this host has not applied yet.
+// DeclaredPorts returns the published ports of a network's services, by service name. It reads them from the records of
+// the services and their backends. Unlike IngressPorts, it therefore includes changes that this host has not applied
+// yet.
 func (e Inside) DeclaredPorts(networkID string) map[string][]PortBinding {
 	v := e.View()
 	return nodeport.PublishedPorts(v.EndpointsOf(networkID), v.Remotes(networkID))

@@ -49,12 +49,14 @@ const (
 	EventReady = event.Ready
 	// EventRepair reports that kernel state was repaired to match the records.
 	EventRepair = event.Repair
-	// EventMissed replaces events that are no longer buffered, or that belonged to an earlier engine.
+	// EventMissed reports a gap in the event stream. The missing events are no longer buffered, or belonged to an
+	// earlier engine.
 	EventMissed = event.Missed
 )
 
-// Events streams the events that follow the given sequence number, until ctx is done or the engine is closed. Zero
-// starts with the oldest buffered event. A number that no event has reached yet starts with the next new event.
+// Events streams the events that follow the given sequence number, until ctx is done or the engine is closed. If the
+// number is zero, the stream starts with the oldest buffered event. If the number is higher than that of the latest
+// event, the stream starts with the next new event.
 func (e *Engine) Events(ctx context.Context, after uint64) iter.Seq[Event] {
 	return e.events.Read(ctx, after)
 }
@@ -90,11 +92,11 @@ func (e *Engine) AddressUse(networkID string) ([]SubnetUse, error) {
 type RepairOptions struct {
 	// DryRun reports the differences without changing anything.
 	DryRun bool
-	// Sandbox, if set, limits the repair to the sandbox with this ID and its networks. Objects without a record are
-	// then left alone.
+	// Sandbox, if set, is the ID of the only sandbox to repair, together with its networks. In that case Repair does
+	// not delete kernel objects that have no record.
 	Sandbox string
-	// Controller, if set, names another controller whose records are lost, by the first 12 digits of its ID. Repair
-	// then deletes everything that this other controller left on the host, which disconnects its containers.
+	// Controller, if set, is the first 12 characters of the ID of another controller whose records are lost. Repair
+	// then deletes everything that the other controller left on the host, which disconnects its containers.
 	Controller string
 	// Progress, if not nil, is called each time the repair finishes a network or a sandbox. Calls are never concurrent.
 	Progress func(done, total int, subject string)
@@ -136,9 +138,9 @@ func (e *Engine) repair(ctx context.Context, r *core.Repair) error {
 	return err
 }
 
-// noteRepair increments the repair counter, and emits one repair event for each of the given messages. It also restores
-// the addresses that egress policies have allowed because of DNS answers. Those addresses are kept in the firewall, so
-// they are lost whenever the firewall rules are.
+// noteRepair increments the repair counter, and emits one repair event per message. It also restores the firewall
+// entries that egress policies add for the addresses in DNS answers. Those entries disappear whenever the firewall
+// rules are lost.
 func (e *Engine) noteRepair(details ...string) {
 	e.egress.Restore()
 	e.repaired.Add(1)

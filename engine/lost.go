@@ -24,8 +24,8 @@ import (
 // lost groups the engine methods that clean up after controllers whose records are lost.
 type lost struct{ *Engine }
 
-// originSuffix is the suffix of a controller's origin file. That file sits next to the controller's socket, and holds
-// the path of its store.
+// originSuffix is the file name suffix of an origin file, which holds the path of a controller's store. Each controller
+// keeps its origin file next to its socket.
 const originSuffix = ".records"
 
 func originFile(execRoot, id string) string {
@@ -49,8 +49,8 @@ func (e lost) noteOrigin() (lost []string, err error) {
 		case file == own:
 			written = true
 		default:
-			// Another controller once used this store path. Count its records as lost only if it is no longer running.
-			// A running controller has merely moved its store elsewhere.
+			// Another controller once used this store path. If that controller is still running, it has merely moved
+			// its store elsewhere. Otherwise its records are lost.
 			if id := strings.TrimSuffix(filepath.Base(file), originSuffix); !setkey.Listening(setkey.Socket(e.config.ExecRoot, id)) {
 				lost = append(lost, id)
 			}
@@ -107,7 +107,8 @@ func (e lost) openLost(ctx context.Context, id string) (*Engine, error) {
 
 var validShortID = regexp.MustCompile(`^[0-9a-f]{12}$`)
 
-// removeLost deletes the kernel state and files left by the controller options.Controller.
+// removeLost deletes the kernel state and files left by another controller, whose records are lost. That controller's
+// ID is in options.Controller.
 func (e lost) removeLost(ctx context.Context, options RepairOptions) ([]Difference, error) {
 	id := options.Controller
 	switch {

@@ -75,9 +75,9 @@ func (e *Engine) Network(name string) (*Network, error) {
 	return nil, cnm.E(fmt.Sprintf("network %q", name), NotFound, errors.New("not found; create it with EnsureNetwork"))
 }
 
-// differs finds the first setting in which the existing network n differs from the requested one, draft. It returns the
-// actual and the requested value, or two empty strings if all settings match. The "usual" parameter holds the defaults.
-// A setting that has its default value in draft is not compared, because the caller did not choose it.
+// differs compares the existing network n with the requested settings in draft. It returns the actual and the requested
+// value of the first setting that differs, or two empty strings if all match. The "usual" parameter holds the default
+// settings. Settings that draft leaves at their default are skipped, because the caller did not choose them.
 func differs(n, draft, usual *Network) (is, wanted string) {
 	for _, field := range []struct{ what, is, wanted, usual string }{
 		{"driver", n.Driver, draft.Driver, usual.Driver},

@@ -69,7 +69,8 @@ func Open(ctx context.Context, config Config) (*Engine, error) {
 	return e.Engine, nil
 }
 
-// open opens the store and the kernel interface.
+// open opens the engine's record store, loads the engine's ID, and opens the kernel.Host through which the engine
+// changes kernel state.
 func (e opening) open(ctx context.Context, settings bridge.Config) (err error) {
 	if e.store == nil {
 		if e.store, err = bolt.Open(e.config.StorePath, bolt.Options{LockTimeout: e.config.LockTimeout}); err != nil {

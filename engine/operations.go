@@ -161,9 +161,9 @@ type Attachment = core.Attachment
 func (e Inside) Join(ctx context.Context, a Attachment) (err error) {
 	defer e.begin("join endpoint")(&err)
 	err = e.core.Join(ctx, a)
-	// If the network's kernel state is missing, restore it and retry. A transient (single-operation) engine does not do
-	// this. Such an engine does not watch the kernel, so other state may be missing too, and its caller runs a full
-	// repair instead.
+	// If the network's kernel state is missing, restore it and retry the join. Skip this in a transient
+	// (single-operation) engine, whose caller runs a full repair instead. A transient engine does not watch the kernel,
+	// so more than this network may be missing.
 	if errors.Is(err, cnm.NotFound) && !cnm.IsSubject(err) && !e.config.Transient {
 		if restored, _ := e.core.RestoreOwner(ctx, "network/"+a.Endpoint.NetworkID); restored {
 			err = e.core.Join(ctx, a)
@@ -226,8 +226,8 @@ func (e Inside) DeleteSandbox(ctx context.Context, sb *Sandbox) (err error) {
 	return named("delete "+subject(core.OfSandbox(sb)), e.core.DeleteSandbox(ctx, sb.ID))
 }
 
-// SetNamespace supplies the network namespace of a sandbox that was created with the namespace kind Awaited. The path
-// looks like /proc/PID/ns/net.
+// SetNamespace gives a sandbox the network namespace at path, such as /proc/PID/ns/net. The sandbox must have been
+// created with Namespace.Kind set to Awaited.
 func (e Inside) SetNamespace(ctx context.Context, sb *Sandbox, path string) (err error) {
 	defer e.begin("set key of sandbox")(&err)
 	op := fmt.Sprintf("set key %q of %s", path, subject(core.OfSandbox(sb)))

@@ -16,8 +16,8 @@ func (e *Engine) Drivers() []string {
 // IPAMs returns the sorted names of the built-in IPAM drivers.
 func (e *Engine) IPAMs() []string { return slices.Sorted(maps.Keys(e.providers.IPAMs)) }
 
-// deliver sends a stored message from the outbox, the persistent retry queue, to its recipient: the cluster store, an
-// IPAM driver or a network plugin.
+// deliver sends a message from the outbox (the persistent retry queue) to its recipient. The recipient is the cluster
+// store, an IPAM driver or a network plugin.
 func (e opening) deliver(ctx context.Context, m *cnm.Message) error {
 	switch {
 	case m.Claim != "":

@@ -20,7 +20,7 @@ import (
 // portable reports whether the engine runs without kernel networking support, as on systems other than Linux.
 func (e *Engine) portable() bool { return nokernel.Selected(e.config.Machine) }
 
-// needLinux returns an Unsupported error about the subject, unless the engine runs on Linux.
+// needLinux returns nil on Linux. On other systems it returns an Unsupported error that names the given feature.
 func (e *Engine) needLinux(subject string) error {
 	if !e.portable() {
 		return nil
@@ -28,7 +28,8 @@ func (e *Engine) needLinux(subject string) error {
 	return nokernel.Unsupported(subject)
 }
 
-// linuxDriver reports whether name refers to a built-in driver that needs Linux while this system is not Linux.
+// linuxDriver reports whether the named driver is built in but unavailable, because it needs Linux and the engine runs
+// on another system.
 func (e *Engine) linuxDriver(name string) bool {
 	return e.portable() && name != "null" && e.providers.Drivers[name] != nil
 }
@@ -39,7 +40,8 @@ type request struct {
 	asked   bool
 }
 
-// refuse returns an Unsupported error for the first feature that was asked for, or nil.
+// refuse returns an Unsupported error that names the first Linux-only feature that the caller has requested. It returns
+// nil if none was requested.
 func refuse(requests ...request) error {
 	for _, r := range requests {
 		if r.asked {
@@ -49,8 +51,8 @@ func refuse(requests ...request) error {
 	return nil
 }
 
-// refuseOptions returns an Unsupported error for the first option whose key starts with one of the prefixes, ignoring
-// case, or nil.
+// refuseOptions returns an Unsupported error if an option's key starts with one of the prefixes, and nil otherwise. The
+// case of the keys is ignored.
 func refuseOptions(options map[string]string, prefixes ...string) error {
 	for _, key := range slices.Sorted(maps.Keys(options)) {
 		if slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(strings.ToLower(key), prefix) }) {

@@ -38,8 +38,8 @@ func (e *Engine) Service(ctx context.Context, networkID, id string) (ServiceStat
 	return found[0], true
 }
 
-// Member returns the load-balancing state of an endpoint that is attached to a sandbox. The result's Reason is empty
-// unless the backend is disabled.
+// Member returns an endpoint's state as a service backend. The endpoint must be attached to a sandbox. The Reason field
+// of the result is set only if the backend is disabled.
 func (e *Engine) Member(ctx context.Context, ep *Endpoint) ServiceMember {
 	return e.service.Member(ctx, ep)
 }
