@@ -38,7 +38,8 @@ const (
 type ClusterRecovered struct {
 	// Dropped are the addresses of the hosts that are no longer etcd members. They remain hosts of the cluster.
 	Dropped []netip.Addr `json:"dropped"`
-	// Warning says what the cluster cannot do any more, if anything.
+	// Warning is set if the recovered cluster has lost an ability. For example, without the CA key it cannot admit
+	// hosts or renew certificates.
 	Warning string `json:"warning,omitempty"`
 }
 
@@ -100,8 +101,8 @@ type ClusterLeft struct {
 // ClusterManager is the body of PUT /cluster/manager. It describes an externally managed cluster, such as a Docker
 // Swarm, that the calling program has joined on behalf of the daemon's host.
 type ClusterManager struct {
-	// Plugin is the plugin name under which the calling program serves the daemon. The daemon calls that plugin to look
-	// up the cluster's networks, and to get addresses from the cluster's manager.
+	// Plugin is the name of the plugin that the calling program provides. The daemon calls this plugin to look up the
+	// cluster's networks, and to get addresses from the cluster's manager.
 	Plugin string `json:"plugin"`
 	// Address is where other hosts reach this one.
 	Address netip.Addr `json:"address"`

@@ -22,7 +22,7 @@ type Endpoint struct {
 	Labels    map[string]string `json:"labels,omitempty"`
 	// SandboxID is the ID of the sandbox that the endpoint is attached to; empty if there is none.
 	SandboxID string `json:"sandbox_id,omitempty"`
-	// Container is the ID of that sandbox's container; empty if the endpoint is not attached.
+	// Container is the ID of the container that the endpoint is attached to; empty if there is none.
 	Container string `json:"container_id,omitempty"`
 	// ContainerName is the container's name in Docker, podman or containerd.
 	ContainerName string `json:"container_name,omitempty"`
@@ -31,9 +31,9 @@ type Endpoint struct {
 	// Interface is the name of the interface in the sandbox.
 	Interface string `json:"interface,omitempty"`
 	// Host is the name of the host that the endpoint is on, or empty for the daemon's own host. Endpoints of other
-	// hosts appear in GET /services, and have only those fields set that this daemon knows.
+	// hosts appear in GET /services. For those, any field that this daemon does not know is left empty.
 	Host string `json:"host,omitempty"`
-	// HostID is the ID of that other host. It distinguishes hosts with the same name.
+	// HostID is the ID of the host named in Host. It distinguishes hosts that have the same name.
 	HostID string `json:"host_id,omitempty"`
 	// HostLinks are the names of the endpoint's interfaces on the host, such as its end of the veth pair.
 	HostLinks []string `json:"host_links,omitempty"`
@@ -71,7 +71,8 @@ type Endpoint struct {
 	// Ports are the ports published through the endpoint, with the host ports actually reserved. While the endpoint is
 	// not attached to a sandbox, they are the requested ports.
 	Ports []PortMapping `json:"ports,omitempty"`
-	// IngressPorts are the ports published on all hosts for this service or, on a backend, for its service.
+	// IngressPorts are the service ports that are published on all hosts. They belong to the service that this endpoint
+	// represents or is a backend of.
 	IngressPorts []PortMapping `json:"ingress_ports,omitempty"`
 	// Floating lists a service's floating addresses, the virtual IPs that fail over between hosts.
 	Floating []FloatingAddress `json:"floating,omitempty"`

@@ -35,7 +35,8 @@ func (e *Error) Unwrap() error { return e.Kind }
 // kind maps an error kind to its HTTP status, exit code and CNI error code.
 type kind struct {
 	kind cnm.Kind
-	// status is the HTTP status, matching the legacy API where it had this kind.
+	// status is the HTTP status code. For error kinds that the legacy API also had, it is the code that the legacy API
+	// used.
 	status int
 	// exit is the exit code of the command line.
 	exit int
@@ -43,8 +44,8 @@ type kind struct {
 	cni uint
 }
 
-// kinds returns the table of error kinds and their codes. If several kinds share an HTTP status, that status maps back
-// to the first.
+// kinds returns the table of error kinds and their codes. The order matters: if several kinds share an HTTP status,
+// KindOfStatus returns the first of them.
 func kinds() []kind {
 	return []kind{
 		{cnm.Invalid, badRequest, 2, 7},

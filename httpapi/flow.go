@@ -46,7 +46,7 @@ type FlowEnd struct {
 	Name string `json:"name"`
 	// Address is the IP address of this end in the flow's most recent connection. It is zero for a DNS lookup.
 	Address netip.Addr `json:"address,omitzero"`
-	// Domains are the DNS names that the source has resolved to the address, the latest first.
+	// Domains are the DNS names that resolved to Address in lookups by the flow's source, most recent first.
 	Domains []string `json:"domains,omitempty"`
 	// IsHost is true if Address belongs to the host on which the container runs. A rule for a DNS name in an egress
 	// policy never allows a host address, even if the name resolves to one.
@@ -59,7 +59,7 @@ type FlowEnd struct {
 	Network string `json:"network,omitempty"`
 	// Service names a service that the destination is a backend of.
 	Service string `json:"service,omitempty"`
-	// Selector holds labels of the container that a policy in its network can use to select it.
+	// Selector holds container labels with which a policy in the container's network can select this container.
 	Selector map[string]string `json:"selector,omitempty"`
 	// SelectedIn lists the networks in which the container matches the request's label selector.
 	SelectedIn []string `json:"selected_in,omitempty"`
@@ -101,7 +101,8 @@ type FlowHost struct {
 	// Name is the host's name; empty outside a cluster.
 	Name string `json:"name"`
 	ID   string `json:"id"`
-	// Missed counts the connections and dropped packets that no flow shows, because a limit was reached.
+	// Missed counts the connections and dropped packets that are missing from the reported flows, because the host
+	// reached a logging or storage limit.
 	Missed     uint64          `json:"missed"`
 	Recordings []FlowRecording `json:"recordings"`
 	// Error says why the host's data is missing or incomplete.

@@ -39,7 +39,8 @@ type Host struct {
 	// Path says how encrypted packets travel to this host from the host that served the request: PathDirect,
 	// PathRelayed or PathNone. It is empty in the serving host's own entry.
 	Path string `json:"path,omitempty"`
-	// Endpoint is this host's address and port on a direct path.
+	// Endpoint is the IP address and UDP port at which this host receives encrypted traffic. It is set only if Path is
+	// PathDirect.
 	Endpoint netip.AddrPort `json:"endpoint,omitzero"`
 	// Relay names the host that relays the packets on a relayed path.
 	Relay string `json:"relay,omitempty"`
@@ -85,7 +86,7 @@ type ReachHost struct {
 	Host
 	// Networks names the cluster networks in which this host has containers.
 	Networks []string `json:"networks"`
-	// Measured is true if the host answered in time.
+	// Measured is true if the host returned its connectivity measurements before the request timed out.
 	Measured bool `json:"measured"`
 	// Containers is the host's total number of containers, or 0 if it did not answer.
 	Containers int `json:"containers"`
@@ -97,8 +98,8 @@ type ReachPair struct {
 	From string `json:"from"`
 	// To is the ID of the host that was probed.
 	To string `json:"to"`
-	// Network names the network whose containers exchanged the pings. It is empty if the hosts have no network in
-	// common; only Arrives is meaningful then.
+	// Network is the name of the network whose containers exchanged the pings. It is empty if the two hosts have no
+	// network in common. In that case, Arrives is the only meaningful result field.
 	Network string `json:"network,omitempty"`
 	// Port is the UDP port on which the destination host receives overlay traffic.
 	Port uint16 `json:"port"`

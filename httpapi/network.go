@@ -63,7 +63,7 @@ type Subnet struct {
 	Holders []Holder `json:"holders,omitempty"`
 }
 
-// String returns the pool, for lists of subnets in templates.
+// String returns the subnet in CIDR form, so that output templates can print a list of subnets directly.
 func (s Subnet) String() string { return s.Pool.String() }
 
 // Holder describes an allocated IP address and the gateway, auxiliary address or endpoint that uses it.
@@ -141,7 +141,8 @@ type NetworkConnect struct {
 	NetworkLabels map[string]string `json:"network_labels,omitempty"`
 	// EndpointCreate describes the new endpoint. Its name defaults to the container ID.
 	EndpointCreate
-	// Aliases maps link aliases, visible only to this container, to other containers' names.
+	// Aliases maps extra DNS names to the names of other containers. Only the container being connected can resolve
+	// these aliases.
 	Aliases map[string]string `json:"aliases,omitempty"`
 	// Priority decides which network gives the default route: the highest wins.
 	Priority int `json:"priority,omitempty"`
@@ -156,6 +157,6 @@ type NetworkDisconnect struct {
 // PruneReport is the response of POST /networks/prune, which deletes networks without endpoints. The default network,
 // and those that cannot be deleted, stay.
 type PruneReport struct {
-	// Deleted lists the deleted networks by name, without their endpoints.
+	// Deleted lists the deleted networks, sorted by name. Their Endpoints field is empty.
 	Deleted []Network `json:"deleted"`
 }

@@ -46,8 +46,8 @@ type ExtraHost struct {
 	Address string `json:"address"`
 }
 
-// SandboxCreate is the body of POST /sandboxes; the response is the ID. The fields up to PortMapping are from the
-// legacy API.
+// SandboxCreate is the body of POST /sandboxes. The response is the new sandbox's ID. PortMapping and the fields
+// declared before it date from the legacy API.
 type SandboxCreate struct {
 	ContainerID       string      `json:"container_id"`
 	HostName          string      `json:"host_name,omitempty"`
@@ -131,8 +131,8 @@ type InterfaceStatistics struct {
 // sandbox, and where the answer comes from.
 type Resolution struct {
 	Name string `json:"name"`
-	// Source is "network" for a container's name, "outside" for a name that is forwarded to Servers, and "none" if
-	// there is no upstream server.
+	// Source says where the answer comes from. It is "network" for a container's name, and "outside" for a name that is
+	// forwarded to the upstream DNS servers. It is "none" if there is no upstream server to forward the name to.
 	Source string `json:"source"`
 	// Answers are addresses, or names for a reverse lookup.
 	Answers []string `json:"answers"`

@@ -11,7 +11,8 @@ type BalancedService struct {
 	EndpointSummary
 
 	NetworkID string `json:"network_id"`
-	// Host is the id of the host that created or last changed the service; empty for this one.
+	// Host is the ID of the host that created or last changed the service. It is empty if that is the daemon's own
+	// host.
 	Host string `json:"host,omitempty"`
 	// Aliases are further names of the service.
 	Aliases     []string     `json:"aliases,omitempty"`
@@ -50,7 +51,7 @@ type FloatingAddress struct {
 	Address netip.Addr `json:"address"`
 	// Host is the name of the host that currently has the address; empty if no host has it.
 	Host string `json:"host,omitempty"`
-	// HostID is the ID of that host.
+	// HostID is the ID of the host that currently has the floating address.
 	HostID string `json:"host_id,omitempty"`
 	// Problem says why no host has the address.
 	Problem string `json:"problem,omitempty"`
@@ -74,7 +75,8 @@ type Membership struct {
 	Reason string `json:"reason,omitempty"`
 	// Connections counts the open connections to the backend. It is known only for backends on this host.
 	Connections int `json:"connections"`
-	// Until is the deadline of a drain, when open connections are reset. It is omitted if there is none.
+	// Until is the time at which a draining backend's remaining connections are reset. It is omitted if there is no
+	// such deadline.
 	Until time.Time `json:"until,omitzero"`
 }
 
