@@ -10,7 +10,8 @@ import (
 
 // Options of bridge networks, as in package netlabel.
 const (
-	// BridgeName holds the name of the bridge's interface; absent means "br-" and the start of the network's id.
+	// BridgeName is the option that sets the name of the bridge interface. The default is "br-" followed by the start
+	// of the network's ID.
 	BridgeName = netlabel.BridgeName
 	// EnableIPMasquerade enables source NAT to the host's address for outgoing traffic; true if absent.
 	EnableIPMasquerade = netlabel.BridgeEnableIPMasquerade
@@ -21,7 +22,7 @@ const (
 	// DefaultBindingIP holds the host address for published ports that do not specify one. If it is absent, they are
 	// published on all addresses.
 	DefaultBindingIP = netlabel.BridgeHostBindingIPv4
-	// DefaultBridge says that this is the default network.
+	// DefaultBridge is the option that marks a network as the default bridge network.
 	DefaultBridge = netlabel.BridgeDefault
 )
 

@@ -36,9 +36,9 @@ func Init(dc driverapi.DriverCallback, options map[string]interface{}) error {
 	return nil
 }
 
-// running returns the running network plugins. If the getter is Docker's, it returns only the plugins that Docker
-// manages. It avoids GetAllByCap in that case, because that also finds plugins by their socket files and waits for each
-// one that does not answer. Docker registers those other plugins on first use.
+// running returns the running network plugins. With Docker's plugin getter, it returns only the plugins that Docker
+// manages. Docker's GetAllByCap would also find unmanaged plugins by their socket files, and would wait for each one
+// that does not answer. Docker registers unmanaged plugins on first use anyway.
 func running(getter config.PluginGetter) ([]config.Plugin, error) {
 	type manager interface {
 		GetAllManagedPluginsByCap(capability string) []config.Plugin

@@ -15,8 +15,8 @@ func Register(dc driverapi.DriverCallback, networkType, connectivity string) err
 	return dc.RegisterDriver(networkType, driver(networkType), driverapi.Capability{DataScope: datastore.LocalScope, ConnectivityScope: connectivity})
 }
 
-// BuiltIn returns the error for the legacy Init function of a driver that is now built in. The error tells cluster
-// managers to use another package, whose path below drivers/ is given as the "instead" parameter.
+// BuiltIn returns the error that the legacy Init function of a built-in driver reports. The error refers cluster
+// managers to a replacement package. The "instead" parameter is that package's path, relative to drivers/.
 func BuiltIn(networkType, instead string) error {
 	return types.NotImplementedErrorf("register network driver %q: controllers have it built in, and no other program can use it; "+
 		"make networks with libnetwork.New, and register package drivers/%s for a cluster manager", networkType, instead)

@@ -125,7 +125,7 @@ type JoinRequest struct {
 
 // InterfaceName says which interface the engine is to move into the container.
 type InterfaceName struct {
-	// SrcName is its name on the host.
+	// SrcName is the interface's name on the host, before it is moved into the container.
 	SrcName string
 	// DstPrefix is the prefix of the interface's name in the container. The engine appends a number.
 	DstPrefix string
