@@ -95,7 +95,7 @@ func (r *DrvRegistry) WalkDrivers(dfn DriverWalkFunc) {
 	}
 }
 
-// Driver returns the named network driver and its capability, or nil for both.
+// Driver returns the named network driver and its capability. Both results are nil if no such driver is registered.
 func (r *DrvRegistry) Driver(name string) (driverapi.Driver, *driverapi.Capability) {
 	r.Lock()
 	defer r.Unlock()
@@ -106,7 +106,7 @@ func (r *DrvRegistry) Driver(name string) (driverapi.Driver, *driverapi.Capabili
 	return d.driver, &d.capability
 }
 
-// IPAM returns the named IPAM driver and its capability, or nil for both.
+// IPAM returns the named IPAM driver and its capability. Both results are nil if no such driver is registered.
 func (r *DrvRegistry) IPAM(name string) (ipamapi.Ipam, *ipamapi.Capability) {
 	r.Lock()
 	defer r.Unlock()
