@@ -41,7 +41,8 @@ type discovery struct {
 	nodes []netip.Addr // sorted
 }
 
-// NewHostDiscovery returns a HostDiscovery that reads from watcher. Nodes whose host is not an IP address are ignored.
+// NewHostDiscovery returns a HostDiscovery that reads from watcher. It ignores nodes that are listed by host name
+// rather than by IP address.
 func NewHostDiscovery(watcher config.Watcher) HostDiscovery { return &discovery{watcher: watcher} }
 
 func (d *discovery) Watch(active ActiveCallback, join JoinCallback, leave LeaveCallback) error {
@@ -103,7 +104,7 @@ func (d *discovery) update(hosts []string) (joined, left []net.IP) {
 	return joined, left
 }
 
-// without returns the addresses of one list that are not in another.
+// without returns the addresses that are in the first list but not in the second, converted to net.IP.
 func without(all, others []netip.Addr) (out []net.IP) {
 	for _, address := range all {
 		if !slices.Contains(others, address) {
