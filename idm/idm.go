@@ -23,7 +23,7 @@ func New(ds datastore.DataStore, id string, start, end uint64) (*Idm, error) {
 	if id == "" {
 		return nil, types.BadRequestErrorf("allocator of ids: has no id of its own")
 	}
-	// The size of the full 64-bit range would overflow to 0.
+	// Also reject the full 64-bit range, because its size would overflow to 0.
 	if end <= start || end-start+1 == 0 {
 		return nil, types.BadRequestErrorf("allocator %q: %d to %d are no range of ids", id, start, end)
 	}
