@@ -17,8 +17,8 @@ import (
 	"github.com/docker/libnetwork/netlabel"
 )
 
-// Key prefixes under which Docker's libnetwork (2017 to 2021) stored its networks in the same file. The network ID
-// follows the prefix.
+// Key prefixes of the network records that Docker's libnetwork (2017 to 2021) wrote to the store file that this library
+// now uses. Each key is a prefix followed by the network ID.
 const (
 	formerNetworks = "docker/network/v1.0/network/"
 	formerBridges  = "docker/network/v1.0/bridge/"
@@ -57,7 +57,7 @@ type formerSubnet struct {
 	IPAMData quoted[struct{ Pool, Gateway netip.Prefix }]
 }
 
-// quoted decodes a value whose JSON is nested in a JSON string.
+// quoted is a value of type T that is stored as JSON inside a JSON string, as the legacy libnetwork did.
 type quoted[T any] struct{ is T }
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -206,9 +206,9 @@ func (n *formerNetwork) options() []NetworkOption {
 	if n.Internal {
 		options = append(options, NetworkOptionInternalNetwork())
 	}
-	// If the network took its settings from a config-only network that specifies a subnet, keep that reference.
-	// Otherwise drop the reference and copy the settings, below. This lets the migrated network request the subnet that
-	// it had before, which a network with such a reference cannot do.
+	// Keep the reference to a config-only network (ConfigFrom) only if the settings include an IPv4 subnet. Otherwise
+	// the code below copies the settings instead. The migrated network must request its previous subnet, and a network
+	// with ConfigFrom cannot request a subnet of its own.
 	if n.ConfigFrom != "" && slices.ContainsFunc(n.IpamV4Config.is, func(conf IpamConf) bool { return conf.PreferredPool != "" }) {
 		return append(options, NetworkOptionConfigFrom(n.ConfigFrom))
 	}
@@ -222,7 +222,8 @@ func (n *formerNetwork) options() []NetworkOption {
 		NetworkOptionIpam(cmp.Or(n.IpamType, "default"), "", formerPools(n.IpamV4Config.is, n.IpamV4Info.is), formerPools(n.IpamV6Config.is, n.IpamV6Info.is), n.IpamOptions))
 }
 
-// formerPools returns pool requests that combine a legacy network's original requests with the subnets allocated to it.
+// formerPools returns the pool requests that re-create a legacy network with the same subnets. It starts from the
+// user's original requests, and fills in the subnets and gateways that were allocated for them.
 func formerPools(asked []IpamConf, given []formerSubnet) []*IpamConf {
 	var out []*IpamConf
 	for i := range max(len(asked), len(given)) {

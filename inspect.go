@@ -26,8 +26,8 @@ type Inspector interface {
 	// controller's but have no record. It returns the differences sorted by subject, even on error. Sysctls are
 	// rewritten without comparison and are not reported.
 	RepairWith(ctx context.Context, options RepairOptions) ([]Difference, error)
-	// Resolve reports how a DNS query from the sandbox would be answered; for an IP address, the reverse lookup. It
-	// does not contact upstream servers.
+	// Resolve reports how a DNS query from the sandbox would be answered. If name is an IP address, it describes the
+	// reverse lookup. It does not contact upstream servers.
 	Resolve(sandboxID, name string) (Resolution, error)
 	// AddressUse returns the address usage of each of a network's subnets, IPv4 first.
 	AddressUse(networkID string) ([]SubnetUse, error)
@@ -87,8 +87,8 @@ const (
 
 // Transient has the additional methods of a controller made with config.OptionTransient.
 type Transient interface {
-	// CloseStore closes the store early so that other processes can open it, because Stop may block until the kernel
-	// has freed deleted links. Only Stop may be called afterwards.
+	// CloseStore closes the store early, so that other processes can open it without waiting for Stop. Stop can be
+	// slow, because it may block until the kernel has freed deleted links. After CloseStore, only Stop may be called.
 	CloseStore() error
 }
 
