@@ -20,7 +20,7 @@ const (
 	// DefaultLife is the default lifetime of a join token.
 	DefaultLife = time.Hour
 	longestLife = 30 * 24 * time.Hour
-	// maxTokens limits the number of valid tokens, in case a script keeps creating them.
+	// maxTokens is the maximum number of valid join tokens. It guards against a script that keeps creating tokens.
 	maxTokens = 100
 )
 

@@ -1,6 +1,6 @@
-// Package nat holds the results of this host's NAT traversal: what the host publishes about its NAT, and its paths to
-// the other hosts. Package paths computes them. The host record, the path MTU and diagnostics read them here, and so do
-// not depend on that package.
+// Package nat holds the results of this host's NAT traversal: the NAT data that the host publishes, and its paths to the
+// other hosts. Package nat/paths computes these results. They are kept here so that their readers (the host record, path
+// MTU discovery and diagnostics) need not import nat/paths.
 package nat
 
 import (
@@ -37,7 +37,8 @@ type Traversal struct {
 	wake   chan struct{}
 }
 
-// New returns a Traversal that starts with reach. public is the host's public address, used behind 1:1 NAT.
+// New returns a Traversal whose initial Status.Reach is the reach parameter. The public parameter is the address that
+// the host advertises if it is behind 1:1 NAT.
 func New(reach cluster.Reach, public netip.Addr) *Traversal {
 	t := &Traversal{public: public, wake: make(chan struct{}, 1)}
 	t.SetStatus(Status{Reach: reach})
@@ -68,7 +69,8 @@ func (t *Traversal) Advertise(h *cluster.Host) {
 	}
 }
 
-// Invalidate signals on the channel of Invalidated that the hosts' records have changed. It does not block.
+// Invalidate signals that the hosts' records have changed, by sending on the channel that [Traversal.Invalidated]
+// returns. It does not block.
 func (t *Traversal) Invalidate() {
 	select {
 	case t.wake <- struct{}{}:
@@ -76,5 +78,5 @@ func (t *Traversal) Invalidate() {
 	}
 }
 
-// Invalidated returns the channel on which the writer learns that it must recompute the Status.
+// Invalidated returns a channel that receives a value when the Status must be recomputed.
 func (t *Traversal) Invalidated() <-chan struct{} { return t.wake }

@@ -38,12 +38,12 @@ func unconfirmed(format string, args ...any) error {
 	return &UnconfirmedError{fmt.Sprintf(format, args...)}
 }
 
-// CheckEndpoint validates the endpoint record p, stored at key. The was parameter is the previous valid version of the
+// CheckEndpoint validates the endpoint record p, stored at key. The "was" parameter is the previous valid version of the
 // record, or nil.
 //
-// A worker's names and addresses must be reserved by claim records in the store. Those of the previous version need no
-// claim unless another endpoint has them too, because a restore can lose claims. An administrator's records are not
-// compared with the claims, because an administrator could write any claim.
+// A worker's names and addresses must be reserved by claim records in the store. A restore from a backup can lose
+// claims, so a name or address that the previous version already had needs a claim only if another endpoint also has it.
+// An administrator's records are not compared with the claims, because an administrator could write any claim.
 func CheckEndpoint(state State, key string, p, was *cluster.Place) error {
 	networkID, id, _ := strings.Cut(strings.TrimPrefix(key, Endpoints), "/")
 	if p.NetworkID != networkID || cnm.CheckID(networkID) != nil || cnm.CheckID(id) != nil {
@@ -93,8 +93,9 @@ func checkForwarding(p *cluster.Place) error {
 	return nil
 }
 
-// checkSubnets rejects addresses outside the network's subnets, if the network is known. If IPAM allocates no addresses
-// of a family, a network plugin may choose any; such an address gets no forwarding entry and appears in no policy.
+// checkSubnets rejects endpoint addresses outside the subnets of network n. It does nothing if n is nil. If IPAM
+// allocates no addresses of an IP family, a network plugin may choose any address of that family. Such an address is
+// harmless, because it gets no forwarding entry and appears in no policy.
 func checkSubnets(n *cnm.Network, p *cluster.Place) error {
 	if n == nil {
 		return nil
@@ -138,7 +139,8 @@ func checkOptions(p *cluster.Place) error {
 	return nil
 }
 
-// checkClaim refuses an address that a host has not claimed. DHCP servers and IPAM plugins keep no claims in the store.
+// checkClaim returns an error unless the host node has reserved the address in the cluster store. Addresses from DHCP
+// servers and IPAM plugins have no such reservation, and are exempt.
 func checkClaim(state State, n *cnm.Network, node string, address netip.Addr) error {
 	if slices.ContainsFunc(slices.Concat(n.Subnets4, n.Subnets6), func(s cnm.Subnet) bool { return s.Gateway.Addr() == address }) {
 		return fmt.Errorf("its address %s is the network's gateway", address)

@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// mostKeys limits the keys in a host record, each of which becomes a WireGuard peer on all other hosts. A host has
-	// two keys during a rotation.
+	// mostKeys is the maximum number of WireGuard keys in a host record. Each key becomes a WireGuard peer on all other
+	// hosts. A host needs two keys during a rotation.
 	mostKeys = 4
 	// rolesVersion is the Host.Reads value of the first release that supports workers.
 	rolesVersion = 4

@@ -15,7 +15,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Key prefixes of the records that are checked, or that a check reads.
+// These are the store key prefixes of the records that this package validates or reads during validation.
 const (
 	Networks  = "global/network/"  // NETWORK
 	Hosts     = "global/host/"     // HOST
@@ -23,7 +23,8 @@ const (
 	Names     = "global/endname/"  // NETWORK/NAME, escaped
 )
 
-// NameKey returns the key of the claim of an endpoint's name. Its value is the endpoint's ID.
+// NameKey returns the store key that reserves an endpoint name in a network. The value stored at that key is the ID of
+// the endpoint that holds the name.
 func NameKey(networkID, name string) string { return Names + networkID + "/" + url.PathEscape(name) }
 
 // Decode reads a versioned record. The error is Unsupported for a version that this release does not read.
@@ -44,8 +45,8 @@ func Decode[R cnm.Network | cluster.Place | cluster.Host](value []byte) (*R, err
 	return record, nil
 }
 
-// Outline decodes only the host, network, name and two flags of an endpoint record, and accepts any record version.
-// Callers need no more than these fields to count or delete records. Fields that cannot be read are empty.
+// Outline decodes only the fields of an endpoint record that are needed to count or delete it: Node, NetworkID, Name,
+// HostAccess and HandedOver. It accepts any record version. Fields that cannot be read are left empty.
 func Outline(key string, value []byte) *cluster.Place {
 	var head struct {
 		Node       string `json:"node"`

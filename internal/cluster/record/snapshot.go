@@ -14,8 +14,8 @@ type Snapshot struct {
 	networks map[string]*cnm.Network
 }
 
-// Network returns the network with the given ID, or nil. It accepts a record of any version, since checks need only the
-// subnets.
+// Network returns the network with the given ID, or nil. It ignores the record's format version, because validating an
+// endpoint needs only the network's subnets.
 func (s *Snapshot) Network(id string) *cnm.Network {
 	n, known := s.networks[id]
 	if known {

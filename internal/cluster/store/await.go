@@ -15,12 +15,12 @@ const (
 	// awaitTime is the longest that a new container waits for other hosts to acknowledge it. Waiting longer gains
 	// nothing: TCP retransmits a lost first segment after one second (RFC 6298 section 2.1).
 	awaitTime = time.Second
-	// firstPause is the initial interval for polling acknowledgements. It grows by half each time, up to lastPause,
-	// because large clusters take longer and their hosts need the store too.
+	// firstPause is the initial interval for polling acknowledgements. The interval grows by 50% per poll, up to
+	// lastPause. The backoff limits the load on the store in large clusters, where acknowledgements take longer.
 	firstPause = 3 * time.Millisecond
 	lastPause  = 25 * time.Millisecond
-	// sampleSize is how many hosts are polled at a time, out of those that have not acknowledged a new endpoint. The
-	// acknowledgements of all hosts are reread only after the polled hosts have acknowledged it.
+	// sampleSize is the maximum number of hosts that are polled at a time while waiting for acknowledgements of a new
+	// endpoint. Once every host in the sample has acknowledged, the acknowledgements of all hosts are read again.
 	sampleSize = 4
 )
 
@@ -82,8 +82,8 @@ func (a *Acks) publishedAs(networkID, id string) int64 {
 	return 0
 }
 
-// stillUnaware checks the given hosts in order, and stops at the first that has containers in the network and has not
-// acknowledged the endpoint. It returns that host and the unchecked ones after it, or nil on error.
+// stillUnaware finds the first of the given hosts that has containers in the network and has not acknowledged the
+// endpoint. It returns the list from that host onwards, without checking the later hosts. It returns nil on error.
 func (a *Acks) stillUnaware(ctx context.Context, networkID, id string, nodes []string) []string {
 	if len(nodes) == 0 {
 		return nil

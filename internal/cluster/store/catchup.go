@@ -13,22 +13,22 @@ import (
 	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
-// A freed address is reused once all hosts with containers in its network have acknowledged the release. A host that is
-// starting its first container there was not waited for, so its copy of the store may still show the address's previous
-// endpoint. It therefore first marks its endpoint as starting, so that later releases wait for it, and then catches up
-// with the earlier releases.
+// A freed address is reused once all hosts with containers in its network have acknowledged the release. Nobody waits
+// for a host without containers there, so that host's copy of the store may still show the address's previous endpoint.
+// Before such a host starts its first container in the network, it takes two steps. It marks the new endpoint as
+// starting, so that later releases wait for its acknowledgement. It then reads all earlier releases.
 
 // catchUpTime is how long an operation waits for the local copy of the cluster store to become current.
 const catchUpTime = 10 * time.Second
 
 // startingMAC returns the placeholder MAC address that marks an endpoint in the cluster store as a starting container.
-// Hosts of every software version count a record with a MAC address as a container, but add no forwarding entry for it,
-// because it has no tunnel address.
+// Hosts of every release count any record with a MAC address as a container. They add no forwarding entry for a starting
+// container, because its record has no tunnel address.
 func startingMAC() netstate.MAC { return netstate.MAC{0x02} }
 
-// Awaited reports whether the local copy of the cluster store shows a running container of this host in a network. If
-// so, other hosts wait for this host's acknowledgement before they reuse an address there, and the copy already includes
-// all earlier address releases.
+// Awaited reports whether other hosts wait for this host's acknowledgement before they reuse an address in a network.
+// They do if this host's copy of the cluster store shows one of its running containers in the network. That copy then
+// already includes all earlier address releases.
 func (t *Table) Awaited(networkID string) bool {
 	v := t.local.Core.View()
 	return t.hasOwn(networkID, func(id string, p *cluster.Place) bool {
@@ -96,17 +96,17 @@ func (t *Table) MarkStarting(ctx context.Context, ep *cnm.Endpoint) (release fun
 	return release, err
 }
 
-// CatchUp waits until the local copy of the cluster store includes every address release in a network that did not wait
-// for this host's acknowledgement. It fails with cnm.Unavailable if there is no quorum, and with cnm.Timeout if the
-// store answers but its changes do not arrive.
+// CatchUp waits until this host's copy of the cluster store includes a network's earlier address releases. Those
+// releases did not wait for this host's acknowledgement. CatchUp fails with cnm.Unavailable if there is no quorum, and
+// with cnm.Timeout if the store answers but its changes do not arrive.
 func (t *Table) CatchUp(ctx context.Context, networkID string) error {
 	starting := func(id string, p *cluster.Place) bool {
 		return p.MAC == startingMAC() && t.claimed[placeKey(networkID, id)] > 0
 	}
 	return t.awaitView(ctx, func() (bool, error) {
-		// If the watch has delivered the record that MarkStarting wrote, it has also delivered all earlier address
-		// releases. Check that first, because the release counters compared below may never match while containers keep
-		// stopping.
+		// The watch delivers changes in order. If it has delivered the record that MarkStarting wrote, it has also delivered
+		// all earlier address releases. Test for that record first, because the fallback of comparing release counters may
+		// never succeed while containers keep stopping.
 		if t.hasOwn(networkID, starting) {
 			return true, nil
 		}

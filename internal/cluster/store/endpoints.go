@@ -82,9 +82,9 @@ func nameOwner(tx cnm.Tx, networkID, name string) (id string, err error) {
 	return id, err
 }
 
-// rival returns the endpoint of another host that holds a name, or nil if the name's reservation is stale. The owner
-// parameter is the endpoint ID in that reservation. A reservation by one of this host's endpoints counts as stale,
-// because the local records already keep this host's names unique.
+// rival returns the endpoint on another host that holds the given name, or nil if the name's reservation is stale. The
+// owner parameter is the endpoint ID stored in the reservation. A reservation by a local endpoint is treated as stale,
+// because this host's own records already prevent duplicate names among local endpoints.
 func (t *Table) rival(tx cnm.Tx, networkID, name, owner string) (*storedPlace, error) {
 	if owner == "" {
 		return nil, nil
@@ -120,8 +120,8 @@ func (t *Table) claimName(tx cnm.Tx, networkID, name, id string) error {
 	return put(tx, record.NameKey(networkID, name), id)
 }
 
-// yield renames an endpoint record that is losing its name to a generated one (cnm.YieldedName). The endpoint's own host
-// will choose the same name once it learns of the loss.
+// yield gives an endpoint record a generated name (cnm.YieldedName), because another endpoint is taking over its current
+// name. The endpoint's own host computes the same generated name once it learns of the takeover.
 func yield(p *cluster.Place, id string) {
 	name := p.Name
 	p.Name = cnm.YieldedName(name, id)

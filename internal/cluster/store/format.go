@@ -21,8 +21,8 @@ func formats(hosts []cluster.Host) map[string]int {
 	return out
 }
 
-// AdmitsFormat returns an error if the cluster uses an option that a joining host would ignore, given the highest
-// record version that it reads.
+// AdmitsFormat returns an error if the cluster uses an option that a joining host would ignore. The format parameter is
+// the highest record format version that the joining host can read.
 func (t *Table) AdmitsFormat(format int) error {
 	if format < cluster.EgressVersion {
 		if err := t.AdmitsLegacy(); err != nil {
@@ -37,8 +37,8 @@ func (t *Table) AdmitsFormat(format int) error {
 	return nil
 }
 
-// requirements returns the record versions that hosts must support for the options of all networks and published
-// services.
+// requirements lists the options in use, on any network or published service, that need a minimum record format version.
+// Every host of the cluster must support those versions.
 func (t *Table) requirements() (out []cnm.Requirement) {
 	for _, n := range t.Networks() {
 		out = append(out, n.Requirements()...)

@@ -23,15 +23,15 @@ const (
 	keyHost = record.Hosts
 	// quietAfter is how long a host counts as alive after its last heartbeat: three heartbeat intervals.
 	quietAfter = 3 * compareEach
-	// offAfter is how long a host must have neither answered probes nor written its host record to count as switched
-	// off. It is long enough for a running host whose tunnel has failed to send its first heartbeat.
+	// offAfter is the period of silence after which a host counts as switched off. Silence means no probe replies and no
+	// writes of its host record. The period gives a running host time to resume heartbeats after its tunnel fails.
 	offAfter = 30 * time.Second
 )
 
 // reported is the host record that this host wrote last.
 type reported struct {
 	value []byte
-	// final is true if the record announced that this host stops sending heartbeats, and had no pending requests.
+	// final is true if the written host record announced the end of heartbeats and contained no pending requests.
 	final bool
 	// unreached has the IDs of the hosts that answered no probes when the record was written.
 	unreached []string
@@ -62,10 +62,10 @@ func (t *Table) report(ctx context.Context) error {
 	return nil
 }
 
-// quiet reports whether this host can stop writing heartbeats, which needlessly grow the store's history. It can stop if
-// every other host is either switched off or reached by this host's liveness probes, which already show that this daemon
-// is running. Heartbeats resume when a switched-off host returns and writes its record. The unreached result lists,
-// sorted, the IDs of the hosts that answer no probes.
+// quiet reports whether this host can stop writing heartbeats, which grow the store's history. Liveness probes already
+// show other hosts that this daemon is running. Heartbeats can therefore stop if every other host either answers probes
+// or is switched off. They resume when a switched-off host returns and writes its record. The unreached result lists the
+// sorted IDs of the hosts that answer no probes.
 func (t *Table) quiet() (quiet bool, unreached []string) {
 	quiet = t.Live() && len(t.Legacy()) == 0
 	for _, h := range t.Others() {
@@ -80,9 +80,10 @@ func (t *Table) quiet() (quiet bool, unreached []string) {
 // Down reports whether a host answers no probes.
 func (t *Table) Down(node string) bool { return t.liveness.Down(node) }
 
-// ProbeTargets returns the IDs of the hosts that support liveness probes, mapped to true if the host has backends that
-// this host may send clients to. Those are the backends in networks that publish a service, or for which hasClients
-// returns true. hasClients must not call the table, and the caller must not change the map.
+// ProbeTargets returns a map with an entry for each other host that supports liveness probes, keyed by host ID. The
+// value is true if the host has a service backend in a network that is in use. A network is in use if it publishes a
+// service, or if hasClients returns true for it. hasClients must not call the table, and the caller must not modify the
+// map.
 func (t *Table) ProbeTargets(hasClients func(networkID string) bool) map[string]bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -122,8 +123,8 @@ func (t *Table) SubnetsOfOthers() (out []netip.Prefix) {
 func (t *Table) needsHeartbeat() bool {
 	last := t.reported.Load()
 	quiet, unreached := t.quiet()
-	// Send one more heartbeat whenever the set of unreachable hosts changes. Otherwise two hosts that lose contact would
-	// each assume that the other is switched off.
+	// Even after heartbeats have stopped, send one whenever the set of unreachable hosts changes. Otherwise two running
+	// hosts that lose contact would each assume that the other is switched off.
 	return last == nil || !last.final || !quiet || !slices.Equal(unreached, last.unreached)
 }
 
@@ -158,8 +159,8 @@ func (t *Table) NameOf(node string) string {
 	return cmp.Or(t.others[keyHost+node].Name, cluster.ShortNode(node))
 }
 
-// Others returns the other hosts, or nil until they are known. Their Seen is the local time at which this host last
-// heard from them.
+// Others returns the other hosts, or nil until they are known. Each host's Seen field is the time, by the local clock,
+// at which this host last heard from it.
 func (t *Table) Others() []cluster.Host {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -193,7 +194,7 @@ func (t *Table) Peers() map[netip.Addr]cluster.Peer {
 	return out
 }
 
-// Cluster builds the core's record of the other hosts.
+// Cluster returns a description of the other hosts, in the form that package core uses.
 func (t *Table) Cluster() *cnm.Cluster {
 	own := t.local.Record()
 	t.mu.Lock()
@@ -257,8 +258,9 @@ func sameHost(a, b cluster.Host) bool {
 		slices.Equal(a.Segments, b.Segments) && slices.Equal(a.Candidacies, b.Candidacies)
 }
 
-// setHosts applies changes of host records to t.others, and adds them to the dirty map, which holds the entries to save
-// to disk. A heartbeat alone does not set the changed result, and is handled in constant time. The caller holds mu.
+// setHosts applies changes of host records to t.others. It also adds them to the dirty map, which holds the entries to
+// save to disk. The changed result is false if the changes were only heartbeats; each heartbeat is handled in constant
+// time. The caller holds mu.
 func (t *Table) setHosts(first bool, changes []cnm.StoreChange, dirty map[string][]byte) (read []cluster.Host, changed bool) {
 	before, now := t.others, time.Now()
 	if changed = first; first {
@@ -287,7 +289,8 @@ func (t *Table) setHosts(first bool, changes []cnm.StoreChange, dirty map[string
 			continue
 		}
 		read, dirty[change.Key] = append(read, *h), change.Value
-		// Drop invalid keys, and this host's own, which a clone of this machine would publish too.
+		// Drop invalid WireGuard keys. Also drop keys that equal this host's own; a clone of this machine would publish the
+		// same keys.
 		h.Keys = slices.DeleteFunc(slices.Clone(h.Keys), func(p cluster.Peer) bool {
 			return !p.Endpoint.IsValid() || p.Key == cluster.PublicKey{} || slices.ContainsFunc(own, func(o cluster.Peer) bool { return o.Key == p.Key })
 		})
@@ -319,9 +322,9 @@ func (t *Table) vetHost(change cnm.StoreChange) (_ *cluster.Host, bad bool) {
 	return h, false
 }
 
-// Hosts returns all hosts in the store, sorted by name, with their endpoint counts. It includes hosts that have only an
-// admission, endpoints or an invalid record, so that they can be removed. Heartbeats seen since this host began
-// watching are timed by the local clock, since other clocks may be wrong.
+// Hosts returns all hosts in the store, sorted by name, with their endpoint counts. It includes hosts whose record is
+// invalid or missing but that still have an admission record or endpoints, so that an operator can remove them. Where
+// possible, Seen is the local time at which a heartbeat arrived, because other hosts' clocks may be wrong.
 func (t *Table) Hosts(ctx context.Context) ([]cluster.Host, error) {
 	var hosts, places, admitted []cnm.KeyValue
 	err := t.store.View(ctx, func(tx cnm.Tx) (err error) {
@@ -397,9 +400,9 @@ func (t *Table) complete(out []cluster.Host, places []*cluster.Place) []cluster.
 		case is:
 			h.Seen = heard
 		case t.listening.IsZero():
-		// Treat the host as last seen at the time when we began watching, in two cases. Either its own timestamp is
-		// later than that time, or it has stopped writing heartbeats and its first liveness probes may not have arrived
-		// yet.
+		// No heartbeat from the host has arrived since we began watching (t.listening). Use that start time as its last-seen
+		// time if its own timestamp is later. Also use it shortly after the start if the host has stopped writing
+		// heartbeats, because its first liveness probes may not have arrived yet.
 		case h.Seen.After(t.listening), h.Quiet && time.Since(t.listening) < intervals.Get().Overdue:
 			h.Seen = t.listening
 		}

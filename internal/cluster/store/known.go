@@ -13,21 +13,22 @@ import (
 )
 
 const (
-	// keyKnown is the key prefix of the record in which a host acknowledges the policies that it has applied in a
-	// network. The rest of the key is the network ID and the host ID. The record also acknowledges other hosts'
-	// endpoints, unless all hosts support separate records for that (see keyReceipt).
+	// keyKnown is the key prefix of acknowledgement records, followed by a network ID and a host ID. In its record, a host
+	// acknowledges the network's policies that it has applied. Until all hosts support receipts (see keyReceipt), the host
+	// also acknowledges other hosts' endpoints in this record.
 	keyKnown = "global/known/"
-	// knownVersion is the entry that holds the format version of a keyKnown record. The first format, 0, omits it.
+	// knownVersion is the map key that holds the format version of an acknowledgement record (see keyKnown). Records of
+	// the initial format, version 0, omit this key.
 	knownVersion = "version"
 )
 
-// known holds one host's acknowledgements in one network. For each other host's ID, it has the sequence number
-// (cluster.Place.Published) of that host's latest endpoint record that has been applied.
+// known holds the acknowledgements that one host makes in one network. Each key is the ID of another host. The value is
+// the sequence number (cluster.Place.Published) of the latest endpoint record applied from that other host.
 type known map[string]int64
 
-// advances reports whether k acknowledges anything new compared with the earlier acknowledgements in the before
-// parameter. Any change of an address release counter or a policy revision counts as new, because a restore can decrease
-// them.
+// advances reports whether k acknowledges anything that the earlier acknowledgements (the "before" parameter) do not. An
+// address release counter or a policy revision counts as new even if it has decreased, which can happen when the store
+// is restored from a backup.
 func (k known) advances(before known) bool {
 	for key, value := range k {
 		if value > before[key] || value != before[key] && strings.Contains(key, "/") {
@@ -44,8 +45,8 @@ type Acks struct {
 	// applied has the acknowledgements for the state that this host has applied to its kernel, by network ID. The
 	// table's lock guards it.
 	applied map[string]known
-	// silent holds, for each host that timed out while we waited for its acknowledgement, the last sequence number that
-	// it acknowledged. The table's lock guards it.
+	// silent holds the hosts that failed to acknowledge a new endpoint in time. It maps each host's ID to the last
+	// sequence number that the host did acknowledge. Table.mu guards the map.
 	silent known
 	// acknowledged holds the acknowledgements that this host has written to the cluster store, by network ID. It is nil
 	// until they have been read back from the store. Only Table.Run uses it.
@@ -61,9 +62,9 @@ func newAcks(t *Table) *Acks {
 	return &Acks{table: t, applied: make(map[string]known), silent: make(known), receipts: make(map[string]receipt)}
 }
 
-// Cursor returns the position of the local copy of the cluster store in a network's changes. For each other host, it
-// holds the sequence number of that host's latest endpoint record, and that host's counter of address releases. Pass the
-// result to Applied once that state is in the kernel. The result is nil until the store has been read.
+// Cursor returns a marker of how far this host's copy of the cluster store has followed a network's changes. The marker
+// has two values per other host: the sequence number of its latest endpoint record, and its counter of address releases.
+// Pass the marker to Applied once the kernel reflects those changes. Cursor returns nil until the store has been read.
 func (a *Acks) Cursor(networkID string) map[string]int64 {
 	a.table.mu.Lock()
 	defer a.table.mu.Unlock()
@@ -122,8 +123,8 @@ func (a *Acks) toAcknowledge() map[string]known {
 	return wanted
 }
 
-// acknowledge writes this host's acknowledgements for the networks in which it has containers. In any other network, no
-// host waits for its acknowledgements.
+// acknowledge writes this host's acknowledgements for the networks in which it has containers. Other networks are
+// skipped, because no host waits for this host's acknowledgement there.
 func (a *Acks) acknowledge(ctx context.Context) error {
 	wanted := a.toAcknowledge()
 	if wanted == nil {
@@ -156,8 +157,9 @@ func (a *Acks) acknowledge(ctx context.Context) error {
 		}
 	}
 	for id, newest := range wanted {
-		// Once endpoints are acknowledged in separate records per pair of hosts, rewrite this record to drop its old
-		// entries for individual hosts. They are no longer updated, and would be wrong after a host leaves and rejoins.
+		// If endpoints are acknowledged in receipts (one record per pair of hosts), this network's combined record may still
+		// have per-host entries from before. Rewrite the record without them: they are no longer updated, and would be wrong
+		// after a host leaves and rejoins.
 		outdated := receipts && newest != nil && len(a.acknowledged[id]) > len(newest)
 		if outdated || newest.advances(a.acknowledged[id]) {
 			changes[id] = newest

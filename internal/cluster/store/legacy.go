@@ -92,8 +92,8 @@ func (t *Table) legacyKnows(node string, changed time.Time, urgent bool) bool {
 	return !changed.IsZero() && t.heard[keyHost+node].After(changed)
 }
 
-// placeVersion returns the lowest record version that can express an endpoint. Hosts of release 5e3af66 know only names
-// and addresses.
+// placeVersion returns the lowest record version that can represent an endpoint. The first version, which the release at
+// commit 5e3af66 reads, has only names and addresses.
 func placeVersion(p *cluster.Place) int {
 	if p.Service || !p.MAC.IsZero() || len(p.IngressPorts) > 0 {
 		return cluster.RecordVersion

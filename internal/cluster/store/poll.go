@@ -18,7 +18,7 @@ const pollTime = 2 * time.Second
 type polled struct {
 	cnm.Store
 	mu sync.Mutex
-	// committed is closed and replaced by each commit.
+	// committed wakes the watches: each commit closes this channel and replaces it with a new one.
 	committed chan struct{}
 }
 

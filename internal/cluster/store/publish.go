@@ -90,19 +90,20 @@ func (t *Table) compare(ctx context.Context) (found findings, err error) {
 		return found, nil // the store was not read yet
 	}
 	found.nameConflicts, found.handed = make(map[string]*cluster.Place), make(map[string]*cluster.Place)
-	// Read the local records last, so that every endpoint without a pending operation is in its final state.
+	// Read the local endpoint records only after taking the snapshot above. Any endpoint that the snapshot does not list
+	// as held by a running operation is then in its final state.
 	changed, again := make(map[string]*cluster.Place), []string(nil)
 	for key, p := range t.own(stale) {
 		stored := there[key]
 		if delete(there, key); !held[key] && (stored == nil || !stored.Equal(p)) {
-			// Derive the sequence number from the clock, so that it keeps growing across restarts. If the clock was set
-			// back, other hosts seem to have acknowledged the record already. The only effect is that Await does not
-			// wait for them.
+			// Derive the sequence number from the clock, so that it keeps growing across restarts. If the clock was set back,
+			// the new number may be below one that other hosts have already acknowledged. The only effect is that Await does
+			// not wait for those hosts.
 			t.published = max(t.published+1, time.Now().UnixNano())
 			p.Schema, p.Published, changed[key] = placeVersion(p), t.published, p
 		}
-		// Check a written record again in the next pass. Do the same for a backend that gets no new connections
-		// (Withheld), because that state can change without a notification.
+		// Queue two kinds of record for another check in the next pass: records that are being written, and backends that
+		// get no new connections (Withheld). A backend's Withheld state can change without a notification.
 		if changed[key] != nil || len(p.Withheld) > 0 {
 			again = append(again, key)
 		}
@@ -125,7 +126,8 @@ func (t *Table) compare(ctx context.Context) (found findings, err error) {
 	return found, err
 }
 
-// writeAll writes the given endpoint records of this host to the store in batches, and adds any conflicts to found.
+// writeAll writes the given endpoint records of this host to the store in batches. It records any conflicts with other
+// hosts in the found parameter.
 func (t *Table) writeAll(ctx context.Context, changed map[string]*cluster.Place, found *findings) error {
 	if t.spares != nil && len(changed) > 0 {
 		if err := t.spares.Withdraw(ctx, changed, t.Outage()); err != nil {
@@ -153,8 +155,8 @@ func (t *Table) writeAll(ctx context.Context, changed map[string]*cluster.Place,
 }
 
 // snapshot returns the inputs for one sync of this host's endpoints with the cluster store, and clears t.stale. The
-// stale result has the keys that may be out of date in the store, or is nil if all may be. The first result has the
-// cached store records for those keys. The held result has the keys that running operations are changing.
+// "stale" result is the set of keys that may be out of date in the store; nil means all keys. The "there" result has the
+// cached store records for the stale keys. The "held" result is the set of keys that running operations are changing.
 func (t *Table) snapshot() (there map[string]*cluster.Place, held, stale map[string]bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

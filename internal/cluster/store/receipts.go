@@ -51,13 +51,13 @@ func (a *Acks) toReceipts(networks map[string]known) map[string]receipt {
 	return out
 }
 
-// writeReceipts writes the acknowledgements in wanted that have changed, and deletes this host's acknowledgements that
-// are not in wanted.
+// writeReceipts makes this host's acknowledgement records in the store match the "wanted" map. It writes the records
+// that have changed, and deletes the records that the map lacks.
 func (a *Acks) writeReceipts(ctx context.Context, wanted map[string]receipt) error {
 	var due []string
 	for key, r := range wanted {
-		// Write any change of the address release counter, not only an increase: it can decrease when the store is
-		// restored from a backup.
+		// Write the acknowledgement even if its address release counter has decreased. The counter can decrease when the
+		// store is restored from a backup.
 		if was := a.receipts[key]; r.Schema != was.Schema || r.Published > was.Published || r.Released != was.Released {
 			due = append(due, key)
 		}
@@ -108,8 +108,8 @@ func (a *Acks) usesReceipts() bool {
 	return true
 }
 
-// receiptFor returns a receipt, the acknowledgement record for one pair of hosts, with the entries of k that concern the
-// given host.
+// receiptFor builds the record with which this host acknowledges the given host's endpoints and address releases. It
+// takes the values from k.
 func (k known) receiptFor(node string) receipt {
 	return receipt{Schema: cluster.FirstVersion, Published: k[node], Released: k[knownReleased+node]}
 }
@@ -157,7 +157,8 @@ func (a *Acks) knowUntil(ctx context.Context, networkID string, nodes []string) 
 	return out, err
 }
 
-// forgetReceipts deletes the acknowledgements that a host has written, and the acknowledgements of its endpoints.
+// forgetReceipts deletes all acknowledgement records that involve the given host: the records that it wrote, and the
+// records that other hosts wrote about its endpoints.
 func (a *Acks) forgetReceipts(ctx context.Context, node string) error {
 	err := a.table.deleteSome(ctx, keyReceipt, func(key string) bool { return slices.Contains(strings.Split(key[len(keyReceipt):], "/")[1:], node) })
 	if errors.Is(err, cnm.Forbidden) && !a.usesReceipts() {

@@ -44,8 +44,8 @@ func (t *Table) Refresh(ctx context.Context, name string) {
 	}
 }
 
-// lookUp returns the store's networks, and the keys of the endpoints with a name. On error it returns the results so
-// far.
+// lookUp reads the cluster store directly. It returns all networks, and the store keys of the endpoints that have the
+// given name. After an error it returns what it has read so far.
 func (t *Table) lookUp(ctx context.Context, name string) (networks []*cnm.Network, endpoints []string) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTime)
 	defer cancel()
@@ -70,7 +70,8 @@ func (t *Table) lookUp(ctx context.Context, name string) (networks []*cnm.Networ
 	return networks, endpoints
 }
 
-// hasSeen reports whether the watches have delivered these networks, and the addresses or names of these endpoints.
+// hasSeen reports whether the table's cache has caught up with the given networks and endpoint keys. Each network must
+// be cached with at least the given policy revision, and each endpoint with an address or a DNS name.
 func (t *Table) hasSeen(networks []*cnm.Network, endpoints []string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -9,9 +9,10 @@ import (
 	"github.com/docker/libnetwork/internal/util/intervals"
 )
 
-// AwaitRoom waits until the store has this host's record or the cluster has room for another host, or until ctx is
-// done. The most argument is the maximum number of hosts. Call it before Run. While the cluster is full, the table
-// reports that as an outage, and all writes fail. Hosts that start at the same moment can exceed the limit together.
+// AwaitRoom blocks until this host may join the cluster, or until ctx is done. The host may join if the store already
+// has its record, or if the number of hosts is below the limit given by the "most" parameter. Hosts that start at the
+// same moment can exceed the limit together. While the cluster is full, the table reports an outage and all writes fail.
+// Call AwaitRoom before Run.
 func (t *Table) AwaitRoom(ctx context.Context, most int) {
 	defer t.refusal.Store(nil)
 	for {

@@ -12,12 +12,12 @@ import (
 	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
-// Special keys in an acknowledgement map (type known), whose other keys are host IDs.
+// These keys appear in an acknowledgement map (type known) alongside its ordinary keys, which are host IDs.
 const (
-	// knownReleased, followed by a host ID, is the key that acknowledges that host's counter of address releases. A host
-	// acknowledges a value only once it has saved the corresponding deletions to disk.
+	// knownReleased is a key prefix, followed by a host ID. The value is the acknowledged count of that host's address
+	// releases. A count is acknowledged only after the corresponding endpoint deletions are saved to disk.
 	knownReleased = "released/"
-	// knownPolicies is the key for the revision of the network's policies.
+	// knownPolicies is the key whose value is the revision of the network's policies that the host has applied.
 	knownPolicies = "policies/"
 )
 
@@ -28,15 +28,15 @@ type Release struct {
 	NetworkID string `json:"networkID"`
 	// Node is the ID of the host that had the endpoint.
 	Node string `json:"node"`
-	// Count is that host's counter of address releases in the network, after the deletion.
+	// Count is the value of Node's address release counter for the network, just after the endpoint was deleted.
 	Count int64 `json:"count"`
 	// At is when this host learned of the deletion.
 	At time.Time `json:"at"`
 }
 
-// Released returns the [Release] that other hosts must acknowledge before one of this host's addresses is reused. The
-// done result is false while the cluster store still has an endpoint of this host with the address. The id argument is
-// the ID of the address's last endpoint, or empty if unknown.
+// Released returns the [Release] that other hosts must acknowledge before this host reuses the given address. The done
+// result is false while the cluster store still shows the address on one of this host's endpoints. The id parameter is
+// the ID of the endpoint that last had the address, or empty if unknown.
 func (a *Acks) Released(ctx context.Context, networkID, id string, address netip.Addr) (r Release, done bool, err error) {
 	if p := a.table.Holder(networkID, address); !a.table.Live() || p != nil && p.Node == a.table.Node {
 		return r, false, nil
@@ -67,8 +67,9 @@ func (a *Acks) withContainers(networkID, except string) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(a.table.containers[networkID])), func(node string) bool { return node == except })
 }
 
-// Unaware returns the hosts that have not acknowledged the release of an address, and whose policies may therefore still
-// attribute it to its previous endpoint. Set urgent if a request is waiting for the address.
+// Unaware returns the IDs of the hosts that have not acknowledged the address release r. Policies on those hosts may
+// still treat the address as belonging to its previous endpoint. Set urgent if a request is waiting for the address;
+// that shortens the wait for old hosts that send no acknowledgements.
 func (a *Acks) Unaware(ctx context.Context, r Release, urgent bool) ([]string, error) {
 	nodes := a.withContainers(r.NetworkID, r.Node)
 	if len(nodes) == 0 {

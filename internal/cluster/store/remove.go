@@ -25,9 +25,9 @@ func (t *Table) MayRemove(h cluster.Host, force bool) error {
 	return nil
 }
 
-// Revoke cuts a host off from the store and the encrypted tunnels, if MayRemove allows it. It reads nothing that the
-// host has written. The host stays listed until ForgetHost has freed all its resources, so a failed removal can be
-// retried.
+// Revoke removes a host's access to the store and to the encrypted tunnels, if MayRemove allows that. Revoke reads no
+// records that the host has written. The host stays in the list of hosts until ForgetHost has freed all its resources,
+// so a failed removal can be retried.
 func (t *Table) Revoke(ctx context.Context, h cluster.Host, force bool) error {
 	if err := t.MayRemove(h, force); err != nil {
 		return err
@@ -68,8 +68,8 @@ func (t *Table) ForgetHost(ctx context.Context, id string, free func(ctx context
 	if err := errors.Join(t.Acks.writeKnown(ctx, id, acknowledged), t.Acks.forgetReceipts(ctx, id), t.Requests.deleteAnswers(ctx, id), free(ctx, id)); err != nil {
 		return err
 	}
-	// Keep the records of services taken over from the host (keyTaken): if it returns, it must not publish those
-	// services again.
+	// Delete the host's address release counters, but keep its takeover notices (keyTaken). If the host returns, the
+	// notices stop it from publishing services that other hosts have taken over.
 	if err := t.deleteAll(ctx, keyReleased, "/"+id); err != nil {
 		return err
 	}

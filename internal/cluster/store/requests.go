@@ -20,9 +20,9 @@ const (
 	// keyAnswer is the key prefix of the answers to requests between hosts. The rest of the key is the IDs of the asking
 	// host and the answering host.
 	keyAnswer = "global/answer/"
-	// answersAtOnce is how many requests a host answers at a time. It leaves the others unanswered.
+	// answersAtOnce is the maximum number of requests that a host handles concurrently. Further requests get no answer.
 	answersAtOnce = 64
-	// longestAnswer bounds an answer, in bytes.
+	// longestAnswer is the maximum size of another host's answer to a request, in bytes.
 	longestAnswer = 256 << 10
 	// firstPoll and maxPoll are the initial and maximum intervals for polling answers.
 	firstPoll = 10 * time.Millisecond
@@ -31,7 +31,7 @@ const (
 
 // reply is a host's answer in the store.
 type reply struct {
-	// Version is the record's format version. The first, 0, is omitted.
+	// Version is the record's format version. Version 0, the initial format, is omitted from the JSON.
 	Version int             `json:"version,omitempty"`
 	Serial  int64           `json:"serial"`
 	Text    json.RawMessage `json:"text,omitempty"`
@@ -56,8 +56,8 @@ type Requests struct {
 	answered map[string]int64
 	// busy is a semaphore that limits how many requests are answered at a time.
 	busy chan struct{}
-	// swept is the serial number that this host's latest request had when the answers to it were last deleted from the
-	// store, or -1 if they never were. Only Table.Run uses it.
+	// swept is the serial number of the last request whose answers this host has deleted from the store, or -1 if it has
+	// deleted none yet. Only Table.Run uses this field.
 	swept int64
 }
 
@@ -86,7 +86,8 @@ func Handle[Request, Answer any](q *Requests, field string, handle func(ctx cont
 	}
 }
 
-// handlerFor returns the handler for a request, or nil, and the part of the request that it gets.
+// handlerFor returns the handler for a request, and the part of the request to pass to that handler. The handler is nil
+// if none is registered for the request.
 func (q *Requests) handlerFor(request json.RawMessage) (handler, json.RawMessage) {
 	var fields map[string]json.RawMessage
 	_ = json.Unmarshal(request, &fields) // a request that is not an object has no fields
@@ -107,12 +108,12 @@ func (q *Requests) pending() []cluster.Question {
 	return slices.Clone(q.own)
 }
 
-// readTime bounds one read of the answers. It outlasts an election in the store.
+// readTime is the timeout for one read of the answers from the store. It is longer than an etcd leader election.
 const readTime = 5 * time.Second
 
-// Ask sends the request in text to the hosts with the IDs in the to parameter, or to all hosts if that is empty. It
-// waits until all hosts in the expected list have answered or ctx is done, and returns the answers by host ID. A host
-// that failed to answer an earlier request is not waited for until it answers again.
+// Ask sends a request (the "text" parameter) to the hosts whose IDs are in the "to" list, or to all hosts if that list
+// is empty. It waits until all hosts in the "expected" list have answered or ctx is done, and returns the answers by
+// host ID. Ask does not wait for a host that missed an earlier request and has not answered since.
 func (q *Requests) Ask(ctx context.Context, to []string, text any, expected []string) (map[string]json.RawMessage, error) {
 	return q.ask(ctx, &cluster.Question{To: to}, text, expected)
 }
@@ -157,8 +158,8 @@ func (q *Requests) ask(ctx context.Context, own *cluster.Question, text any, exp
 }
 
 // AskOne asks one host to make a change, and waits for the answer even if the host was unresponsive before. If no answer
-// arrives before ctx is done, AskOne withdraws the request. It then returns a nil answer if the host will never act on
-// the request, or an error if the host still might.
+// arrives before ctx is done, AskOne withdraws the request. It then returns a nil answer if the withdrawal came in time,
+// or an error if the host may still carry out the request.
 func (q *Requests) AskOne(ctx context.Context, host string, text any) (json.RawMessage, error) {
 	q.mu.Lock()
 	delete(q.silent, host)

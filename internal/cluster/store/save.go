@@ -43,9 +43,9 @@ func (t *Table) Save(ctx context.Context) error {
 	return nil
 }
 
-// writeView writes the changed entries of the cluster store's local copy to disk. If the copy on disk was deleted for
-// lack of space, the dirty map holds all entries. In that state the write is tried only periodically, and a full disk is
-// not an error. The caller holds t.saving.
+// writeView saves the entries in the dirty map to this host's on-disk copy of the cluster store. If that copy was
+// deleted because the disk was full, the map holds all entries. writeView then retries only periodically, and does not
+// treat a full disk as an error. The caller holds t.saving.
 func (t *Table) writeView(ctx context.Context, dirty map[string][]byte, whole bool) error {
 	dropped := !t.dropped.IsZero()
 	if dropped {
@@ -61,8 +61,8 @@ func (t *Table) writeView(ctx context.Context, dirty map[string][]byte, whole bo
 	case errors.Is(err, cnm.Exhausted):
 		t.dropped = time.Now()
 		return nil
-	// Unless the disk was still full, the write may have stored the entries, even if it returned an error. Stop treating
-	// the saved copy as deleted.
+	// The write succeeded, or failed for a reason other than a full disk. Either way the entries may now be on disk, so
+	// clear t.dropped, which marks the copy on disk as deleted.
 	default:
 		if t.dropped = (time.Time{}); err == nil {
 			t.log.Info("the view of the cluster is on disk again")
@@ -72,8 +72,8 @@ func (t *Table) writeView(ctx context.Context, dirty map[string][]byte, whole bo
 }
 
 // drop frees disk space by deleting the saved copy of the cluster store. It adds the deleted entries to the dirty map,
-// so that they are saved again later. If the deletion fails, it returns the full parameter, which is the original
-// disk-full error. The caller holds t.saving.
+// so that they are saved again later. The "full" parameter is the disk-full error that caused the call; drop returns
+// that error if the deletion fails. The caller holds t.saving.
 func (t *Table) drop(ctx context.Context, dirty map[string][]byte, full error) error {
 	entries, err := deleteView(ctx, t.disk)
 	for _, entry := range entries { // even on error: the commit may have been applied
@@ -91,8 +91,9 @@ func (t *Table) drop(ctx context.Context, dirty map[string][]byte, full error) e
 	return nil
 }
 
-// saveView writes the changed entries of the table to a transaction on the local store. It writes the version key only
-// if the whole parameter is true, meaning that the saved copy is now complete. Without that key, Load loads nothing.
+// saveView writes the table's changed entries (the dirty map) to the local store through tx. If the "whole" parameter is
+// true, the saved copy is now complete, and saveView also writes its format version. Table.Load ignores a copy that has
+// no format version.
 func saveView(tx cnm.Tx, dirty map[string][]byte, whole bool) error {
 	for _, key := range slices.Sorted(maps.Keys(dirty)) {
 		before, err := get(tx, keyView+"/"+key)

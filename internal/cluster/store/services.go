@@ -13,8 +13,8 @@ import (
 // A service belongs to its network, not to a host. One host manages it and writes its record to the cluster store, and
 // any host can take it over in one commit, even if the managing host is down.
 
-// keyServices is a key that never exists and that hosts with the worker role may not delete. A transaction deletes it as
-// a permission check: on a worker, the whole transaction is then rejected.
+// keyServices is a dummy key for checking this host's role. It never exists, and worker hosts are forbidden to delete
+// it. A transaction that deletes it is therefore rejected on a worker, and unaffected on an administrator host.
 const keyServices = "global/services"
 
 // MayDeclare returns an error if this host is not allowed to create services explicitly. A worker may only have the
@@ -25,17 +25,18 @@ func (t *Table) MayDeclare(ctx context.Context) error {
 
 func takenKey(node, id string) string { return keyTaken + node + "/" + id }
 
-// dropExecCheck removes an exec health check from a shared record. No host creates one on a cluster network, so it is forged, and
-// would run as root on the host that takes the service over.
+// dropExecCheck removes a health check that runs a command ("exec:") from a service's record in the cluster store.
+// Cluster networks never allow such checks, so the check must be forged. Its command would run as root on the host that
+// takes the service over.
 func dropExecCheck(p *cluster.Place) {
 	if strings.HasPrefix(p.HealthCheck, cnm.CheckByProgram) {
 		p.HealthCheck = ""
 	}
 }
 
-// HandOver transfers a service to another host, which adopts the service when it sees the change. The move function must
-// transfer the VIPs in the same transaction. The service's current host must run a release that supports transfers,
-// unless the removed parameter says that it is being removed from the cluster.
+// HandOver transfers a service to another host, which adopts the service when it sees the change. The move callback must
+// transfer the service's VIPs in the same transaction. The service's current host must run a release that supports
+// transfers. Set the "removed" parameter to skip that check if the current host is being removed from the cluster.
 func (t *Table) HandOver(ctx context.Context, networkID, id, to string, removed bool, move func(cnm.Tx, *cluster.Place) error) error {
 	return t.store.Update(ctx, func(tx cnm.Tx) error {
 		p, err := getPlace(tx, placeKey(networkID, id))
@@ -79,8 +80,8 @@ func (t *Table) HandedOver(ctx context.Context, networkID, id string) (out *clus
 	return out, err
 }
 
-// KeepsService returns a Conflict error if another host has taken the service over, so that the local record may be out
-// of date.
+// KeepsService checks that this host still manages a service. It returns a Conflict error if another host has taken the
+// service over; the local record may then be out of date.
 func (t *Table) KeepsService(ctx context.Context, id string) error {
 	return t.store.View(ctx, func(tx cnm.Tx) error {
 		return absent(tx, takenKey(t.Node, id), cnm.E("", cnm.Conflict, errors.New("another host has just changed the service; try again")))
@@ -94,8 +95,8 @@ func (t *Table) ForgetTaken(ctx context.Context) error {
 		if err := t.forgetService(ctx, idOf(entry.Key)); err != nil {
 			return fmt.Errorf("service %q, which another host has taken over: %w", idOf(entry.Key), err)
 		}
-		// Wait for any running sync with the cluster store before deleting the takeover notice. That sync may still have
-		// the deleted service's record, and only the notice keeps the sync from writing that record to the store again.
+		// The takeover notice stops this host from publishing the service again. A sync with the cluster store that is
+		// already running may still hold the deleted service's record, so wait for it before deleting the notice.
 		unlock, err := t.lockPublishing(ctx)
 		if err != nil {
 			return err
@@ -109,8 +110,8 @@ func (t *Table) ForgetTaken(ctx context.Context) error {
 	return err
 }
 
-// forgetService deletes this host's record of a service. It first waits until the core's view has the record published
-// by the service's new host, or clients would briefly lose the VIP.
+// forgetService deletes this host's record of a service that another host has taken over. It first waits until the core
+// has the new host's record of the service; otherwise clients would briefly lose the VIP.
 func (t *Table) forgetService(ctx context.Context, id string) error {
 	if ep := t.local.Core.View().Endpoint(id); ep != nil {
 		if err := t.local.AwaitLearned(ctx, ep.NetworkID); err != nil {

@@ -34,20 +34,21 @@ const (
 	keyReleased = "global/endpoint-released/"
 	// keyEndpoints is the common prefix of keyPlace and keyReleased, so that one watch delivers both in order.
 	keyEndpoints = "global/endpoint"
-	// keyTaken, followed by a host ID and a service ID, tells the host that another has taken the service over.
+	// keyTaken is the key prefix of takeover notices, followed by a host ID and a service ID. A notice tells that host
+	// that another host has taken the service over.
 	keyTaken = "global/taken/"
 )
 
-// endpointsPerCommit is the maximum number of endpoints per commit. Each takes two keys, and every store supports 50 keys per
-// commit.
+// endpointsPerCommit is the maximum number of endpoints written in one commit. Each endpoint needs two keys, and all
+// supported stores accept at least 50 keys per commit.
 const endpointsPerCommit = 20
 
 // Spares manages this host's spare addresses: addresses claimed in advance and listed on disk, so that containers can
 // start without quorum.
 type Spares interface {
-	// Withdraw removes the endpoints' addresses from the list on disk, before the endpoints are written to the cluster
-	// store. Calls are never concurrent. If it fails, the endpoints are not written. The outage argument is nil while
-	// the store is reachable.
+	// Withdraw removes the endpoints' addresses from the list of spare addresses on disk. It is called before the
+	// endpoints are written to the cluster store, and an error prevents that write. Calls are never concurrent. The outage
+	// argument is nil while the store is reachable.
 	Withdraw(ctx context.Context, endpoints map[string]*cnm.Remote, outage *Outage) error
 }
 
@@ -86,8 +87,8 @@ type Table struct {
 	refusal atomic.Pointer[error]
 	// These channels wake the loops that publish, check for quorum, and save to disk. Each has a buffer of one.
 	wake, recheck, unsaved chan struct{}
-	// due is set to have this host's record written to the cluster store at once. outdated is set to have it written at
-	// the next heartbeat.
+	// Setting due requests an immediate write of this host's record to the cluster store. Setting outdated requests a
+	// write at the next heartbeat.
 	due, outdated atomic.Bool
 	allStale      atomic.Bool // makes the next comparison cover all endpoints
 	// reporting is held while this host's record is written.
@@ -109,8 +110,8 @@ type Table struct {
 	// others has the records of the other hosts by store key, or is nil until they are read. Their Seen field is when
 	// this host last heard from their daemons.
 	others map[string]cluster.Host
-	// probed caches the result of ProbeTargets; nil after a change of hosts or backends. probedFor has the networks
-	// whose backends it counts.
+	// probed caches the result of ProbeTargets, and is reset to nil when hosts or backends change. probedFor is the set of
+	// network IDs for which that result was computed.
 	probed, probedFor map[string]bool
 	// recorded is the address in this host's stored host record.
 	recorded netip.Addr

@@ -20,9 +20,9 @@ func obstacle(own, other cluster.Host) string {
 	return ""
 }
 
-// CheckUnencrypted returns an error if this host cannot reach, by an unencrypted tunnel, the hosts that have containers
-// in a network. An empty networkID checks all hosts. Workers' containers are ignored, or a worker's record could keep
-// all other hosts out of the network.
+// CheckUnencrypted returns an error if an unencrypted tunnel cannot connect this host to every host that has containers
+// in a network. An empty networkID checks all hosts. Containers on worker hosts are ignored; otherwise a worker could
+// lock all other hosts out of the network by publishing a false record.
 func (t *Table) CheckUnencrypted(networkID string) error {
 	own, concerned := t.local.Record(), make(map[string]bool)
 	t.mu.Lock()

@@ -10,9 +10,9 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// VerifiedAddress returns the address that a host proved to the CA, or the zero Addr if there is none. Unlike the
-// address in its host record, a worker cannot choose it freely. An external store has no admissions and no workers, so
-// there the host record is used.
+// VerifiedAddress returns the IP address that the cluster's CA verified for a host, or the zero Addr if there is none. A
+// worker can put any address in its host record, but cannot choose this one freely. With an external store, no addresses
+// are verified and there are no workers, so the address in the host record is returned.
 func (t *Table) VerifiedAddress(ctx context.Context, id string) (address netip.Addr, err error) {
 	err = t.store.View(ctx, func(tx cnm.Tx) error {
 		admissions, err := tx.List(cluster.Admissions)

@@ -20,13 +20,14 @@ import (
 // vetting holds the state for validating other hosts' records. A record takes effect only after it passes the checks of
 // package record.
 type vetting struct {
-	// admissions has the built-in etcd's admission records, by host ID. An external store has none, and so no workers.
+	// admissions holds the records that admit hosts to the built-in etcd with a role, by host ID. A cluster with an
+	// external store has no such records, and therefore no workers.
 	admissions map[string]record.Admission
 	// administrators is true for each host whose latest admission record had the administrator role, even if it has
 	// been revoked since.
 	administrators map[string]bool
-	// evidence has the raw records that endpoints are checked against, by key: host records and, once the cluster has a
-	// worker, pools and address and name claims.
+	// evidence holds the raw records that endpoints are validated against, by store key. It always has the host records.
+	// Once the cluster has a worker, it also has the address pools, address claims and name claims.
 	evidence map[string][]byte
 	// refused has the latest version of each record that failed its check, by key.
 	refused map[string]*refusal
@@ -35,12 +36,12 @@ type vetting struct {
 	// readers maps each store key to the keys of the endpoints whose validation read it. When a key changes, only those
 	// endpoints are validated again.
 	readers map[string]map[string]bool
-	// admissionsRead, hostsRead, networksRead and claimsRead fire when those records have first been read from the
-	// store. claimsNeeded fires when a check first needs the claims.
+	// admissionsRead, hostsRead, networksRead and claimsRead each fire once the named kind of record has been read from
+	// the store. claimsNeeded fires the first time that validating an endpoint needs the name and address claims.
 	admissionsRead, hostsRead, networksRead, claimsRead, claimsNeeded milestone
 }
 
-// milestone is an event that happens once.
+// milestone is a one-time event that goroutines can wait for.
 type milestone struct {
 	done chan struct{}
 	pass func()
@@ -150,8 +151,8 @@ func (t *Table) vettedHosts() []cluster.Host {
 type inquiry struct {
 	t    *Table
 	keys []string
-	// claims is true if the validation read a name or address reservation, or a host record. Only then can a valid
-	// endpoint record become invalid later.
+	// claims is true if the validation read a name reservation, an address reservation or a host record. If it read none
+	// of these, a valid endpoint record cannot become invalid later.
 	claims bool
 }
 
@@ -200,10 +201,10 @@ func (t *Table) offer(key string, value []byte, u *update) {
 	}
 }
 
-// judge validates the endpoint record at key. The waiting parameter is a newer version that has not taken effect yet, or
-// nil. A valid newer version replaces the current one. An invalid one removes the current version, unless it failed only
-// because its name or address reservation has not arrived. A current version that remains is validated again. The caller
-// holds mu.
+// judge validates the endpoint record at key. The "waiting" parameter is a newer version of the record that has not
+// taken effect yet, or nil. If the newer version is valid, it replaces the current version. If it lacks only a name or
+// address reservation, which may still arrive, the current version stays. If it is invalid for another reason, the
+// current version is removed. A current version that stays is validated again. The caller holds mu.
 func (t *Table) judge(key string, waiting *refusal, u *update) {
 	q, was := &inquiry{t: t}, t.placeAt(key)
 	check := func(p *cluster.Place) error {
@@ -240,9 +241,9 @@ func (t *Table) judge(key string, waiting *refusal, u *update) {
 	t.dependOn(key, q.keys)
 }
 
-// judgeHolders revalidates an endpoint that has just taken effect, together with other hosts' endpoints that share one
-// of its addresses. The address's reservation in the cluster store decides which of them is valid. A service is always
-// revalidated, against the reservation of its name. The caller holds mu.
+// judgeHolders resolves address conflicts of an endpoint p that has just been accepted. If other hosts' endpoints share
+// an address with p, it revalidates them and p; the address's reservation in the cluster store decides which is valid.
+// If p is a service, p is always revalidated, to check the reservation of its name. The caller holds mu.
 func (t *Table) judgeHolders(p *cluster.Place, u *update) {
 	keys := []string{t.keys[p]}
 	for _, address := range p.Addresses {
@@ -330,8 +331,8 @@ func (t *Table) noteEvidence(changes []cnm.StoreChange) {
 	t.reconsider(changes)
 }
 
-// followClaims watches the address and name claims. It starts only once a check needs them, so a cluster without
-// workers has no traffic for them.
+// followClaims watches the address and name claims in the cluster store. Only workers' endpoints are validated against
+// claims, so the watch starts on first need. A cluster without workers thus avoids the watch's traffic.
 func (t *Table) followClaims(ctx context.Context) {
 	if !t.claimsNeeded.await(ctx) {
 		return
@@ -350,8 +351,8 @@ func (t *Table) followClaims(ctx context.Context) {
 	t.claimsRead.pass()
 }
 
-// followEndpoints watches the endpoints, starting once all records that they are checked against have been read. Until
-// then the cached view stays in effect.
+// followEndpoints watches the endpoint records in the cluster store. It first waits until the records needed to validate
+// endpoints have been read. During that wait, the endpoints loaded from disk stay in effect.
 func (t *Table) followEndpoints(ctx context.Context) {
 	if !t.admissionsRead.await(ctx) {
 		return
@@ -366,8 +367,9 @@ func (t *Table) followEndpoints(ctx context.Context) {
 	t.watch(ctx, keyEndpoints, t.note)
 }
 
-// checkHandOver returns an error if a worker's service record is invalid. Transferring it would make it another host's
-// record, which may be trusted without validation. It reads from tx, since the local copy may lag behind the store.
+// checkHandOver validates a worker's service record before the service is transferred to another host. After the
+// transfer the record belongs to the new host, and may then be trusted without validation. checkHandOver reads from tx,
+// because this host's copy of the store may be out of date.
 func (t *Table) checkHandOver(tx cnm.Tx, p *storedPlace) (err error) {
 	t.mu.Lock()
 	worker := p.Node != t.Node && !t.administrators[p.Node] && restricted(t.admissions, p.Node)

@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// keyView is the local store's key for the format version of the saved copy of the cluster store. It is also the
-	// prefix of the copy's entries, which otherwise have the same keys and values as in the cluster store.
+	// keyView is a key in the local store. Its value is the format version of this host's saved copy of the cluster store.
+	// Each entry of the copy is stored unchanged under keyView + "/" + its key in the cluster store.
 	keyView     = "view"
 	viewVersion = 1
 	// saveTime is how long changes are batched before they are written to disk in one commit.
@@ -50,10 +50,11 @@ type view struct {
 	released, savedReleased map[string]int64
 	// placesLive and hostsLive are true once the endpoints and hosts have been read from the store.
 	placesLive, hostsLive bool
-	// savedWhole is true once the view on disk is complete and has its version key. Table.saving guards it.
+	// savedWhole is true once the table's copy on disk is complete, including its format version. The mutex Table.saving
+	// guards this field.
 	savedWhole bool
-	// dropped is the time at which saving last failed because the disk was full. It is nonzero only while the saved copy
-	// is deleted for that reason, and the field dirty then has all entries. Table.saving guards it.
+	// dropped is nonzero while the table's copy on disk is deleted because the disk is full. It holds the time of the last
+	// failed save. Meanwhile the dirty map holds all entries. The mutex Table.saving guards this field.
 	dropped time.Time
 	// dirty has the entries that are not saved to disk yet, by key. A nil value means a deletion.
 	dirty map[string][]byte
@@ -76,8 +77,8 @@ func newView() view {
 	}
 }
 
-// count is the JSON form of a counter of address releases (keyReleased). The records at keyView and keyTaken, which need
-// only a version, use it without Count.
+// count is the JSON form of a counter of address releases (keyReleased). The records at keyView and keyTaken reuse this
+// type to store only a schema version.
 type count struct {
 	Schema int   `json:"schema"`
 	Count  int64 `json:"count,omitempty"`
@@ -159,8 +160,9 @@ func (t *Table) Known() (total int) {
 	return total
 }
 
-// remember appends to a watch's first batch a deletion for each key that was loaded from disk but is no longer in the
-// cluster store. It returns later batches unchanged. The caller holds mu.
+// remember removes stale entries of the table's saved copy, by adding deletions to the first batch of a watch. It adds
+// one deletion for each key that was loaded from disk but is no longer in the cluster store. Later batches are returned
+// unchanged. The caller holds mu.
 func (t *Table) remember(prefix string, first bool, changes []cnm.StoreChange) []cnm.StoreChange {
 	if first {
 		for _, c := range changes {
@@ -214,8 +216,8 @@ func (t *Table) announce(u *update) {
 	notify(t.wake)
 }
 
-// notePlaces applies changes of endpoint records and address release counters to the local copy of the cluster store. It
-// adds those that take effect to the given map of entries to save to disk. The caller holds mu.
+// notePlaces applies changes of endpoint records and address release counters to this host's copy of the cluster store.
+// It also adds each accepted change to the dirty map, which holds the entries to save to disk. The caller holds mu.
 func (t *Table) notePlaces(changes []cnm.StoreChange, dirty map[string][]byte) *update {
 	u := newUpdate(dirty)
 	if t.places == nil {
@@ -276,8 +278,8 @@ func (t *Table) admit(key string, is *cluster.Place, value []byte, u *update) {
 }
 
 // concernsFeatures reports whether a change to the endpoint p must be passed on to the rest of the engine, such as DNS
-// and overlay forwarding. It is false for a record that only reserves a name, and for local containers that are not
-// backends, which the engine knows from its own records.
+// and overlay forwarding. It is false for a record that only reserves a name. It is also false for a local container
+// that is not a service backend, because the engine has its own record of that container.
 func (t *Table) concernsFeatures(p *cluster.Place) bool {
 	if p.Service || p.HandedOver || p.Backend || len(p.IngressPorts) > 0 {
 		return true

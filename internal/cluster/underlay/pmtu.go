@@ -18,16 +18,19 @@ const (
 	// remeasure is the pause between two measurements of a path's MTU. It equals the time for which the kernel caches a
 	// path MTU (RFC 1191 section 6.3).
 	remeasure = 10 * time.Minute
-	// retryTime is the first pause after a measurement without a result. It doubles up to remeasure.
+	// retryTime is the initial delay before retrying an inconclusive path MTU measurement. The delay doubles with each
+	// retry, up to the constant remeasure.
 	retryTime = 10 * time.Second
-	// measurePause is the interval for checking which paths are due for measurement. measuredAtOnce limits how many are
-	// measured together.
+	// measurePause is the interval for checking which paths are due for an MTU measurement. measuredAtOnce is the maximum
+	// number of paths that are measured concurrently.
 	measurePause, measuredAtOnce = time.Second, 64
 )
 
-// destination is where tunnel packets for a host are sent. Its path is measured again when this changes.
+// destination describes where tunnel packets for another host are sent. When a host's destination changes, the path MTU
+// to that host is measured again.
 type destination struct {
-	// address is zero for a relayed host, for which the path to the relay is measured instead.
+	// address is the IP address to ping. It is zero for a host reached through a relay; the path to the relay is then
+	// measured instead.
 	address netip.Addr
 	// published is the MTU that the host advertises in its record, an upper bound for the path.
 	published int
@@ -35,7 +38,8 @@ type destination struct {
 
 // measured is the result of path MTU discovery for one host.
 type measured struct {
-	// mtu is zero until a measurement has had a result. It stays while the host is down, so that an outage changes no network.
+	// mtu is the measured path MTU, or zero if none is known yet. The value is kept while the other host is down, so that
+	// an outage does not change the MTU of any network.
 	mtu int
 	// destination is where the last pings were sent, or zero before the first measurement.
 	destination destination
@@ -54,13 +58,13 @@ type paths struct {
 	// complete is true once every path has been measured since this process started, or the deadline for that has
 	// passed.
 	complete bool
-	// patience is the deadline for the first measurement of all paths.
+	// patience is the time at which this host stops waiting for every path to get its first measurement.
 	patience time.Time
 }
 
-// narrowest returns the smallest path MTU that is below this host's link MTU, or zero if there is none. The before
-// parameter is the previous result. If it is nonzero, it is an upper limit on the result until all paths have been
-// measured.
+// narrowest returns the smallest measured path MTU that is below this host's link MTU, or zero if there is none. The
+// "before" parameter is the previous result. Until all paths have been measured, the result does not exceed a nonzero
+// previous result.
 func (p *paths) narrowest(before int) (mtu int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -90,8 +94,8 @@ func position(h cluster.Host) []netip.AddrPort {
 	return slices.Compact(out)
 }
 
-// startAt marks all paths for a new measurement if this host's addresses or NAT mappings have changed. The other hosts
-// cannot measure the paths from their end, since a NAT in front of this host may not answer pings.
+// startAt schedules a new MTU measurement of all paths if this host's addresses or NAT mappings have changed. This host
+// must measure them itself, because a NAT in front of it may not answer the other hosts' pings.
 func (p *paths) startAt(self cluster.Host) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

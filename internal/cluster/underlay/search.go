@@ -3,24 +3,26 @@ package underlay
 import "github.com/docker/libnetwork/internal/netstate"
 
 const (
-	// leastPathMTU is the lowest result accepted, because ICMP errors can be forged, and some firewalls drop only long
-	// pings.
+	// leastPathMTU is the minimum path MTU that a measurement may report. Lower results are not trusted, because ICMP
+	// errors can be forged and some firewalls drop large pings.
 	leastPathMTU = netstate.LeastIPv6MTU
-	// mostProbes is how often a size is tried before it counts as too long (MAX_PROBES in RFC 8899 section 5.1.2).
+	// mostProbes is the number of pings of one size that must be lost before that size counts as exceeding the path MTU
+	// (MAX_PROBES in RFC 8899 section 5.1.2).
 	mostProbes = 3
 )
 
-// search finds a path MTU by pings that must not be fragmented. It follows ICMP errors (RFC 1191), and bisects where long pings
-// vanish without one.
+// search finds a path MTU by sending pings with the Don't Fragment bit set. It uses the MTU from ICMP errors (RFC 1191)
+// if they arrive. If large pings are dropped silently, it does a binary search on the size.
 type search struct {
 	// size is the size of the next long ping, in bytes.
 	size int
 	// passes is the largest packet size that got a reply. limit is the largest size that has not been ruled out.
 	passes, limit int
-	// ceiling is the upper bound that does not rely on lost pings: this host's own MTU, or one reported by ICMP.
+	// ceiling is a firm upper bound of the path MTU: this host's own MTU, or an MTU from an ICMP error. Lost pings never
+	// lower it.
 	ceiling int
-	// unconfirmed is true if lost pings lowered the field limit, and a smaller ping was answered afterwards. The path
-	// MTU may have grown in between, so the limit must be tested again.
+	// unconfirmed is true if search.limit must be tested again. That is the case when lost pings lowered the limit and a
+	// smaller ping was answered later, because the path MTU may have grown in between.
 	unconfirmed bool
 	// reported is the MTU in an ICMP error; zero without one.
 	reported int
@@ -33,9 +35,9 @@ type search struct {
 
 func newSearch(ceiling int) *search { return &search{size: ceiling, limit: ceiling, ceiling: ceiling} }
 
-// advance updates the search after a round. A round sends one ping of the size under test and one small ping, and the
-// parameters long and short tell whether each was answered. The reported parameter is the kernel's path MTU. The result
-// is true if the search has ended.
+// advance updates the path MTU search after a round of pings, and reports whether the search has ended. Each round sends
+// two pings: a long one of the size under test, and a short one. The "long" and "short" parameters are true if the
+// respective ping was answered. The "reported" parameter is the path MTU that the kernel reports.
 func (s *search) advance(long, short bool, reported int) (ended bool) {
 	switch {
 	case long && s.size > s.limit && s.size < s.ceiling: // the limit no longer holds

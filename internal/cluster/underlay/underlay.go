@@ -127,9 +127,9 @@ func (u *Underlay) sourceAndMTU(ctx context.Context) (own netip.Addr, mtu int) {
 	}
 }
 
-// toward returns a destination address to look up in the routing table, in order to learn how this host reaches the
-// other hosts. The default route cannot tell that, because a VPN may have replaced it. The result may be this host's own
-// address, or the zero Addr if no destination is known.
+// toward returns an address whose route shows how this host reaches the other hosts. The default route is no reliable
+// guide, because a VPN may have replaced it. The result is this host's own address if one is configured, and the zero
+// Addr if no suitable address is known.
 func (u *Underlay) toward(outside netip.Addr) (lowest netip.Addr) {
 	if u.Address.IsValid() {
 		return u.Address

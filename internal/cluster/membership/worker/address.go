@@ -51,7 +51,7 @@ func (c *commit) address(rest string, w remotestore.Write) error {
 	if is.Node != c.ID || is.Gateway {
 		return errForeign
 	}
-	// A single claim record that other hosts cannot parse would make the whole pool unusable.
+	// Validate the claim strictly: one claim that other hosts cannot parse would make the whole pool unusable.
 	if address, err := netip.ParseAddr(text); err != nil || address.String() != text || !usable(subnet, address) || is.Schema != claimVersion {
 		return errors.New("it is not a valid claim of an address in a pool")
 	}

@@ -61,7 +61,7 @@ type commit struct {
 	Worker
 	state  remotestore.Reader
 	writes []remotestore.Write
-	// after is the store's state with the writes applied. Each write is checked separately.
+	// after is the state that the store will have once all the writes are applied.
 	after record.Snapshot
 	// failure is set if reading the store failed, which makes the result invalid.
 	failure error
@@ -155,9 +155,9 @@ func (c *commit) host(id string, w remotestore.Write) error {
 	return c.amongHosts(is)
 }
 
-// rotationLead is the most by which a worker's key rotation number may exceed the highest number of any other host. A
-// worker can be ahead after a restore. The lead is limited because all hosts permanently adopt the highest number, and a
-// huge number would prevent further rotations.
+// rotationLead is the maximum amount by which a worker's key rotation number may exceed the highest number in the store.
+// A worker can legitimately be ahead after the store is restored from a backup. The limit exists because all hosts
+// permanently adopt the highest number, and a huge number would prevent further rotations.
 const rotationLead = 1 << 16
 
 // amongHosts checks that the worker's host record does not copy another host's address or WireGuard key, and that its
@@ -179,8 +179,8 @@ func (c *commit) amongHosts(is *cluster.Host) error {
 	return nil
 }
 
-// commands reports whether a request to other hosts might change their state. Only measurements and packet traces are
-// known not to.
+// commands reports whether a request to other hosts might change their state. It returns true for every request except
+// measurements and packet traces, which are known to be read-only.
 func commands(q cluster.Question) bool {
 	var harmless struct {
 		Packet json.RawMessage `json:"packet"`
@@ -190,8 +190,8 @@ func commands(q cluster.Question) bool {
 	return decoder.Decode(&harmless) != nil
 }
 
-// admission checks a write to an admission record. A worker may delete its own, or update it to its certificate's
-// address.
+// admission checks a write to an admission record. A worker may delete its own admission record. It may also update that
+// record, if the new address is the one in the worker's certificate.
 func (c *commit) admission(id string, w remotestore.Write) error {
 	if id != c.ID {
 		return errForeign
@@ -263,7 +263,8 @@ func (c *commit) name(rest string, w remotestore.Write) error {
 	return nil
 }
 
-// perNetwork checks a write to a NETWORK/HOST key. A worker may write only its own.
+// perNetwork checks a write to a key that ends in NETWORK/HOST. A worker may write such a key only if HOST is its own
+// ID.
 func (c *commit) perNetwork(rest string, _ remotestore.Write) error {
 	if _, host, _ := strings.Cut(rest, "/"); host != c.ID {
 		return errForeign
@@ -286,8 +287,8 @@ func (c *commit) notice(rest string, w remotestore.Write) error {
 	return nil
 }
 
-// answer checks a write to the reply to a request between hosts. A worker may write its own replies, and delete the
-// replies sent to it.
+// answer checks a worker's write to a reply record; hosts use these records to answer each other's requests. A worker
+// may write its own replies, and delete the replies sent to it.
 func (c *commit) answer(rest string, w remotestore.Write) error {
 	if asker, host, _ := strings.Cut(rest, "/"); host != c.ID && (asker != c.ID || !w.Delete) {
 		return errForeign

@@ -18,7 +18,7 @@ import (
 	"github.com/docker/libnetwork/internal/cluster/nat/relay"
 )
 
-// Options configure a Finder, mostly with what the host learned when it joined.
+// Options configure a Finder. Most values were determined when this host joined the cluster.
 type Options struct {
 	// Node is this host's ID.
 	Node string
@@ -28,8 +28,8 @@ type Options struct {
 	Address netip.Addr
 	// These flags are the initial values of the cluster.Reach fields of the same names.
 	NAT, Translated, Detour, Relay, Testing, Blocked bool
-	// Entry is the IP address that this host contacted to join the cluster. It may be a public address of an etcd member
-	// that is unknown to the member itself.
+	// Entry is the IP address that this host contacted to join the cluster. It may be an etcd member's public address that
+	// the member does not know and so cannot advertise.
 	Entry netip.Addr
 	// Members returns the addresses of the etcd members.
 	Members func() []netip.Addr

@@ -9,7 +9,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// mostAddresses limits how many addresses and NAT mappings a host publishes, and how many of another host's are tried.
+// mostAddresses is the maximum number of addresses, and of NAT mappings, that a host publishes. It is also the maximum
+// number of each that this host tries for a peer.
 const mostAddresses = 8
 
 // links lists this host's interface addresses, with their prefix lengths.
@@ -54,8 +55,8 @@ func (l links) has(address netip.Addr) bool {
 	return slices.ContainsFunc(l, func(p netip.Prefix) bool { return p.Addr() == address })
 }
 
-// usable reports whether a peer could be reached at address. It excludes this host's own addresses, which a host at
-// another site may also have.
+// usable reports whether a peer could be reached at the given address. It returns false for this host's own addresses,
+// although a peer at another site may use the same address.
 func (l links) usable(address netip.Addr) bool {
 	return address.IsGlobalUnicast() && !address.Is4In6() && address.Zone() == "" && !l.has(address)
 }

@@ -9,20 +9,21 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Durations in ticks. Counting ticks instead of clock time keeps a stall of this process from failing a path.
+// These durations are measured in ticks of the ping loop (tickTime each), not in clock time. A stall of this process
+// therefore does not make a path look dead.
 const (
 	// idleTicks is the pause between a reply and the next ping. A path is suspect after suspectTicks without a reply,
 	// and dead after deadTicks.
 	idleTicks, suspectTicks, deadTicks = 8, 12, 20
-	// burst is how many pings in a row a new candidate endpoint gets. After that it gets one every seekTicks, or every
-	// betterTicks while another path works.
+	// burst is the number of pings that a new candidate endpoint gets in quick succession. After the burst, the ping
+	// interval is seekTicks if no path works, or betterTicks if another path does.
 	burst, seekTicks, betterTicks = 12, 4, 12
 	// A WireGuard handshake is restarted up to mostRestarts times, restartTicks apart. The two hosts alternate, because
 	// simultaneous handshakes both fail.
 	mostRestarts, restartTicks = 3, 4
 )
 
-// mostLearned limits how many candidate endpoints are learned from the source addresses of pings.
+// mostLearned is the maximum number of candidate endpoints that a pair learns from the source addresses of pings.
 const mostLearned = 4
 
 // rank is the kind of path to a candidate endpoint. A lower rank is preferred.
@@ -123,9 +124,9 @@ func (p *pair) learn(now int64, at netip.AddrPort, r rank) *candidate {
 	return c
 }
 
-// due returns the candidates to ping at this tick, and counts those pings. While the current path answers, only it and
-// better candidates are pinged, unless the recorded parameter is true, which adds the endpoint in the peer's host
-// record.
+// due returns the candidate endpoints to ping at this tick, and marks them as pinged. While the current path answers,
+// candidates that are no better than that path are skipped. If the recorded parameter is true, the endpoint from the
+// peer's host record is exempt from that rule.
 func (p *pair) due(now int64, recorded bool) (out []*candidate) {
 	healthy := p.current.within(now, suspectTicks)
 	for _, c := range p.candidates {
@@ -165,9 +166,9 @@ func (p *pair) choose(now int64) (changed bool) {
 	return p.current != before
 }
 
-// steer decides whether to change a WireGuard peer's endpoint or restart its handshake. WireGuard may have roamed the
-// peer to wherever the other host last sent from. The two hosts take turns to restart handshakes, and the leads
-// parameter is true if this host goes first.
+// steer decides whether to change a WireGuard peer's endpoint or restart its handshake. WireGuard may already have
+// changed the endpoint by itself, to the source of the peer's last packet (roaming). The two hosts take turns to restart
+// handshakes; the "leads" parameter is true if this host goes first.
 func (p *pair) steer(now int64, s netstate.Session, r rank, leads bool) (course netstate.Course) {
 	if s.Met {
 		p.restarts, p.restart = 0, 0

@@ -50,7 +50,7 @@ func (e endpoint) unpack() netip.AddrPort {
 // secret holds the shared secrets that two hosts derive from their keys by X25519.
 type secret struct {
 	ping []byte
-	// password authenticates either host at the other's relay.
+	// password is what each of the two hosts presents to log in to the other host's relay server.
 	password string
 }
 

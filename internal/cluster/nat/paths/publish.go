@@ -13,8 +13,9 @@ import (
 // its UDP traffic blocked.
 const testTicks = 12
 
-// publish recomputes this host's Reach record and its current paths. If the record has changed, it is written to the
-// cluster store, and the other hosts' records are reread, since the paths to them depend on it.
+// publish recomputes this host's NAT traversal data (cluster.Reach) and its current paths. If the data has changed,
+// publish has this host's record written to the cluster store. It also triggers a reread of the other hosts' records,
+// because the paths to those hosts depend on the data.
 func (s *search) publish() {
 	if s.self.Reach == nil {
 		return
@@ -40,8 +41,9 @@ func (s *search) publish() {
 	}
 }
 
-// currentPaths returns the path to each peer that needs NAT traversal, for the WireGuard links that the two hosts
-// currently send with. It logs each path that differs from the previous result, which is passed as the before parameter.
+// currentPaths returns the path to each peer that needs NAT traversal, by host ID. During a key rotation, it returns the
+// path between the WireGuard links that the two hosts currently send through. It logs each path that differs from the
+// previous result (the "before" parameter).
 func (s *search) currentPaths(before map[string]cluster.Path) map[string]cluster.Path {
 	out := make(map[string]cluster.Path)
 	for _, p := range s.peers {
@@ -57,8 +59,8 @@ func (s *search) currentPaths(before map[string]cluster.Path) map[string]cluster
 }
 
 // mappings returns the NAT mappings to publish, one per WireGuard port and IP family, as observed by hosts outside the
-// NAT. A NAT with random ports shows each host a different mapping. To keep the record stable, a published mapping is
-// replaced only when hosts observe other mappings and none observes that one.
+// NAT. A NAT with random ports shows each host a different mapping. To keep the host record stable, a published mapping
+// is kept while any host still observes it, or while no host observes an alternative.
 func (s *search) mappings(published []cluster.Mapping) (out []cluster.Mapping) {
 	if !s.self.BehindNAT() {
 		return nil
@@ -90,10 +92,10 @@ func (s *search) mappings(published []cluster.Mapping) (out []cluster.Mapping) {
 	return slices.SortedFunc(maps.Values(chosen), func(a, b cluster.Mapping) int { return cmp.Or(cmp.Compare(a.Port, b.Port), a.Public.Compare(b.Public)) })
 }
 
-// judge reports whether this host's connectivity test is still running, and whether its direct UDP is blocked. UDP
-// counts as open when two conditions hold: some peer answers at its published endpoint, and every peer that answers only
-// at another endpoint has itself reported blocked UDP. A host that does not answer at all proves nothing, since it may
-// be down.
+// judge reports whether this host's connectivity test is still running, and whether its direct UDP traffic is blocked.
+// UDP counts as working if at least one peer answers at the endpoint in its host record. However, a peer that answers
+// only at a different endpoint suggests blocking, unless the peer reports that its own UDP is blocked. A peer that does
+// not answer at all proves nothing, since it may be down.
 func (s *search) judge(was cluster.Reach) (testing, blocked bool) {
 	if !was.Testing && !was.Blocked {
 		return false, false

@@ -37,7 +37,7 @@ type peer struct {
 	pairs   map[ports]*pair
 }
 
-// search is the state of one Run, which only its goroutine uses.
+// search holds the state of one call of Finder.Run. Only the goroutine that executes Run accesses it.
 type search struct {
 	*Finder
 	local  *local.Host
@@ -110,8 +110,8 @@ func (s *search) tick(ctx context.Context) {
 	}
 }
 
-// refresh updates the peers, relay and socket from the hosts' records. Until those are known, it leaves WireGuard and
-// dnet-relay unchanged.
+// refresh updates the peer list, the relay configuration and the ping socket from the cluster's host records. Until the
+// host records have been read, it leaves WireGuard and dnet-relay unchanged.
 func (s *search) refresh() {
 	if s.others = s.table.Others(); s.others == nil {
 		return
@@ -282,8 +282,8 @@ func (s *search) receive(d rawudp.Datagram) (changed bool) {
 		if pair == nil || !p.steered {
 			return false
 		}
-		// The request has opened a NAT mapping for the way back. Ping that endpoint, since only a reply proves that the
-		// request was not replayed.
+		// The request has opened a NAT mapping for the return path. Ping the request's source endpoint, because the request
+		// may have been replayed and only a reply proves that the peer is there.
 		if c := pair.learn(s.now, d.From, s.links.rank(d.From.Addr())); c != nil && !c.within(s.now, suspectTicks) && c.pinged != s.now {
 			c.pinged, c.misses = s.now, 1
 			s.send(p, c.at, ping{Port: d.Port, Run: s.run, Tick: s.now, Target: pack(c.at)})

@@ -27,9 +27,9 @@ import (
 const (
 	// Port is the port on which a relay server listens, for both UDP and TLS.
 	Port = 2389
-	// LocalPort is the UDP port of all loopback endpoints.
+	// LocalPort is the UDP port on which dnet-relay receives WireGuard's packets, at each relayed path's loopback address.
 	LocalPort = 2391
-	// Overhead is what a relay adds to a packet, in bytes: the TURN channel header and our own.
+	// Overhead is the number of bytes that relaying adds to a packet: the TURN channel header plus dnet-relay's header.
 	Overhead = 16
 
 	program = "dnet-relay"
@@ -54,7 +54,7 @@ type Config struct {
 	Membership string `json:"membership"`
 	// Listen has the addresses at which this host runs a relay server.
 	Listen []netip.Addr `json:"listen,omitempty"`
-	// Passwords has the passwords of that server's clients, by host ID.
+	// Passwords maps a host ID to the password with which that host logs in to this host's relay server.
 	Passwords map[string]string `json:"passwords,omitempty"`
 	// Servers are the relay servers that this host uses, by host ID.
 	Servers map[string]Server `json:"servers,omitempty"`
@@ -116,8 +116,8 @@ func (d Directory) Write(c Config) error {
 	return atomicfile.Write(d.File(), text, 0o600)
 }
 
-// Start starts dnet-relay unless it is already running. If the program had logged an error before this call, Start
-// returns the first line of the log as an error.
+// Start starts dnet-relay unless it is already running. If dnet-relay's log already had content before this call, Start
+// also returns the log's first line as an error.
 func (d Directory) Start() error {
 	complaint, _ := os.ReadFile(d.log())
 	err := singleton.Start(d.log(), func() (*exec.Cmd, error) {
