@@ -17,18 +17,19 @@ type Access struct {
 // AccessKind identifies the type of client that an access sandbox serves. It is also the value of LabelAccess.
 type AccessKind string
 
-// Kinds of client.
+// These are the kinds of client for which an access sandbox (see [Access]) can route traffic.
 const (
-	// AccessHost is the host's own processes.
+	// AccessHost means that the access sandbox routes traffic for the host's own processes.
 	AccessHost AccessKind = "host"
-	// AccessPeer is a WireGuard client.
+	// AccessPeer means that the access sandbox routes traffic for a WireGuard client.
 	AccessPeer AccessKind = "peer"
 )
 
 // Labels on the endpoints of access sandboxes (see [Access]), with which policies can select a host or a WireGuard peer.
 const (
 	LabelAccess = "dnet.access"
-	// LabelHost holds the name of the host on a host-access endpoint.
+	// LabelHost is a label on the endpoint that connects a host's own processes to a network. Its value is the host's
+	// name.
 	LabelHost = "dnet.host"
 )
 

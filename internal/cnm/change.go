@@ -33,8 +33,8 @@ type Change struct {
 	Entries []Pair[KeyValue]
 	// Forwarding changes the overlay forwarding records. They are committed with the rest but not persisted.
 	Forwarding []Pair[Forwarding]
-	// Cluster, if not nil, replaces the record of the other hosts. Like Elsewhere, RoutingMeshes, Health and Drained, it
-	// reports something that has already happened, and is never rolled back.
+	// Cluster, if not nil, replaces the record of the other hosts. It is an observation, so it is never rolled back. The
+	// same holds for the fields Elsewhere, RoutingMeshes, Health and Drained.
 	Cluster *Cluster
 	// Elsewhere updates the lists of other hosts' endpoints, per network.
 	Elsewhere []Pair[Elsewhere]

@@ -275,8 +275,8 @@ const mostIngressPorts = 64
 // loopback address. The userland proxy that serves that address needs a socket for each port.
 const MostProxiedPorts = 256
 
-// follows reports whether b can be appended to the binding in the before parameter to form one port range. Both its
-// container port and its host port must be the next ones after that binding's.
+// follows reports whether b directly continues the preceding binding (the "before" parameter), so that the two can be
+// merged into one port range. Both the container ports and the host ports must be consecutive.
 func (b PortBinding) follows(before PortBinding) bool {
 	count := uint16(before.Count())
 	return b.HostPort != 0 && b.HostPortEnd == 0 && before.HostPortEnd == 0 &&

@@ -16,8 +16,8 @@ type Cluster struct {
 	Nodes []Node
 	// Live is true if the records come from the cluster store, and false if they come from the snapshot saved on disk.
 	Live bool
-	// Moved is true if this host's address has changed since it saved its snapshot of the cluster to disk. It may then
-	// be a clone of another machine, and must not take over that machine's tunnels.
+	// Moved is true if this host's address differs from the one in its saved snapshot of the cluster. The host may then be
+	// a clone of another machine, and must not take over that machine's tunnels.
 	Moved bool
 	// Legacy lists the names of the hosts that run an earlier version of this software.
 	Legacy []string
@@ -60,7 +60,7 @@ type Elsewhere struct {
 	// Endpoints holds the other hosts' containers and services, by endpoint ID.
 	Endpoints map[string]*Remote
 	// Down is the set of IDs of the unreachable hosts. Fenced is the set of IDs of the hosts that this host has cut off
-	// from the network, because they have missed endpoint deletions and the freed addresses have since been reused.
+	// from the network. A host is cut off if it missed the deletion of an endpoint whose address has since been reused.
 	Down, Fenced map[string]bool
 	// Lost holds the IDs of the hosts that have been down for so long that TCP connections to their backends are reset.
 	Lost map[string]bool
@@ -80,8 +80,8 @@ type Forwarding struct {
 	Altered []string
 	// Hosts is the set of VTEP addresses of the hosts that Endpoints are on.
 	Hosts map[netip.Addr]bool
-	// Admitted holds the VTEP addresses of the hosts from which frames are accepted. Each maps to the time at which that
-	// host's last endpoint left the network, or to zero if it still has an endpoint.
+	// Admitted holds the VTEP addresses of the hosts whose frames this host accepts. The value is the zero time while the
+	// other host has an endpoint in the network, and otherwise the time at which its last endpoint left.
 	Admitted map[netip.Addr]time.Time
 }
 

@@ -25,8 +25,8 @@ type Driver interface {
 	// Attach returns the desired kernel state, on the host and in the sandbox, for an endpoint that joins that sandbox.
 	// It fills in the endpoint's Interface, Gateway4 and Gateway6.
 	Attach(*Self, *Network, *Endpoint, *Sandbox) ([]netstate.Part, error)
-	// PortBindings expands a requested binding into one binding per host address, all with the same port. It returns
-	// none if the driver does not publish ports.
+	// PortBindings expands a requested binding into one binding per host address, all with the same port. The result is
+	// empty if the driver does not publish ports.
 	PortBindings(*Network, *Endpoint, PortBinding) ([]PortBinding, error)
 	// Publications returns the firewall rules for the endpoint's published ports, Endpoint.Published.
 	Publications(*Network, *Endpoint) ([]netstate.Intent, error)
@@ -52,7 +52,7 @@ type Feature interface {
 // IPAM allocates address pools and addresses. Its state is rebuilt from the records: after a restart, each request is
 // replayed with the previously allocated value filled in.
 type IPAM interface {
-	// AddressSpaces returns the default spaces of local and global networks.
+	// AddressSpaces returns the names of the default address spaces for local-scope and global-scope networks.
 	AddressSpaces(context.Context) (local, global string, err error)
 	RequestPool(context.Context, PoolRequest) (Pool, error)
 	// ReleasePool frees a pool. It returns NotFound for an unknown ID.
@@ -64,7 +64,7 @@ type IPAM interface {
 
 // PoolRequest asks an IPAM for a pool.
 type PoolRequest struct {
-	// AddressSpace is required, and must be one the IPAM knows.
+	// AddressSpace names the address space to allocate from. It is required, and the IPAM driver must know it.
 	AddressSpace string
 	// Pool is the pool wanted; the zero Prefix means any.
 	Pool netip.Prefix
@@ -77,8 +77,8 @@ type PoolRequest struct {
 	Avoid []netip.Prefix
 	// Holder names the requester, for error messages: `network "web"`.
 	Holder string
-	// Creating is true if the requesting network is being created. In that case, a pool that another host has already
-	// allocated under the same Holder name must belong to a different network, and is not reused.
+	// Creating is true if the requesting network is being created. A new network never reuses a pool that another host has
+	// allocated under the same Holder name, because that pool must belong to a different network.
 	Creating bool
 	// Segment is the LAN segment that the network's endpoints will be attached to.
 	Segment Segment
@@ -125,7 +125,7 @@ type AddressRequest struct {
 	Endpoint, Rights string
 }
 
-// Address is an address that an IPAM allocated, with its subnet's length.
+// Address is an IP address that an IPAM driver allocated, with the prefix length of its subnet.
 type Address struct {
 	Prefix netip.Prefix
 	Meta   map[string]string
@@ -158,9 +158,9 @@ func IsOptimistic(ctx context.Context) bool { return ctx.Value(optimisticKey{}) 
 type Tx interface {
 	// Get returns a copy of the value. A missing key is NotFound.
 	Get(key string) ([]byte, error)
-	// Put writes a value. It returns Forbidden in a View.
+	// Put writes a value. It returns Forbidden in a read-only transaction (Store.View).
 	Put(key string, value []byte) error
-	// Delete removes a key; a missing key is not an error. It returns Forbidden in a View.
+	// Delete removes a key; a missing key is not an error. It returns Forbidden in a read-only transaction (Store.View).
 	Delete(key string) error
 	// List returns the keys that start with prefix, in byte order, with copies of
 	// their values.

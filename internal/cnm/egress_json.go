@@ -6,14 +6,15 @@ import (
 	"time"
 )
 
-// storedEgress is the JSON form of Egress. It keeps the newer kinds of destination out of Allow, because the release at
-// commit 52b1347 would fail to parse them and then enforce none of the network's policies. That release reads only Allow
-// and Audit, so it still enforces the policy, with fewer allowed destinations.
+// storedEgress is the JSON form of Egress. Newer kinds of destination are kept out of the Allow field. The release at
+// commit 52b1347 cannot parse them, and after a parse error would enforce none of the network's policies. That release
+// reads only Allow and Audit, so it enforces the policy with fewer allowed destinations.
 type storedEgress struct {
 	// Allow holds the destinations that every release can parse.
 	Allow []Destination `json:"allow,omitempty"`
 	Audit bool          `json:"audit,omitempty"`
-	// Destinations holds all destinations. It is empty if Allow already has them all.
+	// Destinations holds all destinations, including kinds that older releases cannot parse. It is empty if the Allow
+	// field already lists every destination.
 	Destinations []Destination `json:"destinations,omitempty"`
 	KeepOpen     time.Duration `json:"keepOpen,omitempty"`
 }

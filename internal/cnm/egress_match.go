@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// EgressSchemaVersion is the schema version with which a network that has egress policies is stored. It makes earlier
-// releases refuse the record; they would otherwise mistake the policies for ingress policies.
+// EgressSchemaVersion is the schema version of stored networks that have egress policies. Earlier releases refuse a
+// record of this version. They would otherwise mistake its egress policies for ingress policies.
 const EgressSchemaVersion = 4
 
 // HasEgress reports whether the network has an egress policy. The network may be nil.
@@ -66,9 +66,9 @@ func EgressOf(v *View, sb *Sandbox) (out Confinement) {
 			switch p := &n.Policies[i]; {
 			case p.Egress == nil:
 			case !Selected(p.To, withImageLabels(labels)):
-				// The policy may still match once the container's labels arrive. A runtime reports the labels together
-				// with the container's name, so a label selector is decided once the name is known. Aliases arrive
-				// later, so a selector by name stays undecided for longer.
+				// The policy does not match now, but may once the runtime reports the container's labels. The labels arrive with
+				// the container's name, so a known name means that a label selector has definitely failed. Aliases arrive later,
+				// so a selector by name may match even after that.
 				_, byName := p.To[LabelName]
 				out.Pending = out.Pending || !p.Egress.Audit && labels[LabelRuntimeLabels] == LabelsPending && (byName || sb.Runtime.Name == "")
 			case p.Egress.Audit:
@@ -80,8 +80,8 @@ func EgressOf(v *View, sb *Sandbox) (out Confinement) {
 			}
 		}
 	}
-	// Apply the policies that match only through an untrusted image label only if no other policy applies. Such a label
-	// can thus restrict the container, but never add to what other policies allow.
+	// byImage holds the policies that match only through an untrusted image label. Use them only if no other policy
+	// applies. An image label can thus restrict the container, but never add to what other policies allow.
 	if !out.Selected() {
 		out.Policies = byImage
 	}
@@ -147,8 +147,8 @@ func (v *View) EgressPoliciesInto(n *Network) (out []EgressPolicy) {
 	return out
 }
 
-// EgressTargets returns the IDs of the networks that appear as destinations in the egress policies of the networks that
-// c creates, edits or deletes.
+// EgressTargets returns the IDs of the networks that egress policies name as destinations. It considers only the
+// policies of networks that c creates, edits or deletes.
 func (c *Change) EgressTargets(v *View) (ids []string) {
 	if c.Repair {
 		return nil

@@ -27,9 +27,9 @@ const (
 	OldHosts
 )
 
-// EgressWarnings returns the warnings about an egress policy that depend on more than its network: names from hosts
-// files, containers of other networks, and hosts of an earlier release. The containers callback returns the labels of a
-// network's containers on all hosts.
+// EgressWarnings returns warnings about the egress policy p that need information from outside its network n. They cover
+// allowed names that are in hosts files, destinations in other networks that match no container, and options that older
+// hosts ignore. The containers callback returns the labels of a network's containers on all hosts.
 func (v *View) EgressWarnings(n *Network, p *Policy, containers func(networkID string) []map[string]string) (out []Warning) {
 	if p.Egress == nil {
 		return nil
@@ -75,8 +75,9 @@ func (v *View) hostsEntries(n *Network, p *Policy) map[string]string {
 	return out
 }
 
-// hostsFileWarning returns a warning with advice if d names a hosts file entry, which containers resolve without a DNS
-// query. It returns "" for other destinations, and if the policy also allows the address.
+// hostsFileWarning returns a warning if the DNS name in destination d is in the containers' hosts file. Containers send
+// no DNS query for such a name, so the firewall never opens for its address. The result is "" if the name is not in the
+// hosts file, or if the policy also allows the address directly.
 func (v *View) hostsFileWarning(n *Network, p *Policy, d Destination, entries map[string]string) string {
 	name := d.Name
 	if suffix, wildcard := strings.CutPrefix(d.Name, "*"); wildcard {

@@ -53,7 +53,7 @@ func (e *Error) Is(target error) bool {
 	return ok && kind == e.Kind
 }
 
-// E returns an error of the given kind. With a nil cause the kind is the cause.
+// E returns an error of the given kind for the operation op. If cause is nil, the error wraps the kind itself.
 func E(op string, kind Kind, cause error) error {
 	if cause == nil {
 		cause = kind

@@ -85,9 +85,9 @@ func (v *View) HostsBelow(format int) []string {
 	return slices.Compact(names)
 }
 
-// Require returns an Unsupported error, naming the outdated hosts, if any host is too old for a requirement in the
-// wanted list. It skips requirements that are also in the existing list, which are already in use, so that a downgraded
-// host does not block unrelated changes.
+// Require returns an Unsupported error if any host is too old for a requirement in the "wanted" list. The error names
+// the outdated hosts. Requirements that are also in the "existing" list are already in use and are not checked, so that
+// a downgraded host does not block unrelated changes.
 func (v *View) Require(wanted, existing []Requirement) error {
 	for _, r := range wanted {
 		if hosts := v.HostsBelow(r.Format); len(hosts) > 0 && !slices.Contains(existing, r) {

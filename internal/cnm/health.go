@@ -25,7 +25,8 @@ type (
 // remoteService identifies a service owned by another host, with its health check.
 type remoteService struct{ id, check string }
 
-// serviceIndex is part of Records, and guarded by its lock.
+// serviceIndex indexes services, their backends and the backends' health. It is embedded in Records, whose lock guards
+// it.
 type serviceIndex struct {
 	// services and backends index this host's endpoints by network and name, then by endpoint ID. A backend is listed
 	// under each name in its MemberOf.
@@ -53,8 +54,8 @@ func ServiceCheck(v *View, networkID, name string) (check string, exists bool) {
 }
 
 // serviceCheck returns the health check of the service with the given name. If several services have that name, it
-// returns the check that sorts last, so a service with a check wins over one without. This keeps an automatically
-// created service from disabling another service's check when its name is one of that service's aliases.
+// returns the check that sorts last, so any check wins over none. Otherwise an automatically created service, which has
+// no check, could disable the check of a service that has the same name as an alias.
 func (r *Records) serviceCheck(key nameKey) (check string, exists bool) {
 	for _, service := range r.services[key] {
 		check, exists = max(check, service.HealthCheck), true
@@ -173,8 +174,8 @@ func remoteServices(e *Elsewhere) map[string][]remoteService {
 	return out
 }
 
-// putHealth applies c.Health and c.Drained, and computes the list that c.Backends returns. The caller has already
-// applied c.Endpoints.
+// putHealth applies the change's health check results (c.Health) and finished drains (c.Drained) to r. It also computes
+// the affected backends, which c.Backends later returns. The caller has already applied c.Endpoints.
 func (r *Records) putHealth(c *Change, changes backendChanges) {
 	for _, p := range c.Health {
 		h := p.one()

@@ -27,8 +27,8 @@ type IngressTunnel struct {
 type IngressPeer struct {
 	// ID is the host's engine ID.
 	ID string `json:"id"`
-	// Number identifies the host in connection marks, starting at 1. It must not change while connections are open. It
-	// is zero in an idle tunnel.
+	// Number identifies the peer host in conntrack marks, and starts at 1. It must not change while connections are open.
+	// It is zero if the tunnel carries only probes (IngressTunnel.Idle).
 	Number int `json:"number"`
 	// Address is the host's VTEP, and Sources are the addresses that it may send from.
 	Address netip.Addr   `json:"address"`
@@ -60,8 +60,8 @@ func (t IngressTunnel) Prefixes() (four, six netip.Prefix) {
 	return netip.MustParsePrefix("247.88.0.0/16"), netip.MustParsePrefix("fd48:abaf:7438::/64")
 }
 
-// Addresses returns the IPv4 and IPv6 addresses, within [IngressTunnel.Prefixes], that stand for the given peer host in
-// this host's routes to the tunnel.
+// Addresses returns the IPv4 and IPv6 addresses that represent the given peer host in this host's routes through the
+// tunnel. They lie within [IngressTunnel.Prefixes].
 func (t IngressTunnel) Addresses(peer IngressPeer) (four, six netip.Addr) {
 	prefix4, prefix6 := t.Prefixes()
 	bytes4, bytes6 := prefix4.Addr().As4(), prefix6.Addr().As16()

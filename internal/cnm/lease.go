@@ -60,8 +60,8 @@ func (l *Lease) Due(now time.Time) bool { return !l.Renew.IsZero() && !now.Befor
 // Ended reports whether the lease has expired.
 func (l *Lease) Ended(now time.Time) bool { return !l.End.IsZero() && !now.Before(l.End) }
 
-// Lender is an IPAM driver that leases addresses from DHCP servers on the network's segment. Its RequestAddress serves
-// only gateway requests.
+// Lender is an IPAM driver that leases addresses from DHCP servers on the network's LAN segment. Endpoint addresses come
+// from its Lease method. Its RequestAddress method is used only for the gateway's address.
 type Lender interface {
 	IPAM
 	// Lease acquires or renews a DHCP lease, and returns it as the server granted it. If the given lease has no Server,
@@ -84,7 +84,7 @@ type ClientSockets interface {
 // ClientSocket exchanges one DHCP client's messages with the servers on a segment. It receives the replies of a single
 // transaction.
 type ClientSocket interface {
-	// MAC returns the address of the host's link.
+	// MAC returns the MAC address of the host interface.
 	MAC() netstate.MAC
 	// MTU returns the MTU of the host interface, in bytes.
 	MTU() int

@@ -11,18 +11,19 @@ import (
 // once delivered.
 type Message struct {
 	Schema int `json:"schema"`
-	// Driver is the plugin that created Network and, if it is not nil, Endpoint. It is empty in messages to IPAM
-	// drivers.
+	// Driver is the name of the network plugin that created the message's Network and Endpoint. It is empty in messages to
+	// IPAM drivers.
 	Driver   string    `json:"driver,omitempty"`
 	Network  *Network  `json:"network,omitempty"`
 	Endpoint *Endpoint `json:"endpoint,omitempty"`
 	// Left is true if the plugin must be told that Endpoint has left its sandbox.
 	Left bool `json:"left,omitempty"`
-	// Ended is true if Endpoint was deleted or, if Endpoint is nil, Network was.
+	// Ended is true if the message reports a deletion. The deleted object is Endpoint if that is set, and otherwise
+	// Network.
 	Ended bool `json:"ended,omitempty"`
 
-	// Claim is set in messages to the cluster store. It names the operation on Network that may be half done: written
-	// only to the cluster store, or only to this host's records.
+	// Claim is set in messages to the cluster store, and names an operation on Network that may have been interrupted.
+	// Such an operation may have updated only the cluster store, or only this host's records.
 	Claim Claim `json:"claim,omitempty"`
 	// NotBefore is the earliest time at which an unfinished move of an endpoint to another host (ClaimMove) is rolled
 	// back.
@@ -38,17 +39,17 @@ type Message struct {
 // Claim identifies the kind of a pending change to a network in the cluster store.
 type Claim string
 
-// Kinds of Claim. After an interrupted operation, the cluster store is corrected to match this host's local records. A
-// creation or deletion of a network is undone there unless the local records show it too. For ClaimPolicies, the local
-// policies are written to the cluster store.
+// These are the operations on a network that a Claim can name. After an interrupted operation, the cluster store is
+// corrected to match this host's local records. A creation or deletion that reached only the cluster store is undone.
+// For ClaimPolicies, the local policies are written to the cluster store.
 const (
 	ClaimCreate   Claim = "create"
 	ClaimDelete   Claim = "delete"
 	ClaimPolicies Claim = "policies"
 )
 
-// ClaimMove marks an Endpoint that this host deleted so that another host could create it. If no host has it, it is
-// re-created here.
+// ClaimMove marks a move of the message's Endpoint: this host deleted the endpoint so that another host could create it.
+// If no host ends up with the endpoint, this host creates it again.
 const ClaimMove Claim = "move"
 
 // Key returns the message's outbox key; a newer message replaces an older one with the same key. In key order,

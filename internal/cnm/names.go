@@ -11,8 +11,8 @@ import (
 
 // This file lists the containers and services of a network on all hosts. DNS, VIPs, published services and diagnosis all use this list.
 
-// Reasons why a backend gets no new connections. Failed health checks and health reported by the container runtime use
-// other texts.
+// These are the fixed reasons why a backend gets no new connections. Other reasons are possible: they describe a failed
+// health check, or the state that the container runtime reports.
 const (
 	BackendDisabled  = "disabled"
 	BackendDraining  = "draining"
@@ -21,8 +21,8 @@ const (
 	BackendUnchecked = "it is not checked yet"
 )
 
-// Named describes, for DNS and load balancing, a service or an endpoint that is in a sandbox, on any host. A service's
-// backends are the endpoints that share one of its names.
+// Named holds the data that DNS and load balancing need about a service, or about an endpoint in a sandbox, on any host.
+// A service's backends are the endpoints that share one of the service's names.
 type Named struct {
 	// ID is the endpoint ID. Host is the engine ID of the endpoint's host, and empty for this host.
 	ID, Host string
@@ -49,8 +49,8 @@ func (n Named) Equal(o Named) bool {
 		slices.Equal(n.Names, o.Names) && slices.Equal(n.Addresses, o.Addresses) && n.ServiceOptions.Equal(o.ServiceOptions) && maps.Equal(n.Withheld, o.Withheld)
 }
 
-// ServedBy reports whether member is a backend of the service n. If it is a backend that gets no new connections, the
-// withheld result gives the reason.
+// ServedBy reports whether member is a backend of the service n. If the backend currently gets no new connections, the
+// second result gives the reason.
 func (n Named) ServedBy(member Named) (is bool, withheld string) {
 	for _, name := range n.Names {
 		if !member.Service && slices.Contains(member.Names, name) {

@@ -107,7 +107,7 @@ func (e *Endpoint) AddNames(names ...string) {
 // SetAddresses sets the draft's requested addresses. For a zero Addr, the IPAM driver chooses one.
 func (e *Endpoint) SetAddresses(ipv4, ipv6 netip.Addr, linkLocal []netip.Addr) {
 	ipv4, ipv6 = ipv4.Unmap(), ipv6.Unmap()
-	// Allocation later replaces these prefix lengths with the subnet's.
+	// Use full-length prefixes for now. Address allocation replaces the lengths with the subnet's prefix length.
 	e.IPv4, e.IPv6, e.LinkLocal = netip.PrefixFrom(ipv4, ipv4.BitLen()), netip.PrefixFrom(ipv6, ipv6.BitLen()), nil
 	for _, address := range linkLocal {
 		bits := 64 // RFC 4291 section 2.5.6

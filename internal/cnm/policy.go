@@ -21,11 +21,12 @@ type Policy struct {
 	// Name is unique in the network.
 	Name    string    `json:"name"`
 	Created time.Time `json:"created"`
-	// Labels belong to the user; nothing here interprets them.
+	// Labels are key-value metadata of the policy itself. They do not affect which traffic it allows.
 	Labels map[string]string `json:"labels,omitempty"`
 	// Number identifies the policy in firewall rules. It is zero in drafts.
 	Number uint32 `json:"number"`
-	// To selects the containers with all of these labels; without any it selects the whole network.
+	// To selects the containers that the policy applies to: those with all of these labels. If To is empty, the policy
+	// applies to all containers in the network.
 	To map[string]string `json:"to,omitempty"`
 	// From lists the allowed sources. An empty list allows none.
 	From []PolicyPeer `json:"from,omitempty"`
@@ -356,9 +357,9 @@ func (p *Policy) Names(labels map[string]string, networks []string) bool {
 	})
 }
 
-// Selected reports whether a selector (the by parameter) matches a container's labels (the has parameter). Every label
-// of the selector must be present with the same value. For LabelName, it is enough that one line of the container's
-// value is equal.
+// Selected reports whether a selector (the "by" parameter) matches a container's labels (the "has" parameter). The
+// container must have every label of the selector, with the same value. The container's LabelName value lists several
+// names, one per line, and matches if any of them equals the selector's value.
 func Selected(by, has map[string]string) bool {
 	for key, value := range by {
 		there, is := has[key]

@@ -53,10 +53,10 @@ func MergePorts(ports []PolicyPorts) (out []PolicyPorts) {
 	return out
 }
 
-// InheritedFrom returns the endpoints whose ingress policies also apply to published-port traffic that enters a
-// container through the entry endpoint. The members parameter lists the container's endpoints. The result has the first
-// one that joined with external access, and those on overlay networks, but never entry itself. Applying their policies
-// ensures that connecting the container to another network never opens a port.
+// InheritedFrom returns a container's other endpoints whose ingress policies also apply to published-port traffic that
+// arrives at the endpoint entry. The members parameter lists all the container's endpoints. The result contains the
+// earliest-joined endpoint with external access, and every endpoint on an overlay network. It never contains entry.
+// Applying these policies ensures that connecting the container to another network never opens a port.
 func InheritedFrom(members []*Endpoint, entry *Endpoint) (out []*Endpoint) {
 	first := true
 	for _, ep := range slices.SortedStableFunc(slices.Values(members), func(a, b *Endpoint) int { return cmp.Compare(a.Order, b.Order) }) {
@@ -79,8 +79,8 @@ func RightsOf(ep *Endpoint, sb *Sandbox) string {
 	}
 	labels, sum := LabelsOf(ep, sb), sha256.New()
 	if id := ep.Labels[LabelCNIContainer]; id != "" && ep.Labels[LabelPodmanName] != "" {
-		// podman reports labels only after the address is allocated. They never change for one container, so hash its ID
-		// and name instead.
+		// podman reports a container's labels only after its address is allocated. A container's labels never change, so
+		// hash the container's ID and name in their place.
 		labels = map[string]string{LabelCNIContainer: id, LabelPodmanName: ep.Labels[LabelPodmanName]}
 	}
 	for _, key := range slices.Sorted(maps.Keys(labels)) {
@@ -92,8 +92,8 @@ func RightsOf(ep *Endpoint, sb *Sandbox) string {
 	return hex.EncodeToString(sum.Sum(nil)[:16])
 }
 
-// SamePolicies reports whether two records of a network have the same policies at the same revision. Each host numbers policies
-// by itself, so their numbers do not count.
+// SamePolicies reports whether two records of a network have the same policies at the same revision. It ignores
+// Policy.Number, because each host assigns its own numbers.
 func SamePolicies(a, b *Network) bool {
 	return a.PolicyRevision == b.PolicyRevision && a.Source == b.Source && a.HostAccess == b.HostAccess && slices.EqualFunc(a.Policies, b.Policies, func(p, q Policy) bool {
 		p.Number, q.Number = 0, 0

@@ -62,8 +62,8 @@ func peerPrefixes(v *View, own *Network, peer PolicyPeer) (out []netip.Prefix) {
 	case peer.Network == "":
 		return nil
 	}
-	// Naming the policy's own network allows only its containers, not its subnets: those include the host's address,
-	// which outside clients can appear to come from.
+	// If a policy names its own network as a source, allow only the network's containers, not its subnets. The subnets
+	// include the host's address, and traffic from outside clients can arrive with that source address.
 	if n := v.NetworkByName(peer.Network); n != nil && n.ID != own.ID {
 		for _, subnet := range slices.Concat(n.Subnets4, n.Subnets6) {
 			out = append(out, subnet.Pool.Prefix.Masked())
@@ -92,7 +92,8 @@ type Sender struct {
 
 // PolicyVerdict is the result of ingress policies for a packet.
 type PolicyVerdict struct {
-	// Selecting are the rules that apply to the destination. Allowing are those of them that allow the packet.
+	// Selecting holds the rules that apply to the packet's destination. Allowing holds the subset of Selecting that allows
+	// the packet.
 	Selecting, Allowing Rules
 }
 

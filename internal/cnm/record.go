@@ -38,7 +38,7 @@ type Network struct {
 	Driver  string    `json:"driver"`
 	Scope   Scope     `json:"scope"`
 	Created time.Time `json:"created"`
-	// Labels belong to the user; nothing here interprets them.
+	// Labels are the network's key-value metadata. They do not affect its kernel state.
 	Labels map[string]string `json:"labels,omitempty"`
 	// Options are driver-specific options, validated by the driver.
 	Options map[string]string `json:"options,omitempty"`
@@ -154,7 +154,7 @@ type Endpoint struct {
 	Name      string    `json:"name"`
 	NetworkID string    `json:"networkID"`
 	Created   time.Time `json:"created"`
-	// Labels belong to the user; nothing here interprets them.
+	// Labels are the endpoint's key-value metadata. Policies can select the endpoint by them.
 	Labels map[string]string `json:"labels,omitempty"`
 	// Source is the absolute path of the file that declared the object, if there is one.
 	Source string `json:"source,omitempty"`
@@ -282,8 +282,8 @@ type PortBinding struct {
 	Proxy bool `json:"proxy,omitempty"`
 	// Held is true if the caller binds the host port itself, so the engine must not reserve it with a socket.
 	Held bool `json:"held,omitempty"`
-	// Floating, on a service's port, makes HostIP a floating address: it is assigned to one live host on its LAN
-	// segment at a time.
+	// Floating makes HostIP a floating address, which is held by one live host of its LAN segment at a time. Only a
+	// service's ports may set it.
 	Floating bool `json:"floating,omitempty"`
 }
 
@@ -320,14 +320,14 @@ type Sandbox struct {
 	FlatNamespace `json:"-"`
 	// Ingress is true if the sandbox is this host's load balancer in a swarm's ingress network.
 	Ingress bool `json:"ingress,omitempty"`
-	// Access is set, by the engine, only on sandboxes that route for the host's own processes or for a WireGuard peer
-	// instead of holding a container.
+	// Access is set on a sandbox that holds no container and acts as a router, either for the host's own processes or for
+	// a WireGuard peer. Only the engine sets this field.
 	Access Access `json:"access,omitzero"`
 
 	Hostname   string `json:"hostname,omitempty"`
 	Domainname string `json:"domainname,omitempty"`
-	// HostsPath and ResolvConfPath locate the container's hosts and resolv.conf files. The Origin paths are the files
-	// they are generated from; empty means the host's.
+	// HostsPath and ResolvConfPath are the paths of the container's hosts and resolv.conf files. These files are generated
+	// from OriginHostsPath and OriginResolvConfPath. An empty origin path means the host's own file.
 	HostsPath            string         `json:"hostsPath,omitempty"`
 	OriginHostsPath      string         `json:"originHostsPath,omitempty"`
 	ResolvConfPath       string         `json:"resolvConfPath,omitempty"`
@@ -369,7 +369,8 @@ const (
 	// Bound is a namespace that a runtime has created and reported (it was Awaited until then). The engine bind-mounts
 	// it at a path of its own, which it removes with the sandbox.
 	Bound NamespaceKind = "bound"
-	// Given is an existing namespace at a path chosen by its creator, who also removes it and the container's files.
+	// Given is an existing namespace that the caller provides by path. The caller is responsible for removing the
+	// namespace and the container's files.
 	Given NamespaceKind = "given"
 	// HostNamespace is the host's own network namespace.
 	HostNamespace NamespaceKind = "host"

@@ -21,7 +21,7 @@ type Remote struct {
 	// ones are empty while the endpoint is in no sandbox.
 	Names     []string     `json:"names,omitempty"`
 	Addresses []netip.Addr `json:"addresses,omitempty"`
-	// MAC is the endpoint's MAC address. Its frames are tunnelled to Host, the VTEP address of its host.
+	// MAC is the endpoint's MAC address. Frames for this address are tunnelled to the VTEP address in the Host field.
 	MAC netstate.MAC `json:"mac,omitzero"`
 	// Bits is the prefix length of the first address. It is set only for endpoints learned through Swarm gossip.
 	Bits int `json:"-"`

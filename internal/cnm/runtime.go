@@ -37,10 +37,10 @@ type Runtime struct {
 
 // Uplink is a container's interface on a bridge of its runtime.
 type Uplink struct {
-	// Gateway is the name of the host's end of the veth pair, on which policies are enforced. It is set only if the
-	// bridge serves solely for external access, like Docker's gateway bridge.
+	// Gateway is the interface name of the veth pair's host end, where policies are enforced. It is set only if the
+	// runtime's bridge is used for nothing but external access, like Docker's gateway bridge.
 	Gateway string `json:"gateway,omitempty"`
-	// MAC is the address of the container's end of the veth pair, if Gateway is set.
+	// MAC is the MAC address of the container's end of the veth pair. It is set only if the Gateway field is set.
 	MAC netstate.MAC `json:"mac,omitzero"`
 	// IPv4 and IPv6 are the container's addresses on the bridge; zero for a family without one.
 	IPv4 netip.Addr `json:"ipv4,omitzero"`
@@ -59,7 +59,8 @@ const LabelRuntimeLabels = "dnet.labels"
 
 // Values of LabelRuntimeLabels.
 const (
-	// LabelsPending means that the labels are still being fetched from the runtime. See Selecting.
+	// LabelsPending means that the container's labels are still being fetched from the runtime. See [Selecting] for how
+	// ingress policies treat the container meanwhile.
 	LabelsPending = "pending"
 	// LabelsUnavailable says that the runtime has no API socket to ask.
 	LabelsUnavailable = "unavailable"
@@ -81,7 +82,7 @@ func WantsFullPath(ep *Endpoint, sb *Sandbox) bool {
 	return value != "" && value != "false"
 }
 
-// Labels of endpoints that the CNI and netavark plugins create.
+// The CNI and netavark plugins set these labels on the endpoints that they create.
 const (
 	// LabelCNIContainer holds the container's ID.
 	LabelCNIContainer = "cni.container"
@@ -93,9 +94,9 @@ const (
 // moves the interfaces.
 const LabelEngineNamespace = "dnet.plugin.key"
 
-// LabelLocalNames is the label that lists, separated by spaces, the names that Docker's DNS server has for an endpoint
-// on a single-host network. Our DNS server answers them for containers under an egress policy, which cannot reach
-// Docker's server. Unlike aliases, these names are not matched by policies or services.
+// LabelLocalNames is a label on an endpoint of a single-host network. It lists the endpoint's names in Docker's DNS
+// server, separated by spaces. Containers under an egress policy cannot reach Docker's server, so our DNS server
+// resolves these names for them. Unlike aliases, these names are not matched by policies or services.
 const LabelLocalNames = "dnet.plugin.names"
 
 // LabelIgnored is a label on a Docker container's endpoint. It describes an option that was set on the network in Docker

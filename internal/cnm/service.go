@@ -27,7 +27,7 @@ type ServiceOptions struct {
 	IngressHosts []string `json:"ingressHosts,omitempty"`
 }
 
-// ServicePort is a port of a service that has a name, such as "http".
+// ServicePort is a named port of a service, such as "http".
 type ServicePort struct {
 	Name string `json:"name"`
 	Port

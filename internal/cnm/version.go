@@ -14,8 +14,8 @@ func CheckVersion(stored, highest int) error {
 	return nil
 }
 
-// MarshalList encodes structs as a JSON array and adds the field "version" to each. The array has
-// no envelope, so releases that know no version still read it.
+// MarshalList encodes structs as a JSON array, and adds a "version" field to each element. The array is not wrapped in a
+// versioned object, so that older releases, which expect a bare array, can still read it.
 func MarshalList[T any](list []T, version int) ([]byte, error) {
 	text, err := json.Marshal(list)
 	if err != nil {

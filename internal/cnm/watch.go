@@ -5,8 +5,7 @@ import (
 	"iter"
 )
 
-// Watcher is a Store that can be watched for changes. It is optional: a store of one
-// process does not need it.
+// Watcher is a Store that can be watched for changes. A store that only one process uses need not implement it.
 type Watcher interface {
 	// Watch first yields every entry below prefix as a change, even if there are none, and then yields changes as they
 	// are committed. The writes of one Update are never split across two yields.
