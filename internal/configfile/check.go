@@ -63,7 +63,7 @@ func (f *File) Check() error {
 	return found.Err()
 }
 
-// Check returns the problems with the [daemon] settings. Elements may be nil.
+// Check validates the [daemon] settings. The returned list may contain nil errors, for checks that passed.
 func (d *Daemon) Check() Problems {
 	found := Problems{
 		CheckPath("data dir", d.DataDir),

@@ -40,8 +40,8 @@ type Dnet struct {
 	// TLSCACert, TLSCert and TLSKey are paths of PEM files: the CA that signs client certificates, and the daemon's own
 	// certificate and key. Set all three or none.
 	TLSCACert, TLSCert, TLSKey string
-	// TokenFile is the path of a file with the token that TCP clients must send. Only its owner may have access to it.
-	// Empty means no token.
+	// TokenFile is the path of a file with the token that TCP clients must send. The file must be accessible only to its
+	// owner. If TokenFile is empty, no token is required.
 	TokenFile string
 	// Insecure allows TCP listeners on loopback addresses without TLS or a token. Every local user can then control the
 	// daemon, as root can.
@@ -63,8 +63,7 @@ type Dnet struct {
 	DNS string
 	// ServiceMask selects the connection mark bits that published service ports may use. Empty means "0xff000000".
 	ServiceMask string
-	// DistrustImageLabels keeps the labels that a container inherits from its image from giving it access under any
-	// policy.
+	// DistrustImageLabels prevents labels that a container inherits from its image from granting it access in policies.
 	DistrustImageLabels bool
 	// DefaultBindingIP is the host address for containers' published ports when neither the
 	// port nor its network names one. Empty means all addresses.
@@ -87,7 +86,7 @@ type Dnet struct {
 	MaxConnections int
 }
 
-// Check returns the problems with the [dnet] settings. Elements may be nil.
+// Check validates the [dnet] settings. The returned list may contain nil errors, for checks that passed.
 func (d *Dnet) Check() Problems {
 	found := Problems{
 		CheckPath("CA certificate", d.TLSCACert), CheckPath("certificate", d.TLSCert),

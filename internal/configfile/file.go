@@ -102,7 +102,7 @@ type Scopes struct {
 	Local  Scope
 }
 
-// Scope configures the store of one scope.
+// Scope configures one of the two stores: the global store or the local store.
 type Scope struct{ Client Client }
 
 // Client holds a store's provider and address. The zero Client means no store.

@@ -109,9 +109,9 @@ func hint(known []string, name string) string {
 	}))
 }
 
-// locate returns the line on which each key starts, or nil if the text is too long. The decoder does not record
-// positions, so locate decodes ever longer prefixes of the text. When a key first appears in a valid prefix, it starts
-// on the line after the previous valid prefix.
+// locate returns the line number on which each TOML key starts, or nil if the text is too long. The decoder does not
+// record positions, so locate decodes the first line, then the first two lines, and so on. A key that is new in one
+// successful decode starts on the line after the end of the previous successful decode.
 func locate(text string) map[string]int {
 	lines := strings.SplitAfter(text, "\n")
 	if len(lines) > maxLines || len(text) > maxBytes {
