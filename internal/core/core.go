@@ -258,8 +258,8 @@ func (c *Core) storeAndApply(ctx context.Context, u *undo.Stack, change *cnm.Cha
 	return err
 }
 
-// markNoWait sets NoWait on the deletion of veth pairs whose peer namespace is being removed too, so that the caller
-// does not wait for them.
+// markNoWait sets NoWait on each veth deletion whose container namespace the change also removes. The commit then does
+// not wait for the kernel to finish deleting those links.
 func markNoWait(change *cnm.Change) {
 	leaves := make(map[string]bool)
 	for _, p := range change.Sandboxes {
@@ -276,11 +276,13 @@ func markNoWait(change *cnm.Change) {
 	}
 }
 
-// recordFirst reports whether the store must be written before the kernel is changed. That is needed in two cases.
+// recordFirst reports whether the store must be written before the kernel is changed. That is needed in two cases:
 //
-// One is a change that removes something: if the store write fails, as on a full disk, the container must not have been
-// disrupted already. The other is a change that creates something in a container, other than on the end of a new veth
-// pair. Only links on the host are marked as ours, so a restart could not find that object without its record.
+// First, the change removes something. If the store write then fails, as on a full disk, the container must still be
+// intact.
+//
+// Second, the change creates an object inside a container, on an interface that is not part of a new veth pair. Only
+// links on the host are marked as ours, so a restart could not find that object without its record.
 func recordFirst(change *cnm.Change) bool {
 	pairs := make(map[netstate.Peer]bool)
 	for _, c := range change.Applied {

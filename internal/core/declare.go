@@ -25,8 +25,8 @@ type Declared struct {
 	Containers map[string]DeclaredContainer
 	// Source is the absolute path of the declaration's file; empty if there is none.
 	Source string
-	// DefaultOwner is true if the user gave no Owner, so that it was derived from a name that unrelated files may share.
-	// An object is then deleted only if it came from the same Source file.
+	// DefaultOwner is true if the user did not specify Owner and a default was used. Unrelated files may get the same
+	// default, so the declaration then deletes only objects that came from its own file (Source).
 	DefaultOwner bool
 	// Keep lists objects that must not be deleted although the declaration omits them, in the form "networks/web",
 	// "networks/web/policies/db", "services/db" or "containers/www".
@@ -34,7 +34,7 @@ type Declared struct {
 	// Rollback is true if the declaration restores an earlier state. The stricter validation of new input is then
 	// skipped.
 	Rollback bool
-	// Warn, if set, receives warnings about a declaration that is accepted.
+	// Warn, if not nil, is called with each problem that is not serious enough to reject the declaration.
 	Warn func(text string)
 }
 
@@ -64,7 +64,7 @@ type DeclaredEndpoint struct {
 // Verb is the action that a [Step] takes on its object.
 type Verb string
 
-// Verbs of steps.
+// These are the actions that a [Step] can take.
 const (
 	Create Verb = "create"
 	Edit   Verb = "change"
@@ -124,8 +124,8 @@ func (c *Core) Declare(ctx context.Context, d *Declared) ([]Step, error) {
 	return steps, err
 }
 
-// Unchanged reports whether a change returned by Plan touches no record. A plan without steps may still update the
-// Source field of a record.
+// Unchanged reports whether a change returned by Plan modifies no record. An empty list of steps does not imply this,
+// because the change may still update a record's Source field.
 func Unchanged(c *cnm.Change) bool { return len(c.Networks)+len(c.Endpoints)+len(c.Sandboxes) == 0 }
 
 // locksOf returns the locks of all records in a change. New records are locked too, because other operations can learn
@@ -328,8 +328,7 @@ func (p *planner) find() []foundEndpoint {
 			p.refuse(f.Where, cnm.NotFound, f.step, "no such container; start it first, or omit it")
 			continue
 		} else if f.was = p.attached[inNetwork{f.network.ID, f.sandbox.ID}]; f.was == nil {
-			// An earlier apply may have created the endpoint, which has since been detached from its container. Reuse
-			// it.
+			// Reuse a detached endpoint of the same name if an earlier apply of this declaration created it.
 			if ep := p.named[inNetwork{f.network.ID, f.endpointName()}]; ep != nil && ep.SandboxID == "" && !ep.Balanced && p.owns(ep.Labels) {
 				f.was = ep
 			}
@@ -376,7 +375,7 @@ func (p *planner) prune(networks []*cnm.Network) {
 			others[ep.NetworkID] = append(others[ep.NetworkID], ep.Name)
 		}
 	}
-	// The view returns endpoints in no particular order.
+	// Sort the deletions to make the plan deterministic; View.Endpoints returns endpoints in no particular order.
 	slices.SortFunc(p.change.Endpoints, func(a, b cnm.Pair[cnm.Endpoint]) int { return compareIDs(a.Was, b.Was) })
 	slices.SortFunc(p.steps, Step.compare)
 	for _, n := range networks {

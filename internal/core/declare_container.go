@@ -22,8 +22,8 @@ func (p *planner) containers(attachments []foundEndpoint) {
 	declared := make(map[string]DeclaredContainer)
 	maps.Copy(declared, p.Containers)
 	for _, f := range attachments {
-		// Ports cannot be published on an overlay network, so treat them as ports of the whole container, which are
-		// published through its gateway network.
+		// Ports cannot be published on an overlay network. Move the attachment's ports to the container as a whole, which
+		// publishes them through its gateway network.
 		if f.sandbox != nil && f.network.Driver == "overlay" && (f.was == nil || p.owns(f.was.Labels)) {
 			c := declared[f.Container]
 			c.Ports = slices.Concat(c.Ports, f.PortBindings)

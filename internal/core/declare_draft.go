@@ -94,8 +94,8 @@ func (d *Declared) checkPeers(v *cnm.View) error {
 }
 
 // CheckPeers returns an error if policy p names a network that does not exist, because a mistyped name would silently
-// allow no traffic. The parameter "all" lists the existing networks, and "of" is the network that has the policy. A
-// cluster network's policy may name only cluster networks.
+// allow no traffic. It also returns an error if a cluster network's policy names a local network. The "of" parameter is
+// the network that p belongs to, and the "all" parameter lists the existing networks.
 func CheckPeers(of *cnm.Network, p *cnm.Policy, all []*cnm.Network) error {
 	named := p.NamedNetworks()
 	for _, peer := range p.From {

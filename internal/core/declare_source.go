@@ -23,9 +23,9 @@ func (p *planner) controls(source string) bool {
 	return !p.DefaultOwner || source != "" && source == p.Source
 }
 
-// removes reports whether to delete an object that carries the declaration's Owner label but is no longer declared. It
-// warns if the object is kept because it came from a different or unknown file. The path argument identifies the object
-// as in Declared.Keep, such as "networks/web".
+// removes reports whether to delete an object that has the declaration's Owner label but is no longer declared. It warns
+// if the object is kept because it came from a different or unknown file. The path parameter is the object's name in the
+// syntax of Declared.Keep, such as "networks/web".
 func (p *planner) removes(subject, path, source string) bool {
 	switch {
 	case p.Add || p.keep[path]:
@@ -40,8 +40,8 @@ func (p *planner) removes(subject, path, source string) bool {
 }
 
 // sourceAfter returns the path of the source file to record for a declared object. The source parameter is the path that
-// is recorded now. It is replaced by the declaration's own file if it is empty, or if the user set Declared.Owner
-// explicitly. A rollback never replaces it.
+// is recorded now. The result is the declaration's own file if no path is recorded yet, or if the user set
+// Declared.Owner explicitly. A rollback always keeps the recorded path.
 func (p *planner) sourceAfter(source string) string {
 	if p.Source == "" || p.Rollback || source != "" && p.DefaultOwner {
 		return source

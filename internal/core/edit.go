@@ -16,7 +16,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// This file defines the basic operations on records. The features allocate whatever the new records need.
+// This file defines the basic operations on records. Resources for new records, such as addresses and ports, are
+// allocated later by the stages of the commit pipeline (cnm.Feature).
 
 // CreateNetwork creates a network from a draft; a global-scope network is created on all hosts. Set the parameter named
 // "here" to add only this host's copy of a network that another host has created.
@@ -81,9 +82,9 @@ func sortPolicies(all []cnm.Policy) {
 	slices.SortFunc(all, func(a, b cnm.Policy) int { return strings.Compare(a.Name, b.Name) })
 }
 
-// TakePolicies copies the policies and the fields Source and HostAccess from a network's record in the cluster store to
-// this host's copy. The read function must fetch that record; if it returns nil, nothing changes. That function runs
-// with the network locked, so that the fetched record cannot be older than a change made by this host.
+// TakePolicies copies Policies, Source and HostAccess from a network's record in the cluster store to this host's copy
+// of the network. The read callback must fetch the record from the cluster store; if it returns nil, nothing changes.
+// The callback runs with the network locked, so its result cannot predate a change made by this host.
 func (c *Core) TakePolicies(ctx context.Context, id string, read func(own *cnm.Network) (*cnm.Network, error)) error {
 	return c.setPolicies(ctx, id, true, func(draft *cnm.Network) error {
 		there, err := read(draft)
@@ -137,7 +138,7 @@ func (c *Core) CreateEndpoint(ctx context.Context, draft *cnm.Endpoint) error {
 	return err
 }
 
-// Attachment is an endpoint that joins a sandbox.
+// Attachment holds the arguments of [Core.Join]: an endpoint, and the sandbox that it joins.
 type Attachment struct {
 	Endpoint *cnm.Endpoint
 	Sandbox  *cnm.Sandbox
@@ -239,7 +240,8 @@ func FreeInterface(v *cnm.View, ep *cnm.Endpoint, sb *cnm.Sandbox, members []*cn
 	}
 }
 
-// interfacePrefix returns the container interface prefix option, under either of its two names.
+// interfacePrefix returns the network option that sets the prefix of interface names in containers, or "" if it is not
+// set. The option has two accepted keys.
 func interfacePrefix(options map[string]string) string {
 	for key, value := range options {
 		if key == "com.docker.network.container_iface_prefix" || strings.EqualFold(key, "ContainerIfacePrefix") {
@@ -253,8 +255,8 @@ func interfacePrefix(options map[string]string) string {
 // have at most 15 bytes.
 const handoverDigits = 11
 
-// WaitingInterface returns the temporary name of an endpoint's interface on the host, until another engine moves it
-// into the container.
+// WaitingInterface returns the temporary name that an endpoint's interface has on the host, before a container engine
+// such as Docker moves the interface into the container.
 func WaitingInterface(ep *cnm.Endpoint) string {
 	return "dnet" + ep.ID[:min(handoverDigits, len(ep.ID))]
 }
@@ -366,8 +368,8 @@ func (c *Core) ForgetService(ctx context.Context, id string) error {
 	return err
 }
 
-// WithNetwork calls do with the network locked, unless the network does not exist. It returns Conflict if another
-// operation holds the lock.
+// WithNetwork runs the callback while holding the network's lock. It does nothing if the network does not exist, and
+// returns Conflict if another operation holds the lock.
 func (c *Core) WithNetwork(ctx context.Context, id string, do func(*cnm.Network) error) error {
 	_, err := c.Do(ctx, Operation{Locks: lockNetwork(id), Try: true, Edit: func(v *cnm.View) (*cnm.Change, error) {
 		if n := v.Network(id); n != nil {

@@ -8,8 +8,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// fastPaths computes the desired eBPF fast path configuration from the rest of the desired kernel state. A firewall rule
-// that keeps a sandbox off the fast path does so for all of its endpoints.
+// fastPaths computes the desired eBPF fast path configuration from the rest of the desired kernel state. If a firewall
+// rule excludes a sandbox from the fast path, all of the sandbox's endpoints are excluded.
 func (c *Core) fastPaths(v *cnm.View, parts []netstate.Part) []netstate.Part {
 	if c.NoFastPath {
 		return nil
@@ -48,7 +48,8 @@ func (c *Core) withFastPaths(before, after *cnm.View, change *cnm.Change, there,
 			}
 			all = slices.Concat(parts, rest)
 		}
-		// The result of Change.Found may already include fast paths and may alias the desired state, so filter a copy.
+		// Remove existing fast paths, which parts may contain if it came from Change.Found. Filter a copy, because the slice
+		// may share memory with the desired state.
 		parts = slices.DeleteFunc(slices.Clone(parts), func(p netstate.Part) bool { return len(p.FastPaths) > 0 })
 		return append(parts, c.fastPaths(v, all)...), nil
 	}

@@ -73,8 +73,9 @@ func (f *found) of(owners []string, wanted []netstate.Part) []netstate.Part {
 	return handedOver(append(out, foreign), wanted)
 }
 
-// addForeign finds the observed host links that are in the desired state p but are not marked as ours, such as an
-// adopted bridge. It appends them, with their addresses and fast path state, to the foreign parameter.
+// addForeign looks for host links that the desired state p needs, and that exist without being marked as ours, such as a
+// bridge that the user created. It appends each link, with its addresses and fast path state, to the "foreign"
+// parameter.
 func (f *found) addForeign(foreign *netstate.Part, p netstate.Part) {
 	for _, wanted := range p.Links {
 		link, ok := f.hostLinks[wanted.Name]
@@ -95,8 +96,9 @@ func (f *found) addForeign(foreign *netstate.Part, p netstate.Part) {
 	}
 }
 
-// handedOver adds to the observed state the links that another engine has moved off the host, so that a repair leaves
-// them to that engine. A veth pair whose peer was moved then counts as intact.
+// handedOver returns the observed kernel state plus the links that a container engine such as Docker has moved into
+// containers. A repair then sees those links as present and does not recreate them. A veth pair with one moved end
+// counts as intact.
 func handedOver(observed, wanted []netstate.Part) []netstate.Part {
 	taken := make(map[netstate.Peer]bool)
 	for _, p := range wanted {

@@ -86,10 +86,10 @@ func (h *holdings) kinds(id string) []string {
 
 func ofScope(s Scope) Lock { return Lock{scopeLock, s.Kind + "/" + s.ID, s.Kind} }
 
-// Keep writes the rule sets that the describe function returns to the kernel. From then on it monitors them, and
-// restores them if another program changes them. The scope s identifies the rule sets: only the difference from the
-// previous call with the same scope is written. Calls with the same scope are serialized, so the newest state is applied
-// last. The describe function must not start an operation.
+// Keep writes rule sets to the kernel, then monitors them and restores them if another program changes them. The
+// describe callback returns the rule sets, and must not start an operation. The scope s identifies the rule sets: Keep
+// writes only the difference from the previous call with the same scope. Calls with the same scope are serialized, so
+// the newest state is applied last.
 func (c *Core) Keep(ctx context.Context, s Scope, describe func(*cnm.View) (Kept, error)) error {
 	release, err := c.locks.acquire(ctx, true, []Lock{ofScope(s)})
 	if err != nil {
@@ -117,19 +117,19 @@ func (c *Core) Hold(s Scope, k Kept) { c.kept.set(s, holding{k, true}) }
 
 const (
 	kindRestore = "deleted rules and peers"
-	// comparePause is the minimum time between two checks of all monitored tables. It is also how long a repair waits
-	// for one container.
+	// comparePause is the minimum time between two checks of all monitored tables. It is also the timeout for checking and
+	// restoring one container's tables during a repair.
 	comparePause = 5 * time.Second
 	// compareShare limits the time spent checking the monitored tables to 1/compareShare of the elapsed time.
 	compareShare = 200
-	// compareCost is the most time per namespace that is counted when measuring how long a check of the tables took.
-	// That duration determines the pause before the next check.
+	// compareCost caps the measured duration of a check of the monitored tables, per namespace checked. The capped
+	// duration determines the pause before the next check.
 	compareCost = 2 * time.Millisecond
 )
 
 // compare returns the kernel changes needed to restore the monitored tables of the given sandbox, or of the host if id
-// is empty. The found function, if not nil, is called for each group of tables (Scope) that differs, under that group's
-// lock. Unless the deep parameter is true, tables that are being written are skipped.
+// is empty. If the "found" callback is not nil, compare calls it for each Scope whose tables differ, while holding that
+// Scope's lock. Tables that are being written are waited for if the "deep" parameter is true, and skipped otherwise.
 func (c *Core) compare(ctx context.Context, id string, deep bool, found func(Scope, holding, netstate.Changes) error) (all netstate.Changes, err error) {
 	if id != "" && c.View().Sandbox(id) == nil {
 		if !c.UnderWay(id) && c.View().Sandbox(id) == nil { // Keep ran after the sandbox was deleted
@@ -189,8 +189,8 @@ func (c *Core) restore(ctx context.Context, id string) error {
 	return err
 }
 
-// Ended reports whether a sandbox or its namespace is gone. The namespace is removed first, and its mount point remains
-// as a plain file for a moment.
+// Ended reports whether a sandbox's record or its network namespace is gone. A deletion removes the namespace before the
+// record, and briefly leaves a plain file at the namespace's path.
 func (c *Core) Ended(ctx context.Context, sandboxID string) bool {
 	sb := c.View().Sandbox(sandboxID)
 	if sb == nil {
@@ -240,9 +240,9 @@ func (c *Core) pollKept(ctx context.Context) {
 	}
 }
 
-// pollPause returns how long to wait before the next check of the tables, given how many namespaces the last check
-// covered and how long it took. A slower check gives a longer pause. The time counted per namespace is capped, because
-// on a busy host most of it is spent waiting for the CPU, which is no reason to delay repairs.
+// pollPause returns how long to wait before the next check of the monitored tables. The pause grows with the duration of
+// the last check (elapsed), to limit CPU use. The duration is capped at compareCost per namespace checked. On a busy
+// host most of it is scheduling delay, which is no reason to postpone repairs.
 func pollPause(namespaces int, elapsed time.Duration) time.Duration {
 	return min(max(comparePause, compareShare*min(elapsed, time.Duration(namespaces)*compareCost)), lastPause)
 }

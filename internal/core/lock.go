@@ -109,7 +109,7 @@ func (l *locks) acquire(ctx context.Context, wait bool, wanted []Lock) (release 
 }
 
 func (h *held) take(ctx context.Context, wait bool) error {
-	// Otherwise select might take a free lock although ctx is done.
+	// Check ctx first. If ctx is done and the lock is free, the select below might still take the lock.
 	if err := ctx.Err(); err != nil {
 		return cnm.E("", cnm.Timeout, err)
 	}

@@ -21,7 +21,8 @@ func Alive(ctx context.Context, namespaces kernel.Namespaces, n cnm.Namespace) (
 	return is == n.Identity, err
 }
 
-// CheckNamespace returns NotFound if a sandbox's Given namespace is gone or now belongs to another container.
+// CheckNamespace returns NotFound if a sandbox's network namespace is gone or now belongs to another container. It
+// checks only caller-provided namespaces (kind cnm.Given).
 func CheckNamespace(ctx context.Context, namespaces kernel.Namespaces, sb *cnm.Sandbox) error {
 	if sb.Namespace.Kind != cnm.Given {
 		return nil

@@ -37,8 +37,9 @@ func Listed(v *cnm.View, sandboxID string) []*cnm.Endpoint {
 	return append(own, gateways...)
 }
 
-// OwnAddresses returns the addresses that a sandbox's name resolves to, in the order of [Listed]. Other containers
-// cannot reach its addresses on the default gateway network, so those are included only if it has no other address.
+// OwnAddresses returns the addresses that a sandbox's name resolves to, in the order of [Listed]. Addresses on the
+// default gateway network are unreachable for other containers, and are included only if the sandbox has no other
+// address.
 func OwnAddresses(v *cnm.View, sandboxID string) (out []netip.Addr) {
 	for _, ep := range Listed(v, sandboxID) {
 		if len(out) == 0 || !onGatewayNetwork(v, ep) {

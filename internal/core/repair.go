@@ -25,7 +25,7 @@ type Repair struct {
 	Sandbox string
 	// Progress, if not nil, is called after each network and sandbox. Calls are never concurrent.
 	Progress func(done, total int, subject string)
-	// Try skips objects that another operation has locked, and reports Conflict for them.
+	// Try makes the repair skip objects that another operation has locked, and return a Conflict error for them.
 	Try bool
 	// Keep reports whether a sandbox is still wanted. Nil keeps every sandbox whose namespace exists.
 	Keep func(*cnm.Sandbox) bool
@@ -48,8 +48,8 @@ func (r *Repair) Note(subject string, changes ...string) bool {
 	return !r.DryRun
 }
 
-// note records kernel changes as a difference. It omits sysctl writes without a Cause: those sysctls are rewritten
-// without being read, so the write does not show that they differed.
+// note records the given kernel changes as one Difference. It omits sysctl writes that have no Cause. Such sysctls are
+// rewritten without being read first, so a write does not mean that the value was wrong.
 func (r *Repair) note(subject string, changes netstate.Changes) {
 	var lines []string
 	for _, change := range changes {
@@ -113,8 +113,8 @@ func (c *Core) Repair(ctx context.Context, r *Repair) error {
 // RepairSome reconciles the kernel with the records of the given networks and sandboxes only.
 func (c *Core) RepairSome(ctx context.Context, r *Repair, networks []*cnm.Network, sandboxes []*cnm.Sandbox) error {
 	defer c.underWay.follow()()
-	// With an empty snapshot, each object's kernel state is read under its lock. That is best for a single object,
-	// because it is often being deleted, and then nothing needs reading.
+	// Start with an empty snapshot, so that each object's kernel state is read later, under its lock. For a single object
+	// this is cheaper: the object is often being deleted, and then needs no read at all.
 	s := &observation{}
 	if len(networks)+len(sandboxes) > 1 {
 		if all, _, err := c.look(ctx, sandboxes); err == nil { // fails if a sandbox is terminating
@@ -176,9 +176,9 @@ func (c *Core) repairAll(ctx context.Context, r *Repair, s *observation, network
 	return joinKinds(errs)
 }
 
-// repairBlocked retries the sandboxes whose repair failed because a resource was taken, as after a crash while a
-// published port was moving between containers. It clears their entries in errs on success. It first tries them all in
-// one change, because two of them may have swapped ports.
+// repairBlocked retries the sandboxes whose repair failed because a resource was in use. That can follow a crash while a
+// published port was moving between containers. It first retries all these sandboxes in one change, because two may have
+// swapped ports. When a retry succeeds, the sandbox's entry in errs is cleared.
 func (c *Core) repairBlocked(ctx context.Context, r *Repair, sandboxes []*cnm.Sandbox, errs []error) {
 	var blocked []int
 	for i, err := range errs {
@@ -234,7 +234,7 @@ func Whole(v *cnm.View, sandboxID string) *cnm.Change {
 	return change
 }
 
-// All returns a no-op change that covers all networks and sandboxes.
+// All returns a change that lists every network and sandbox without modifying any of them.
 func All(v *cnm.View) *cnm.Change {
 	change := &cnm.Change{}
 	for _, n := range v.Networks() {
@@ -278,9 +278,9 @@ func (c *Core) owners() map[string]any {
 	return out
 }
 
-// repairOne repairs the objects in one change. It rereads the kernel if their records have changed since the snapshot s,
-// or if an operation on them was running when s was taken. The second test is needed because s may show a failed
-// operation half done, although the records are unchanged.
+// repairOne repairs the objects in one change, using the kernel snapshot s. It rereads the kernel instead if their
+// records have changed since s was taken. It also rereads if an operation on the objects was running at that time: a
+// failed operation leaves the records unchanged, but s may show its partial effects.
 func (c *Core) repairOne(ctx context.Context, r *Repair, s *observation, locks func(*cnm.View) []Lock, edit func(*cnm.View) *cnm.Change) error {
 	change, err := c.Do(ctx, Operation{Locks: locks, Try: r.Try, Edit: func(v *cnm.View) (*cnm.Change, error) {
 		change := edit(v)
@@ -396,7 +396,7 @@ func (c *Core) sweep(ctx context.Context, observed []netstate.Part, since func()
 	var garbage []netstate.Part
 	for _, p := range observed {
 		shared := !whole && OwnerID("parent", p.Owner) != ""
-		// An unmarked link is garbage only if no running operation could be creating it.
+		// Keep a link that has no owner tag if an operation is running, because the operation may be creating it.
 		made := len(changed) > 0 && strings.HasPrefix(p.Owner, netstate.Unmarked)
 		if p.Owner != "" && !known[p.Owner] && !shared && !made {
 			garbage = append(garbage, p)
@@ -414,8 +414,8 @@ func (c *Core) sweep(ctx context.Context, observed []netstate.Part, since func()
 	return c.host.Apply(ctx, changes)
 }
 
-// claimUnmarked protects the desired host links from being deleted as garbage if they have lost the alias that marks
-// them as ours. For each link, it adds the tag netstate.Unmarked+name to the known owner tags.
+// claimUnmarked keeps the sweep from deleting host links that are still wanted but have lost the alias that marks them
+// as ours. For each wanted host link, it adds the owner tag netstate.Unmarked+name to the "known" set.
 func (c *Core) claimUnmarked(known map[string]bool) {
 	v := c.View()
 	parts, _ := c.Parts(v, All(v)) // on error, unmarked links are deleted and created again

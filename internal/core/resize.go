@@ -16,10 +16,10 @@ const (
 	kindResize   = "the MTU of a container's interface"
 )
 
-// queueStale queues repairs if this host's address or MTU changed during a commit. The was parameter is the host's
-// record from before the commit. If this commit changed the address or MTU, all other overlay networks and all
-// containers on overlay networks are repaired. If a concurrent commit did, only this commit's containers are repaired,
-// because the other commit may have missed them.
+// queueStale queues repairs if this host's address or MTU changed while the given change was being committed. The "was"
+// parameter is the host's record from before the commit. If the given change itself set the address or MTU, repairs
+// cover all other overlay networks and all containers on overlay networks. If a concurrent commit set them, repairs
+// cover only the given change's containers, which the concurrent commit may have missed.
 func (c *Core) queueStale(change *cnm.Change, was *cnm.Self) {
 	v := c.View()
 	if v.Self().SameLinks(was) {

@@ -61,8 +61,8 @@ func (c *Core) SetSelf(ctx context.Context, edit func(*cnm.Self), entries ...cnm
 	return err
 }
 
-// RepairWithSelf commits a change to this host's own record like [Core.SetSelf], but diffs against the observed kernel
-// state, and repairs every overlay network in the same commit.
+// RepairWithSelf commits a change to this host's own record, like [Core.SetSelf]. In addition, it reads the kernel's
+// actual state and repairs every overlay network in the same commit.
 func (c *Core) RepairWithSelf(ctx context.Context, edit func(*cnm.Self), entries ...cnm.KeyValue) error {
 	defer c.underWay.follow()()
 	var readErr error
@@ -79,10 +79,11 @@ func (c *Core) RepairWithSelf(ctx context.Context, edit func(*cnm.Self), entries
 	return errors.Join(readErr, err)
 }
 
-// SetUnderlay commits a new underlay address or MTU of this host. Because the real address or MTU has already changed,
-// the host's record (cnm.Self) is updated even if the commit fails. After such a failure, each network is repaired
-// separately in the background, and the returned error only means that the given entries may not be stored. Containers
-// are always updated in the background.
+// SetUnderlay commits a new underlay address or MTU of this host, and stores the given entries. Containers are updated
+// afterwards, in the background.
+//
+// The real address or MTU has already changed, so the host's record (cnm.Self) is updated even if the commit fails. Each
+// network is then repaired in the background. An error therefore means only that the entries may not be stored.
 func (c *Core) SetUnderlay(ctx context.Context, edit func(*cnm.Self), entries ...cnm.KeyValue) error {
 	commit := c.RepairWithSelf
 	if pair := selfChange(c.View(), edit).Self; pair.Is.SameLinks(pair.Was) {

@@ -39,8 +39,9 @@ func (b *batch) put(key string, record any) {
 	b.puts = append(b.puts, cnm.KeyValue{Key: key, Value: value})
 }
 
-// write adds the new record of each pair to the batch. For a rollback, set the back parameter to add the old record
-// instead. The today function converts each record to the current schema, because it may have been read in an older one.
+// write adds the new record of each pair to the batch, or the old record if the back parameter is true (a rollback).
+// Records may have been read in an older schema, so each is first converted to the current schema by the callback named
+// today.
 func write[R any](b *batch, pairs []cnm.Pair[R], back bool, key func(*R) string, today func(R) *R) {
 	for _, p := range pairs {
 		if back {
@@ -295,9 +296,9 @@ func upgradeSandbox(s *cnm.Sandbox, value []byte) error {
 	return nil
 }
 
-// readTold converts the entries under keyTold, with which schemas 1 and 2 tracked plugin calls, into outbox messages.
-// Such an entry existed for as long as the plugin knew a network or endpoint, so only the entries for deleted objects
-// become messages.
+// readTold converts legacy entries under the prefix keyTold into outbox messages. Schemas 1 and 2 kept one such entry
+// for each network or endpoint that a plugin knew about. Only entries whose object has been deleted become messages,
+// because the plugin must still be told of those deletions.
 func (l *loaded) readTold(tx cnm.Tx) error {
 	entries, err := tx.List(keyTold)
 	if err != nil {

@@ -60,8 +60,8 @@ func New(store Store, deliver Deliver, log *slog.Logger) *Outbox {
 type Call struct {
 	// Do makes the call, and Undo reverses it.
 	Do, Undo func(context.Context) error
-	// Open reports whether the call's outcome is unknown after the given error from Do. After a timeout, for example,
-	// the call may or may not have taken effect.
+	// Open takes an error from Do, and reports whether the call may have taken effect despite that error. A timeout is one
+	// example.
 	Open func(error) bool
 	// Back is the outbox message that reverses the call, like Undo. It is stored before Do runs, and deleted when the
 	// change commits.
