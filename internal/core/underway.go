@@ -16,8 +16,9 @@ type owners struct {
 	// followers is the number of callers that have started recording finished commits with owners.follow, and not yet
 	// stopped.
 	followers int
-	// ended maps each owner tag to the sequence number (see endings) of its last finished commit. It is filled only
-	// while followers is positive.
+	// ended records, for each owner tag such as "network/ID", when the last commit with that tag finished. The time is
+	// a value of the commit counter, owners.endings. The map is filled only while a caller of owners.follow is
+	// recording.
 	ended map[string]int
 	// endings counts the finished commits.
 	endings int
@@ -37,9 +38,10 @@ func (o *owners) follow() (end func()) {
 	}
 }
 
-// mark returns a function that lists the owner tags, such as "network/ID", of the commits that have finished since the
-// call to mark, or are still running. The caller must have started recording with owners.follow. Commits that finished
-// earlier are left out, even if they were recorded for another caller.
+// mark notes the current moment, and returns a function that lists owner tags, such as "network/ID". The list covers
+// the commits that are still running, and those that have finished since the noted moment. It omits commits that
+// finished earlier, even if they were recorded for another caller. Call owners.follow before mark, to start recording
+// finished commits.
 func (o *owners) mark() (since func() map[string]bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -19,8 +19,8 @@ const (
 )
 
 const (
-	// lossSettle is the delay before reacting to a lost link, so that an operation that deleted the link itself has
-	// finished.
+	// lossSettle is how long to wait before repairing a link that has disappeared. If one of our own operations deleted
+	// the link, the wait gives that operation time to finish.
 	lossSettle = 10 * time.Millisecond
 	// firstPause and lastPause bound the backoff for an object that is lost again right after being restored. The
 	// backoff is needed because a container can keep taking its own link down.
@@ -100,8 +100,9 @@ func (c *Core) restoreLinks(ctx context.Context, owners []string, pauses map[str
 	}
 }
 
-// retryLinks queues a repair again that found its lock held: at once if r is nil, and later with backoff. It returns
-// the state for the next call.
+// retryLinks requeues a link repair that could not run because another operation held the lock. The first retry, for
+// which r is nil, is queued at once. Later retries use exponential backoff. The result is the r to pass to the next
+// call.
 func (c *Core) retryLinks(owner string, r *retry) *retry {
 	if r == nil {
 		c.Queue.Add(kindLinks, owner)
@@ -136,8 +137,9 @@ func (p *pause) next() *pause {
 	return p
 }
 
-// RestoreOwner repairs the kernel state with the given owner tag, such as "network/ID", and reports whether anything
-// differed. An empty tag means all networks, because the notice of a deleted address does not say whose it was.
+// RestoreOwner repairs the kernel objects that have the given owner tag, such as "network/ID". It reports whether any
+// of them differed from the desired state. An empty tag selects all networks. That case exists because the kernel's
+// notification of a deleted address does not identify the address's owner.
 func (c *Core) RestoreOwner(ctx context.Context, owner string) (restored bool, err error) {
 	v := c.View()
 	var networks []*cnm.Network
