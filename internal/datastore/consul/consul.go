@@ -27,8 +27,8 @@ import (
 // DefaultPort is Consul's default HTTP port.
 const DefaultPort = 8500
 
-// Limits of Consul: operations in a transaction, as documented for its KV verbs, and
-// bytes of a request (kv_max_value_size).
+// Consul's limits on one transaction: the maximum number of operations (documented with the KV verbs), and the maximum
+// request size in bytes (kv_max_value_size).
 const (
 	mostOperations = 64
 	mostBytes      = 512 << 10

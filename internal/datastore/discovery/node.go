@@ -138,8 +138,8 @@ func ParseStatic(text string) (Static, error) {
 	return out, nil
 }
 
-// expand expands the numeric ranges in a pattern, such as [1-20], and returns all resulting strings. The parameter
-// called most limits their number; expand returns an error if there would be more.
+// expand expands the numeric ranges in a pattern, such as [1-20], and returns all resulting strings. It returns an
+// error if their number would exceed the maximum, which is passed in the "most" parameter.
 func expand(pattern string, most int) ([]string, error) {
 	out := []string{""}
 	for rest := pattern; ; {

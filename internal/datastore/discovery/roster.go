@@ -58,7 +58,8 @@ type roster struct {
 	blind bool // the last read of the store failed
 }
 
-// lastBeat is a node's latest heartbeat record, and when it was first seen.
+// lastBeat holds a node's latest heartbeat record, and the local time at which this process first read that record from
+// the store. The node's TTL counts from that time.
 type lastBeat struct {
 	beat  string
 	since time.Time

@@ -17,7 +17,8 @@ type Source struct {
 	Provider, Address string
 }
 
-// DefaultPath is the default key prefix for nodes in a store, as in the first releases.
+// DefaultPath is the default key prefix under which nodes register in a store. Early libnetwork releases used the same
+// prefix.
 const DefaultPath = "docker/nodes"
 
 // ParseSource parses a URL such as nodes://192.0.2.[1-20]:2377,node21:2377, or provider://host:port/path with one of

@@ -87,7 +87,8 @@ func (s *Store) giveSlot(sl *slot) {
 	s.free = append(s.free, sl)
 }
 
-// newCommitID returns a value for a slot: a random ID, and the current time, which sweep uses to find abandoned slots.
+// newCommitID returns a unique ID for a commit: random digits followed by the current time. The commit writes the ID to
+// an etcd key (see slot). Store.sweep uses the time to recognize abandoned keys.
 func newCommitID() string {
 	id := make([]byte, 16)
 	_, _ = rand.Read(id) // does not fail: see its documentation
@@ -111,17 +112,18 @@ func (s *Store) commit(ctx context.Context, r *reader, writes []remotestore.Writ
 	return err
 }
 
-// transaction has the comparisons and operations of a commit, before send adds those for the key that records the
-// commit's ID.
+// transaction holds the comparisons and operations for one etcd commit. It does not include the comparison and the
+// write for the commit ID key (see slot), which Store.send adds.
 type transaction struct {
 	comparisons []clientv3.Cmp
 	writes      []remotestore.Write
-	// reads are executed instead of the writes if a comparison fails.
+	// reads are the operations in the Else branch of the etcd transaction. etcd runs them instead of the writes if a
+	// comparison fails.
 	reads []clientv3.Op
 }
 
 // commitIf applies t's writes if all of t's comparisons hold. Otherwise it returns remotestore.ErrLost together with
-// etcd's response, which has the results of t.reads. If the response was lost, commitIf returns nil in its place.
+// etcd's response, which has the results of t.reads. The returned response is nil if etcd's reply never arrived.
 func (s *Store) commitIf(ctx context.Context, t transaction) (*clientv3.TxnResponse, error) {
 	if err := s.enter(ctx); err != nil {
 		return nil, err
@@ -312,10 +314,11 @@ func revisionOf(response interface{ GetKvs() []*mvccpb.KeyValue }) int64 {
 // sweepLimit is the maximum number of commit ID keys (see slot) that one call of sweep examines.
 const sweepLimit = 1000
 
-// sweep deletes the keys in which commits record their IDs (see slot), if a process left them behind long ago by
-// exiting without closing its store. If a clock is wrong, sweep may delete a key that is still in use. A commit that
-// uses the key may then report an unknown outcome. It never reports a wrong outcome, because it checks the key's
-// revision.
+// sweep deletes abandoned commit ID keys (see slot). A process leaves such keys behind if it exits without closing its
+// store. A key counts as abandoned when its timestamp is older than slotAge.
+//
+// With a wrong clock, sweep may delete a key that is still in use. A commit that uses the key may then report an
+// unknown outcome. The commit never reports a wrong outcome, because it checks the key's revision.
 func (s *Store) sweep(ctx context.Context, client *clientv3.Client) {
 	response, err := client.Get(ctx, s.slotRoot(), clientv3.WithPrefix(), clientv3.WithLimit(sweepLimit),
 		clientv3.WithSort(clientv3.SortByModRevision, clientv3.SortAscend))

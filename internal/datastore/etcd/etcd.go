@@ -34,10 +34,10 @@ import (
 // DefaultPort is etcd's default client port.
 const DefaultPort = 2379
 
-// Connection timing.
+// Timeouts and intervals for the connection to etcd.
 const (
-	// keepAlive is how often a silent connection is probed; servers refuse more than one
-	// probe in five seconds.
+	// keepAlive is the interval between gRPC keepalive pings on an idle connection. etcd servers refuse pings that are
+	// less than five seconds apart.
 	keepAlive        = 6 * time.Second
 	keepAliveTimeout = 2 * time.Second
 	connectTimeout   = 2 * time.Second
@@ -53,12 +53,14 @@ type Store struct {
 	address remotestore.Address
 	options Options
 	gate    remotestore.Gate
-	// process is unique to this Store. It is part of the keys that record commit IDs; see slot.
+	// process is an ID that is unique to this Store. It appears in the names of the etcd keys in which this Store's
+	// commits record their IDs (see slot).
 	process string
 
 	// connecting is a lock that is held while the etcd client is created.
 	connecting chan struct{}
-	// committing is a semaphore that limits concurrent commits, and with them the number of slots.
+	// committing is a semaphore that limits the number of concurrent commits. It also bounds the number of commit ID
+	// keys in etcd (see slot), because each running commit needs its own key.
 	committing chan struct{}
 	cache      cache
 
@@ -198,7 +200,8 @@ func (s *Store) loginAgain(client *clientv3.Client, err error) {
 	}
 }
 
-// root returns the prefix of all entries' keys. It is also the marker key that deletions write.
+// root returns the prefix of all this store's entries in etcd. The same string is also the name of a marker key. Every
+// commit that deletes an entry writes the marker, so that other transactions can detect the deletion.
 func (s *Store) root() string { return s.address.Prefix + "/" }
 
 // Close cancels running operations, deletes this store's bookkeeping keys, and closes the etcd client.
@@ -270,10 +273,12 @@ func (s *Store) Update(ctx context.Context, fn func(cnm.Tx) error) error {
 	})
 }
 
-// errForgotten means that the servers no longer have the revision being read. Do not modify it.
+// errForgotten means that etcd no longer has the revision from which a transaction is reading. Never reassign this
+// variable.
 var errForgotten = errors.New("the revision being read is no longer available (compaction or restore); try again")
 
-// reader reads at the revision of its first request.
+// reader reads a consistent snapshot from etcd. Its first request fixes the revision, and all later requests read at
+// that revision.
 type reader struct {
 	store    *Store
 	ctx      context.Context

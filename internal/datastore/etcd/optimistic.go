@@ -18,7 +18,8 @@ import (
 // assumes that an uncached key does not exist. Its commit is conditional on the store having the assumed values. If any
 // value differs, the same etcd request returns the current values for the next attempt.
 
-// Bounds of the cache, in entries and in bytes of one value.
+// Limits of the cache for optimistic updates: the maximum number of entries, and the maximum size of one value in
+// bytes.
 const (
 	cacheEntries = 4096
 	cacheValue   = 4096
@@ -85,9 +86,10 @@ func (g *guess) Get(key string) ([]byte, bool, error) {
 // List always fails with errNotCached, because the cache may lack keys under the prefix.
 func (*guess) List(string) ([]cnm.KeyValue, error) { return nil, errNotCached }
 
-// tryCached runs fn against the cache, and commits fn's writes if the store still has the values that fn read. If the
-// commit succeeds or the store fails, the returned reader is nil. Otherwise the caller must run fn again with that
-// reader. tryCached never returns an error from fn, because a stale cached value may have caused it.
+// tryCached makes the first attempt at an optimistic update. It runs fn on cached values, and commits fn's writes if
+// etcd still has those values. The returned reader is nil if the commit succeeded or etcd returned an error. Otherwise
+// the caller must run fn again with the returned reader. An error from fn is never returned, because a stale cached
+// value may have caused the error.
 func (s *Store) tryCached(ctx context.Context, fn func(cnm.Tx) error) (next *reader, err error) {
 	g := &guess{cache: &s.cache, assumed: make(map[string][]byte)}
 	t := remotestore.NewTransaction(g, true)

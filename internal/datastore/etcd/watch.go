@@ -22,7 +22,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
-// Pauses before a watch reconnects: after a broken stream, and after an error that the operator must fix.
+// Delays before a watch reconnects. watchPause applies after a broken stream. forbiddenPause applies after an error
+// that the operator must fix.
 const (
 	watchPause     = 100 * time.Millisecond
 	forbiddenPause = 5 * time.Second
@@ -72,7 +73,8 @@ type watch struct {
 	store  *Store
 	prefix string // includes the store's root prefix
 	known  map[string]version
-	// cluster and revision are the etcd cluster ID and revision of the known state.
+	// cluster is the ID of the etcd cluster from which the entries in watch.known were read. revision is the etcd
+	// revision up to which those entries are current.
 	cluster  uint64
 	revision int64
 	// current is true while the watch's consumer is up to date. It is false before the first yield and after an error.
@@ -80,8 +82,8 @@ type watch struct {
 	current bool
 }
 
-// version identifies one write of a key. The hash distinguishes writes that got the same revision before and after a
-// restore.
+// version identifies one write of a key, by etcd revision and by a hash of the value. The hash is needed because etcd
+// reuses revision numbers after it is restored from a backup.
 type version struct {
 	revision int64
 	sum      [sha256.Size]byte

@@ -13,7 +13,8 @@ import (
 // DefaultPrefix is the key prefix used if a store's address has none.
 const DefaultPrefix = "libnetwork"
 
-// Limits of an address. A cluster with more servers could not reach consensus in time.
+// Limits on a store's address: the maximum number of servers, and the maximum length of the key prefix in bytes. A
+// cluster with more servers would be too slow to reach consensus.
 const (
 	mostServers   = 64
 	longestPrefix = 256

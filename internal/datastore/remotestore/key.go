@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// Keys that start with a dot are free for the store's own entries, since EscapeKey never
-// returns one.
+// EscapeKey never returns a key that starts with a dot. A store can therefore use such keys for its internal entries,
+// without colliding with a caller's keys.
 
 // EscapeKey percent-encodes a key. Letters, digits, dashes, underscores and the bytes listed in the allowed parameter
 // are not encoded. A dot is encoded only at the start of the key.

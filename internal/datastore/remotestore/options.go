@@ -35,19 +35,19 @@ type Options struct {
 	// write conflicts are limited only by the context. Zero means DefaultTimeout. After one operation has timed out,
 	// later ones wait only a fifth as long, until the servers answer again.
 	Timeout time.Duration
-	// Servers, if not nil, returns the current etcd servers as host:port, overriding the address. It is called often,
-	// and must not block.
+	// Servers, if not nil, returns the current etcd servers as host:port. They replace the servers in the address with
+	// which the store was opened. The function is called often, and must not block.
 	Servers func() []string
 	// Dial, if not nil, opens the connections to etcd, instead of dialling directly or through a web proxy.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
-	// Client identifies this client in the names of the bookkeeping keys that its etcd commits write, so that etcd can
-	// restrict each client to its own keys. It may be empty.
+	// Client is an optional name for this etcd client. Each commit writes a bookkeeping key, and the key's name
+	// includes Client. This lets etcd's access control restrict each client to its own bookkeeping keys.
 	Client string
 	// Log receives messages when the servers stop or resume answering, and when an operation has repeated write
 	// conflicts. Nil disables logging.
 	Log *slog.Logger
 
-	// silent is true while the servers do not answer. Complete allocates it.
+	// silent points to a flag that is true while the servers do not answer. The Complete method allocates the flag.
 	silent *atomic.Bool
 }
 

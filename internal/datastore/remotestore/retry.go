@@ -29,7 +29,7 @@ const attempts = 3
 // doubles.
 const longestLogged = 8
 
-// pause waits for between half and all of the next pause of b, or until ctx is done.
+// pause sleeps for a random time between 50% and 100% of b's next backoff interval. It returns early if ctx is done.
 func pause(ctx context.Context, b *backoff.Backoff) error {
 	d := b.Next()
 	return backoff.Sleep(ctx, d/2+rand.N(d/2+1))

@@ -77,7 +77,7 @@ func testSum(t *testing.T, f Factory) {
 	looking.Wait()
 }
 
-// set writes a balance; zero is written as no entry.
+// set stores an account balance under key. If the balance is zero, it deletes the key instead.
 func set(tx cnm.Tx, key string, balance int) error {
 	if balance == 0 {
 		return tx.Delete(key)
@@ -85,8 +85,9 @@ func set(tx cnm.Tx, key string, balance int) error {
 	return tx.Put(key, []byte(strconv.Itoa(balance)))
 }
 
-// testExclusion builds a lock from a list: each writer adds its key only if the prefix is empty. That is exclusive only
-// if the store detects conflicts on listed prefixes.
+// testExclusion checks that the store detects conflicts on a prefix that a transaction has listed. The test implements
+// a lock: each writer lists a prefix, and adds its own key only if the list is empty. Without conflict detection, two
+// writers could hold the lock at once.
 func testExclusion(t *testing.T, f Factory) {
 	const workers, rounds = 6, 15
 	one := f.Open(t)

@@ -57,7 +57,8 @@ func Disturbed(t *testing.T, s cnm.Store, rounds int, disturb func(done <-chan s
 	}
 }
 
-// note writes entries that reveal a lost commit, and one that was made twice.
+// note appends round number i to the writer's log entry, and increments a shared counter. The test uses these entries
+// to detect a commit that was lost or applied twice.
 func note(tx cnm.Tx, writer, i int) error {
 	key := fmt.Sprint("log/", writer)
 	log, err := tx.Get(key)

@@ -106,8 +106,8 @@ func testTwo(t *testing.T, f Factory) {
 	expect(t, two, map[string]string{"a": "1"})
 	update(t, two, func(tx cnm.Tx) error { return errors.Join(tx.Delete("a"), tx.Put("b", []byte("2"))) })
 	expect(t, one, map[string]string{"b": "2"})
-	// Commit through the first client more often than a store's commit history can record, so that the second client
-	// cannot catch up from that history. Then commit through the second.
+	// Make more commits through the first client than the store's commit history can hold. The second client then
+	// cannot use that history to update its cache. Check that a commit through the second client still works.
 	for i := range 150 {
 		put(t, one, fmt.Sprint("k", i%10), fmt.Sprint(i))
 	}

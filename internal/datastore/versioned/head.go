@@ -16,7 +16,7 @@ const (
 	// mostKeys limits the total number of keys in the head's commit history. A commit whose keys do not fit is recorded
 	// without them, which forces readers to reload the whole store.
 	mostKeys = 128
-	// mostKeyBytes limits the total length of those keys.
+	// mostKeyBytes is the maximum total length in bytes of the keys in the head's commit history.
 	mostKeyBytes = 16 << 10
 )
 
@@ -70,7 +70,8 @@ func (h head) after(id string, writes []remotestore.Write) ([]byte, error) {
 	}
 	commits := append(h.Commits[:len(h.Commits):len(h.Commits)], made)
 	commits = commits[max(0, len(commits)-mostCommits):]
-	// Keep the keys of the newest commits, as far as the limits allow.
+	// Going from the newest commit to the oldest, keep each commit's list of changed keys until the total exceeds
+	// mostKeys or mostKeyBytes. Drop the lists of the remaining commits.
 	keys, size := 0, 0
 	for i := len(commits) - 1; i >= 0; i-- {
 		for _, key := range commits[i].Keys {
@@ -106,8 +107,8 @@ func (h head) follows(earlier head) ([]commit, bool) {
 	return h.Commits[at:], true
 }
 
-// since returns the keys that changed after an earlier head, and false if that is not
-// known.
+// since returns the keys that were changed by the commits between an earlier head and h. The second result is false if
+// h's commit history does not list all those keys.
 func (h head) since(earlier head) ([]string, bool) {
 	commits, ok := h.follows(earlier)
 	var keys []string
@@ -122,9 +123,9 @@ func (h head) since(earlier head) ([]string, bool) {
 	return keys, ok
 }
 
-// made reports whether the commit with the given ID has been applied, judging by h's history. The commit was based on
-// the head passed as earlier. If the history lacks the commit and does not reach back to that head, the outcome cannot
-// be determined, and the second result is false.
+// made reports whether the commit with the given ID has been applied, judging by h's commit history. The "earlier"
+// parameter is the head on which the commit was based. The second result is false if the outcome cannot be determined.
+// That happens if the history lacks the commit and is too short to reach the earlier head.
 func (h head) made(id string, earlier head) (made, known bool) {
 	for _, c := range h.Commits {
 		if c.ID == id {

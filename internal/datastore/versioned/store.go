@@ -27,7 +27,8 @@ type Server interface {
 	// Commit atomically replaces the head and applies the writes, and returns the new head's version. If the head's
 	// version is no longer the given one, it changes nothing and returns remotestore.ErrLost.
 	Commit(ctx context.Context, version uint64, head []byte, writes []remotestore.Write) (uint64, error)
-	// Wait blocks until the head's version may differ from the given one.
+	// Wait blocks until the version of the head entry is no longer the given version. It may also return without a
+	// change, so the caller must read the head again.
 	Wait(ctx context.Context, version uint64) error
 	Close() error
 }
@@ -189,18 +190,20 @@ func (s *Store) Update(ctx context.Context, fn func(cnm.Tx) error) error {
 	})
 }
 
-// failureLimit keeps Update from retrying forever on servers that answer reads but cannot commit. Update gives up once
-// this many commits in a row have failed with a notMadeError and Options.Timeout has passed.
+// failureLimit keeps Update from retrying forever on servers that answer reads but cannot commit. Update gives up when
+// two conditions hold: this many consecutive commits have failed without being applied (notMadeError), and
+// Options.Timeout has passed.
 const failureLimit = 8
 
-// notMadeError reports a commit that failed as if the servers were down, and is known not to have been applied.
+// notMadeError is the error for a commit that timed out or found the servers unavailable, when a later check has
+// confirmed that the commit was not applied.
 type notMadeError struct{ cause error }
 
 // Error returns the text of the underlying error.
 func (e *notMadeError) Error() string { return e.cause.Error() }
 
 // commit applies the writes if st is still the latest snapshot of the store. Otherwise it returns remotestore.ErrLost.
-// The caller may retry after that error or a *notMadeError.
+// The caller may retry if the error is ErrLost or a *notMadeError, because nothing was written in either case.
 func (s *Store) commit(ctx context.Context, st *state, writes []remotestore.Write) error {
 	if len(writes) == 0 {
 		return nil

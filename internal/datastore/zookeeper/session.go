@@ -184,7 +184,8 @@ func (c *firstAnswer) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// SetReadDeadline sets the read deadline, but caps it at c.limit from now until the server has answered.
+// SetReadDeadline sets the read deadline. As long as the server has not sent its first response, the deadline is at
+// most c.limit in the future.
 func (c *firstAnswer) SetReadDeadline(t time.Time) error {
 	if soon := time.Now().Add(c.limit); !c.answered.Load() && t.After(soon) {
 		t = soon

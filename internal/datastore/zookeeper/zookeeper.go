@@ -29,11 +29,13 @@ const (
 	// mostBytes is the maximum size of a commit. Servers and the client accept messages of up to 1 MiB
 	// (jute.maxbuffer).
 	mostBytes = 900 << 10
-	// mostWrites limits the keys per commit, so that their node paths also fit in the message.
+	// mostWrites is the maximum number of keys in one commit. The limit leaves room in the ZooKeeper request for the
+	// keys' node paths.
 	mostWrites = 1000
 	// concurrentReads is the maximum number of nodes that Fetch reads in parallel.
 	concurrentReads = 32
-	// largestMessage is the maximum size of a response. It is large because the names of all nodes arrive in one.
+	// largestMessage is the maximum size of a ZooKeeper response in bytes. It is large because a single response lists
+	// all keys of the store.
 	largestMessage = 64 << 20
 )
 
@@ -109,7 +111,8 @@ func call[T any](ctx context.Context, s *server, request func(*zk.Conn) (T, erro
 	}
 }
 
-// wrap adds an error kind to a client error. It leaves unchanged the errors that callers test for.
+// wrap adds an error kind, such as cnm.Unavailable, to an error from the ZooKeeper client. It returns ErrNoNode,
+// ErrNodeExists, ErrBadVersion and ErrNotEmpty unchanged, because callers handle those errors themselves.
 func (s *server) wrap(err error) error {
 	switch {
 	case err == nil, errors.Is(err, zk.ErrNoNode), errors.Is(err, zk.ErrNodeExists), errors.Is(err, zk.ErrBadVersion), errors.Is(err, zk.ErrNotEmpty):
@@ -119,7 +122,7 @@ func (s *server) wrap(err error) error {
 	case errors.Is(err, zk.ErrBadArguments), errors.Is(err, zk.ErrInvalidPath), errors.Is(err, zk.ErrAPIError), errors.Is(err, zk.ErrShortBuffer):
 		return cnm.E(s.name, cnm.Internal, err)
 	}
-	// All other errors concern connections, sessions, or servers without a leader.
+	// Any other error means a lost connection, a lost session, or a ZooKeeper cluster without a leader.
 	return cnm.E(s.name, cnm.Unavailable, err)
 }
 
