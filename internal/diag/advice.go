@@ -10,10 +10,11 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// otherLink is a placeholder link name that no firewall rule matches.
+// otherLink is the link name that test packets use for an arbitrary link that is not ours. No firewall rule names it.
 const otherLink = "?"
 
-// foreignChains returns the firewall chains of other programs at a netfilter hook that can drop our traffic.
+// foreignChains returns other programs' firewall chains at the given netfilter hook. It includes only the chains that
+// can drop our traffic.
 func (s *scene) foreignChains(hook string) []survey.Chain {
 	return slices.DeleteFunc(slices.Clone(s.machine.Chains), func(c survey.Chain) bool { return c.Hook != hook || !s.advisable(c) })
 }
@@ -21,7 +22,8 @@ func (s *scene) foreignChains(hook string) []survey.Chain {
 // advisable reports whether doctor may suggest changes to a firewall chain. That is the case for another program's IP
 // filter chain, which can drop packets even though our rules accept them.
 func (s *scene) advisable(c survey.Chain) bool {
-	// With an iptables backend, ignore the FORWARD chain that we share with other programs: our rules come first in it.
+	// With an iptables backend, we share the filter table's FORWARD chain with other programs. Ignore that chain,
+	// because our rules precede theirs.
 	shared := map[string]string{"iptables-nft": "filter", "iptables-legacy": "filter (legacy)"}[s.backend]
 	return !ours(c) && c.Family != "bridge" && c.Family != "arp" && strings.HasSuffix(c.Table, " (legacy)") == (c.Table == "filter (legacy)") &&
 		(c.Table != shared || c.Name != "FORWARD" || c.Family == "inet")
@@ -78,7 +80,8 @@ func (s *scene) blockedLinks(c survey.Chain) (links netstate.LinkPatterns, first
 	return links, first
 }
 
-// samples returns test packets from and to the existing and future links that match a pattern.
+// samples returns test packets to evaluate against firewall chain c. The packets come from or go to the links that
+// match a name pattern. The pattern itself is also used as a link name, to represent links that will be created later.
 func (s *scene) samples(c survey.Chain, pattern string) (out []survey.Packet) {
 	links := []string{pattern}
 	for _, link := range append(slices.Collect(maps.Keys(s.bridges)), netstate.IngressLink, netstate.EncryptedIngressLink) {
@@ -122,7 +125,8 @@ func (s *scene) acceptCommand(c survey.Chain) string {
 	return s.openCommand(c, first, openings)
 }
 
-// iptablesOf returns the iptables command that manages a chain; empty if nft does.
+// iptablesOf returns the name of the iptables program that manages chain c, such as "ip6tables-legacy". It returns ""
+// if the chain is managed with nft.
 func (s *scene) iptablesOf(c survey.Chain) string {
 	program := c.Family + "tables"
 	switch {
@@ -158,7 +162,8 @@ func (s *scene) forwardCommand(key string) string {
 	return command + strings.ReplaceAll(key, "/", ".") + "=1"
 }
 
-// advertisedLinks returns the uplinks that accept router advertisements only while the host does not forward.
+// advertisedLinks returns the host's uplinks that have accept_ra=1. Such a link ignores IPv6 router advertisements once
+// IP forwarding is enabled.
 func (s *scene) advertisedLinks() []survey.Link {
 	return slices.DeleteFunc(slices.Clone(s.machine.Host.Links), func(l survey.Link) bool {
 		routed := slices.ContainsFunc(s.machine.Host.Routes, func(r survey.Route) bool { return r.Link == l.Name && r.Gateway.IsValid() })

@@ -21,7 +21,7 @@ const (
 	probeTime = time.Second
 	// measuredFor is how long the result of a connectivity test is cached.
 	measuredFor = time.Second
-	// heardFor is how long another host's packets are reported as arriving, counted from the last one received. It is
+	// heardFor is how long after its last received packet another host still counts as able to reach this host. It is
 	// longer than the 5 s after which WireGuard retries an unanswered handshake (REKEY_TIMEOUT).
 	heardFor = 9 * time.Second
 )
@@ -40,7 +40,8 @@ type hostQuestion struct {
 type measurement struct {
 	Containers int     `json:"containers"`
 	Pairs      []tried `json:"pairs"`
-	// Packet is set only if the request had a packet for a container on the answering host.
+	// Packet reports what would happen to the packet in hostQuestion.Packet on the answering host. It is nil if the
+	// request described no packet.
 	Packet *arrival `json:"packet,omitempty"`
 	// Connections are the results of the test connections requested by hostQuestion.Connect.
 	Connections []connections `json:"connections,omitempty"`
@@ -56,7 +57,8 @@ type tried struct {
 // meter measures this host's connectivity to the others, on their request.
 type meter struct {
 	Options
-	// connecting has the IDs of the hosts for which connectBack is running.
+	// connecting is the set of IDs of the hosts to which this host is currently opening test connections (see
+	// connectBack).
 	connecting sync.Map
 
 	mu sync.Mutex // held during a measurement; guards the fields below
@@ -68,7 +70,7 @@ type meter struct {
 	at time.Time
 	// received has the number of bytes received from each WireGuard peer.
 	received map[cluster.PublicKey]int64
-	// listened is when the byte counts in the field "received" were last updated.
+	// listened is the time at which the WireGuard peers' byte counters were last read into meter.received.
 	listened time.Time
 	// The heard map holds the time at which data was last received from each WireGuard peer. The failing map holds the
 	// time at which each peer stopped answering pings.
@@ -178,8 +180,8 @@ func (m *meter) listen(ctx context.Context) {
 	m.received, m.listened = received, time.Now()
 }
 
-// hears reports whether packets have recently arrived from the host that test c pings. If that host does not answer
-// pings, only packets received after the first unanswered ping count.
+// hears reports whether this host has recently received WireGuard packets from the host that test c pings. If the
+// pinged host does not reply, hears counts only the packets received since the pings began to fail.
 func (m *meter) hears(c pingTest, start time.Time) bool {
 	if c.trip != 0 {
 		delete(m.failing, c.key)

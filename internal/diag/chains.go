@@ -98,17 +98,17 @@ func (w *walk) enters() bool {
 	return w.passesEarly(w.hostFilter(), w.packet(w.in, w.firstOut))
 }
 
-// foreign reports whether other programs' firewall chains on the host let the packet and its reply pass between two
-// links.
+// foreign reports whether other programs' firewall chains on the host accept both the traced packet and its reply. The
+// parameters name the packet's input and output links.
 func (w *walk) foreign(in, out string) bool { return w.passesLate(w.hostFilter(), w.packet(in, out)) }
 
 func (w *walk) passesEarly(f filter, p survey.Packet) bool {
 	return w.passes(f, p, beforeDNAT)
 }
 
-// passesLate reports whether the packet and its reply pass the filter chains that come after DNAT. It skips the earlier
-// chains, because they see a reply before conntrack has classified it. It skips NAT chains, because they see only a
-// connection's first packet.
+// passesLate reports whether packet p and its reply pass the filter chains that run after DNAT. Chains that run before
+// DNAT are skipped, because they see a reply before conntrack has classified the reply. NAT chains are skipped too,
+// because they see only a connection's first packet.
 func (w *walk) passesLate(f filter, p survey.Packet) bool {
 	late := func(c survey.Chain) bool { return !c.NAT && !beforeDNAT(c) }
 	return w.passes(f, p, late) && w.passes(f, replyTo(p), late)
@@ -200,7 +200,8 @@ func (w *walk) uplink() string {
 	return cmp.Or(w.defaultLink(ipv6), linkWith(w.machine.Host, w.hostAddress("", ipv6)), otherLink)
 }
 
-// defaultLink returns the link of the family's default route; empty if there is none.
+// defaultLink returns the output link of the host's IPv4 default route, or of its IPv6 default route if ipv6 is true.
+// It returns "" if there is no such route.
 func (s *scene) defaultLink(ipv6 bool) string {
 	for _, r := range s.machine.Host.Routes {
 		if r.Destination.Bits() == 0 && r.Destination.Addr().Is6() == ipv6 {

@@ -16,8 +16,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// clusterHealth is the cluster's state as seen from this host. All fields except lagging can be filled in even while
-// the cluster store has no quorum.
+// clusterHealth is the cluster's state as seen from this host. Only the "lagging" field needs a cluster store with a
+// quorum. The other fields are available without one.
 type clusterHealth struct {
 	member bool
 	outage *store.Outage

@@ -30,7 +30,8 @@ type attempt struct {
 	client *agent.Peer
 }
 
-// tryServices connects to each published TCP service: from other hosts where they can, and otherwise from this one.
+// tryServices opens test connections to each TCP service that this host publishes. It asks other hosts to act as the
+// clients. Any port that no other host has tested is then tested from this host.
 func (x *examination) tryServices(ctx context.Context, e engine.Inside) {
 	outside := e.Self().Address
 	x.serviceRanges = e.ServiceRanges()

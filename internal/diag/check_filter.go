@@ -95,7 +95,8 @@ func (x *examination) checkForwarding() []complaint {
 	return out
 }
 
-// ignoredAdvertisements reports uplinks that cannot learn a default route because the host forwards.
+// ignoredAdvertisements reports uplinks that cannot learn an IPv6 default route, because IP forwarding is enabled and
+// makes them ignore router advertisements.
 func (x *examination) ignoredAdvertisements() (out []complaint) {
 	isDefault := func(r survey.Route) bool { return r.Destination.Bits() == 0 && r.Destination.Addr().Is6() }
 	if x.machine.Sysctls[keyForward6] == "0" || slices.ContainsFunc(x.machine.Host.Routes, isDefault) {

@@ -56,8 +56,8 @@ func (x *examination) checkResolvConf() []complaint {
 	return nil
 }
 
-// Thresholds for low disk space, in bytes and in files. A record takes a few KiB, and the store is rewritten page by
-// page.
+// Thresholds for warnings about a nearly full file system: two for free bytes, and one for free inodes. For scale, a
+// record takes a few KiB, and the store is rewritten page by page.
 const (
 	lowDiskBytes      = 64 << 20
 	criticalDiskBytes = 4 << 20

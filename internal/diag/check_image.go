@@ -8,7 +8,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// imageRights reports containers that a policy allows more traffic because of a label set by their image.
+// imageRights reports containers that match a policy's allow rule only through a label that may come from the
+// container's image, rather than from the user.
 func imageRights(v *cnm.View) (out []complaint) {
 	const fix = "select the container by a label that its image does not have"
 	for _, sb := range v.Sandboxes() {
@@ -41,8 +42,9 @@ func imageRights(v *cnm.View) (out []complaint) {
 	return out
 }
 
-// gainedBy finds a policy that allows a container more traffic because the container has the image labels named in
-// keys. It returns the policy's title and label selector, or an empty title if there is no such policy.
+// gainedBy finds a policy that allows traffic for a container only because of the container's image labels. The keys
+// parameter names those labels. gainedBy returns the policy's title and label selector. The title is empty if there is
+// no such policy.
 func gainedBy(v *cnm.View, sb *cnm.Sandbox, keys []string) (policy string, selector map[string]string) {
 	if len(keys) == 0 {
 		return "", nil

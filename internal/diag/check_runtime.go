@@ -84,7 +84,8 @@ func unlabelled(v *cnm.View) []complaint {
 		"policies and services cannot use the labels of %d containers, such as %q: CNI passes none, and only those of ctr and nerdctl are read from containerd", len(names), slices.Min(names))}
 }
 
-// ignoredOptions reports the options of Docker's networks that have no effect, once a container uses such a network.
+// ignoredOptions reports options that were set on a Docker network but have no effect. A network is reported only after
+// a container has connected to it.
 func ignoredOptions(v *cnm.View) (out []complaint) {
 	for _, n := range v.Networks() {
 		all := v.EndpointsOf(n.ID)

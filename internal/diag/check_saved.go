@@ -2,8 +2,9 @@ package diag
 
 import "slices"
 
-// checkSavedRuleset reports networks whose link names make the output of "nft list ruleset" impossible to load again.
-// Our rules must contain such a name verbatim, but nft has no syntax for it. New networks cannot have these names.
+// checkSavedRuleset reports networks with a link name that contains a double quote or ends in "*". Our firewall rules
+// must contain the name verbatim, but nft's syntax cannot express it. As a result, nft cannot load a ruleset that was
+// saved with "nft list ruleset". Such names are rejected for new networks.
 func (x *examination) checkSavedRuleset() (out []complaint) {
 	for _, n := range x.records.Networks {
 		var names []string

@@ -25,7 +25,8 @@ const (
 	// renewalOverdue is the remaining certificate lifetime below which doctor warns. By then, automatic renewal has
 	// been failing for a month.
 	renewalOverdue = 90 * 24 * time.Hour
-	// earliestYear predates any release with clusters. A clock that shows an earlier year is wrong.
+	// earliestYear is a lower bound for a plausible system clock. No release with cluster support existed before this
+	// year.
 	earliestYear = 2025
 	// fullPercent is the percentage of its quota above which the etcd database is reported as nearly full. A database
 	// stays below that as long as compaction frees space.

@@ -32,9 +32,9 @@ type connections struct {
 	Lost int `json:"lost,omitempty"`
 }
 
-// connect opens test TCP connections to the address in the to parameter, and returns the results by port. Of the given
-// ports, it tests only those that publish a service with ready backends. It sends no data. The source parameter is the
-// client address that policies see, or the zero Addr if that is unknown.
+// connect opens test TCP connections to the given ports of the address "to", and returns the results by port. It skips
+// a port unless a service with ready backends is published there. It sends no data. The source parameter is the client
+// address against which policies are checked, or the zero Addr if that address is unknown.
 func connect(ctx context.Context, e engine.Inside, source, to netip.Addr, ports []uint16) []connections {
 	ctx, cancel := context.WithTimeout(ctx, connectTime)
 	defer cancel()
@@ -79,7 +79,8 @@ func backends(service engine.PublishedService) (total int) {
 	return total
 }
 
-// admits reports whether the policies of every backend are certain to let a client from outside connect.
+// admits reports whether an external client is certain to be allowed to connect to a published service. The policies of
+// every backend must allow the client.
 func admits(e engine.Inside, service engine.PublishedService, client netip.Addr) bool {
 	packet := cnm.Packet{Protocol: uint8(netstate.TCP), Port: service.Port, Source: client}
 	for _, member := range e.View().Backends(service.Network.ID, service.Service) {

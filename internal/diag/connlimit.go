@@ -18,10 +18,11 @@ const (
 )
 
 const (
-	// dropsReported is how long doctor reports a container after the limit has last dropped one of its connections.
+	// dropsReported is how long doctor keeps reporting a container after the per-container connection limit last caused
+	// a dropped connection.
 	dropsReported = time.Hour
-	// dropsCurrent is how long a container counts as being at its connection limit after the limit has dropped one of
-	// its connections. During that time, the count in the conntrack table does not matter.
+	// dropsCurrent is how long a container counts as being at its connection limit after one of its connections was
+	// dropped for exceeding the limit. During that time, the container's number of conntrack entries is ignored.
 	dropsCurrent = time.Second
 
 	fixConnectionLimit = "find out why it opens so many; if it needs them, raise net.netfilter.nf_conntrack_max or the setting conntracklimit, and restart the daemon"

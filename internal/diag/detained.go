@@ -26,9 +26,9 @@ func (w *walk) mayAskUpstream(name string) bool {
 	return true
 }
 
-// detainedContainers reports containers whose own firewall or VPN blocks DNS queries, and whose queries the host
-// therefore does not forward. The finding is informational until a query has failed, because a container with a VPN
-// often has its own resolver. After that it is a warning.
+// detainedContainers reports containers whose own firewall or VPN blocks DNS queries. The host does not forward such a
+// container's queries. The finding is only informational at first, because a container with a VPN often has its own
+// resolver. It becomes a warning once one of the container's queries has failed.
 func (x *examination) detainedContainers(ctx context.Context, e engine.Inside) (out []complaint) {
 	for _, sb := range x.records.Sandboxes {
 		detention, say := e.Naming.Detention(ctx, sb.ID), inform

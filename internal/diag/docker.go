@@ -14,8 +14,8 @@ import (
 // acceptMarkFix is the command that makes Docker's nftables rules accept connections to published services.
 const acceptMarkFix = "dnet setup docker --restart # sets bridge-accept-fwmark to " + netstate.ServiceMarkText
 
-// dockerDropsServices returns the bridge through which an address is routed, and reports whether Docker's nftables
-// rules drop connections to published services on it.
+// dockerDropsServices returns the bridge through which the host routes an address. It also reports whether Docker's
+// nftables rules drop connections that are forwarded to that bridge for a published service.
 func (s *scene) dockerDropsServices(address netip.Addr) (bridge string, drops bool) {
 	way, _ := s.machine.Host.Way(address)
 	return way.Link, slices.Contains(s.machine.MarkRefused, survey.Bridge{Name: way.Link, IPv6: address.Is6()})
@@ -59,8 +59,8 @@ func (w *walk) needsHairpin(bridge string) bool {
 	return w.machine.Sysctls[key] != "1" || slices.Contains(w.container.Runtime.Uplink.Addresses(), w.destination)
 }
 
-// acceptedBesideDocker reports whether c is a FORWARD chain that Docker manages and ufw does not. Our daemon adds
-// accept rules for its own links to such a chain.
+// acceptedBesideDocker reports whether c is a FORWARD chain managed by Docker, in a table that has no ufw chains. In
+// such a chain, our daemon adds rules that accept the traffic of our links.
 func acceptedBesideDocker(c survey.Chain) bool {
 	return c.Name == "FORWARD" && c.Beside("DOCKER-USER") && c.Beside("DOCKER") && !c.Beside("ufw-before-forward") && !c.Beside("ufw6-before-forward")
 }
@@ -77,8 +77,9 @@ func (w *walk) behindUplink() *cnm.Sandbox {
 }
 
 // permittedAtUplink reports whether policies allow the packet to enter a container through a bridge that the
-// container's runtime created, such as docker0. On the runtime's gateway bridge, the policies of all the container's
-// networks apply. On any bridge, a packet for a published service must also pass the policies of the service's network.
+// container's runtime created, such as docker0. If that bridge serves only for external access, like Docker's gateway
+// bridge, the policies of all the container's networks apply. On any bridge, a packet for a published service must also
+// pass the policies of the service's network.
 func (w *walk) permittedAtUplink(from sender) bool {
 	sb := w.behindUplink()
 	if sb == nil {

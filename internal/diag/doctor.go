@@ -28,7 +28,7 @@ type examination struct {
 	dataDir    string
 	// dnsAddress is the address of the daemon's DNS server on the host, or zero if there is none.
 	dnsAddress netip.Addr
-	// etcd is nil outside a cluster with the built-in etcd.
+	// etcd is the health of the built-in etcd. It is nil unless this host is in a cluster that uses the built-in etcd.
 	etcd *membership.Health
 	// defaultNetwork is the name of the configured default network, or empty.
 	defaultNetwork string

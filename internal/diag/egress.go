@@ -67,10 +67,12 @@ func (w *walk) mayResolve(name string) bool {
 	return true
 }
 
-// refuse records that no egress policy allows the packet. It returns true if the packet passes anyway because the
-// policies are in audit mode. Otherwise it suggests a new policy that would allow the packet, modelled on an existing
-// one. The nameFor callback returns the packet's destination as a given policy would name it, and whether that policy
-// is a good model. refuse uses the first good model, or else the first policy.
+// refuse records that no egress policy allows the packet. It returns true if the packet passes anyway, because the
+// policies are in audit mode.
+//
+// If the packet is dropped, refuse suggests a command that creates a policy to allow it. The command copies the network
+// and selector of an existing policy: the first for which the nameFor callback returns good, or else the first of all.
+// The callback also returns the destination to put in the command.
 func (w *walk) refuse(v cnm.EgressVerdict, what string, nameFor func(cnm.EgressPolicy) (destination string, good bool)) bool {
 	if len(v.Policies) == 0 {
 		w.drop(w.place(), "it connects nowhere until its runtime reports its labels", "", "if this persists, find the cause: dnet doctor")

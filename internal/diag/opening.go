@@ -10,7 +10,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// opening is traffic that a host firewall must accept, selected by link, by destination port on the host, or by both.
+// opening describes traffic that a host firewall must accept. The traffic is identified by its link, by its destination
+// port on the host, or by both.
 type opening struct {
 	// link is a link name pattern. It matches the output link if out is true, and otherwise the input link.
 	link string
@@ -73,9 +74,9 @@ func (o opening) nft() []string {
 	return netstate.LinkPatterns{o.link}.NFTRules("iifname")
 }
 
-// openCommand returns a shell command that makes chain c accept the given traffic. The first parameter is the index of
-// the rule before which the new rules are inserted; -1 appends them. The command uses ufw if ufw manages the chain, and
-// never deletes or reloads anything.
+// openCommand returns a shell command that makes chain c accept the given traffic. The new rules are inserted before
+// the rule with index "first", or appended if that index is -1. The command uses ufw if ufw manages the chain. It never
+// deletes or reloads anything.
 func (s *scene) openCommand(c survey.Chain, first int, openings []opening) string {
 	var commands []string
 	switch program := s.iptablesOf(c); {

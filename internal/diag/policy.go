@@ -22,8 +22,8 @@ type sender struct {
 	neighbour bool
 }
 
-// permitted reports whether an endpoint's policies allow the packet. If not, it adds a step that names them, and advice
-// on how to allow it.
+// permitted reports whether an endpoint's policies allow the traced packet. If they do not, it adds a trace step that
+// names the policies, and advice on how to allow the packet.
 func (w *walk) permitted(ep *cnm.Endpoint, from sender) bool {
 	var selecting []uint32
 	for _, part := range w.records.Parts(ep.Owner()) {
@@ -46,9 +46,9 @@ func (w *walk) permitted(ep *cnm.Endpoint, from sender) bool {
 	return w.allowedBy(selecting, ep, from) && (slices.Equal(inherited, selecting) || w.allowedBy(inherited, ep, client))
 }
 
-// inherit notes which additional policies apply to the published port b, which may be nil. If the port was published
-// for the whole container rather than for one endpoint, the policies of the container's other networks apply too.
-// inherit then stores the endpoints on those networks in w.inherited.
+// inherit handles a port binding b that was published for a whole container rather than for one endpoint. The policies
+// of the container's other networks also apply to such a port, so inherit stores the container's endpoints on those
+// networks in w.inherited. It does nothing for any other binding, or if b is nil.
 func (w *walk) inherit(b *cnm.PortBinding, entry *cnm.Endpoint) {
 	if b != nil && b.Sandbox {
 		w.inherited = cnm.InheritedFrom(w.members[entry.SandboxID], entry)
@@ -70,9 +70,9 @@ func pingable(e *engine.Engine, from *cnm.Endpoint, to *cluster.Place, at netip.
 	return cnm.RulesFor(n, to.Labels).Verdict(v, cnm.Packet{Protocol: uint8(anyICMP), Source: source, Sender: sender}).Allowed()
 }
 
-// allowedBy reports whether the policies of endpoint ep allow the packet. The selecting parameter lists the numbers by
-// which firewall rules refer to those policies. If none of them allows the packet, allowedBy adds a trace step that
-// names them, and advice on how to allow it.
+// allowedBy reports whether one of the given policies allows the traced packet to reach endpoint ep. The "selecting"
+// parameter lists the policies by their numbers in the firewall rules. If no policy allows the packet, allowedBy adds a
+// trace step that names the policies, and advice on how to allow the packet.
 func (w *walk) allowedBy(selecting []uint32, ep *cnm.Endpoint, from sender) bool {
 	if len(selecting) == 0 || !w.filtered {
 		return true

@@ -28,8 +28,8 @@ const (
 )
 
 // Reach asks all hosts to test their connectivity to each other, and reports the problems found. It waits up to
-// answerTime for each host. Later calls do not wait for a host that timed out, until it answers again. The other hosts'
-// results about a silent host are still included.
+// answerTime for each host. If a host times out, later calls of Reach stop waiting for that host until it answers
+// again. The report still includes the tests that other hosts ran against the unresponsive host.
 func Reach(ctx context.Context, o Options, hosts []httpapi.ReachHost) (httpapi.ClusterReach, error) {
 	out, _, err := o.gather(ctx, hostQuestion{}, hosts, nil)
 	return out, cnm.Wrap("query other hosts", err)
@@ -74,7 +74,8 @@ func (o Options) gather(ctx context.Context, q hostQuestion, hosts []httpapi.Rea
 			out.Pairs = append(out.Pairs, p.ReachPair)
 		}
 	}
-	// Only the receiving host knows whether packets arrive.
+	// Drop the results of one-way probes (those without a network) if the receiving host did not report on them. Only
+	// the receiver knows whether a probe arrived.
 	out.Pairs = slices.DeleteFunc(out.Pairs, func(p httpapi.ReachPair) bool {
 		_, known := hears[[2]string{p.To, p.From}]
 		return p.Network == "" && !known
@@ -114,7 +115,8 @@ func problems(r httpapi.ClusterReach) []httpapi.ReachProblem {
 type faults struct {
 	hosts []string          // IDs, in the order in which problems are reported
 	names map[string]string // host names by ID
-	// pairs has the result for each sender and receiver, the worst one if there are several.
+	// pairs holds the connectivity test results, keyed by the IDs of the sending and the receiving host. If two hosts
+	// were tested more than once, it holds the worst result.
 	pairs map[[2]string]httpapi.ReachPair
 	found []httpapi.ReachProblem
 }
@@ -136,9 +138,9 @@ func (f *faults) checkDaemon(h httpapi.ReachHost) {
 	}
 }
 
-// find attributes each failed test to one host or to a pair of hosts. The fails callback decides which tests have
-// failed. If a host has several peers and its tests fail with all of them, find calls the host callback for it. For
-// each remaining pair of hosts with a failed test, it calls the pair callback.
+// find blames each failed connectivity test on one host or on a pair of hosts. The "fails" callback reports whether a
+// test has failed. A single host is blamed if it was tested with at least two peers, and failed with all of them; find
+// then calls the "host" callback. For every other pair of hosts with a failed test, find calls the "pair" callback.
 func (f *faults) find(fails func(httpapi.ReachPair) bool, host func(id string, example httpapi.ReachPair, others int), pair func(p, back httpapi.ReachPair)) {
 	failed := func(a, b string) (p httpapi.ReachPair, tried, bad bool) {
 		there, is := f.pairs[[2]string{a, b}]

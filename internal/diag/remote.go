@@ -26,14 +26,14 @@ type packet struct {
 	Source   netip.Addr        `json:"source,omitzero"`
 	Port     uint16            `json:"port,omitempty"`
 	Protocol netstate.Protocol `json:"protocol"`
-	// Ingress is set only for a packet to a published service, and names the link on which it arrives. Host and Network
-	// are then empty.
+	// Ingress is the name of the link on which a packet for a published service arrives. It is empty for other packets.
+	// If Ingress is set, Host and Network are empty.
 	Ingress string `json:"ingress,omitempty"`
 }
 
 // arrival is the destination host's report of what happens to a packet there.
 type arrival struct {
-	// Steps are the steps of the trace that are known for certain.
+	// Steps are the trace steps that the packet is certain to take on the destination host.
 	Steps []httpapi.Step `json:"steps"`
 	// Filters name the firewall chains that may be to blame if the packet does not arrive.
 	Filters []httpapi.Step `json:"filters"`
@@ -50,8 +50,8 @@ type arrival struct {
 }
 
 const (
-	// mostSteps and longestStep limit the number and length of the steps in another host's answer, which is shown to
-	// users here.
+	// Another host's answer to a trace request is shown to the user, so its size is limited. mostSteps is the maximum
+	// number of trace steps, and longestStep is the maximum length of a step's text in bytes.
 	mostSteps, longestStep = 10, 500
 	// pingTime is the timeout for pinging a remote container, enough for two rounds of pings.
 	pingTime = 2*echo.Limit + 500*time.Millisecond
@@ -95,7 +95,8 @@ func receive(ctx context.Context, o Options, p packet) arrival {
 	return out
 }
 
-// droppingChains returns other programs' chains that drop incoming packets for an address by default.
+// droppingChains returns a trace step for each of other programs' prerouting and input chains that drops packets by
+// default. It considers only the chains that can see traffic for the given address.
 func droppingChains(where string, chains []survey.Chain, address netip.Addr) (out []httpapi.Step) {
 	for _, c := range chains {
 		family := coversFamily(c.Family, address) || where == placeHost && c.Family != "arp" // tunnels have addresses of their own

@@ -72,8 +72,9 @@ func (s *scene) byGatewayRank(a, b *cnm.Endpoint) int {
 	)
 }
 
-// named returns the endpoints that a sandbox's name resolves to. It omits the endpoint on the default gateway network,
-// unless no other endpoint has an address.
+// named returns the endpoints to use when the user gives a container's name as an address. It omits the container's
+// endpoint on the default gateway network, and endpoints without an address. If that would leave none, it returns all
+// the container's endpoints.
 func (s *scene) named(sb *cnm.Sandbox) []*cnm.Endpoint {
 	own := slices.DeleteFunc(slices.Clone(s.members[sb.ID]), func(ep *cnm.Endpoint) bool {
 		n := s.networks[ep.NetworkID]
@@ -134,7 +135,7 @@ func hasAddress(ep *cnm.Endpoint, address netip.Addr) bool {
 // holder returns the local endpoint that has the address and has joined a sandbox, or nil if there is none.
 func (s *scene) holder(address netip.Addr) *cnm.Endpoint {
 	for _, ep := range s.records.Endpoints {
-		// Link-local addresses repeat across networks, so they identify no endpoint.
+		// Ignore link-local addresses: the same one can occur in several networks, so it does not identify an endpoint.
 		if ep.SandboxID != "" && !address.IsLinkLocalUnicast() && hasAddress(ep, address) {
 			return ep
 		}

@@ -66,8 +66,8 @@ func (w *walk) dropWithoutBackend(place, what string, a engine.PublishedService)
 	w.drop(place, what, "", next)
 }
 
-// toPublishedService follows a packet for a published service to a local backend, if there is one. Packets for other
-// hosts' backends are forwarded untranslated.
+// toPublishedService traces a packet for a published service to a backend on this host. If all backends are on other
+// hosts, it records that this host forwards the packet without NAT.
 func (w *walk) toPublishedService(a engine.PublishedService) {
 	total := backends(a)
 	what := fmt.Sprintf("port %d is published on all hosts for service %q of network %q", w.port, a.Service, a.Network.Name)

@@ -30,13 +30,13 @@ type pingTest struct {
 	network *cnm.Network
 	// node is the other host's ID.
 	node string
-	// host and port are the UDP destination of the tunnel packets for that host.
+	// host and port are the address and UDP port at which the other host receives tunnel packets.
 	host netip.Addr
 	port uint16
 	// key is the other host's WireGuard key, or zero if the network is not encrypted.
 	key cluster.PublicKey
-	// from is the network namespace that sends the pings. If no reply comes, that namespace may be at fault, so the
-	// test is repeated from the namespace in the otherwise field, unless it is empty.
+	// The "from" field is the network namespace that sends the pings. The "otherwise" field is an optional second
+	// namespace. If no reply comes, the first namespace may be at fault, so the test is repeated from the second.
 	from, otherwise string
 	// asked has the addresses of the remote containers to ping.
 	asked []netip.Addr

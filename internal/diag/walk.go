@@ -15,7 +15,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// placeContainer is the value of walk.from when the sender is walk.container.
+// placeContainer is the value of the walk.from field when a container sends the traced packet. The walk.container field
+// then identifies that container.
 const placeContainer = "container"
 
 // walk traces the first packet of a connection, step by step. It evaluates our firewall rules (netstate.Intent) as the
@@ -42,7 +43,7 @@ type walk struct {
 	senderSpace   survey.Space
 	connectionUse connectionUse
 
-	// The packet's headers at the current step.
+	// The following fields describe the traced packet at the current step of the trace, after any NAT so far.
 	protocol            netstate.Protocol
 	source, destination netip.Addr
 	port                uint16
@@ -51,8 +52,8 @@ type walk struct {
 	// firstOut is the link through which the host would route the packet to its original destination, before DNAT. It
 	// is empty if that destination is one of the host's own addresses.
 	firstOut string
-	// inherited is set if the packet is for a published port. It holds the destination container's endpoints on other
-	// networks whose policies also apply to that port.
+	// inherited is set only if the packet is for a port that was published for a whole container. It holds the
+	// container's endpoints on its other networks. The policies of those networks also apply to the packet.
 	inherited []*cnm.Endpoint
 	// proxied holds the original client if the userland proxy relays the connection, and is nil otherwise. Policies are
 	// checked against that client instead of the packet's source.
@@ -71,7 +72,7 @@ type walk struct {
 	next string
 	// reached is the container that the packet arrives at, or nil if it arrives at none.
 	reached *cnm.Sandbox
-	// remote is set if the packet goes to a container on another host.
+	// remote describes the traced packet if its destination is a container on another host. Otherwise it is nil.
 	remote *packet
 	// by is the local endpoint through which a packet for a container on another host leaves.
 	by *cnm.Endpoint
@@ -274,8 +275,8 @@ func (w *walk) onLink(ep *cnm.Endpoint) {
 	w.reach(to, sender{w.source, true})
 }
 
-// tunnelTo finds the other host on which an overlay network's address lives, and returns that host's tunnel address and
-// port. The result is not valid if no other host has the address.
+// tunnelTo looks up which remote host has a container address in an overlay network. It returns the IP address and UDP
+// port of that host's end of the tunnel. The result is invalid if no remote host has the container address.
 func (w *walk) tunnelTo(networkID string, address netip.Addr) (host netip.AddrPort) {
 	n := w.networks[networkID]
 	if n == nil {
