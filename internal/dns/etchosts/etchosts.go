@@ -136,9 +136,9 @@ const (
 	invalidCost = 4
 )
 
-// read scans the user's part of a hosts file. For each address and name in s that the text already maps, it sets the
-// value in s to true. Because the text may have a million lines, read stores none of them, and quickly skips lines
-// without an address.
+// read scans text, the user's part of a hosts file. If a line maps an address to a name, and s has an entry for that
+// pair, read sets the entry to true. The text may have a million lines, so read stores no lines, and quickly skips
+// those without an address.
 func (s statements) read(text string) {
 	for at, cost := 0, 0; at < len(text) && cost < readingCost; at = nextLine(text, at) {
 		first, end := at, 0

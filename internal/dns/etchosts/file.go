@@ -26,7 +26,8 @@ type file struct {
 	ours          []string // the lines to write into the block, without newlines
 	// hashes maps the hash of each line that we wrote to whether that line is still present.
 	hashes map[uint32]bool
-	// dropped holds the hashes of the lines that the user changed or removed, which stay in the end marker.
+	// dropped holds the hashes of our lines that the user has changed or removed. These hashes are kept in the block's
+	// end marker, so that we do not write the lines again.
 	dropped []uint32
 	others  int  // number of the user's lines found in the block
 	unended bool // the user's last line has no newline
@@ -108,9 +109,9 @@ func (f *file) learn(line string) {
 // later lines count as the user's. This bounds the work that a container can cause by editing the file.
 const mostForeign = 1 << 14
 
-// foreign separates the user's lines from ours in one piece of text from inside our marked block. It appends the user's
-// lines to the pieces slice and returns that slice. For each of our lines that it finds, it sets the entry in f.hashes
-// to true.
+// foreign extracts the user's lines from piece, a chunk of text from the marked block that we manage in the hosts file.
+// It appends those lines to pieces and returns the result. It recognizes our own lines by their hashes, and marks each
+// one as present in f.hashes.
 func (f *file) foreign(pieces []string, piece string) []string {
 	from := 0
 	for at := 0; at < len(piece) && len(f.hashes) > 0 && f.others < mostForeign; {
@@ -138,8 +139,9 @@ func (f *file) foreign(pieces []string, piece string) []string {
 	return pieces
 }
 
-// drop returns the wanted lines, without those that we wrote before and that the user has since changed or removed. It
-// adds the hashes of the omitted lines to f.dropped. The hash of a line that is no longer wanted is not kept.
+// drop filters the lines that we want to write to the hosts file. It omits each line that we wrote before and that the
+// user has since changed or removed. It adds the hashes of the omitted lines to f.dropped. The hashes of lines that we
+// no longer want to write are forgotten.
 func (f *file) drop(wanted []string) []string {
 	return slices.DeleteFunc(slices.Clone(wanted), func(line string) bool {
 		h := hash(line)

@@ -15,8 +15,8 @@ type External struct {
 	// Host is true if the server must be queried from the host's network namespace: it is on the host's loopback or on
 	// one of its interfaces, or it uses an IP version that the container lacks.
 	Host bool
-	// Fallback is true if the server may be queried from the host when the container cannot reach it. It is set only
-	// for servers from the host's resolv.conf that are queried from the container first.
+	// Fallback is true if a query may be retried from the host's namespace when the container cannot reach the server.
+	// It is set only if the server comes from the host's resolv.conf and the Host field is false.
 	Fallback bool
 }
 
@@ -51,13 +51,15 @@ type Container struct {
 }
 
 // Internal rewrites the file for a container that uses the embedded resolver. The listener parameter is the resolver's
-// address in the container, and becomes the only name server. Internal returns the previous servers, for use as the
-// resolver's upstreams. It omits a server that would be the resolver itself, but keeps one that has the same address on
-// the host. As in libc, a host file that lists no servers means the loopback address.
+// address in the container, and becomes the only name server.
+//
+// Internal returns the previous servers, for use as the resolver's upstreams. A server with the listener's address is
+// omitted to avoid a loop, unless that server is queried from the host's namespace. If the host's resolv.conf lists no
+// servers, the loopback address is used, as in libc.
 //
 // Options about how the host resolves names are dropped, unless they were configured for the container. If the ndots
 // parameter is not negative and the remaining options do not set ndots, Internal adds an ndots option with that value.
-// It lets clients look up container names, which have no dots, without appending a search domain.
+// The option lets clients look up container names, which have no dots, without appending a search domain.
 func (f *File) Internal(listener netip.Addr, ndots int, c Container) Outside {
 	out := f.queryOptions()
 	servers := f.Servers
@@ -125,15 +127,17 @@ func (f *File) queryOptions() (out Outside) {
 	return out
 }
 
-// The defaults and limit in resolv.conf(5) for the options timeout, in seconds, and attempts.
+// Values from resolv.conf(5): the default and maximum of the "timeout" option in seconds, and the default of the
+// "attempts" option.
 const (
 	usualTimeout   = 5
 	longestTimeout = 30
 	usualAttempts  = 2
 )
 
-// dropHostOptions removes the resolv.conf options that only make sense for the host's own names and servers. It keeps
-// the timeout and attempts options if they exceed the defaults, because the container's clients need those too.
+// dropHostOptions removes the resolv.conf options that apply only to the host's own lookups, such as ndots and rotate.
+// It keeps "timeout" and "attempts" if they exceed the defaults, because programs in the container need the extra time
+// too.
 func (f *File) dropHostOptions(c Container) {
 	var kept []string
 	for _, option := range f.Options {

@@ -95,8 +95,9 @@ func words(elements []string) ([]string, error) {
 	return out, nil
 }
 
-// DropLoopback removes loopback servers, for a container with its own network namespace, which cannot reach the host's
-// loopback. It also removes 0.0.0.0 and ::, which mean the same. Servers that were given for this container are kept.
+// DropLoopback removes name servers with a loopback address, because a container with its own network namespace cannot
+// reach the host's loopback. It also removes 0.0.0.0 and ::, which likewise mean the local machine. It does nothing if
+// the servers were configured explicitly for this container.
 func (f *File) DropLoopback() {
 	if !f.given {
 		f.drop("on the host's loopback, which the container cannot reach", isItself)

@@ -69,9 +69,10 @@ func localAnswer(out []byte, q *query, v *View, ttl uint32, ra uint16, limit int
 	return b.out, true
 }
 
-// derived answers queries for two kinds of name that a View is responsible for but does not list. One is reverse (PTR)
-// names in the View's networks. The other is a known name with underscore labels in front, such as _http._tcp.web. It
-// returns the PTR target, if any, and the response code. The last result is false if the query must be forwarded.
+// derived answers queries for two kinds of name that have no entry in a View's name table, but must not be forwarded.
+// The first kind is the reverse (PTR) name of an address in one of the View's networks. The second is a known name with
+// underscore labels in front, such as _http._tcp.web. derived returns the PTR target, if any, and the response code.
+// For all other names, known is false and the caller must forward the query.
 func derived(q *query, v *View) (name []byte, rcode int, known bool) {
 	if addr, ok := reverseAddr(q.name); ok {
 		name, inside := v.name(addr)

@@ -20,8 +20,8 @@ const mostAttempts = 32
 type way struct {
 	upstream *Upstream
 	peer     *peer
-	// The plain field is true if queries are sent without an OPT (EDNS) record. The refused field is true if EDNS was
-	// turned off because the last query with an OPT record got no usable answer.
+	// The "plain" field is true if queries on this path are sent without EDNS, that is, without an OPT record. The
+	// "refused" field is true if the reason is that an EDNS query on this path got no usable answer.
 	plain, refused bool
 	// errors counts the network errors on this path. The path is abandoned when the count reaches wayErrors.
 	errors int
@@ -47,7 +47,8 @@ type attempt struct {
 	part *answer
 }
 
-// put sends the query to server s from the network namespace that w selects. The result arrives on t.answers.
+// put sends the query to upstream server s. The w parameter selects the network namespace to send from. The reply or
+// error arrives on the t.answers channel.
 func (t *trip) put(ctx context.Context, s *server, w *way) {
 	if w.errors < wayErrors && w.upstream.barred(ctx) {
 		w.errors = wayErrors
@@ -109,12 +110,13 @@ func (t *trip) take(ctx context.Context, e *exchange) (*answer, *server) {
 	a, err := t.read(x)
 	if err != nil {
 		if x.line != nil && x.reply.err != nil && x.line.spent(err, x.fresh) {
-			// The socket was reused, and its error came from an earlier query.
+			// The error is the socket's fault, not the server's: for example, an earlier query left it on a reused
+			// socket. Send the query again.
 			t.put(ctx, x.server, x.way)
 			return nil, nil
 		}
 		if x.part != nil {
-			// An incomplete answer is used if no other upstream has a complete one.
+			// The retry over TCP failed. Keep the truncated UDP answer, in case no other upstream gives a complete one.
 			t.cut, err = x.part, errors.Join(errCut, err)
 		}
 		t.broken(ctx, x, err)
@@ -123,7 +125,7 @@ func (t *trip) take(ctx context.Context, e *exchange) (*answer, *server) {
 	x.way.peer.succeeded()
 	switch {
 	case x.edns && (a.rcode == dns.RcodeFormatError || a.rcode == dns.RcodeNotImplemented):
-		// This is how a server without EDNS support responds (RFC 6891, section 7).
+		// A server without EDNS support replies with FORMERR or NOTIMP (RFC 6891, section 7). Retry without EDNS.
 		x.way.plain, x.way.refused = true, true
 		t.put(ctx, x.server, x.way)
 		return nil, nil
@@ -147,7 +149,7 @@ func (t *trip) take(ctx context.Context, e *exchange) (*answer, *server) {
 	return a, x.server
 }
 
-// retryTCP repeats a query over TCP after its UDP answer, part, was truncated.
+// retryTCP repeats a query over TCP because the UDP answer was truncated. The "part" parameter is the truncated answer.
 func (t *trip) retryTCP(ctx context.Context, x *attempt, part *answer) {
 	if t.sent == mostAttempts {
 		t.cut = part
@@ -182,8 +184,9 @@ func (t *trip) read(x *attempt) (*answer, error) {
 // errCut is returned when an upstream's answer is truncated and cannot be fetched in full over TCP.
 var errCut = errors.New("does not give the whole answer by TCP")
 
-// broken records that attempt x failed with a network error or a malformed answer. If it may help, it resends the query
-// with EDNS or from another network namespace.
+// broken records that attempt x failed with a network error or a malformed answer. It resends the query in two cases.
+// If x was a TCP retry of a truncated answer, it tries UDP with EDNS, where possible. If the server was unreachable, it
+// tries another network namespace.
 func (t *trip) broken(ctx context.Context, x *attempt, err error) {
 	if ctx.Err() != nil {
 		return

@@ -7,15 +7,15 @@ import (
 	"time"
 )
 
-// The cache is split into shards with one lock each. There are many more shards than CPUs, to keep contention low, but
-// not so many that a small cache fills some while others are empty.
+// The cache is split into shards with one lock each. mostShards is well above the usual number of CPUs, to keep lock
+// contention low. A small cache gets fewer shards (see entriesPerShard), because tiny shards would fill unevenly.
 const (
 	mostShards      = 64
 	entriesPerShard = 64
 )
 
-// cache stores answers by question and upstream list. It evicts with the CLOCK algorithm, in which an entry used since
-// the hand last passed survives another round, so that reads need no exclusive lock.
+// cache stores DNS answers, keyed by question and list of upstream servers. Eviction uses the CLOCK (second chance)
+// algorithm: a recently used entry survives one more round. With CLOCK, a lookup needs no exclusive lock.
 type cache struct {
 	seed    maphash.Seed
 	shards  []shard

@@ -12,8 +12,9 @@ func whyDetained() *reason {
 }
 
 // permitted returns the upstreams that may be queried for the client. If the container's own firewall or routes block
-// DNS, it omits the upstreams that are queried from the host, because using them would bypass the block. The check
-// cannot wait until a message is sent, because a query from the host and its result are shared with other clients.
+// DNS, it omits the upstreams that are queried from the host, because using them would bypass the block. The check must
+// happen before the query is handed to the forwarder, which shares the host's queries and their answers among all
+// clients.
 func (s *Server) permitted(upstreams []Upstream) []Upstream {
 	fromHost := func(u Upstream) bool { return u.Key == "" }
 	if s.options.Detained == nil || !slices.ContainsFunc(upstreams, fromHost) || !s.options.Detained(s.ctx) {

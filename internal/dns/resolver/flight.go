@@ -45,7 +45,8 @@ func (s *upstreamSet) is(list []Upstream) bool {
 	return true
 }
 
-// maxKey is the most bytes that appendKey appends.
+// maxKey is the maximum length of a cache key in bytes: the hash of the upstream list, the flags, the query type and
+// the name. See appendKey.
 const maxKey = 16 + 3 + maxName
 
 // appendKey appends the cache key for a query to a set of upstreams.
@@ -63,16 +64,16 @@ func appendKey(out []byte, s *upstreamSet, q *query) []byte {
 // load counts one Server's upstream queries in flight. The forwarder's mu guards it.
 type load struct{ inFlight int }
 
-// admits reports whether a Server may start another upstream query; l counts that Server's queries in flight. A Server
-// may start one if it has fewer than reservedInFlight, or fewer than half of the forwarder's free capacity. This keeps
-// busy Servers from starving the others.
+// admits reports whether a Server may start another upstream query; l counts that Server's queries in flight. The limit
+// per Server is half of the forwarder's free capacity, but at least reservedInFlight. It keeps busy Servers from
+// starving the others.
 func (f *Forwarder) admits(l *load) bool {
 	free := f.options.MaxInFlight - int(f.inFlight.Load())
 	return l.inFlight < max(reservedInFlight, free/2)
 }
 
-// ask starts an upstream query, or joins an identical one in flight. A query with an empty key is never shared. ask
-// returns nil if too many are in flight or the forwarder is closed.
+// ask starts an upstream query, or joins an identical query that is already in flight. Queries are identical if they
+// have the same non-empty cache key. ask returns nil if too many queries are in flight or the forwarder is closed.
 func (f *Forwarder) ask(key []byte, q *query, upstreams []Upstream, of *load) *flight {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -89,7 +90,7 @@ func (f *Forwarder) ask(key []byte, q *query, upstreams []Upstream, of *load) *f
 	}
 	fl := &flight{done: make(chan struct{})}
 	if len(key) > 0 {
-		// The answer may have been cached since the caller checked.
+		// Check the cache again: another query may have stored the answer since the caller's cache lookup.
 		if a := f.cache.get(key, time.Now()); a != nil {
 			fl.answer = a
 			close(fl.done)

@@ -26,7 +26,8 @@ const (
 // clientTimeout is how long clients wait for an answer by default (resolv.conf(5), timeout). Most then retry once.
 const clientTimeout = 5 * time.Second
 
-// reservedInFlight is how many upstream queries each Server may have in flight, regardless of the others.
+// reservedInFlight is the number of concurrent upstream queries that each Server is guaranteed, however busy the other
+// Servers are.
 const reservedInFlight = 16
 
 var errClosed = errors.New("resolver is closed")
@@ -37,24 +38,25 @@ type Upstream struct {
 	Address netip.AddrPort
 	// Dial connects to Address over "udp" or "tcp", and must honour the context. Nil means a plain net.Dialer.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
-	// Key identifies the network namespace that Dial connects from. It matters because the same address can give
-	// different answers in different namespaces. Upstreams with the same Key and Address share sockets and answers, so
-	// their Dial functions must be equivalent. Two containers may share a key only for queries sent from the host,
-	// because a container can forge the answers in its own namespace.
+	// Key identifies the network namespace that Dial connects from. The namespace matters because the same server
+	// address can give different answers in different namespaces. Upstreams with the same Key and Address share sockets
+	// and cached answers, so their Dial functions must be equivalent. Only the Key of the host's namespace may be
+	// shared between containers, because a container can forge the answers in its own namespace.
 	Key string
-	// Fallback, if not nil, is the same server as queried from another namespace. If this Upstream is unreachable, the
-	// query switches to Fallback at once. If this Upstream just does not answer, the query tries both.
+	// Fallback, if not nil, is a second path to the same server, from another network namespace. If the first path
+	// fails with an "unreachable" error, the query switches to Fallback at once. If the first path only times out, the
+	// query is retried on both paths.
 	Fallback *Upstream
-	// Barred, if not nil, is called before each message is sent to this upstream, and blocks the message by returning
-	// true. It is meant for an Upstream that is the Fallback of another.
+	// Barred, if not nil, is called before each message is sent to this upstream. If it returns true, the message is
+	// not sent. Barred is intended for an Upstream that serves as another Upstream's Fallback.
 	Barred func(context.Context) bool
 	// Uncached turns off caching for a whole list of upstreams. Only the value in the list's first element counts.
 	Uncached bool
 	// Stream makes all queries to the server use TCP.
 	Stream bool
-	// Timeout is how long clients wait for an answer (the timeout option of resolv.conf(5)); 0 means 5 seconds. A value
-	// above 5 seconds scales up the time limits in ForwarderOptions. With a value below 4 seconds, the next upstream is
-	// queried after half of that time.
+	// Timeout is how long clients wait for an answer (the timeout option of resolv.conf(5)); 0 means 5 seconds. If
+	// Timeout is above 5 seconds, the time limits in ForwarderOptions grow in proportion. The forwarder waits at most
+	// half of Timeout for this upstream before it queries the next one.
 	Timeout time.Duration
 }
 
@@ -81,9 +83,10 @@ type ForwarderOptions struct {
 	Timeout time.Duration
 	// Attempts is the maximum number of passes through the list of upstreams when none of them answers; 0 means 5.
 	Attempts int
-	// Wait is how long a client waits before it gets an error; 0 means 4.5 seconds. That default lets clients learn the
-	// reason before their usual 5-second timeout. The upstream query continues after the error. Most clients retry, and
-	// then get any answer that has arrived meanwhile.
+	// Wait is how long a client's query may wait for upstreams before the client is sent an error; 0 means 4.5 seconds.
+	// The default is just below the usual 5-second client timeout, so that the error and its reason still reach the
+	// client. The upstream query continues after the error. Most clients retry, and then get any answer that has
+	// arrived meanwhile.
 	Wait time.Duration
 	// Deadline limits the total time of an upstream query; 0 means twice Wait.
 	Deadline time.Duration

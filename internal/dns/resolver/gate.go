@@ -27,9 +27,11 @@ type Answer struct {
 	Name string
 	// Type is the record type that was asked for, such as "SRV"; empty for A and AAAA.
 	Type string
-	// Records are the CNAME chain of the name and the addresses at its end.
+	// Records lists the CNAME records that lead from the queried name to its canonical name, followed by the canonical
+	// name's addresses.
 	Records []Resolved
-	// Forgeable is set if the answer came through the client's namespace, where the client could have forged it.
+	// Forgeable is true if the upstream may have been queried from the client's own network namespace. The client could
+	// have forged such an answer.
 	Forgeable bool
 }
 
@@ -40,7 +42,8 @@ type Verdict struct {
 	Refused bool
 	// Trusted sends the query to Options.TrustedUpstreams, whose answers the client cannot forge.
 	Trusted bool
-	// PreferTrusted acts like Trusted, but only if each of the query's usual upstreams can be queried from the host.
+	// PreferTrusted sends the query to Options.TrustedUpstreams if all of the query's normal upstream servers may be
+	// queried from the host's namespace. Otherwise it has no effect.
 	PreferTrusted bool
 	// Bare strips the query of all extra records and EDNS options, which could smuggle data out.
 	Bare bool
@@ -93,9 +96,9 @@ func (q *query) text() string {
 	return plainName(name)
 }
 
-// gated handles a query for an external name from a client that has a Gate. If the gate has decided, the query is
-// either refused or passed to s.outside for forwarding. If the gate is undecided, the result is a waiter, on which the
-// caller waits for the decision.
+// gated handles a query for an external name from a client whose queries are filtered by a Gate. If the Gate gives a
+// verdict at once, gated either refuses the query or passes it to Server.outside for forwarding. Otherwise gated
+// returns a waiter, which the caller uses to wait for the verdict.
 func (s *Server) gated(out []byte, q *query, upstreams []Upstream, stream bool) ([]byte, *waiter) {
 	v := Verdict{Refused: true}
 	if name := q.text(); name != probeName {
@@ -209,7 +212,8 @@ func (s *Server) throughGate(message []byte, q *query) []byte {
 	return message
 }
 
-// chainOf follows the CNAME records from a name. Records of other names are left out.
+// chainOf returns the CNAME records that lead from name to its canonical name, and the address records of the names in
+// that chain. It ignores all other records.
 func chainOf(name string, records []dns.RR) (out []Resolved) {
 	for range longestChain {
 		next := ""

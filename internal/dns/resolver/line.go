@@ -63,7 +63,8 @@ func (e *exchange) finish(r reply) {
 	e.done <- e
 }
 
-// reply is an upstream's message, which the receiver owns, or an error.
+// reply is the result of one query on an upstream socket: a DNS message or an error. The code that receives the reply
+// owns the message's buffer.
 type reply struct {
 	msg []byte
 	err error
@@ -102,7 +103,8 @@ func (l *upstreamConn) begin(e *exchange) error {
 func (l *upstreamConn) end(e *exchange) {
 	l.mu.Lock()
 	if l.pending[e.id] == e {
-		// An ID is free once it is answered, so another query may have it by now.
+		// The check above is needed because a query ID is freed as soon as its answer arrives. Another query may be
+		// using the ID by now.
 		delete(l.pending, e.id)
 	}
 	done := l.retired && len(l.pending) == 0

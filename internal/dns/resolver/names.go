@@ -184,7 +184,7 @@ func (a *addresses) turn() int {
 	return int(a.next.Add(1) % uint32(a.count))
 }
 
-// appendTo appends the addresses, beginning with the one whose turn it is.
+// appendTo appends all the addresses to out. Each call starts with a different address, in round-robin order.
 func (a *addresses) appendTo(out []netip.Addr) []netip.Addr {
 	if a.count == 0 {
 		return out
@@ -296,8 +296,9 @@ func (v *View) name(addr netip.Addr) (name []byte, inside bool) {
 	return nil, false
 }
 
-// Lookup returns a name's addresses, IPv4 first and each family rotated round-robin, and whether the name exists. A
-// miss does not allocate. The name may end with a dot.
+// Lookup returns a name's addresses, and whether the name exists. The name may end with a dot. IPv4 addresses come
+// first. Within each IP family, the order rotates round-robin between calls. Looking up an unknown name allocates no
+// memory.
 func (v *View) Lookup(name string) (addrs []netip.Addr, known bool) {
 	var buffer [maxName]byte
 	key, ok := appendName(buffer[:0], name)

@@ -17,8 +17,8 @@ const (
 	peerPorts   = 4  // UDP sockets, including retired ones
 	peerStreams = 2  // TCP connections
 	peerBusy    = 32 // pending queries per socket before another is opened
-	// peerReserved is how many UDP sockets, and how many TCP sockets, an upstream may have even if MaxSockets is
-	// reached.
+	// peerReserved is the number of sockets per protocol (UDP and TCP) that each upstream is guaranteed, even if the
+	// forwarder has reached ForwarderOptions.MaxSockets.
 	peerReserved = 1
 	// peerFailures is the number of consecutive failures after which an upstream is considered down and queried last.
 	// It is more than one because a single lost datagram is not the server's fault.
@@ -82,8 +82,8 @@ func (p *peer) pool(stream bool) *pool {
 	return &p.udp
 }
 
-// pick returns the least busy usable socket, or nil if there is none. The second result is true if the caller should
-// open another socket. The parameter called most is the maximum number of sockets in the pool.
+// pick returns the pool's least busy usable socket, or nil if there is none. The second result is true if the caller
+// should open another socket. The "most" parameter is the maximum size of the pool.
 func (p *pool) pick(most int) (found *upstreamConn, more bool) {
 	now := time.Now()
 	var old []*upstreamConn
@@ -216,7 +216,8 @@ func (p *peer) close(why error) {
 	}
 }
 
-// prune closes the peer if it has no sockets, and reports whether it did.
+// prune marks an upstream's socket pools as closed if both are empty, so that the forwarder can forget the upstream. It
+// reports whether it closed them.
 func (p *peer) prune() bool {
 	p.udp.mu.Lock()
 	defer p.udp.mu.Unlock()
@@ -271,8 +272,9 @@ func (p *peer) succeeded() {
 	p.failures, p.heard = 0, time.Now()
 }
 
-// failed records a failure, unless the upstream has answered anything since the given time. It reports whether this
-// failure marks the upstream as down.
+// failed counts a failed query against the upstream. The "since" parameter is the time at which the query was sent, or
+// zero. If it is set and the upstream has answered any query after that time, the failure is not counted. The result is
+// true if this failure has changed the upstream's state to down.
 func (p *peer) failed(since time.Time) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -94,9 +94,9 @@ func parseAnswer(msg, question []byte, verbatim bool) (*answer, error) {
 				}
 				opt, kept = record, i
 			case record.kind == dns.TypeTSIG || opt.end > 0 && !verbatim:
-				// Skip the TTLs of these records. A TSIG record has no real TTL. Records after the OPT record will be
-				// dropped, because removing the OPT record could break their compression pointers. DNS allows dropping
-				// them, since they are in the additional section.
+				// Do not adjust the TTL of a TSIG record, or of a record that follows the OPT record. A TSIG record has
+				// no real TTL. Records after the OPT record will be dropped, because removing the OPT record could
+				// break their compression pointers. DNS allows dropping them, since they are in the additional section.
 			default:
 				a.ttls = append(a.ttls, uint16(record.fixed+4))
 				facts.add(msg, section, record)
@@ -153,8 +153,8 @@ func (f *facts) add(msg []byte, section int, r rr) {
 	}
 }
 
-// failureLife is how long a failure is cached: the minimum of RFC 9520, section 3.2. RFC 2308, section 7.1, allows up
-// to 5 minutes.
+// failureLife is how long a failed lookup is cached. RFC 9520, section 3.2, requires at least one second. RFC 2308,
+// section 7.1, allows up to 5 minutes.
 const failureLife = time.Second
 
 // life returns how long an answer may be cached. A negative answer is cached for the time that its SOA record gives. A

@@ -26,6 +26,6 @@
 // If an upstream does not answer, the next one is queried. The silent one is retried meanwhile, from another network
 // namespace if possible. Any answer that arrives before the query's deadline is considered.
 //
-// Queries with extra data, such as a client subnet or a signature, are forwarded unchanged (RFC 5625), and are neither
-// shared nor cached.
+// Queries with additional records or end-to-end EDNS options, such as a TSIG signature or a client subnet, are
+// forwarded unchanged (RFC 5625), and are neither shared nor cached.
 package resolver

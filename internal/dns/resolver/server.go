@@ -31,8 +31,9 @@ type Options struct {
 	ViewOf func(client netip.Addr) *View
 	// Backend, if set, answers for local names instead of View and ViewOf.
 	Backend Backend
-	// TTL is the TTL of local answers, rounded up to whole seconds. 0 means one second, and a negative value means
-	// zero. It is short because a name may move to another container at any time, and a query costs only microseconds.
+	// TTL is the TTL in answers for container names, rounded up to whole seconds. If the field is 0, answers have a TTL
+	// of one second. If it is negative, they have a TTL of zero. The default is short because a name may move to
+	// another container at any time, and a query costs only microseconds.
 	TTL time.Duration
 	// Upstreams returns, in order, the servers for names that are not in the view. It is called concurrently and must
 	// not block, and the returned slice must not be modified afterwards.
@@ -40,11 +41,12 @@ type Options struct {
 	// If there are no upstreams, queries for such names get SERVFAIL. REFUSED would stop libc from trying its next
 	// search domain, and NXDOMAIN would be wrong because this server does not know all names.
 	Upstreams func() []Upstream
-	// Gate, if set, returns the Gate for a client's external queries, or nil if it has none. It is called concurrently
-	// and must not block.
+	// Gate, if set, returns the Gate that filters a client's queries for external names. It returns nil if the client's
+	// queries are not filtered. The function is called concurrently and must not block.
 	Gate func(client netip.Addr) Gate
-	// TrustedUpstreams returns upstreams that are queried by a path on which the client cannot forge answers. A Gate's
-	// Verdict selects them. If TrustedUpstreams is nil, Upstreams is used.
+	// TrustedUpstreams returns the upstream servers for queries whose Verdict has Trusted or PreferTrusted set. The
+	// client must not be able to forge answers from these servers. If TrustedUpstreams is nil, Upstreams is used
+	// instead.
 	TrustedUpstreams func() []Upstream
 	// SplitDomains, if set, returns the domains for split DNS, in lower case and without a final dot. Queries for names
 	// in these domains go to SplitUpstreams, provided that Upstreams returns at least one server. SplitDomains is
@@ -72,7 +74,8 @@ type Options struct {
 type Statistics struct {
 	// Local, Cached and Forwarded count the answers from the view, from the cache and from an upstream.
 	Local, Cached, Forwarded int64
-	// Failed counts the SERVFAIL answers sent because there was no upstream, or none answered.
+	// Failed counts the queries that got SERVFAIL because no upstream server was configured, or because no upstream
+	// server answered.
 	Failed int64
 	// Refused counts unsupported queries (other classes, opcodes and EDNS versions, and zone transfers) and names that
 	// a Gate refuses.
@@ -323,7 +326,8 @@ func (s *Server) wait(w *waiter) *answer {
 	return a
 }
 
-// finish builds the reply to query q from an upstream's answer, and shows it to the Gate and the Backend, if any.
+// finish builds the client's reply to query q from an upstream's answer. It also passes the reply to the client's Gate
+// and to the server's Backend, if they exist.
 func (s *Server) finish(out []byte, a *answer, q *query, stream bool, now time.Time) []byte {
 	limit := maxMessage
 	if !stream {

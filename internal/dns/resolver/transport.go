@@ -14,8 +14,8 @@ import (
 
 // Limits on clients' messages and connections.
 const (
-	// maxQuery is the longest accepted query in bytes: the longest name plus 3 KiB of options. A longer datagram is
-	// truncated, and so malformed.
+	// maxQuery is the maximum size of a query in bytes. It leaves room for the longest DNS name plus 3 KiB of options.
+	// A longer datagram is cut off when it is read, and is then treated as malformed.
 	maxQuery = 4096
 	// maxDatagram is the largest UDP payload over IPv4, after headers of 20 and 8 bytes (RFC 791, RFC 768).
 	maxDatagram = 1<<16 - 1 - 28
@@ -23,8 +23,8 @@ const (
 	tcpIdle = 10 * time.Second
 	// tcpWrite is the timeout for writing a message.
 	tcpWrite = 5 * time.Second
-	// tcpPipeline is how many queries of one connection may wait for upstreams. Reading then pauses until one is
-	// answered.
+	// tcpPipeline is the maximum number of queries on one TCP connection that may be waiting for upstreams. At this
+	// limit, the server stops reading from the connection until one of the queries is answered.
 	tcpPipeline = 16
 )
 

@@ -17,19 +17,20 @@ type trip struct {
 	upstreams []Upstream
 	servers   []server // the upstreams, in query order
 	began     time.Time
-	// stretch is the factor by which the clients' timeout exceeds the default.
+	// stretch is the factor, at least 1, by which this query's time limits are multiplied. It is above 1 if the
+	// client's resolv.conf sets a timeout longer than the default 5 seconds.
 	stretch float64
 	// framed is the query message, preceded by two bytes for the TCP length.
 	framed []byte
-	// edns is set if the message in framed has our OPT record.
+	// edns is true if we added an EDNS OPT record to the outgoing query in trip.framed.
 	edns bool
 
 	open    []*attempt // unanswered attempts
 	sent    int
 	answers chan *exchange
 
-	// The last field holds the most recent error answer, such as SERVFAIL. The cut field holds a truncated answer. The
-	// client gets one of them if no better answer arrives.
+	// The "last" field holds the most recent error answer, such as SERVFAIL. The "cut" field holds a truncated answer.
+	// The client gets one of these two answers if no better one arrives.
 	last, cut *answer
 	errs      []string
 }
@@ -38,8 +39,8 @@ type trip struct {
 type server struct {
 	rank int // position in the trip's query order
 	ways []way
-	// used is the number of entries in the ways slice that are being tried. The second entry is tried only after the
-	// first has failed.
+	// used is how many of the paths to this server (the "ways" slice) the query has started to use. The second path is
+	// used only after the first has failed.
 	used int
 	// done is set once the server has answered with an error.
 	done bool
@@ -55,8 +56,9 @@ func newTrip(f *Forwarder, q *query, upstreams []Upstream) *trip {
 	return t
 }
 
-// compose builds the upstream query in t.framed. A query with extra data is copied unchanged. Any other query is
-// rebuilt from the fields in its cache key, with an OPT record if edns is set.
+// compose builds the upstream query in t.framed. If the client's query has records or EDNS options that must be
+// forwarded (query.raw is set), compose copies it unchanged. Otherwise it builds a new query from the client's question
+// and flags, and adds an OPT record if edns is true.
 func (t *trip) compose(edns bool) {
 	q := t.query
 	if t.framed != nil && (q.raw != nil || edns == t.edns) {
@@ -181,8 +183,10 @@ func (t *trip) stretched(d time.Duration) time.Duration {
 }
 
 // awaitAnswer waits for a usable answer and returns it. It gives up after the given duration, or when no query to
-// server s is pending. A nil s stands for all servers. A negative answer is held back while servers earlier in the list
-// may still answer, because they may know names that later servers do not.
+// server s is pending. If s is nil, it gives up when no query at all is pending.
+//
+// A negative answer, such as NXDOMAIN, is not returned at once if a server earlier in the upstream list has yet to
+// answer. The earlier server may know a name that later servers do not.
 func (t *trip) awaitAnswer(ctx context.Context, s *server, wait time.Duration) *answer {
 	timer := time.NewTimer(wait)
 	defer timer.Stop()
@@ -210,7 +214,8 @@ func (t *trip) awaitAnswer(ctx context.Context, s *server, wait time.Duration) *
 	return nil
 }
 
-// negativeMargin is how long before the client's deadline a held-back negative answer is returned anyway.
+// A negative answer is delayed while a preferred upstream may still give a positive one. The delay ends negativeMargin
+// before the client's deadline.
 const negativeMargin = 250 * time.Millisecond
 
 func (t *trip) waits(which func(*attempt) bool) bool { return slices.ContainsFunc(t.open, which) }
@@ -244,7 +249,8 @@ func (t *trip) vary(ctx context.Context, s *server) {
 	t.elsewhere(ctx, s)
 }
 
-// late counts each pending attempt as a timeout, once. They may still be answered.
+// late records a timeout for each unanswered attempt that does not have one recorded yet. The attempts stay pending, so
+// a late answer is still accepted.
 func (t *trip) late() {
 	for _, x := range t.open {
 		if !x.late {

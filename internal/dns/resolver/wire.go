@@ -155,9 +155,11 @@ type query struct {
 	do   bool
 	// version is the EDNS version.
 	version byte
-	// raw is the whole message if it holds more than a question and a plain OPT record.
+	// raw is the client's whole message, if the message must be forwarded unchanged. That is the case if it has
+	// additional records, or EDNS options that are not hop-by-hop. Otherwise raw is nil.
 	raw []byte
-	// forgeable is set if the client could forge the answer to this query. It becomes Answer.Forgeable for the Gate.
+	// forgeable is true if this query may be sent upstream from the client's own network namespace, where the client
+	// could forge the answer. The value is passed to the Gate as Answer.Forgeable.
 	forgeable bool
 
 	questionBuffer [maxName + 4]byte
@@ -242,7 +244,8 @@ func (q *query) parseOPT(msg []byte, record rr) (special bool, err error) {
 		}
 		switch code {
 		case dns.EDNS0COOKIE, dns.EDNS0TCPKEEPALIVE, dns.EDNS0PADDING:
-			// These options are hop-by-hop (RFC 7873, RFC 7828, RFC 7830), so the upstream does not need them.
+			// Cookies, TCP keepalive and padding are hop-by-hop options (RFC 7873, RFC 7828, RFC 7830), so they need
+			// not be forwarded to the upstream.
 		default:
 			special = true
 		}
