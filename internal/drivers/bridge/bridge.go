@@ -24,9 +24,11 @@ type Driver struct{ config Config }
 // New returns a bridge driver that uses config.
 func New(config Config) *Driver { return &Driver{config} }
 
-// Plan implements cnm.Driver. It rejects unknown option names; the Network method checks the values later, once the
-// subnets are known. If the user named the bridge, Plan reports that bridge as a LAN segment. Such a bridge may have
-// been created by another program and lead to other machines, which a bridge of our own cannot.
+// Plan implements cnm.Driver. It rejects unknown option names. The Network method checks the options' values later,
+// once the subnets are known.
+//
+// If the user specified the bridge's name, Plan reports the bridge as a LAN segment. Another program may have created
+// such a bridge and connected it to other machines. A bridge that we name ourselves never leads to other machines.
 func (*Driver) Plan(n *cnm.Network) (cnm.Plan, error) {
 	d := label.NewDecoder(n.Options, networkOptions...)
 	if d.Err() != nil {
@@ -63,8 +65,8 @@ func (d *Driver) Network(_ *cnm.Self, network *cnm.Network) ([]netstate.Part, er
 	return []netstate.Part{part}, nil
 }
 
-// checkPools rejects a /0 pool, such as the null IPAM driver returns, because the firewall would treat all traffic as
-// the network's own.
+// checkPools rejects a network with a /0 address pool, which the null IPAM driver returns. With such a subnet, the
+// firewall would treat every address as part of the network.
 func checkPools(network *cnm.Network) error {
 	for _, s := range slices.Concat(network.Subnets4, network.Subnets6) {
 		if s.Pool.Prefix.Bits() == 0 {
@@ -137,7 +139,7 @@ func (d *Driver) Attach(_ *cnm.Self, network *cnm.Network, ep *cnm.Endpoint, san
 				Isolated: !o.icc && !policy.IsolatesByRule(), Hairpin: policy.TurnsRound(),
 				Peer: netstate.Peer{Namespace: sandbox.Namespace.Path, Name: ep.Interface},
 			}},
-			// Traffic into the container is limited where it leaves the host end of the veth pair.
+			// Shape the container's incoming traffic as egress traffic of the host end of the veth pair.
 			Limits: e.Ingress.Limits(hostLink, ""),
 		},
 		{

@@ -35,8 +35,9 @@ func (d *Driver) forwarding(n *cnm.Network, o *network) []netstate.Sysctl {
 		return nil
 	}
 	var out []netstate.Sysctl
-	// If the user named the bridge, reset the sysctl to 0 when the network is deleted: the bridge may outlive the
-	// firewall rules that make the setting safe.
+	// onBridge returns a sysctl of the bridge, set to 1. A bridge that the user named may outlive the network, and with
+	// it the firewall rules that make the setting safe. On such a bridge, the sysctl is reset to 0 when the network is
+	// deleted.
 	onBridge := func(name string) netstate.Sysctl {
 		setting := netstate.Sysctl{Key: "net/ipv4/conf/" + o.bridge + "/" + name, Value: "1"}
 		if o.named {
@@ -55,8 +56,9 @@ func (d *Driver) forwarding(n *cnm.Network, o *network) []netstate.Sysctl {
 		out = append(out, onBridge("route_localnet"))
 	}
 	if policy.Guarded && len(n.Subnets4) > 0 {
-		// Let the bridge accept packets with a local source address. This is needed for replies from published ports,
-		// which are routed as if their source were the host address that the client connected to.
+		// Let the bridge accept packets whose source is one of the host's own addresses. A container's replies from a
+		// published port need this: they are routed as if their source were the host address that the client connected
+		// to.
 		out = append(out, onBridge("accept_local"))
 	}
 	return out

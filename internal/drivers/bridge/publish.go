@@ -82,7 +82,8 @@ func (p *publisher) targets() ([]netip.Addr, error) {
 	return out, nil
 }
 
-// hosts returns the requested host address, or the default ones.
+// hosts returns the host addresses on which to publish the port. It uses the first of these that is set: the binding's
+// own address, the network's default, and the driver's default. If none is set, it returns 0.0.0.0 and ::.
 func (p *publisher) hosts() []netip.Addr {
 	for _, address := range []netip.Addr{p.asked.HostIP, p.options.binding, p.d.config.BindingIP} {
 		if address.IsValid() {
@@ -124,8 +125,9 @@ func (p *publisher) target(host netip.Addr, targets []netip.Addr) (netip.Addr, b
 // listening socket. The limit does not apply if the configuration enables the proxy.
 const proxiedRow = 256
 
-// proxied reports whether a userland proxy serves the binding, for traffic that the kernel cannot DNAT: the IPv6
-// loopback, IPv6 to IPv4, and if configured, the IPv4 loopback. There is no proxy for SCTP.
+// proxied reports whether the port needs a userland proxy on the given host address. The proxy relays the traffic that
+// the kernel cannot DNAT: connections to ::1, and connections from IPv6 clients to an IPv4 container. If the
+// configuration enables the proxy, it also relays connections to the IPv4 loopback. SCTP is never proxied.
 func (p *publisher) proxied(host netip.Addr) bool {
 	if p.asked.Protocol == uint8(netstate.SCTP) {
 		return false

@@ -59,8 +59,8 @@ func (o *network) parseEndpoint(ep *cnm.Endpoint) (*endpoint, error) {
 // endpoint from spoofing source addresses.
 func (d *Driver) sources(o *network, ep *cnm.Endpoint, e *endpoint, hostLink string) ([]netstate.Intent, []netstate.Sysctl) {
 	if e.unchecked || !d.checksSources() {
-		// Without source checks, some of the container's frames bypass the bridge and reach the IP stack of the host
-		// veth. Make that link ignore router advertisements and redirects.
+		// Without anti-spoofing rules, some of the container's frames bypass the bridge and reach the host's IP stack
+		// through the host end of the veth pair. Make that end ignore router advertisements and ICMP redirects.
 		return nil, linkoption.HostSysctls(hostLink, false)
 	}
 	port := firewall.Port{Link: hostLink, MAC: ep.MAC, Addresses: e.allowed}

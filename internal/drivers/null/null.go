@@ -15,7 +15,8 @@ type Driver struct{}
 // New returns the driver.
 func New() *Driver { return &Driver{} }
 
-// Plan implements cnm.Driver. The network needs no addresses, and only one may exist, apart from config-only networks.
+// Plan implements cnm.Driver. A "none" network needs no addresses. Only one such network may exist, but config-only
+// networks do not count towards that limit.
 func (*Driver) Plan(n *cnm.Network) (cnm.Plan, error) {
 	return cnm.Plan{NoAddresses: true, Single: !n.ConfigOnly}, nil
 }

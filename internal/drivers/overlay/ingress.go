@@ -110,9 +110,10 @@ func (d *Driver) routed(part netstate.Part, h cnm.IngressTunnel) netstate.Part {
 	return part
 }
 
-// nextHop returns the gateway for the route to another host's tunnel address. For IPv4 it returns that address itself.
-// For IPv6 it returns a different one, because Linux refuses an IPv6 gateway that is itself reached through a gateway.
-// That would be the case as soon as a second network added the same route.
+// nextHop returns the gateway to use in a route to another host's tunnel address. For IPv4, the gateway is the tunnel
+// address itself. For IPv6, it is a separate address derived from the tunnel address. Linux refuses an IPv6 gateway
+// that is itself routed through a gateway. With the tunnel address as its own gateway, a second network therefore could
+// not add the same route.
 func nextHop(host netip.Addr) netip.Addr {
 	if host.Is4() {
 		return host

@@ -36,12 +36,13 @@ const (
 	optDirect = "dsr"
 	// VXLAN overhead over IPv4 and IPv6 in bytes: the Ethernet, VXLAN, UDP and IP headers.
 	overhead4, overhead6 = 50, 70
-	// Additional WireGuard overhead over IPv4 and IPv6 in bytes: the WireGuard, UDP and IP headers, and the
-	// authentication tag.
+	// encrypted4 and encrypted6 are the bytes that WireGuard adds to each packet over IPv4 and IPv6: the WireGuard, UDP
+	// and IP headers, and the authentication tag.
 	encrypted4, encrypted6 = 60, 80
-	// WireGuard pads packets to a multiple of this, in bytes.
+	// padding is WireGuard's block size in bytes. WireGuard pads each packet to a multiple of it.
 	padding = 16
-	// IPsec overhead in bytes, and the multiple that the MTU is rounded down to, as Docker Engine computes them.
+	// channelOverhead is the IPsec overhead per packet in bytes. The MTU of an IPsec network is rounded down to a
+	// multiple of channelBlock. Both values match Docker Engine's.
 	channelOverhead, channelBlock = 26, 4
 )
 
@@ -59,9 +60,10 @@ type options struct {
 	mtu int
 	// tunnelID is the VNI that the options specify, or zero if they specify none.
 	tunnelID int
-	// moreTunnelIDs are the VNIs of a swarm network's subnets after the first.
+	// A swarm network has one VNI per subnet. moreTunnelIDs holds the VNIs of the second and later subnets.
 	moreTunnelIDs []int
-	// encrypted selects WireGuard, and channeled selects IPsec as in Docker's networks.
+	// The "encrypted" field is true if the network uses WireGuard. The "channeled" field is true if it uses IPsec, as
+	// Docker's encrypted networks do.
 	encrypted, channeled bool
 	multicast, direct    bool
 }
@@ -116,8 +118,9 @@ func clusterMTU(path int, channeled bool) int {
 
 func (c host) pathMTU() int { return cmp.Or(c.MTU, netstate.DefaultMTU) }
 
-// encryptedMTU returns the size of the largest packet that still fits the path MTU after encryption. The result is
-// never too small to give containers the IPv6 minimum MTU, even if the encrypted packets must then be fragmented.
+// encryptedMTU returns the size of the largest packet that still fits the path MTU after WireGuard encryption. The
+// result has a lower bound that leaves containers the IPv6 minimum MTU. If the path MTU is too small for that, the
+// encrypted packets are fragmented.
 func (c host) encryptedMTU() int {
 	mtu := c.pathMTU() - c.encryptionOverhead()
 	if c.AlignedMTU {
@@ -133,12 +136,13 @@ func (c host) encryptionOverhead() int {
 	return encrypted4
 }
 
-// encryptingLinkMTU returns the WireGuard link's MTU. Normally it is large enough for the longest frame of an ingress
-// tunnel, even if that exceeds the path MTU, because Linux can fragment WireGuard's packets but not VXLAN over IPv6.
+// encryptingLinkMTU returns the WireGuard link's MTU. Normally this MTU fits the longest frame of an ingress tunnel,
+// even if such a frame exceeds the path MTU. The reason is that Linux can fragment WireGuard's packets, but not VXLAN
+// over IPv6.
 //
-// However, WireGuard pads packets as far as the link's MTU allows, which could push containers' longest packets over
-// the path MTU. In that case the link gets just the MTU that containers need. With AlignedMTU their longest packets
-// need no padding, so the problem does not arise.
+// There is one exception. WireGuard adds padding to a packet whenever the link's MTU leaves room for it. With a large
+// link MTU, the padding could push containers' longest packets over the path MTU. If so, the link gets only the MTU
+// that containers need. The exception never applies with AlignedMTU, because the longest packets then need no padding.
 func (c host) encryptingLinkMTU() int {
 	whole := c.encryptedMTU()
 	if !c.AlignedMTU && whole%padding != 0 && c.pathMTU() >= whole+c.encryptionOverhead() {
@@ -186,8 +190,8 @@ func (d *Driver) Network(self *cnm.Self, n *cnm.Network) ([]netstate.Part, error
 		}
 	}
 	if o.encrypted {
-		// Leave the tunnel's local address unspecified: the route selects the WireGuard link, and so the source
-		// address.
+		// Leave the VXLAN tunnel's source address unspecified. The kernel then uses the address of the WireGuard link
+		// through which it routes each packet.
 		if local = netip.IPv6Unspecified(); c.NoWireGuard != nil {
 			return nil, c.NoWireGuard
 		}
@@ -229,8 +233,9 @@ func (d *Driver) Network(self *cnm.Self, n *cnm.Network) ([]netstate.Part, error
 	return append(parts, d.ingressParts(c, o.encrypted)...), nil
 }
 
-// encryptedParts returns the desired state of the WireGuard links that all encrypted networks share. Encrypted traffic
-// to other hosts is routed only through the first link, and never falls back to another route.
+// encryptedParts returns the desired state of the WireGuard links that all encrypted networks share. If there are
+// several links, only the first in c.WireGuard gets the route to the other hosts. Encrypted traffic never falls back to
+// another route.
 func (c host) encryptedParts() (parts []netstate.Part) {
 	for i, l := range c.WireGuard {
 		part := netstate.Part{

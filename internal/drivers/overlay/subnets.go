@@ -31,8 +31,8 @@ func TunnelIDs(options map[string]string) (ids []int, valid bool) {
 	return ids, true
 }
 
-// tunnelIDs returns the VNIs that a network uses, in the order of its IPv4 subnets. Managers also allocate one for each IPv6 subnet,
-// which no host uses.
+// tunnelIDs returns the VNIs that a network uses, in the order of its IPv4 subnets. Swarm managers also allocate a VNI
+// for each IPv6 subnet. Those VNIs are omitted, because no host uses them.
 func (o options) tunnelIDs(n *cnm.Network) []int {
 	ids := append([]int{n.TunnelID}, o.moreTunnelIDs...)
 	return ids[:min(len(ids), max(len(n.Subnets4), 1))]

@@ -143,8 +143,8 @@ func (d *Driver) EndpointOperInfo(ctx context.Context, n *cnm.Network, ep *cnm.E
 	return reply.Value, nil
 }
 
-// endpointOptions returns the options to send to the plugin: the endpoint's options and ports, and the sandbox's labels
-// and ports if there is one yet.
+// endpointOptions returns the options to send to the plugin for an endpoint. They include the endpoint's own options
+// and ports. If sandbox is not nil, they also include the sandbox's labels and ports.
 func endpointOptions(ep *cnm.Endpoint, sandbox *cnm.Sandbox) (map[string]any, error) {
 	options := make(map[string]any)
 	if sandbox != nil {

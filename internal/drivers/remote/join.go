@@ -100,9 +100,9 @@ func record(n *cnm.Network, ep *cnm.Endpoint, reply protocol.JoinReply) error {
 // nameInterface chooses the interface's name in the sandbox, and stores it in ep.Interface. In order of preference, it
 // uses the user's name or prefix, the plugin's full name, or the plugin's prefix.
 //
-// On entry, ep.Interface holds a free name that the controller chose. With the plugin's prefix, that name is kept if it
-// already has the prefix. Otherwise the name becomes the prefix plus a number derived from ep.Order, which is unique in
-// the sandbox.
+// On entry, ep.Interface holds an unused name that the controller chose. If the plugin's prefix applies, the
+// controller's name is kept provided that it already has this prefix. Otherwise the name becomes the prefix plus a
+// number. The number is derived from ep.Order, which is unique in the sandbox.
 func nameInterface(n *cnm.Network, ep *cnm.Endpoint, own *linkoption.Endpoint, names protocol.InterfaceName) error {
 	start, err := checkNetwork(n)
 	switch {
@@ -173,7 +173,8 @@ func setRoutes(n *cnm.Network, ep *cnm.Endpoint, reply protocol.JoinReply) error
 			ep.Routes = append(ep.Routes, route)
 			continue
 		}
-		// Store a default route as a gateway, since the controller chooses one per sandbox.
+		// Store a default route as the endpoint's gateway instead of as a static route. The controller then chooses
+		// which endpoint's gateway provides the sandbox's default route.
 		if err := setGateway(ep, "static route "+strconv.Quote(r.Destination), route.Destination.Addr().Is4(), hop(route)); err != nil {
 			return err
 		}
@@ -231,7 +232,8 @@ func parseRoute(r protocol.StaticRoute) (cnm.StaticRoute, error) {
 	to := route.Destination.Addr()
 	switch r.RouteType {
 	case protocol.RouteConnected:
-		// As in Docker, ignore any next hop of a connected route. Such a route may have a multicast destination.
+		// For an on-link (connected) route, ignore any next hop that the plugin sent, as Docker does. Only an on-link
+		// route may have a multicast destination.
 	case protocol.RouteNextHop:
 		if to.IsMulticast() {
 			return cnm.StaticRoute{}, refuse("static route %q: a multicast route cannot have a next hop", r.Destination)
@@ -286,10 +288,10 @@ func onLink(ep *cnm.Endpoint, h netip.Addr) bool {
 	return ep.Gateway4 == everything || ep.Gateway6 == everything
 }
 
-// CheckLinks checks the host links that a plugin returned, which the given parts would move into a sandbox. It returns
-// an Exists error if another endpoint or network already uses one of them. The others iterator must yield the desired
-// kernel state of all other endpoints and networks. The driver cannot run this check itself, because it does not know
-// their records.
+// CheckLinks checks that the host links that a plugin returned are free to be moved into a sandbox. The "parts"
+// parameter is the desired kernel state that would move them. The "others" iterator must yield the desired kernel state
+// of all other endpoints and networks. CheckLinks returns an Exists error if another endpoint or network already uses
+// one of the links. The driver cannot run this check itself, because it has no access to the other records.
 func CheckLinks(parts []netstate.Part, others iter.Seq[netstate.Part]) error {
 	adopted := make(map[string]string) // owner by link name
 	for _, p := range parts {
@@ -318,8 +320,9 @@ func CheckLinks(parts []netstate.Part, others iter.Seq[netstate.Part]) error {
 	return nil
 }
 
-// hostNames returns the names of the links in the host's namespace that link l refers to. These are its source and
-// parent, and also its own name, its bridge and its veth peer if they are on the host.
+// hostNames returns the names of all host links that the definition of link l refers to. The result always includes
+// l.Source and l.Parent. If l itself is in the host's namespace, it includes l.Name and l.Master. If l's veth peer is
+// in the host's namespace, it includes the peer's name.
 func hostNames(p netstate.Part, l netstate.Link) []string {
 	names := []string{l.Source, l.Parent}
 	if p.Namespace == "" {

@@ -8,7 +8,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/label"
 )
 
-// Network options that libnetwork implements for all drivers. The plugin receives them along with its own.
+// Network options that libnetwork itself implements for all drivers. They are also passed to the plugin, together with
+// the plugin-specific options.
 const (
 	optPrefix    = protocol.LabelInterfacePrefix
 	optMessages  = "com.docker.network.advertise_addr_nmsgs"

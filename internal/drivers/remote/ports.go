@@ -14,8 +14,8 @@ import (
 // entry.
 const mostPorts = 10_000
 
-// ProgramExternalConnectivity tells the plugin that the endpoint is its sandbox's default gateway, and passes the ports
-// to publish. The method is optional for plugins that publish none.
+// ProgramExternalConnectivity tells the plugin that the endpoint provides its sandbox's default route, and passes the
+// ports to publish. A plugin that publishes no ports need not implement this call.
 func (d *Driver) ProgramExternalConnectivity(ctx context.Context, n *cnm.Network, ep *cnm.Endpoint, sandbox *cnm.Sandbox) error {
 	options, err := endpointOptions(ep, sandbox)
 	if err != nil {

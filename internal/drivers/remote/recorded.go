@@ -5,8 +5,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Recorded implements cnm.Driver for all plugin networks, from the replies stored in the records. It never calls a
-// plugin. The zero value is ready to use.
+// Recorded implements cnm.Driver for all networks that plugins provide. It never calls a plugin. Instead it uses the
+// plugins' earlier replies, which are stored in the endpoint records. The zero value is ready to use.
 type Recorded struct{}
 
 // Plan implements cnm.Driver. It returns the zero Plan. To ask the plugin about gateways, use [Driver.Plan].

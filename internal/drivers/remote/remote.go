@@ -142,8 +142,8 @@ func (d *Driver) DeleteNetwork(ctx context.Context, n *cnm.Network) error {
 	return d.repeat(ctx, "DeleteNetwork", protocol.DeleteNetworkRequest{NetworkID: n.ID}, nil)
 }
 
-// networkOptions returns the options to send to the plugin: the common labels, and the driver's own options under the
-// generic label.
+// networkOptions returns the options to send to the plugin for a network. The IPv4, IPv6 and internal flags are
+// top-level keys. The user's driver options are nested under the key protocol.LabelGeneric.
 func networkOptions(n *cnm.Network) map[string]any {
 	own := n.Options
 	if own == nil {
@@ -194,9 +194,9 @@ func (d *Driver) repeat(ctx context.Context, name string, request, reply any) er
 	return p.Repeat(ctx, method(name), request, reply)
 }
 
-// rollBack asks the plugin to undo a call that failed with err but may have taken effect, and returns err. If the
-// plugin replies to the undo request, even with an error, the returned error is marked as having a certain outcome: the
-// call was either undone or never took effect.
+// rollBack asks the plugin to undo a call that failed with err but may still have taken effect. It returns err. If the
+// plugin replies to the undo request, even with an error, then the original call was either undone or never took
+// effect. In that case err is wrapped with plugin.Certain, to tell callers that the outcome is known.
 func (d *Driver) rollBack(ctx context.Context, err error, name string, request any) error {
 	if !plugin.MayHaveHappened(err) {
 		return err
@@ -207,8 +207,8 @@ func (d *Driver) rollBack(ctx context.Context, err error, name string, request a
 	if undo == nil || answered(undo) {
 		return plugin.Certain(err)
 	}
-	// Include only the text of the rollback error, so that callers do not mistake its kind for that of the original
-	// call.
+	// Format the rollback error with %s instead of wrapping it. Otherwise errors.Is would match the rollback error's
+	// kind, and callers would take it for the kind of the original failure.
 	return cnm.E("", cnm.KindOf(err), fmt.Errorf("%w; rollback failed: %s", err, undo.Error()))
 }
 
