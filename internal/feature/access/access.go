@@ -1,6 +1,6 @@
-// Package access connects clients that are not containers to networks: a host's own processes, and WireGuard peers such
-// as laptops. Each client has a gateway sandbox with an endpoint in each of its networks, which forwards its
-// connections with SNAT.
+// Package access gives non-container clients access to container networks. A client is either the host, for its own
+// processes, or a WireGuard peer such as a laptop. Each client gets a sandbox that acts as its gateway. The sandbox has
+// an endpoint in each network that the client may reach, and forwards the client's connections with SNAT.
 //
 // The sandboxes are derived from Network.HostAccess and from the stored peers, and are re-created after a reboot.
 package access
@@ -154,9 +154,9 @@ func (f *Feature) deleteSandbox(ctx context.Context, sb *cnm.Sandbox) error {
 	return nil
 }
 
-// connect creates a client's sandbox if it is missing, and connects it to exactly the client's networks. A failure on
-// one network does not stop the others. The firewall is set before the first endpoint joins, because a new namespace
-// may inherit IP forwarding.
+// connect creates a client's access sandbox if it is missing. It joins the sandbox to the client's networks, and
+// disconnects it from all others. A failure on one network does not affect the other networks. The sandbox's firewall
+// rules are installed before the first join, because a new namespace may inherit enabled IP forwarding from the host.
 func (f *Feature) connect(ctx context.Context, c client) (sb *cnm.Sandbox, err error) {
 	if sb = f.sandboxes(c.access.Kind)[c.name]; sb == nil {
 		if sb, err = f.Attach.DraftSandbox(ctx, cnm.Sandbox{ContainerID: c.name, Access: c.access}); err == nil {
@@ -200,8 +200,8 @@ func (f *Feature) setFirewall(ctx context.Context, sb *cnm.Sandbox, networks []*
 	four, _ := gatewayOf(sb.Access)
 	want := netstate.Gateway{Link: clientLink(sb), Address: four.Addr(), Subnets: subnetsOf(networks...)}
 	for _, n := range networks {
-		// Block traffic to the host's own addresses in the network. No policy applies to them, and they would expose
-		// host processes and other networks' published ports.
+		// Block the client's traffic to the host's own addresses in the network. No policy protects those addresses, so
+		// the client could otherwise reach host processes and other networks' published ports.
 		want.Except = append(want.Except, n.HostAddresses()...)
 	}
 	want.DNSOverUDP, want.DNSOverTCP = f.DNS.ServerAddresses(sb.ID)

@@ -46,8 +46,8 @@ func (f *Feature) checkHostAccess(ctx context.Context, n *cnm.Network) error {
 	return checkRoutes(n, routes)
 }
 
-// checkRoutes returns an error if a network's subnets overlap one of the host's routes, whose traffic they would
-// divert.
+// checkRoutes returns an error if one of a network's subnets overlaps a route of the host. Host access adds a route for
+// each subnet, which would divert traffic from the existing route.
 func checkRoutes(n *cnm.Network, routes []netstate.Route) error {
 	for _, subnet := range subnetsOf(n) {
 		if i := slices.IndexFunc(routes, func(r netstate.Route) bool { return r.Destination.Overlaps(subnet) }); i >= 0 {
@@ -94,7 +94,8 @@ func (f *Feature) applyHost(ctx context.Context) error {
 		},
 	})
 	if errs = append(errs, err); sb != nil {
-		// Start watching first, so that a restart of systemd-resolved right after SplitDNS is not missed.
+		// Watch for restarts of systemd-resolved before configuring it with SplitDNS below. In the opposite order, a
+		// restart between the two calls would go unnoticed.
 		f.unwatch()
 		f.unwatch, err = f.Host.WatchSplitDNS(func() { f.Core.Queue.Add(kindHost, "") })
 		errs = append(errs, err, f.Host.SplitDNS(ctx, hostLink(sb), gateway.Addr(), domains))

@@ -18,8 +18,8 @@ const (
 	peerMTU = 1420
 )
 
-// gatewayOf returns an access sandbox's addresses on the link to its client. The client has the next address of each
-// family.
+// gatewayOf returns the IPv4 and IPv6 addresses that an access sandbox has on the link to its client (the host or a
+// WireGuard peer). The client's own addresses on that link are these addresses plus one.
 func gatewayOf(a cnm.Access) (four, six netip.Prefix) {
 	if four, six = netstate.HostGateway(); a.Kind == cnm.AccessHost {
 		return four, six
@@ -69,7 +69,8 @@ func (f *Feature) reachOf(v *cnm.View, sb *cnm.Sandbox) (reach, error) {
 	return r, err
 }
 
-// Parts returns the desired links, addresses and routes that connect each affected access sandbox to its client.
+// Parts returns the desired kernel state for each access sandbox that the change affects: the links, addresses and
+// routes that connect the sandbox to the host or to a WireGuard peer.
 func (f *Feature) Parts(v *cnm.View, c *cnm.Change) (out []netstate.Part, err error) {
 	for _, id := range c.SandboxIDs() {
 		sb := v.Sandbox(id)
@@ -87,8 +88,8 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) (out []netstate.Part, err er
 	return out, nil
 }
 
-// gateways returns the sandbox's gateway addresses for the families that its networks use. IPv4 is always included, for
-// DNS.
+// gateways returns the addresses that an access sandbox has on the link to its client. The IPv4 address is always
+// included, because DNS needs it. The IPv6 address is included only if one of the sandbox's networks has IPv6.
 func (r reach) gateways(sb *cnm.Sandbox) []netip.Prefix {
 	four, six := gatewayOf(sb.Access)
 	if r.ipv6 {
@@ -118,8 +119,9 @@ func (r reach) inside(sb *cnm.Sandbox) netstate.Part {
 	return part
 }
 
-// onHost returns the host's end of the link to the sandbox, and the host's routes to the networks' subnets through it.
-// Forwarding to that link is blocked, so neither the LAN nor other containers can use it.
+// onHost returns the desired kernel state of the host's namespace for host access: the host end of the veth pair to the
+// access sandbox, and routes to the networks' subnets through that veth. Firewall rules block forwarding to the veth,
+// so neither the LAN nor other containers can use these routes.
 func (r reach) onHost(sb *cnm.Sandbox) netstate.Part {
 	link := hostLink(sb)
 	part := netstate.Part{

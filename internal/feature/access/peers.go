@@ -80,7 +80,8 @@ func (f *Feature) save(ctx context.Context, peers []storedPeer) error {
 	return err
 }
 
-// AddPeer adds a WireGuard client. The peer is stored last, so that a failed or interrupted call leaves nothing behind.
+// AddPeer adds a WireGuard client. It sets up the client's sandbox first, and saves the client in the store as the last
+// step. A failed or interrupted call therefore leaves no stored client behind.
 func (f *Feature) AddPeer(ctx context.Context, draft cluster.Client) error {
 	f.changing.Lock()
 	defer f.changing.Unlock()

@@ -41,7 +41,8 @@ func (f *Feature) Peers(ctx context.Context) ([]PeerStatus, error) {
 			}
 		}
 		if sb := sandboxes[p.Name]; sb != nil {
-			// Ignore the error: the background update of this sandbox gets the same one, and "dnet doctor" reports it.
+			// Ignore the error. The background job that updates this sandbox runs into the same error, and "dnet
+			// doctor" reports it from there.
 			r, _ := f.reachOf(f.Core.View(), sb)
 			s.MTU = r.mtu
 			if links, unlinked := f.Host.WireGuard(sb.Namespace.Path); unlinked == nil {

@@ -75,8 +75,8 @@ func (f *Feature) drop(owner string) {
 	delete(f.held, owner)
 }
 
-// Reserve allocates subnets for new networks and addresses for new endpoints. During a repair it requests the recorded
-// ones again.
+// Reserve allocates subnets for new networks and addresses for new endpoints. During a repair, it asks IPAM again for
+// the subnets and addresses that the existing records already have.
 func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change) error {
 	for _, p := range c.Networks {
 		if p.Is == nil {
@@ -130,8 +130,9 @@ func (f *Feature) queueReleases(c *cnm.Change, allocations []*cnm.Message) {
 	}
 }
 
-// replay runs the do function, which must request the recorded addresses of a network or endpoint from IPAM again. A
-// failure is logged, and retried at the next repair.
+// replay restores the IPAM allocations of one network or endpoint. It calls the "do" callback, which must request the
+// recorded addresses from IPAM again. If the callback fails, replay logs the error and leaves the retry to the next
+// repair.
 func (f *Feature) replay(ctx context.Context, owner string, do func(context.Context) error) {
 	if err := do(ctx); err != nil {
 		f.Log.Error("cannot restore addresses; retrying at the next repair", "owner", owner, "error", err)
@@ -205,7 +206,8 @@ func giveBack(ctx context.Context, manager cnm.IPAM, m *cnm.Message) error {
 	return manager.ReleasePool(ctx, m.Pool)
 }
 
-// Deliver releases the pool or address named in an outbox message, unless a record uses it again.
+// Deliver carries out a queued release: it returns the pool or address in outbox message m to its IPAM driver. It does
+// nothing if a network or endpoint is using that pool or address again.
 func (f *Feature) Deliver(ctx context.Context, m *cnm.Message) error {
 	manager, _, err := f.Drivers.Manager(m.IPAM)
 	if err != nil || f.inUse(m) {
@@ -247,9 +249,9 @@ func (f *Feature) ofEndpoint(n *cnm.Network, ep *cnm.Endpoint) []*cnm.Message {
 	return out
 }
 
-// ofNetwork returns the outbox messages that would release a network's pools and addresses. Set the parameter named
-// "here" if only this host's copy of the network is being deleted. The messages then release only this host's own
-// addresses.
+// ofNetwork returns the outbox messages that would release a network's pools and addresses. If the "here" parameter is
+// true, the network is being removed only from this host and still exists elsewhere. The messages then release only
+// this host's own addresses.
 func (f *Feature) ofNetwork(n *cnm.Network, here bool) []*cnm.Message {
 	var out []*cnm.Message
 	for _, subnet := range slices.Concat(n.Subnets4, n.Subnets6) {

@@ -158,8 +158,8 @@ func (a *allocator) subnet(ctx context.Context, conf cnm.PoolConfig, ipv6 bool) 
 }
 
 // pool requests an address pool from IPAM. An automatically chosen subnet never overlaps this host's routes. For a
-// cluster network it also avoids the other hosts' routes, unless no subnet would be left, as can happen with a VPN's
-// broad routes.
+// cluster network, pool first tries to avoid the other hosts' routes as well. If no such subnet is free, for example
+// because of a VPN's broad routes, pool ignores the other hosts' routes.
 func (a *allocator) pool(ctx context.Context, request cnm.PoolRequest) (cnm.Pool, error) {
 	if request.Pool.IsValid() && !request.Pool.Addr().IsUnspecified() {
 		return a.manager.RequestPool(ctx, request)
@@ -181,8 +181,9 @@ func (a *allocator) pool(ctx context.Context, request cnm.PoolRequest) (cnm.Pool
 
 func holder(n *cnm.Network) string { return fmt.Sprintf("network %q", n.Name) }
 
-// ensureRelease ensures that an allocation is released if the change fails. A plugin would keep the allocation if this process
-// is killed, so its release message is stored as soon as the allocation is known.
+// ensureRelease arranges for a new IPAM allocation to be released if the change fails. For an IPAM plugin, it also
+// stores the release message m on disk at once. Otherwise the plugin would keep the allocation forever if this process
+// were killed.
 func (a *allocator) ensureRelease(ctx context.Context, m *cnm.Message) error {
 	release := func(ctx context.Context) error { return giveBack(ctx, a.manager, m) }
 	if !a.plugin {

@@ -12,11 +12,12 @@ import (
 )
 
 const (
-	// leaseGracePeriod is how long a DHCP lease is kept after its endpoint is deleted. Most tools restart a container by
-	// deleting and re-creating its endpoint, which then gets the same address without the server having to probe it.
+	// leaseGracePeriod is how long a DHCP lease is kept after its endpoint is deleted. Most tools restart a container
+	// by deleting and re-creating its endpoint. With the kept lease, the new endpoint gets the same address, and the
+	// DHCP server does not need to probe that address for conflicts.
 	leaseGracePeriod = 30 * time.Second
-	// mostIdle is the longest interval between two checks of the leases. It is bounded because timers do not run while
-	// the host is suspended.
+	// mostIdle is the maximum interval between two checks for DHCP leases that need renewal. Timers stop while the host
+	// is suspended, so a longer timer could fire far too late.
 	mostIdle = time.Minute
 	// A failed renewal is retried after half of the remaining lease time (RFC 2131 section 4.4.5), within these bounds.
 	leastRetry, mostRetry = 5 * time.Second, 10 * time.Minute
@@ -70,9 +71,9 @@ func (l *leases) linger(lease cnm.Lease, now time.Time) {
 	l.gone[lease.ClientID] = gone{lease, now}
 }
 
-// again reuses the DHCP lease of a recently deleted endpoint that had the same client ID as the wanted lease. It renews
-// that lease and returns it. It returns NotFound if there is no such lease, or if its MAC address, segment or IP address
-// is not the wanted one.
+// again reuses the DHCP lease of a recently deleted endpoint. It looks up the old lease by wanted.ClientID, renews it,
+// and returns it. The error is NotFound if there is no old lease, or if the old lease differs from wanted in MAC
+// address, LAN segment or requested IP address.
 func (l *leases) again(ctx context.Context, lender cnm.Lender, wanted cnm.Lease) (cnm.Lease, error) {
 	l.mu.Lock()
 	had, is := l.gone[wanted.ClientID]
@@ -138,8 +139,8 @@ func (f *Feature) KeepLeases(ctx context.Context) {
 	}
 }
 
-// dueLeases returns the endpoints whose leases are due for renewal, by host interface, and the time until the next
-// check.
+// dueLeases returns the endpoints whose DHCP leases are due for renewal, grouped by host interface. It also returns how
+// long to wait before checking the leases again.
 func (f *Feature) dueLeases() (due map[string][]*cnm.Endpoint, wait time.Duration) {
 	due, wait = make(map[string][]*cnm.Endpoint), mostIdle
 	now := f.now()
@@ -208,7 +209,8 @@ func (f *Feature) renew(ctx context.Context, ep *cnm.Endpoint) {
 	f.failed(ctx, n, ep, err)
 }
 
-// failed schedules the next attempt after a failed renewal. If the lease has expired, it reports that once.
+// failed handles a failed DHCP renewal by scheduling the next attempt. On the first failure after the lease has
+// expired, it also logs the expiry and emits an event.
 func (f *Feature) failed(ctx context.Context, n *cnm.Network, ep *cnm.Endpoint, err error) {
 	now, wait := f.now(), endedRetry
 	if errors.Is(err, cnm.Forbidden) && !ep.Lease.Ended(now) {

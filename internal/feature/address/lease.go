@@ -123,8 +123,9 @@ func (f *Feature) lender(n *cnm.Network) (cnm.Lender, error) {
 	return lender, nil
 }
 
-// renewed asks the server to renew an endpoint's lease. If the server refuses the address, it requests a new lease
-// instead. It returns a Forbidden error if that request yields no address that is usable in the network.
+// renewed asks the DHCP server to renew an endpoint's lease, and returns the resulting lease. If the server refuses to
+// renew the address, renewed requests a lease for any address instead. The error is Forbidden if that second request
+// also fails, or yields an address that the network cannot use.
 func (f *Feature) renewed(ctx context.Context, lender cnm.Lender, n *cnm.Network, ep *cnm.Endpoint) (cnm.Lease, error) {
 	lease, err := lender.Lease(ctx, *ep.Lease)
 	if !errors.Is(err, cnm.Forbidden) {

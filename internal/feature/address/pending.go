@@ -19,8 +19,8 @@ type pendingSubnets struct {
 	of map[*cnm.Change][]netip.Prefix
 }
 
-// note registers the subnets that a change's new networks have or request, until the change is committed or rolled
-// back.
+// note marks the subnets of a change's new networks as pending, so that automatic subnet allocation avoids them. It
+// covers both allocated and requested subnets. The marks are removed when the change is committed or rolled back.
 func (s *pendingSubnets) note(u *undo.Stack, c *cnm.Change) {
 	var all []netip.Prefix
 	for _, p := range c.Networks {

@@ -18,8 +18,8 @@ type SubnetUse struct {
 	Gateway netip.Addr
 	// Holders lists the allocated addresses and their users, sorted by address.
 	Holders []Holder
-	// Available counts the addresses left for automatic allocation, capped at the maximum uint64. Known is false if the
-	// IPAM driver does not report it.
+	// Available is the number of addresses left for automatic allocation, capped at math.MaxUint64. Available is valid
+	// only if Known is true, because not every IPAM driver reports the number.
 	Available uint64
 	Known     bool
 }
@@ -31,7 +31,7 @@ type Holder struct {
 	Kind string
 	// Name is the name of the endpoint or auxiliary address, and ID is the endpoint's ID.
 	Name, ID string
-	// Container is the id of the container whose sandbox the endpoint is in, if it is on this host.
+	// Container is the ID of the container that the endpoint is attached to. It is set only for endpoints on this host.
 	Container string
 	// Host is the engine ID of the endpoint's host; empty for this host.
 	Host string

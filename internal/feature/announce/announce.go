@@ -1,7 +1,9 @@
-// Package announce keeps neighbour caches current with gratuitous ARP and unsolicited neighbour advertisements. A
-// container's addresses are announced from its namespace when it joins a network. For containers on other hosts, and
-// those whose namespace a runtime manages, an address is announced on the bridge instead, and only if its MAC address
-// has changed.
+// Package announce keeps neighbour caches current with gratuitous ARP and unsolicited neighbour advertisements. When a
+// container joins a network, its addresses are announced from the container's namespace.
+//
+// Two kinds of container are handled differently: those on other hosts, and those whose namespace a runtime manages.
+// Their IP addresses are announced on the local bridge instead, and only when an IP address has moved to a different
+// MAC address.
 package announce
 
 import (

@@ -8,8 +8,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// maxReleased is how many addresses a network's IP-to-MAC history may gain beyond those that were in use when the
-// history began. Without a limit the history would grow forever, because an IPv6 subnet never runs out of new addresses.
+// maxReleased is the maximum number of addresses by which a network's IP-to-MAC history may grow beyond its initial
+// size. Without a limit the history would grow forever, because an IPv6 subnet never runs out of new addresses.
 const maxReleased = 1 << 14
 
 // history holds the last MAC address of each IP address in a network. It includes released addresses, which this host's
@@ -136,8 +136,9 @@ func joinedBefore(v *cnm.View, c *cnm.Change, networkID string) map[string]bool 
 	return ids
 }
 
-// recordLocal records the IP and MAC addresses of a local endpoint that joins a sandbox. If a runtime such as Docker
-// takes over the endpoint's link, each address whose MAC may have changed is added to the pending announcements.
+// recordLocal adds a local endpoint's IP and MAC addresses to the history when the endpoint joins a sandbox. If a
+// runtime such as Docker manages the sandbox's namespace, the addresses cannot be announced from there. recordLocal
+// then adds each IP address whose MAC may have changed to "due", the announcements to send on the bridge.
 func (h *history) recordLocal(v *cnm.View, c *cnm.Change, ep *cnm.Endpoint, due announcements) {
 	var bridge string
 	if sb := v.Sandbox(ep.SandboxID); sb != nil && sb.Namespace.Kind == cnm.Handover && !ep.MAC.IsZero() {

@@ -61,8 +61,9 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 	return f.findGone(ctx, v, c)
 }
 
-// findGone adds to c.Gone the paths of caller-provided namespaces (cnm.Given) that no longer exist. Another namespace
-// may be at such a path by now, and must not be touched.
+// findGone finds the change's sandboxes whose caller-provided namespace (cnm.Given) no longer exists, and adds those
+// namespaces' paths to c.Gone. The change must not touch such a path, because it may now refer to an unrelated
+// namespace.
 func (f *Feature) findGone(ctx context.Context, v *cnm.View, c *cnm.Change) error {
 	for _, id := range c.SandboxIDs() {
 		sb := v.Sandbox(id)
@@ -168,8 +169,9 @@ func (f *Feature) sandbox(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 	return nil
 }
 
-// checkShared returns an error if sb's namespace already belongs to another sandbox. A namespace has one embedded DNS
-// server; the second sandbox would take it over and remove it on deletion.
+// checkShared returns an error if sb's namespace already belongs to another sandbox. A namespace can have only one
+// embedded DNS server. A second sandbox would take over that server, and deleting the second sandbox would stop the
+// server.
 func (f *Feature) checkShared(ctx context.Context, v *cnm.View, sb *cnm.Sandbox) error {
 	own, err := f.host.Namespaces().Identity(ctx, sb.Namespace.Path)
 	if err != nil {
@@ -186,8 +188,9 @@ func (f *Feature) checkShared(ctx context.Context, v *cnm.View, sb *cnm.Sandbox)
 	return nil
 }
 
-// endpoint lets the network driver fill in an endpoint's draft. A repair repeats that, because the running version or
-// its settings may give a different result than when the record was created.
+// endpoint lets the network driver validate a new or joining endpoint, and fill in fields such as its MAC address and
+// gateways. During a repair, the driver fills in an attached endpoint again, because a different version or
+// configuration may now give different values.
 func (f *Feature) endpoint(ctx context.Context, after *cnm.View, c *cnm.Change, p cnm.Pair[cnm.Endpoint]) error {
 	if p.Is == nil {
 		return nil
@@ -228,8 +231,8 @@ func (f *Feature) endpoint(ctx context.Context, after *cnm.View, c *cnm.Change, 
 	return nil
 }
 
-// checkInterface returns an error if another interface of the container has the same name, which the new one would
-// replace.
+// checkInterface returns an error if another endpoint of the same container already uses ep's interface name. Attaching
+// ep would replace that endpoint's interface.
 func checkInterface(v *cnm.View, ep *cnm.Endpoint) error {
 	for _, other := range v.Members(ep.SandboxID) {
 		if other.ID != ep.ID && other.Interface == ep.Interface && ep.Interface != "" {

@@ -30,9 +30,9 @@ func (p Paths) Namespace(sandboxID string) string {
 	return filepath.Join(p.Namespaces, p.Prefix+sandboxID[:min(12, len(sandboxID))])
 }
 
-// Fill sets the path of the sandbox's namespace, and default paths for its hosts and resolv.conf files. It sets nothing
-// for the host's namespace or a caller-provided one. If a runtime manages the namespace, Fill sets only the namespace
-// path, because that runtime also manages the files.
+// Fill sets the path of the sandbox's namespace, and default paths for its hosts and resolv.conf files. It does nothing
+// if the sandbox uses the host's namespace or a namespace that the caller provided. If a runtime manages the namespace,
+// Fill sets only the namespace path, because that runtime also manages the files.
 func (p Paths) Fill(sb *cnm.Sandbox) {
 	if sb.Namespace.Kind == cnm.Given || sb.Namespace.Kind == cnm.HostNamespace {
 		return
@@ -67,8 +67,9 @@ func (f *Feature) DraftSandbox(ctx context.Context, draft cnm.Sandbox) (*cnm.San
 	return &draft, nil
 }
 
-// ResolvePaths resolves the symbolic links in the file paths that the caller gave. They are resolved only this once,
-// because the directories may belong to the container. Paths in the known list are already resolved, and are skipped.
+// ResolvePaths resolves the symbolic links in a sandbox's caller-specified hosts and resolv.conf paths. The paths are
+// resolved only once, because the container may own the directories and could change the links later. The "known"
+// parameter lists paths that are already resolved and must be skipped.
 func ResolvePaths(sb *cnm.Sandbox, known ...string) error {
 	for _, path := range []struct {
 		at      *string

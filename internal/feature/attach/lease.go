@@ -8,7 +8,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// lowerMTU gives the container's interface the MTU of its DHCP lease, unless the network's is lower.
+// lowerMTU lowers the MTU of an endpoint's interface in parts to the MTU that the DHCP server specified. If the
+// interface already has a lower MTU, it is left unchanged.
 func lowerMTU(parts []netstate.Part, ep *cnm.Endpoint, namespace string) {
 	if ep.Lease == nil || ep.Lease.MTU == 0 {
 		return
@@ -22,8 +23,9 @@ func lowerMTU(parts []netstate.Part, ep *cnm.Endpoint, namespace string) {
 	}
 }
 
-// leasedRoutes returns the static routes that DHCP servers gave a sandbox's endpoints, which must be in core.Ranked
-// order. Routes into the container's own subnets are ignored, so a server cannot divert that traffic.
+// leasedRoutes returns the static routes that DHCP servers gave a sandbox's endpoints. The endpoints must be sorted by
+// priority, as core.Ranked returns them. Routes into the container's own subnets are ignored, to keep a DHCP server
+// from diverting that traffic.
 func leasedRoutes(v *cnm.View, ranked []*cnm.Endpoint) (out []netstate.Route) {
 	for _, ep := range ranked {
 		if n := v.Network(ep.NetworkID); ep.Lease == nil || n == nil || n.Internal {

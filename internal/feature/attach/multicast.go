@@ -5,9 +5,10 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// multicastRoutes returns the routes that send multicast and broadcast to the first overlay network that carries them.
-// Without these, a program that names no interface would send packets and join groups through the default route, which
-// leads to the gateway network.
+// multicastRoutes returns a sandbox's routes for multicast and broadcast. They point to the sandbox's highest-priority
+// overlay network that has multicast enabled. The routes are for programs that send packets or join groups without
+// choosing an interface. Such programs would otherwise use the default route, which leads to the default gateway
+// network instead of the overlay.
 func (f *Feature) multicastRoutes(v *cnm.View, ranked []*cnm.Endpoint) (out []netstate.Route) {
 	var has4, has6 bool
 	for _, ep := range ranked {

@@ -7,8 +7,9 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// checkFilteredLinks rejects link names that would make a saved nftables ruleset unloadable, including the operator's
-// own rules in it. Only new networks are checked, so stored networks keep working; "dnet doctor" reports them.
+// checkFilteredLinks rejects link names that nft's syntax cannot express. One such name in our rules would keep nft
+// from loading a saved ruleset at all, including the operator's own rules. Only new networks are checked. An existing
+// network with such a name keeps working, and "dnet doctor" reports it.
 func checkFilteredLinks(parts []netstate.Part) error {
 	for _, p := range parts {
 		for _, i := range p.Intents {

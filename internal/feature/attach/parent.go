@@ -15,12 +15,14 @@ import (
 	"github.com/docker/libnetwork/internal/util/undo"
 )
 
-// Several networks may share one host link as their parent. Each of them then includes that link in its desired kernel
-// state, under the same owner tag ("parent/LINK"), so the link is deleted only with the last of them.
+// Several networks may share one host link as their parent. Each of these networks includes the link in its desired
+// kernel state, under the same owner tag ("parent/LINK"). The link is therefore deleted only when the last of these
+// networks is deleted.
 
-// holdParents locks the host links that networks share, if the change creates or deletes a network that uses one, or
-// changes this host's own record (cnm.Self), which describes the links that overlay networks share. One lock guards all
-// these links. It is held until the change is committed or rolled back.
+// holdParents takes the single lock that guards all host links shared between networks. It holds the lock until the
+// change is committed or rolled back. Only two kinds of change need the lock. One creates or deletes a network that
+// uses a shared link. The other modifies this host's own record (cnm.Self), which describes the links that overlay
+// networks share.
 func (f *Feature) holdParents(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change) error {
 	needed := c.Self.Is != nil || slices.ContainsFunc(c.Networks, func(p cnm.Pair[cnm.Network]) bool {
 		if p.Was != nil && p.Is != nil {
@@ -95,8 +97,9 @@ func (f *Feature) checkParents(v *cnm.View, n *cnm.Network, parts []netstate.Par
 	return nil
 }
 
-// checkLoads returns an error if a new network's child links cannot share a parent link with the existing child links.
-// The load parameter describes the new links, and the parameter named "there" the existing ones.
+// checkLoads returns an error if a new network's macvlan or ipvlan links cannot share a parent link with an existing
+// network's. The "load" parameter describes the new network's links, and "there" describes the existing network's
+// links.
 func checkLoads(load, there netstate.Load) error {
 	switch {
 	case load.Kind != there.Kind:
@@ -123,8 +126,9 @@ func bridgeOf(parts []netstate.Part) string {
 	return ""
 }
 
-// checkTaken rejects a bridge whose user-chosen subnet the host already reaches through another link, because the
-// bridge's address would cut the host or the containers off from it. Automatic subnets already avoid the host's routes.
+// checkTaken rejects a bridge network if the user chose a subnet that the host already reaches through another link.
+// With two routes to one subnet, the host would lose access either to the existing subnet or to the containers.
+// Automatic subnets need no check, because they avoid the host's routes.
 func (f *Feature) checkTaken(ctx context.Context, n *cnm.Network, parts []netstate.Part) error {
 	bridge := bridgeOf(parts)
 	if bridge == "" {
@@ -176,8 +180,8 @@ func otherSubnet(by netstate.Route) string {
 	return choose + "; for containers on the network of that link: --driver macvlan -o parent=" + by.Link
 }
 
-// WarnTaken logs a warning for each bridge whose subnet the host reaches through another link too, which can happen
-// after a restart. The networks stay as they are.
+// WarnTaken logs a warning for each bridge network whose subnet the host also reaches through another link. Such a
+// conflict can appear after a restart. WarnTaken does not modify the networks.
 func (f *Feature) WarnTaken(ctx context.Context, v *cnm.View) {
 	reached, err := f.host.Container().Subnets(ctx, "")
 	if err != nil {

@@ -61,8 +61,8 @@ func (f *Feature) sharedTunnels(v *cnm.View) (out []netstate.Part) {
 	return out
 }
 
-// shared returns the owner tags in parts that are not n's own. They mark kernel state that n shares with other
-// networks.
+// shared returns the owner tags, such as "parent/LINK", of the kernel state that network n shares with other networks.
+// These are all tags in parts other than n's own tag.
 func shared(n *cnm.Network, parts []netstate.Part) map[string]bool {
 	out := make(map[string]bool)
 	for _, part := range parts {
@@ -98,8 +98,8 @@ func (f *Feature) ofOthers(v *cnm.View, c *cnm.Change, shared map[string]bool) [
 	return out
 }
 
-// Sandbox returns the desired kernel state of a sandbox and its endpoints. It is empty until the runtime has provided
-// the namespace, or if the sandbox has none.
+// Sandbox returns the desired kernel state of a sandbox and its endpoints. The result is empty if the sandbox has no
+// network namespace, or is still waiting for its runtime to provide one.
 func (f *Feature) Sandbox(v *cnm.View, sb *cnm.Sandbox) ([]netstate.Part, error) {
 	if sb.Namespace.Kind == cnm.Awaited || sb.Namespace.Kind == cnm.NoNamespace {
 		return nil, nil

@@ -18,9 +18,9 @@ type readUpstreams struct {
 	at      time.Time
 }
 
-// hostUpstreams returns the upstream DNS servers for the sandboxes that serve host access and WireGuard peers. They are
-// queried from the host's namespace. It excludes systemd-resolved and our own servers, which would loop the query back
-// or answer for other networks.
+// hostUpstreams returns the upstream DNS servers for the sandboxes that serve host access and WireGuard peers. These
+// servers are queried from the host's namespace. The list excludes systemd-resolved's stub and our own DNS servers.
+// Forwarding to those could create a loop, or reveal names in other networks.
 func (f *Feature) hostUpstreams() []resolver.Upstream {
 	if known := f.upstreams.Load(); known != nil && time.Since(known.at) < ownFor {
 		return known.servers

@@ -68,8 +68,9 @@ func (f *Feature) runsAhead(ctx context.Context, v *cnm.View, sb *cnm.Sandbox) b
 	return alive && err == nil
 }
 
-// steered returns the DNS state of the Docker containers whose queries our server intercepts, and whose redirect rule
-// the change may alter.
+// steered returns the DNS state of each Docker container whose DNS redirect rule the change may affect. That firewall
+// rule sends the container's queries to our DNS server instead of Docker's. Containers without such a redirect are
+// omitted.
 func (f *Feature) steered(v *cnm.View, c *cnm.Change) (out []*sandboxDNS) {
 	ids := c.SandboxIDs()
 	for _, p := range c.Networks {
@@ -88,10 +89,12 @@ func (f *Feature) steered(v *cnm.View, c *cnm.Change) (out []*sandboxDNS) {
 	return out
 }
 
-// reserveRedirects schedules the update of the firewall rules that redirect Docker containers' DNS queries. The rules
-// are written before the new records become visible, so that no query is checked against records that are newer than the
-// rules. The change fails if a container under an egress policy would keep access to Docker's DNS server. Repairs and
-// changes from other hosts never fail for this reason.
+// reserveRedirects schedules an update of the firewall rules that redirect Docker containers' DNS queries to our
+// server. The rules are written before the change's records become visible. This way, a query is never checked against
+// records that are newer than the rules.
+//
+// If a rule cannot be written for a container with an egress policy, the change fails, because the container could
+// bypass the policy through Docker's DNS server. Repairs and changes from other hosts never fail for this reason.
 func (f *Feature) reserveRedirects(u *undo.Stack, before, after *cnm.View, c *cnm.Change) {
 	boxes := f.steered(after, c)
 	if len(boxes) == 0 {
@@ -108,8 +111,9 @@ func (f *Feature) reserveRedirects(u *undo.Stack, before, after *cnm.View, c *cn
 	})
 }
 
-// followRedirects rewrites the DNS redirect rules once more after the commit, from the latest records, because a policy
-// and a container's labels can change concurrently.
+// followRedirects rewrites Docker containers' DNS redirect rules after a commit, using the latest records.
+// reserveRedirects has already written the rules once, but a concurrent change to a policy or to a container's labels
+// may have made them stale.
 func (f *Feature) followRedirects(v *cnm.View, c *cnm.Change) {
 	if boxes := f.steered(v, c); len(boxes) > 0 {
 		c.Later(func(ctx context.Context) { _ = steerAll(ctx, boxes, f.Core.View) }) // steer logs its errors
@@ -154,9 +158,9 @@ func (b *sandboxDNS) steer(ctx context.Context, view func() *cnm.View) error {
 	return cnm.Wrap("confine the DNS queries of container "+sb.ContainerID, err)
 }
 
-// behind edits the options of our DNS server so that it forwards queries to Docker's DNS server, in the namespace at
-// path. Queries that an egress policy allows are an exception: they are sent from the host's namespace to the upstream
-// servers.
+// behind configures our DNS server to use Docker's DNS server as its upstream. The path parameter is the container's
+// network namespace, in which Docker's server listens. Queries that an egress policy allows bypass Docker's server:
+// they go from the host's namespace directly to the external DNS servers.
 func (b *sandboxDNS) behind(path string, o *resolver.Options) {
 	docker := []resolver.Upstream{{
 		Address: netip.AddrPortFrom(resolverAddress(), dnsPort), Key: b.id,

@@ -54,8 +54,8 @@ type Feature struct {
 	hostDomains atomic.Pointer[[]string]
 	// commits counts the commits that changed this host's records.
 	commits atomic.Uint64
-	// keptPackets and keptStreams are the UDP and TCP sockets on Options.Outside that an earlier process left open.
-	// Resume sets them.
+	// keptPackets and keptStreams are the UDP and TCP sockets of the DNS server for the host (Options.Outside),
+	// inherited from the previous daemon process. The Resume method sets them.
 	keptPackets  net.PacketConn
 	keptStreams  net.Listener
 	outsideError atomic.Pointer[error]
@@ -67,7 +67,8 @@ type Feature struct {
 	children map[string]bool
 
 	asking sync.Mutex // guards what follows
-	// own caches whether each address belongs to the host, as of askedAt.
+	// own caches, for each IP address looked up, whether the address is assigned to this host. askedAt is the time at
+	// which the cache was last cleared.
 	own     map[netip.Addr]bool
 	askedAt time.Time
 }

@@ -21,7 +21,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/defaultpath"
 )
 
-// hostResolvConf is the host's resolv.conf, from which a sandbox's is generated unless it names another.
+// hostResolvConf is the path of the host's resolv.conf. A sandbox's resolv.conf is generated from this file, unless the
+// sandbox specifies a different source file.
 const hostResolvConf = defaultpath.ResolvConf
 
 // fileMode is the mode of hosts and resolv.conf, which every user in the container must be able to read.
@@ -38,8 +39,8 @@ const largestFile = 1 << 20
 type containerFiles struct {
 	// due is true while the files are out of date with respect to the records.
 	due atomic.Bool
-	// written points to the change that created the sandbox, if that change has already written both files in full. The
-	// files then need no second write after that change is committed.
+	// written is set if the change that created the sandbox has already written both the hosts file and resolv.conf. It
+	// points to that change. When that change is committed, the usual rewrite of the files is skipped.
 	written atomic.Pointer[cnm.Change]
 
 	mu sync.Mutex // guards what follows, and is held while the files are written
@@ -98,7 +99,8 @@ func (b *sandboxDNS) followRecord(ctx context.Context) {
 	}
 }
 
-// report logs the errors that did not also occur last time. The caller holds b.mu.
+// report logs errors from writing a container's hosts file and resolv.conf. It skips the errors that were also passed
+// to the previous call, so that a persistent error is logged only once. The caller holds b.mu.
 func (b *sandboxDNS) report(sb *cnm.Sandbox, errs ...error) {
 	var troubles []string
 	for _, err := range errs {
@@ -165,8 +167,9 @@ func (f *Feature) gatewayAddresses(v *cnm.View, sb *cnm.Sandbox) []netip.Addr {
 	return out
 }
 
-// hostAddress returns the address at which an endpoint with the given gateway reaches the host. On a network with a
-// parent link, the gateway is another machine.
+// hostAddress returns the address at which a container in network n reaches the host. Usually that is the container's
+// gateway. In a macvlan or ipvlan network, the gateway is another machine. The result is then the host's own address in
+// the network, or the zero Addr if the host has none.
 func (f *Feature) hostAddress(n *cnm.Network, gateway netip.Addr) netip.Addr {
 	if n == nil || !f.Attach.HasParent(n) {
 		return core.NextHop(gateway)
@@ -220,7 +223,8 @@ func (f *Feature) parentEntries(v *cnm.View, containerID string) []etchosts.Entr
 	return entries
 }
 
-// updateParent rewrites the hosts file of the container that update adds an entry to.
+// updateParent rewrites the hosts file of the container with ID update.ContainerID, after another container has added
+// an entry to that file.
 func (f *Feature) updateParent(ctx context.Context, update cnm.ParentUpdate) {
 	for _, sb := range f.Core.View().Sandboxes() {
 		if sb.ContainerID == update.ContainerID && sb.HostsPath != "" {
@@ -277,7 +281,8 @@ func (b *sandboxDNS) writeResolvConf(v *cnm.View, sb *cnm.Sandbox, ipv6, served 
 			file.DropIPv6()
 		}
 	}
-	// The upstreams are set by now, so queries work whatever the state of the container's file.
+	// The DNS server's upstreams were set above. Queries therefore work even if the container's resolv.conf is not
+	// written below.
 	if sb.ResolvConfPath == "" {
 		return nil
 	}
@@ -308,8 +313,8 @@ func (b *sandboxDNS) origin(v *cnm.View, sb *cnm.Sandbox) (source string, file r
 	return source, file, err
 }
 
-// queriesDirectly reports whether the sandbox has an external network, and no endpoint that asks for the embedded
-// DNS server.
+// queriesDirectly reports whether the container sends DNS queries straight to external servers. That is the case if it
+// is connected to a non-internal network, and none of its endpoints uses the embedded DNS server.
 func (b *sandboxDNS) queriesDirectly(v *cnm.View) bool {
 	external := false
 	for _, ep := range v.Members(b.id) {
@@ -331,8 +336,8 @@ func resolvedUpstreams() []netip.Addr {
 	return resolvconf.Parse(content).Servers
 }
 
-// resolverNdots is the default ndots option (resolv.conf(5)). It is 0 so that container names, which have no dots, are
-// tried as they are first.
+// resolverNdots is the default ndots option (resolv.conf(5)). With 0, libc looks up a name unchanged before it appends
+// any search domain. This suits container names, which have no dots.
 const resolverNdots = 0
 
 // givenNameServers returns the DNS servers configured on the sandbox, or else on its endpoints, or else on their
@@ -381,8 +386,9 @@ func readOrigin(path string) ([]byte, error) {
 
 func originError(err error) error { return cnm.Wrap("read the origin file", err) }
 
-// removeFiles removes the sandbox's files from the engine's own directory; files elsewhere belong to the caller. It
-// does not take b.mu, so followRecord checks for a concurrent deletion after writing.
+// removeFiles deletes the sandbox's hosts and resolv.conf files from the engine's own directory. It leaves files at
+// caller-specified paths alone. removeFiles does not take b.mu, so it can race with a write. To handle that race,
+// followRecord checks after each write whether the sandbox has been deleted.
 func (b *sandboxDNS) removeFiles() {
 	if err := os.RemoveAll(filepath.Join(b.f.Files, b.id)); err != nil {
 		b.f.Log.Error("remove files", "sandbox", b.id, "error", err)
@@ -406,8 +412,8 @@ func (f *Feature) Sweep(known func(sandboxID string) bool, r *core.Repair) error
 	return errors.Join(errs...)
 }
 
-// Hold blocks all writes to a sandbox's hosts and resolv.conf files until the returned function is called. It has the
-// same effect as a container that stalls access to those files.
+// Hold blocks all writes to a sandbox's hosts and resolv.conf files until the returned function is called. It simulates
+// a container that makes access to those files hang.
 func (f *Feature) Hold(sandboxID string) (release func()) {
 	b := f.box(sandboxID)
 	b.mu.Lock()
