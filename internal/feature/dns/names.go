@@ -29,7 +29,8 @@ type namesOf struct {
 	// names holds the records served to containers. outside holds the records for clients that cannot reach VIPs, in
 	// which services resolve to their backends.
 	names, outside *resolver.Names
-	// docker stands in for Docker's DNS server on one of Docker's local networks; nil on other networks.
+	// docker holds the names that Docker's DNS server would resolve in this network. It is nil unless the network is
+	// one of Docker's single-host networks.
 	docker *resolver.Names
 }
 
@@ -159,11 +160,12 @@ type alias struct {
 type dnsScope struct {
 	networks []*networkNames
 	aliases  []alias
-	// outside says that the client cannot reach VIPs, and gets the addresses of backends instead.
+	// outside is true if the DNS client cannot reach service VIPs. Service names then resolve to the backends'
+	// addresses.
 	outside bool
-	// exclusive says that the client is a Docker container that cannot reach Docker's server.
+	// exclusive is true if the DNS client is a Docker container that cannot reach Docker's DNS server.
 	exclusive bool
-	// names holds the DNS names of each network, from which the field view was built.
+	// names holds the DNS names of each network. The view field was built from these names.
 	names []*resolver.Names
 	view  *resolver.View
 }
@@ -209,8 +211,8 @@ func (b *sandboxDNS) look() *resolver.View {
 func (b *sandboxDNS) updateScope(v *cnm.View) {
 	sb := v.Sandbox(b.id)
 	s := &dnsScope{outside: engineNamespace(sb) != "" && sb.NamespacePath() == ""} // VIPs work only once Docker has reported the container's start
-	// If our server passes unknown names on to Docker's, leave the names in Docker's single-host networks to that
-	// server.
+	// If our DNS server forwards unknown names to Docker's DNS server, let Docker's server resolve the names in
+	// Docker's single-host networks.
 	mode := redirectMode(v, b.id)
 	docker := mode == netstate.RedirectAhead
 	s.exclusive = mode == netstate.RedirectExclusive
@@ -233,12 +235,12 @@ type Resolution struct {
 	// Known is true if the query is answered locally, because it is for a container's name or for an address in one of
 	// the sandbox's networks.
 	Known bool
-	// Addresses is the answer for a name, and Name the answer for a reverse lookup.
+	// Addresses is the answer to a forward lookup. Name is the answer to a reverse lookup.
 	Addresses []netip.Addr
 	Name      string
-	// Networks are the names of the sandbox's networks that know the name.
+	// Networks lists, by name, those of the sandbox's networks in which the queried name resolves.
 	Networks []string
-	// Servers are the upstream servers for all other names, in the order they are tried.
+	// Servers lists the upstream DNS servers for names that are not answered locally, in the order they are tried.
 	Servers []netip.AddrPort
 	// Serving is true if the sandbox has an embedded DNS server. Otherwise the container queries the servers in its
 	// resolv.conf directly.

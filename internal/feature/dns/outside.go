@@ -127,7 +127,7 @@ type hostView struct {
 	now atomic.Pointer[moment]
 }
 
-// moment caches the view of all networks as of a given commit count.
+// moment caches the DNS names of all networks. The cache is valid until the next commit.
 type moment struct {
 	commits uint64
 	box     sandboxDNS

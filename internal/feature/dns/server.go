@@ -32,11 +32,11 @@ type sandboxDNS struct {
 	id string
 	// ahead holds the sandbox's record if our server intercepts queries to Docker's DNS server, and nil otherwise.
 	ahead atomic.Pointer[cnm.Sandbox]
-	// exclusive is true if the container is cut off from Docker's DNS server.
+	// exclusive is true if the container's queries go only to our DNS server, and cannot reach Docker's DNS server.
 	exclusive atomic.Bool
 	// gone is set when the sandbox is deleted.
 	gone atomic.Bool
-	// server is the DNS server, or nil; operations that hold the sandbox's lock change it.
+	// server is the sandbox's DNS server, or nil if none is running. Changing it requires the sandbox's lock.
 	server atomic.Pointer[resolver.Server]
 	// redirect is the rule that sends the sandbox's queries to the server's sockets.
 	redirect atomic.Pointer[netstate.Redirect]
@@ -44,7 +44,7 @@ type sandboxDNS struct {
 	provisional atomic.Bool
 	// surroundings holds the names that the server answers locally.
 	surroundings atomic.Pointer[dnsScope]
-	// upstreams holds the servers that other queries are forwarded to.
+	// upstreams holds the DNS servers to which queries are forwarded when they cannot be answered locally.
 	upstreams atomic.Pointer[[]resolver.Upstream]
 	// trusted holds the upstream servers to query from the host's namespace, where the container cannot forge the
 	// answers.
@@ -158,11 +158,12 @@ func (b *sandboxDNS) trustedServers() []resolver.Upstream {
 	return nil
 }
 
-// kindRedirect is the key (core.Scope.Kind) that identifies a sandbox's DNS redirect rule to [core.Core.Keep], which
-// writes the rule and restores it if it changes.
+// kindRedirect is the core.Scope.Kind of a sandbox's DNS redirect rule. [core.Core.Keep] installs that rule, and
+// restores it if it is changed.
 const kindRedirect = "the DNS redirect of a container"
 
-// ServerAddresses returns where a sandbox's DNS server listens; zero without one.
+// ServerAddresses returns the UDP and TCP addresses on which a sandbox's DNS server listens. Both are zero if the
+// sandbox has no DNS server.
 func (f *Feature) ServerAddresses(sandboxID string) (udp, tcp netip.AddrPort) {
 	if b := f.known(sandboxID); b != nil && b.serves() {
 		r := b.redirect.Load()
@@ -251,8 +252,8 @@ func (b *sandboxDNS) end() {
 	}
 }
 
-// nameServers returns the upstream servers for names that are not containers. A sandbox with only internal networks has
-// none.
+// nameServers returns the upstream DNS servers, which resolve external names. It returns none if all of the sandbox's
+// networks are internal.
 func (b *sandboxDNS) nameServers() []resolver.Upstream {
 	if upstreams := b.upstreams.Load(); upstreams != nil {
 		return *upstreams
@@ -260,8 +261,8 @@ func (b *sandboxDNS) nameServers() []resolver.Upstream {
 	return nil
 }
 
-// place returns the facts about the container that package resolvconf needs: its address families, and functions that
-// tell whether a DNS server's address is on this host.
+// place describes the container, so that package resolvconf can choose its DNS servers. The result has the container's
+// address families, and functions that tell whether a DNS server's address is on this host.
 func (b *sandboxDNS) place(v *cnm.View) resolvconf.Container {
 	place := resolvconf.Container{Local: b.f.hasAddress, Ours: b.f.servesHost}
 	for _, ep := range v.Members(b.id) {
@@ -271,8 +272,8 @@ func (b *sandboxDNS) place(v *cnm.View) resolvconf.Container {
 	return place
 }
 
-// ownFor is how long the host's own addresses are cached. It saves lookups when many containers with the same DNS
-// servers start at once.
+// ownFor is how long the list of the host's IP addresses is cached. The cache avoids repeated lookups when many
+// containers start at once.
 const ownFor = time.Second
 
 // hasAddress reports whether an address is the host's own.

@@ -52,7 +52,7 @@ const (
 	Leave   Action = "leave"
 	Rename  Action = "rename"
 	Refresh Action = "refresh"
-	// Ready means that a sandbox has received the namespace it was waiting for.
+	// Ready means that a sandbox that was waiting for its network namespace now has the namespace.
 	Ready Action = "ready"
 	// Repair means that kernel state was repaired to match the records.
 	Repair Action = "repair"
@@ -60,7 +60,7 @@ const (
 	Rotate Action = "rotate"
 	// Lease means that an endpoint's DHCP lease was refused or has expired, or that its address has changed.
 	Lease Action = "lease"
-	// Missed means that some events before the next one are no longer buffered.
+	// Missed means that the reader has missed events at this point in the stream, because they are no longer buffered.
 	Missed Action = "missed"
 )
 
@@ -82,7 +82,7 @@ func (f *Feature) Read(ctx context.Context, after uint64) iter.Seq[Event] {
 	})
 }
 
-// Close ends all readers.
+// Close ends the event stream of every reader.
 func (f *Feature) Close() { f.events.Close() }
 
 // Add emits an event to all readers, after filling in its sequence number and time.

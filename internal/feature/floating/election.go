@@ -17,13 +17,13 @@ const (
 	// claims is how many broadcast probes must go unanswered before a host takes the address (PROBE_NUM, RFC 5227
 	// section 1.1). claimPause is the wait after each.
 	claims, claimPause = 3, 250 * time.Millisecond
-	// alertPause is the probe interval that standby hosts use, instead of watchPause and claimPause, after the daemon on
-	// the host with the address has stopped. It is short because that host may be shutting down. It applies for
-	// alertTime, which is longer than systemd's default stop timeout.
+	// alertPause is the interval at which standby hosts probe the floating address's holder after the holder's daemon
+	// has stopped. It replaces watchPause and claimPause, and is short because the holder may be shutting down.
+	// alertTime is how long alertPause applies. It is longer than systemd's default stop timeout.
 	alertPause, alertTime = 20 * time.Millisecond, 2 * time.Minute
 	// holdPause is the interval between the ElectionHold messages of the host that has the address.
 	holdPause = time.Second
-	// memory is how long a message from another candidate counts as recent.
+	// memory is how long an election message from another host counts as recent.
 	memory = 3 * holdPause
 	// announcements is how many gratuitous ARPs or neighbour advertisements a host sends after taking the address.
 	announcements = 4
@@ -48,15 +48,17 @@ type election struct {
 	// holder is the MAC address of the machine that answers for the address while this host is a standby; zero if none
 	// has answered.
 	holder netstate.MAC
-	// followed is when the MAC address that answers for the floating address last changed. advertised is when that
-	// machine's last ElectionHold message arrived.
+	// followed is the time at which a different machine last began to answer for the floating address. advertised is
+	// the time at which that machine's latest ElectionHold message arrived.
 	followed, advertised time.Time
-	// asked is true while a probe (ElectionWatch) of the host with the address is unanswered.
+	// asked is true while this host awaits the reply to a probe (ElectionWatch) that it sent to the floating address's
+	// holder.
 	asked bool
-	// claimed counts the ElectionClaim messages that this host has sent, without an answer, since the host with the
-	// address fell silent.
+	// claimed counts the unanswered ElectionClaim messages that this host has sent since the floating address's holder
+	// stopped replying.
 	claimed int
-	// alertUntil is the time until which this host probes at the faster rate of alertPause.
+	// alertUntil is the end of the period in which this host probes the floating address's holder at the short interval
+	// alertPause.
 	alertUntil time.Time
 
 	// watched is the time of the last probe from any standby host. watchedFit is the time of the last probe from a
@@ -64,13 +66,14 @@ type election struct {
 	watched, watchedFit time.Time
 	// rival is the MAC address of another machine that has answered for the address since the last tick; zero if none.
 	rival netstate.MAC
-	// objected is true if this host has replied to a competing ElectionHold since the last tick.
+	// objected is true if, since the last timer tick, this host has replied to another machine's ElectionHold message
+	// for the same floating address.
 	objected bool
 	// probed is true once this host has sent an ElectionHold, which any other machine with the address would answer.
 	// Announcing the address before that could divert that machine's clients to this host.
 	probed bool
-	// conflicts counts the consecutive ticks in which a rival answered. cutOffs counts those in which this host reached
-	// no other host while a standby did.
+	// conflicts counts the consecutive timer ticks in which another machine answered for the floating address. cutOffs
+	// counts the consecutive ticks in which this host could reach no other cluster host, although a standby host could.
 	conflicts, cutOffs int
 	// announcements is the number of gratuitous ARPs or neighbour advertisements still to be sent.
 	announcements int

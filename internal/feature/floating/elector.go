@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// locatePause is the interval at which a host on the address's LAN segment checks its link. awayPause is the
-	// interval at which any other host checks whether it has joined that segment.
+	// locatePause is the interval at which a host on the floating address's LAN segment checks its link to that
+	// segment. awayPause is the interval at which a host outside the segment checks whether it has gained such a link.
 	locatePause, awayPause = time.Second, 5 * time.Second
 	// failurePause is how long a host waits after failing to configure the address, so that another host can take it.
 	failurePause = 5 * time.Second
@@ -120,8 +120,8 @@ func cutOff(v *cnm.View) bool {
 	return len(others) > 0 && !slices.ContainsFunc(others, func(n cnm.Node) bool { return !n.Down })
 }
 
-// refused reports whether the cluster store denies this host access, as after its removal. Removed hosts may still reach
-// each other, so probes do not show that they are cut off.
+// refused reports whether the cluster store denies access to this host, as it does after the host is removed from the
+// cluster. Liveness probes cannot detect a removal, because removed hosts may still reach each other.
 func (f *Feature) refused() bool {
 	if f.Table == nil {
 		return false
@@ -130,8 +130,8 @@ func (f *Feature) refused() bool {
 	return outage != nil && errors.Is(outage.Err, cnm.Forbidden)
 }
 
-// locate finds the link that connects this host to the address's LAN segment. It gives the address up if that link
-// cannot serve it, and opens or closes the election socket.
+// locate finds the link that connects this host to the floating address's LAN segment. If the link is unusable, locate
+// releases the address. It also opens or closes the election socket as needed.
 func (e *elector) locate(ctx context.Context) {
 	e.locateAt = time.Now().Add(locatePause)
 	segments, err := e.feature.Segments.Segments(ctx, e.address)
@@ -161,7 +161,7 @@ func (e *elector) locate(ctx context.Context) {
 	}
 }
 
-// open opens the election socket. If this host already has the address, it keeps it.
+// open opens the election socket. A host that already holds the floating address keeps the address.
 func (e *elector) open(ctx context.Context) {
 	socket, err := e.feature.Segments.Election(ctx, e.segment, e.address)
 	if err != nil {
@@ -235,9 +235,9 @@ func (e *elector) report() {
 	if e.socket != nil && !e.held {
 		is.holder, is.advertised = e.holder, recent(e.advertised)
 	}
-	// Wait a moment before reporting that a machine outside the cluster has the address. If it is one of our hosts, its
-	// election messages or its record in the cluster store will soon show that.
-	// A host that has just sent ElectionLeave is not foreign, though it may have withdrawn that record already.
+	// Wait a moment before reporting that a machine outside the cluster has the floating address. The machine may be a
+	// cluster host whose election messages or store record have not arrived yet. It may also be a cluster host that has
+	// just sent ElectionLeave and has already withdrawn its record.
 	unidentified := !is.advertised && !recent(e.followed) && time.Now().After(e.alertUntil)
 	if !is.holder.IsZero() && unidentified && nodeAt(e.feature.Core.View(), e.address, is.holder) == nil {
 		is.Problem = fmt.Sprintf("another machine (%s) answers for it", is.holder)

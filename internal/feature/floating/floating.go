@@ -1,8 +1,9 @@
-// Package floating is the feature that keeps an address of published services on exactly one live host.
+// Package floating is the feature that manages floating addresses. A floating address is an IP address at which
+// services are published, and which is kept on exactly one live host.
 //
-// The hosts on the address's segment elect one of themselves to have it. The election uses ARP or neighbour discovery,
-// so it needs no quorum, and the winner's kernel defends the address even while its daemon is stopped. Package nodeport
-// serves the ports, on whichever host has the address.
+// The hosts on the address's LAN segment elect the host that holds it. The election uses ARP or neighbour discovery, so
+// it needs no quorum. The holder's kernel defends the address even while the holder's daemon is stopped. Package
+// nodeport forwards the service ports on the host that holds the address.
 package floating
 
 import (
@@ -32,7 +33,8 @@ const (
 type Options struct {
 	Core     *core.Core
 	Segments sys.Segments
-	// Table tells whether the cluster store refuses this host. It is nil outside a cluster.
+	// Table is the local copy of the cluster store, used to detect that the store denies access to this host. It is nil
+	// outside a cluster.
 	Table *store.Table
 	// Mask selects the connection mark bits that published services use.
 	Mask uint32
@@ -48,7 +50,8 @@ type Feature struct {
 	// inUse is true while any service has a floating address. retired is true once Retire has been called.
 	inUse, retired atomic.Bool
 
-	// running is the context passed to Start. After Start, only refresh accesses this field and loaded.
+	// running is the context passed to Start. After Start, only the refresh method accesses the "running" and "loaded"
+	// fields.
 	running context.Context
 	// loaded is true once the addresses that an earlier process left in the kernel have been added to the held map.
 	loaded bool

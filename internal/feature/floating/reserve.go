@@ -62,8 +62,8 @@ func (f *Feature) checkEndpoint(ctx context.Context, after *cnm.View, ep *cnm.En
 	return nil
 }
 
-// mayDeclare returns an error if this host or a network cannot have floating addresses. Package nodeport checks that
-// the other hosts run a recent enough release.
+// mayDeclare returns an error if floating addresses cannot be declared on this host or in the given network. It does
+// not check the release that the other hosts run; package nodeport does.
 func (f *Feature) mayDeclare(v *cnm.View, n *cnm.Network, address netip.Addr) error {
 	subject := "floating address " + address.String()
 	switch c := v.Cluster(); {
@@ -77,7 +77,8 @@ func (f *Feature) mayDeclare(v *cnm.View, n *cnm.Network, address netip.Addr) er
 	return nil
 }
 
-// check returns an error unless at least one host is on the address's LAN segment and may publish all of its services.
+// check returns an error if no host could hold the floating address. A holder must be on the address's LAN segment, and
+// must be allowed to publish every service that uses the address.
 func (f *Feature) check(ctx context.Context, v *cnm.View, address netip.Addr, d *declaration) error {
 	if d.global && d.local {
 		return cnm.E("", cnm.Invalid, errors.New("services of cluster networks and of local networks cannot share it; choose another address"))
@@ -130,7 +131,8 @@ func nodes(v *cnm.View) []cnm.Node {
 
 // location describes the link on which this host can configure a floating address.
 type location struct {
-	// Segment is zero if the host is not on the address's segment.
+	// Segment is this host's attachment to the floating address's LAN segment. It is zero if the host is not on that
+	// segment.
 	netstate.Segment
 	// heldOn is the link on which the address is already configured as a floating address, if any.
 	heldOn string

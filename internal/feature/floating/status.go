@@ -22,9 +22,9 @@ type Status struct {
 	Problem string
 }
 
-// Addresses returns the status of all floating addresses, sorted. If this host takes part in an address's election, it
-// reports the machine that answers on the LAN, which works even without quorum. Otherwise it relies on the status that
-// the candidate hosts have shared.
+// Addresses returns the status of all floating addresses, sorted by address. If this host takes part in an address's
+// election, the status names the machine that answers for the address on the LAN. That needs no quorum. For other
+// addresses, the status comes from the records that the candidate hosts have published.
 func (f *Feature) Addresses() (out []Status) {
 	if !f.inUse.Load() && !f.Core.Queue.Busy(kindElections, "") {
 		return nil
@@ -46,7 +46,8 @@ func (f *Feature) Addresses() (out []Status) {
 	return out
 }
 
-// findHolder fills in the holder or the problem. The name and own arguments describe this host.
+// findHolder sets s.HostID and s.Host to the host that has the floating address, or else sets s.Problem. The "name"
+// parameter is this host's name, and "own" is this host's election status.
 func (s *Status) findHolder(v *cnm.View, name string, own *status) {
 	if own.Held {
 		s.HostID, s.Host = v.Self().ID, name
@@ -95,7 +96,8 @@ func candidacy(node cnm.Node, address netip.Addr) (cnm.Candidacy, bool) {
 	return node.Candidacies[i], true
 }
 
-// nodeAt returns the host that competes for the floating address with the given MAC address, or nil.
+// nodeAt returns the cluster host that uses the given MAC address in the election for a floating address. It returns
+// nil if there is no such host.
 func nodeAt(v *cnm.View, address netip.Addr, mac netstate.MAC) *cnm.Node {
 	for _, node := range nodes(v) {
 		if c, is := candidacy(node, address); is && c.MAC == mac {

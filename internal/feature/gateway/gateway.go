@@ -18,8 +18,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/undo"
 )
 
-// Network is the name of the default gateway network, the same as in the original libnetwork. The network's bridge is
-// named differently, because a Docker Engine on the same host creates a bridge with this name.
+// Network is the name of the default gateway network, unchanged from the original libnetwork. The network's bridge has
+// a different name, to avoid a clash with the bridge that a Docker Engine on the same host creates.
 const Network = cnm.GatewayNetwork
 
 // network6 is the name of a second gateway network, for sandboxes with IPv6. It is separate so that the host forwards
@@ -70,8 +70,8 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 		default:
 			err := f.add(ctx, u, after, c, id)
 			if err != nil && !slices.ContainsFunc(c.Endpoints, cnm.Joins) {
-				// Only log the error. No endpoint is joining, so the gateway is needed because another endpoint left,
-				// and that leave must not fail.
+				// Log the error instead of returning it. No endpoint is joining, so the gateway is needed only because
+				// an endpoint is leaving the sandbox. Leaving a sandbox must not fail.
 				f.Log.Error("connect a container to the default gateway network", "sandbox", id, "error", err)
 				continue
 			}

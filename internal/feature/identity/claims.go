@@ -24,8 +24,8 @@ const alone = -1
 // NewClaims returns an empty set.
 func NewClaims() *Claims { return &Claims{held: make(map[string]int)} }
 
-// Take claims a key exclusively, and reports whether it was free. The stack releases it on
-// rollback.
+// Take claims a key exclusively, and reports whether the key was free. If the undo stack u is rolled back, the key is
+// released.
 func (c *Claims) Take(u *undo.Stack, key string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -102,7 +102,7 @@ func settings(v *cnm.View, n *cnm.Network) *cnm.Network {
 	return nil
 }
 
-// users returns the names of the networks that take their settings from the config-only network from.
+// users returns the names of the networks that take their settings from the given config-only network.
 func users(v *cnm.View, from *cnm.Network) (names []string) {
 	for _, n := range v.Networks() {
 		if n.ConfigFrom == from.Name {
@@ -138,8 +138,8 @@ func (f *Feature) endpoint(u *undo.Stack, after *cnm.View, p cnm.Pair[cnm.Endpoi
 	return nil
 }
 
-// Load claims the names of loaded records. If two records have the same name, both
-// stay.
+// Load claims the names of the records that were loaded from the store. If two records have the same name, both records
+// are kept.
 func (f *Feature) Load(v *cnm.View) {
 	var u undo.Stack // never unwound: the claims stay
 	for _, n := range v.Networks() {

@@ -14,7 +14,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// SetIPsecKeys sets all keys of a swarm's encrypted networks. Hosts may receive new keys at different times.
+// SetIPsecKeys replaces the full set of IPsec keys for a swarm's encrypted networks. The swarm's hosts need not receive
+// new keys at the same time.
 func (f *Feature) SetIPsecKeys(keys []cluster.Key) error {
 	if _, err := cluster.SortKeys(keys); err != nil {
 		return err

@@ -47,7 +47,7 @@ type Options struct {
 // Feature maintains the forwarding entries and the encryption of overlay networks. It implements [cnm.Feature].
 type Feature struct {
 	Options
-	// table is nil without a cluster store. Start sets it.
+	// table is the local copy of the cluster store, or nil if there is no such store. Start sets it.
 	table *store.Table
 	// created is the set of IDs of the networks whose VXLAN link this process has created.
 	created  sync.Map
@@ -63,7 +63,7 @@ func New(options Options) *Feature {
 	return f
 }
 
-// The range of automatic VNIs. Those below firstID are left for users to choose.
+// The range of VNIs that are assigned automatically. VNIs below firstID are left for users to choose.
 const (
 	firstID = 1 << 12
 	lastID  = cnm.LastNetworkTunnelID
@@ -152,8 +152,8 @@ func (f *Feature) Applied(ctx context.Context, networkID string) error {
 }
 
 func (f *Feature) apply(ctx context.Context, ids []string) map[string]error {
-	// Other hosts treat this one as ready once they can reach it, so install all networks' entries before adding
-	// WireGuard peers.
+	// Install the forwarding entries of all networks before adding WireGuard peers. Other hosts treat this host as
+	// ready as soon as they can reach it.
 	applied, errs := make(map[string]func()), f.protect(ctx, ids)
 	for _, id := range ids {
 		n := f.Core.View().Network(id)
@@ -215,8 +215,8 @@ func (f *Feature) refresh(ctx context.Context, id string) (err error) {
 			},
 		})
 	case created || hosts == nil || hosts.Live:
-		// Reconcile with the kernel only if the endpoints come from a live source, or the tunnel is new. The cluster
-		// snapshot on disk may be older than the entries that an earlier process left in the kernel.
+		// Reconcile with the kernel only if the tunnel is new or the list of remote endpoints is current. A list from
+		// the cluster snapshot on disk may be older than the entries that an earlier process left in the kernel.
 		err = f.Core.RepairWith(ctx, id, edit)
 	}
 	if err == nil && pair.Is == nil && f.Core.View().Network(id) != nil {

@@ -133,7 +133,8 @@ func (f *Feature) entries(v *cnm.View, n *cnm.Network, forwarding *cnm.Forwardin
 	return part, nil
 }
 
-// tunnelsOf returns a network's VXLAN links, or one zero Link if it has none. A swarm network has one for each IPv4 subnet, in their order.
+// tunnelsOf returns a network's VXLAN links. If there are none, it returns a single zero Link. A swarm network has one
+// VXLAN link per IPv4 subnet, in the order of the subnets.
 func tunnelsOf(parts []netstate.Part) []netstate.Link {
 	for _, part := range parts {
 		if links := slices.DeleteFunc(slices.Clone(part.Links), func(l netstate.Link) bool { return l.Kind != netstate.VXLAN }); len(links) > 0 {
@@ -166,9 +167,9 @@ func (f *Feature) carries(v *cnm.View, n *cnm.Network) func(netip.Addr) bool {
 	}
 }
 
-// reachable returns the remote containers and their hosts' tunnel addresses, except for hosts that this host has cut
-// off (cnm.Elsewhere.Fenced) or that the tunnel cannot send to. The caller must not modify the returned map of
-// containers.
+// reachable returns the remote containers that this host can send to, and the tunnel addresses of their hosts. It omits
+// hosts that this host has fenced off (cnm.Elsewhere.Fenced), and hosts that the tunnel cannot reach. The caller must
+// not modify the returned map of containers.
 func reachable(there *cnm.Elsewhere, carries func(netip.Addr) bool) (out map[string]*cnm.Remote, hosts map[netip.Addr]bool) {
 	if there == nil {
 		return nil, nil
@@ -226,8 +227,8 @@ func (f *Feature) next(v *cnm.View, n *cnm.Network, now time.Time) *cnm.Forwardi
 	return out
 }
 
-// isStranger reports whether no cluster host has the given tunnel address, as after its host was removed. It returns
-// false while the host list is not in sync.
+// isStranger reports whether a tunnel address belongs to no cluster host, as happens after a host is removed. It
+// returns false while the list of hosts may be out of date.
 func isStranger(hosts *cnm.Cluster, address netip.Addr) bool {
 	return hosts != nil && hosts.Live && !slices.ContainsFunc(hosts.Nodes, func(node cnm.Node) bool {
 		return node.Address == address || slices.Contains(node.Sources(), address)

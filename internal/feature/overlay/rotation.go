@@ -26,10 +26,11 @@ const (
 	handshakeTime = 11 * time.Second
 	// daemonTime is how long after its last heartbeat a daemon still counts as running.
 	daemonTime = 100 * time.Second
-	// longestRotation is how long a key rotation waits for a host whose containers are running but whose daemon is not.
+	// longestRotation is the maximum time that a key rotation waits for a host whose daemon is stopped but whose
+	// containers still run.
 	longestRotation = 24 * time.Hour
-	// drainTime is how long the old key is kept for packets in flight, sent before all hosts knew the new tunnel
-	// address.
+	// drainTime is how long the old WireGuard key is kept after all hosts have learned the new key's tunnel address.
+	// The delay lets packets in flight arrive.
 	drainTime = time.Second
 	// stepTime is the polling interval of a rotation step that waits for other hosts.
 	stepTime = 200 * time.Millisecond
@@ -51,7 +52,7 @@ type rotation struct {
 	// Only RunRotation uses the remaining fields.
 	table *store.Table
 	keys  *cluster.Keys
-	// warned is the last reason for waiting that was logged.
+	// warned is the reason given in the last warning about a delayed key rotation.
 	warned string
 }
 
@@ -114,7 +115,7 @@ func (r *rotation) advance(ctx context.Context) time.Duration {
 		}
 		if err != nil {
 			r.reportPending(ctx, err.Error())
-			// Repair the links: one may be missing, or still be as an earlier process left it.
+			// Repair the WireGuard links. A link may be missing, or may still have an earlier process's configuration.
 			if all := r.encrypted(r.Core.View()); len(all) > 0 {
 				_ = r.Core.RepairSome(ctx, &core.Repair{}, all[:1], nil) // if this fails, the next step fails too and reports it
 			}

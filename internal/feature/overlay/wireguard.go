@@ -46,7 +46,8 @@ func (f *Feature) connect(ctx context.Context, networkID string) error {
 		}
 	}
 	for host := range forwarding.Hosts {
-		// Do not wait for a removed host: that would delay this host's acknowledgements to all the others.
+		// Do not wait for a host that was removed from the cluster. Waiting would delay the acknowledgements that this
+		// host sends to the remaining hosts.
 		if !reached[host] && !isStranger(f.Core.View().Cluster(), host) {
 			return errUnknown
 		}
@@ -64,8 +65,8 @@ func (f *Feature) peers(v *cnm.View) (out []netstate.WireGuardPeer, _ error) {
 	}
 	rotating, seen := len(v.Self().WireGuard) > 1, make(map[netstate.PublicKey]bool)
 	for _, node := range hosts.Nodes {
-		// A host that is rotating its key switches to the new one as soon as this host answers its handshake. So do not
-		// add that peer until the firewall accepts frames from the new key's tunnel address.
+		// A peer that is rotating its key switches to the new key as soon as this host answers its handshake. So do not
+		// add the peer until the firewall accepts frames from the new key's tunnel address.
 		if len(node.Peers) > 1 && !f.admitsAllKeys(v, node) {
 			return nil, errUnknown
 		}
@@ -135,8 +136,8 @@ func (f *Feature) configureNewLinks(u *undo.Stack, v *cnm.View, c *cnm.Change) {
 	})
 }
 
-// followPeers queues an update of the WireGuard peers after this host's own record changes. It stops maintaining them
-// when the last encrypted network is deleted.
+// followPeers queues an update of the WireGuard peers if the change edits this host's own record. If the change deletes
+// the last encrypted network, followPeers stops maintaining the peers.
 func (f *Feature) followPeers(v *cnm.View, c *cnm.Change) {
 	if c.Self.Is != nil {
 		f.queueEncrypted(v)

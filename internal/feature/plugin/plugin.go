@@ -123,7 +123,8 @@ func refused(err error) bool {
 	return errors.As(err, &answered) || errors.Is(err, plugin.NotImplemented)
 }
 
-// endpoint calls the plugin for a new endpoint, and for a join.
+// endpoint calls the plugin's CreateEndpoint method if the endpoint is new, and its Join method if the endpoint joins a
+// sandbox.
 func (f *Feature) endpoint(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change, d *remote.Driver, n *cnm.Network, p cnm.Pair[cnm.Endpoint]) error {
 	sent := *p.Is
 	call := func(back *cnm.Message, do func(context.Context) error) error {
@@ -157,7 +158,7 @@ func (f *Feature) endpoint(ctx context.Context, u *undo.Stack, v *cnm.View, c *c
 	})
 }
 
-// leave calls the plugin for an endpoint that leaves.
+// leave tells the plugin that an endpoint leaves its sandbox.
 func (f *Feature) leave(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change, d *remote.Driver, n *cnm.Network, p cnm.Pair[cnm.Endpoint]) {
 	sb := v.Sandbox(p.Was.SandboxID)
 	if gives := core.Publishing(v, v.Members(sb.ID)); gives != nil && gives.ID == p.Was.ID {
@@ -207,8 +208,8 @@ func (f *Feature) Follow(ctx context.Context, _ *cnm.View, c *cnm.Change) {
 	}
 }
 
-// Deliver makes the plugin calls that release a message's network or endpoint, unless the records show that it is in
-// use again.
+// Deliver tells a plugin to release the network or endpoint named in an outbox message. It makes no call if the records
+// show that the network or endpoint is in use again.
 func (f *Feature) Deliver(ctx context.Context, m *cnm.Message) error {
 	d := f.Drivers.PluginDriver(m.Driver)
 	if d == nil {
@@ -223,7 +224,7 @@ func (f *Feature) Deliver(ctx context.Context, m *cnm.Message) error {
 	if f.Core.View().Endpoint(m.Endpoint.ID) == nil {
 		return f.endEndpoint(ctx, d, m, m.Ended)
 	}
-	// The endpoint must not join again during the call.
+	// Lock the endpoint, so that it cannot join a sandbox during the plugin call.
 	return f.Core.WithEndpoint(ctx, m.Endpoint, func() error {
 		ep := f.Core.View().Endpoint(m.Endpoint.ID)
 		if ep != nil && ep.SandboxID != "" {
@@ -245,8 +246,8 @@ func (f *Feature) endEndpoint(ctx context.Context, d *remote.Driver, m *cnm.Mess
 	return d.DeleteEndpoint(ctx, m.Network, m.Endpoint)
 }
 
-// Connectivity is the feature that tells plugins which endpoint provides a sandbox's default route, and so publishes the
-// sandbox's ports. It runs after all the features that may change which endpoint that is.
+// Connectivity is the feature that tells plugins which endpoint provides a sandbox's default route. That endpoint also
+// publishes the sandbox's ports. Connectivity runs after all the features that can move the default route.
 type Connectivity struct{ *Feature }
 
 // Reserve tells plugins to revoke and program external connectivity when a sandbox's default route moves to another
@@ -267,8 +268,8 @@ func (f Connectivity) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c
 			continue
 		}
 		if from != nil {
-			// Revoke connectivity only if the endpoint stays in the sandbox. For one that leaves, the plugin has already
-			// been told.
+			// Revoke external connectivity only if the endpoint stays in the sandbox. If the endpoint leaves, its
+			// connectivity has already been revoked.
 			n, still := v.Network(from.NetworkID), after.Endpoint(from.ID)
 			if d := f.Drivers.PluginDriver(n.Driver); d != nil && still != nil && still.SandboxID == id {
 				f.revoke(ctx, u, d, n, from, was)

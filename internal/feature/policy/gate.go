@@ -20,7 +20,8 @@ type gates struct {
 	of map[string]*semaphore.Weighted // by the network's id
 }
 
-// whole is the semaphore weight of a policy change, which excludes everything else. Other operations have weight 1.
+// whole is the semaphore weight with which a policy change takes a network's lock exclusively. Other operations share
+// the lock, with weight 1.
 const whole = math.MaxInt64
 
 // enter locks the networks whose IDs are the keys of the map. A network's value is true if its policies are changing.

@@ -118,8 +118,8 @@ func onHost(ep *cnm.Endpoint, parts []netstate.Part) port {
 	return out
 }
 
-// dropOthers removes from p.sources the addresses that the container has in its other networks. Anti-spoofing lets it
-// send from them, but in this network the same addresses could belong to another container.
+// dropOthers removes from p.sources the addresses that the container has in its other networks. The anti-spoofing rules
+// let the container send from those addresses, but in the port's own network they could belong to another container.
 func (p *port) dropOthers(members []*cnm.Endpoint) {
 	own := cnm.Addresses(p.endpoint)
 	for _, other := range members {
@@ -131,8 +131,8 @@ func (p *port) dropOthers(members []*cnm.Endpoint) {
 	}
 }
 
-// intents returns the firewall rules that restrict traffic to the port, and that permit it as a source in its
-// neighbours' policies.
+// intents returns the firewall rules for the bridge port. Some restrict traffic to the port's container. The others
+// allow that container as a source in the policies of other containers.
 func (p port) intents() (out []netstate.Intent) {
 	for place, number := range p.by[:min(len(p.by), netstate.MostPolicies)] {
 		out = append(out, netstate.Intent{Kind: netstate.Restrict, Link: p.link, Place: place, PolicyNumber: number})

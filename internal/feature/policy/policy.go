@@ -180,8 +180,8 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) ([]netstate.Part, error) {
 	return out, nil
 }
 
-// Changed returns the IDs of the networks whose policies the change edits, or whose policies name a network that it
-// creates or deletes.
+// Changed returns the IDs of the networks whose policy rules a change affects. A network is affected if the change
+// edits its policies, or creates or deletes another network that those policies refer to.
 func Changed(v *cnm.View, c *cnm.Change) (ids []string) {
 	for _, p := range c.Networks {
 		if edited(p) {

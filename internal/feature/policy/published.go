@@ -11,8 +11,9 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Traffic to a published port enters a container through the endpoint with its default route, and the bridge enforces
-// that endpoint's policies. If the port was published for a different network, this file adds that network's policies.
+// Traffic to a published port enters a container through the endpoint that has the container's default route. The
+// bridge enforces the policies of that endpoint's network. If the port was published for another of the container's
+// networks, the rules from this file also enforce that other network's policies.
 
 // filter returns the firewall rules that limit a range of published ports to the sources that the policies r allow.
 func filter(v *cnm.View, r cnm.Rules, first hostPort, last uint16) []netstate.Intent {
@@ -63,8 +64,8 @@ func ServiceFilter(v *cnm.View, backend *cnm.Endpoint, target netip.Addr, b cnm.
 	return out
 }
 
-// atBridge returns the policies that are enforced on an endpoint's bridge port. For an endpoint on the gateway network,
-// these include the policies of the networks for which it provides external access.
+// atBridge returns the policies that are enforced on an endpoint's bridge port. A gateway endpoint also gets the
+// policies of the container's other networks that rely on the gateway for external access.
 func atBridge(v *cnm.View, ep *cnm.Endpoint) cnm.Rules {
 	own := cnm.RulesOf(v, ep)
 	if !gateway.IsGateway(v, ep) {
@@ -99,8 +100,8 @@ func atUplink(v *cnm.View, sb *cnm.Sandbox) []netstate.Intent {
 	if len(all) == 0 {
 		return nil
 	}
-	// Filter only the published ports. In this case the runtime's bridge is one of the container's ordinary networks,
-	// and these policies must not restrict traffic from the other containers on that bridge.
+	// Filter only the published ports. The runtime publishes them through a bridge that is one of the container's
+	// ordinary networks. Our policies must not restrict traffic from the other containers on that bridge.
 	var published []cnm.PortBinding
 	for _, address := range uplink.Addresses() {
 		for _, b := range uplink.Ports {
@@ -140,9 +141,9 @@ func filterPorts(v *cnm.View, r cnm.Rules, published []cnm.PortBinding) (out []n
 	return out
 }
 
-// Proxied reports whether ingress policies allow a client of the userland proxy to connect. The firewall cannot check
-// that, because the proxy hides the client's address. The binding b must be for a single port. The restricted result is
-// true if any policy applies.
+// Proxied reports whether ingress policies allow a client to connect through the userland proxy. The firewall cannot
+// enforce the policies here, because the proxy hides the client's address. The binding b must be for a single port. The
+// "restricted" result is true if any policy applies to the port.
 func Proxied(v *cnm.View, entry *cnm.Endpoint, b cnm.PortBinding, client netip.Addr) (allowed, restricted bool) {
 	own, others := atBridge(v, entry), cnm.Rules(nil)
 	if b.Sandbox {
@@ -155,7 +156,8 @@ func Proxied(v *cnm.View, entry *cnm.Endpoint, b cnm.PortBinding, client netip.A
 	return own.Verdict(v, packet).Allowed() && others.Verdict(v, packet).Allowed(), len(own)+len(others) > 0
 }
 
-// hostAddress returns the bridge's address in the subnet of a container; the zero Addr if there is none.
+// hostAddress returns the gateway address of the subnet that contains the given container address. It returns the zero
+// Addr if the network has no such subnet.
 func hostAddress(n *cnm.Network, container netip.Addr) netip.Addr {
 	if n == nil {
 		return netip.Addr{}

@@ -15,7 +15,7 @@ func onOverlay(v *cnm.View, ep *cnm.Endpoint) bool {
 	return n != nil && n.Driver == "overlay"
 }
 
-// overlayPorts returns the ports that a sandbox's overlay endpoints request, each once.
+// overlayPorts returns the port bindings that a sandbox's overlay endpoints request, without duplicates.
 func overlayPorts(v *cnm.View, sandboxID string) (out []cnm.PortBinding) {
 	for _, ep := range v.Members(sandboxID) {
 		if len(ep.PortBindings) > 0 && ep.SeeksGateway && onOverlay(v, ep) {
@@ -35,9 +35,10 @@ func sandboxPorts(v *cnm.View, sandboxID string) []cnm.PortBinding {
 	return slices.Concat(sb.PortBindings, without(overlayPorts(v, sandboxID), sb.PortBindings))
 }
 
-// portsChanged reports whether the ports that an endpoint must publish change while it stays in its sandbox. That can
-// also happen when an overlay endpoint joins or leaves the sandbox. CNI runtimes request the same ports for each
-// network, and ports that an overlay endpoint requests are not published a second time.
+// portsChanged reports whether an endpoint that stays in its sandbox must publish different ports after a change.
+// Either the endpoint's own request has changed, or an overlay endpoint that requests the same ports has joined or left
+// the sandbox. Such duplicates are published only once. They occur because CNI runtimes request the same ports for each
+// network.
 func portsChanged(v, after *cnm.View, was, is *cnm.Endpoint) bool {
 	if !slices.Equal(was.PortBindings, is.PortBindings) {
 		return true

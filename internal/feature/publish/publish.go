@@ -112,7 +112,8 @@ func (f *Feature) reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 			}
 			continue
 		}
-		// Docker passes a container's ports both to its sandbox and to its first endpoint.
+		// Omit the ports that the sandbox itself publishes. Docker requests a container's ports twice: for the sandbox,
+		// and for its first endpoint.
 		asked := without(ep.PortBindings, shared)
 		if stays && !portsChanged(v, after, before, ep) || !stays && len(asked) == 0 {
 			continue
@@ -230,7 +231,7 @@ func (f *Feature) holds(owner string) []*portmap.Reservation {
 	return slices.Clone(f.held[owner])
 }
 
-// serve starts the proxies of a sandbox and the endpoints in it.
+// serve starts the userland proxies for the published ports of a sandbox and of its endpoints.
 func (f *Feature) serve(v *cnm.View, sb *cnm.Sandbox) error {
 	owners := []string{sb.Owner()}
 	for _, ep := range v.Members(sb.ID) {

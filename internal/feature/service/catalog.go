@@ -15,8 +15,8 @@ import (
 type catalog struct {
 	// named holds all containers and services by endpoint ID.
 	named map[string]cnm.Named
-	// called indexes containers by name, including the names of services that currently send them no new connections.
-	// services indexes services by name.
+	// called indexes containers by their own names and by the names of their services, including services that
+	// currently send them no new connections. services indexes services by name.
 	called, services index
 	// within maps the IDs of this host's endpoints to their sandbox IDs.
 	within map[string]string
@@ -29,7 +29,7 @@ type catalog struct {
 	// empty group is nil.
 	groups [groupCount]*group
 	// down counts the endpoints on unreachable hosts. Whether such an endpoint remains a backend depends on all the
-	// other endpoints, so while there are any, every update recomputes the whole index.
+	// other endpoints. While down is nonzero, every update therefore recomputes the whole index.
 	down int
 }
 
@@ -154,8 +154,8 @@ func (u *update) noteEnd(was, is cnm.Named) {
 	}
 }
 
-// endedBackends returns the addresses of those endpoints in u.ended that were service backends. Other containers are
-// left out, because searching a client's connections takes milliseconds.
+// endedBackends returns the addresses of the service backends that can no longer serve their open connections. It omits
+// containers that were not backends, because searching a client's connections takes milliseconds.
 func (u *update) endedBackends() (out []netip.Addr) {
 	for _, one := range u.ended {
 		if slices.ContainsFunc(allNames(one), func(name string) bool { return u.retired[name] || len(u.services[name]) > 0 }) {
@@ -231,8 +231,8 @@ func (u *update) finish() (gone []netip.Addr, changed bool) {
 	return gone, len(drafts) > 0
 }
 
-// remainingBackends returns the backends of a VIP that a service has given up. There are none, unless a restore of the
-// cluster store has given the VIP to a second service.
+// remainingBackends returns the backends that a VIP still has after a service has released the VIP. Normally there are
+// none. The exception is when a restore of the cluster store has assigned the same VIP to a second service.
 func (c *catalog) remainingBackends(vip netip.Addr) backendSet {
 	for _, ids := range c.services {
 		for id := range ids {

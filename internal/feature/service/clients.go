@@ -126,8 +126,9 @@ func (f *Feature) client(id string, sb *cnm.Sandbox, own []*cnm.Endpoint, depart
 	return c
 }
 
-// exceptServing filters a list of former backend addresses, dropping those that a ready backend has since taken. New
-// connections to such an address must not be reset, and the new backend resets the old connections itself.
+// exceptServing removes from a list of former backend addresses each address that now belongs to a ready backend. New
+// connections to such an address must not be reset. The old connections need no reset either, because the new backend
+// rejects them itself.
 func (f *Feature) exceptServing(own []*cnm.Endpoint, addresses []netip.Addr) []netip.Addr {
 	f.catalogMu.Lock()
 	defer f.catalogMu.Unlock()
@@ -148,8 +149,8 @@ func (f *Feature) groupsOf(own []*cnm.Endpoint) (out []*group) {
 	return slices.DeleteFunc(out, func(g *group) bool { return g == nil })
 }
 
-// describe returns a sandbox's load-balancing table. For a service with session affinity the client keeps its current
-// backend, even one chosen by an earlier process.
+// describe returns a sandbox's load-balancing table. For a service with session affinity, the sandbox keeps its current
+// backend, even if an earlier daemon process chose that backend.
 func (f *Feature) describe(ctx context.Context, sb *cnm.Sandbox, own []*cnm.Endpoint, c *client) (out netstate.Balancers, err error) {
 	var observed map[netip.Addr]netip.Addr
 	groups := f.groupsOf(own)

@@ -11,8 +11,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// groupCount is the number of groups that a network's VIPs are divided into. A change of one service copies its group,
-// and compares each other group only by pointer. For 10,000 services, that is cheapest with about 100 groups.
+// groupCount is the number of groups that a network's VIPs are divided into. When a service changes, only its group is
+// copied; the other groups are compared by pointer. With 10,000 services, the total cost is lowest at about 100 groups.
 const groupCount = 128
 
 func groupOf(vip netip.Addr) int {
@@ -78,9 +78,9 @@ func (g *group) of(own []*cnm.Endpoint, before func(vip netip.Addr) netip.Addr) 
 	return out
 }
 
-// choose returns a client's backend under session affinity: its current one, as long as that exists. Otherwise it uses
-// rendezvous hashing of the client's endpoint IDs and the backend addresses (Thaler and Ravishankar, "Using name-based
-// mappings to increase hit rates", 1998).
+// choose returns the backend for a client of a service with session affinity. The client keeps its current backend as
+// long as that backend exists. Otherwise a backend is chosen by rendezvous hashing of the client's endpoint IDs and the
+// backend addresses (Thaler and Ravishankar, "Using name-based mappings to increase hit rates", 1998).
 func choose(own []*cnm.Endpoint, members []netip.Addr, before netip.Addr) (best netip.Addr) {
 	if slices.Contains(members, before) {
 		return before

@@ -10,9 +10,9 @@ import (
 	"github.com/docker/libnetwork/internal/core"
 )
 
-// canSettle reports whether services can be created and deleted automatically in a network now. Such a service exists
-// only while it has backends. Without quorum nothing is created or deleted, so that a service whose last backend
-// restarts keeps its VIP.
+// canSettle reports whether the daemon may currently create and delete a network's implicit services, which exist only
+// while they have backends. It returns false for a cluster network without quorum. A service therefore keeps its VIP if
+// its last backend restarts while there is no quorum.
 func (f *Feature) canSettle(n *cnm.Network) bool {
 	return n.Scope != cnm.Global || n.Dynamic || f.Table == nil || f.Core.View().Cluster().Live && !f.Table.Away()
 }

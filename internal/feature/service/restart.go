@@ -39,8 +39,8 @@ func (f *Feature) rewriteInherited(networkID string) {
 	f.wake(sandboxes, sys.Departed{})
 }
 
-// catalogLastView builds the service indexes from the cluster snapshot on disk, before the cluster store answers. The
-// store's first update then shows which backends left while no process ran.
+// catalogLastView builds the service indexes from the cluster snapshot on disk, without waiting for the cluster store.
+// The store's first update then reveals which backends left while the daemon was stopped.
 func (f *Feature) catalogLastView() {
 	v := f.Core.View()
 	for _, n := range v.Networks() {

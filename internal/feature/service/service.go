@@ -44,7 +44,8 @@ type Feature struct {
 
 	catalogMu sync.Mutex // guards catalogs, their contents and inherited
 	catalogs  map[string]*catalog
-	// inherited has the IDs of the networks whose containers may still have the VIPs of an earlier process.
+	// inherited is the set of IDs of the networks whose containers may still have VIP rules that an earlier daemon
+	// process installed.
 	inherited map[string]bool
 
 	mu sync.Mutex // guards what follows; it may be taken while catalogMu is held
@@ -236,7 +237,8 @@ func (f *Feature) changed(networkID string) {
 	f.Core.Queue.Add(kindImplied, networkID)
 }
 
-// Start begins health checks and drains, which go on until ctx is done. The returned function waits for their end.
+// Start starts the goroutines that health-check and drain backends. They run until ctx is done. The returned function
+// waits for them to exit.
 func (f *Feature) Start(ctx context.Context) (wait func()) {
 	f.mu.Lock()
 	f.running = ctx

@@ -24,7 +24,7 @@ func slots(members []netip.Addr, count int) []netip.Addr {
 		sum := fnv.New64a()
 		_, _ = sum.Write(m.AsSlice()) // it never fails
 		number := int(sum.Sum64() >> 1)
-		// An odd step visits all slots, as their number is a power of two.
+		// Make the step odd. The number of slots is a power of two, so an odd step visits every slot.
 		next[i], step[i] = number%count, number/count%count|1
 	}
 	for taken := 0; ; {
@@ -40,9 +40,9 @@ func slots(members []netip.Addr, count int) []netip.Addr {
 	}
 }
 
-// perMember is the minimum number of load-balancing slots per backend, if a large enough table exists. It limits the
-// imbalance when slots cannot be divided evenly. With three backends, for example, the busiest gets 20% more connections
-// than the others.
+// perMember is the minimum number of load-balancing slots per backend, unless the largest table size is too small for
+// that. The minimum limits the imbalance when slots cannot be divided evenly. With three backends, for example, the
+// busiest gets 20% more connections than the others.
 const perMember = 5
 
 // enough returns the smallest slot table size that gives each backend perMember slots, or the largest size available.

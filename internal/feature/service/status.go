@@ -23,7 +23,7 @@ type Member struct {
 	cnm.Named
 	// Reason says why the backend gets no new connections; empty if it is ready.
 	Reason string
-	// Connections counts its open connections. It is known only for this host's backends, whose Host is empty.
+	// Connections is the number of open connections to the backend. It is known only for backends on this host.
 	Connections int
 	// Until is the deadline of the backend's drain; zero if it is not draining.
 	Until time.Time
@@ -54,7 +54,8 @@ func (s Status) Connections() (n int) {
 	return n
 }
 
-// Services returns a network's services on all hosts, sorted by name. A non-empty id selects one.
+// Services returns a network's services on all hosts, sorted by name. If id is not empty, it returns only the service
+// with that ID.
 func (f *Feature) Services(ctx context.Context, networkID, id string) (out []Status) {
 	f.with(networkID, func(c *catalog) {
 		if c == nil {
@@ -86,7 +87,7 @@ func (f *Feature) Services(ctx context.Context, networkID, id string) (out []Sta
 	return out
 }
 
-// count adds connection counts, drain times and current reasons to the backends.
+// count fills in the connection count, drain deadline and current Reason of each local backend of the services.
 func (f *Feature) count(ctx context.Context, services []Status) {
 	v, known := f.Core.View(), make(map[string]*Member)
 	for _, s := range services {
@@ -118,7 +119,8 @@ func (f *Feature) count(ctx context.Context, services []Status) {
 	}
 }
 
-// Member returns the backend state of one of this host's endpoints. Reason is empty unless it is disabled.
+// Member returns the state of a local endpoint as a service backend. The result's Reason is set only if the endpoint is
+// disabled.
 func (f *Feature) Member(ctx context.Context, ep *cnm.Endpoint) Member {
 	out := Member{Until: ep.DrainUntil}
 	out.Named, _ = cnm.NamesOf(f.Core.View(), ep)

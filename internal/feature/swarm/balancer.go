@@ -24,7 +24,7 @@ const (
 
 // balancer is the state of an ingress network's load balancer.
 type balancer struct {
-	// sandboxID is empty until the swarm publishes its first port.
+	// sandboxID is the ID of the load balancer's sandbox. It is empty until the swarm publishes its first port.
 	sandboxID string
 	// tasks lists the tasks on all hosts, sorted by address.
 	tasks []task
@@ -159,7 +159,7 @@ func tasksOf(v *cnm.View, n *cnm.Network, places map[string]*cnm.Remote) (out []
 		}
 	}
 	for _, p := range places {
-		// A task's record may arrive before the one with its host's address.
+		// A task may become known before its host's address does. Treat the task as disabled until then.
 		if !p.Service && len(p.Addresses) > 0 {
 			out = append(out, task{p.Task, p.Addresses[0], len(p.Withheld) > 0 || !p.Host.IsValid()})
 		}
@@ -193,7 +193,7 @@ func (b balancer) ports() (out []netstate.MeshPort) {
 	return out
 }
 
-// lost returns the addresses of tasks that have gone since an earlier state.
+// lost returns the addresses of the tasks that are in the earlier state "was" but not in b.
 func (b balancer) lost(was balancer) (out []netip.Addr) {
 	for _, old := range was.tasks {
 		if !slices.ContainsFunc(b.tasks, func(t task) bool { return t.address == old.address && t.ServiceID == old.ServiceID }) {

@@ -174,9 +174,9 @@ func (f *Feature) reconcile(ctx context.Context, networkID string) error {
 	return f.syncTasks(ctx, n, places)
 }
 
-// syncTasks registers this host's containers that name a swarm service as tasks of that service. It turns them back into
-// plain backends once the swarm itself runs no more tasks of the service, because the swarm managers may then reassign
-// its VIP.
+// syncTasks registers a local container as a task of a swarm service if the container's endpoint names that service.
+// Once the swarm runs no tasks of its own for the service, such containers become plain backends again, because the
+// swarm managers may then reassign the service's VIP.
 func (f *Feature) syncTasks(ctx context.Context, n *cnm.Network, places map[string]*cnm.Remote) error {
 	services := make(map[string]*cnm.Task)
 	for _, p := range places {

@@ -19,12 +19,12 @@ import (
 const (
 	// portsEach is the maximum number of address and port pairs that one DNS answer opens.
 	portsEach = 1 << 11
-	// mostQueued limits how many address and port pairs from one container's DNS answers may be waiting for a firewall
-	// update. That bounds how long a policy change can be delayed behind them. Each answer counts as at least
-	// leastQueued pairs.
+	// mostQueued is the maximum number of (address, port) pairs from one container's DNS answers that may wait for a
+	// firewall update. The maximum bounds how long those updates can delay a policy change. Each answer counts as at
+	// least leastQueued pairs.
 	mostQueued, leastQueued = 4 * portsEach, 8
-	// mostAliases limits the CNAME aliases remembered for a container. When it is exceeded, one eighth of them are
-	// dropped, those that expire soonest.
+	// mostAliases is the maximum number of CNAME aliases that are remembered for a container. At the limit, one eighth
+	// of the aliases are dropped, starting with those that expire soonest.
 	mostAliases = 1 << 12
 )
 
@@ -39,9 +39,9 @@ type container struct {
 	f     *Feature
 	id    string
 	known atomic.Pointer[rules]
-	// learns is set just before the firewall first allows an address from one of the container's DNS answers. From then
-	// on, an operation that changes the records waits until the allowed addresses have been checked against the new
-	// policies.
+	// learns is set just before the firewall first allows an address from one of the container's DNS answers. Once
+	// learns is set, an operation that changes the records does not return until the container's allowed addresses have
+	// been checked against the new policies.
 	learns atomic.Bool
 	// queued is the total number of address and port pairs in the DNS answers that are being written to the firewall, or
 	// are waiting to be.
@@ -60,7 +60,7 @@ type container struct {
 	aliases map[string]holders
 }
 
-// origins returns name itself, followed by the allowed names whose CNAME chains led to it.
+// origins returns the given DNS name, followed by each allowed name whose CNAME chain led to the given name.
 func (c *container) origins(r *rules, name string) holders {
 	c.mu.Lock()
 	known := c.aliases[name]
@@ -106,8 +106,8 @@ func (c gate) observe(r *rules, a resolver.Answer) {
 	}
 }
 
-// learn records the CNAME aliases in a DNS answer. It returns those addresses in the answer that the firewall may allow.
-// Each is mapped to the DNS names that resolved to it and that a policy allows.
+// learn records the CNAME aliases in a DNS answer. It returns the answer's addresses that the firewall may allow. The
+// result maps each address to the allowed DNS names that resolved to it.
 func (c *container) learn(r *rules, a resolver.Answer) map[netip.Addr]holders {
 	out, now := make(map[netip.Addr]holders), time.Now()
 	for _, origin := range c.origins(r, a.Name) {

@@ -44,7 +44,8 @@ type Options struct {
 	Links     sys.Links
 	Container sys.Container
 	Firewall  Firewall
-	// DNS is where the daemon serves DNS to Docker's containers; the zero Addr if it does not.
+	// DNS is the address on which the daemon serves DNS to Docker's containers. It is the zero Addr if there is no such
+	// server.
 	DNS netip.Addr
 	Log *slog.Logger
 }
@@ -91,8 +92,8 @@ func (f *Feature) Restore() {
 	f.Core.Queue.Add(kindHold, "")
 }
 
-// edited returns the IDs of the networks whose policies the change alters, and that have egress policies before or
-// after it.
+// edited returns the IDs of the networks whose policies the change edits. It includes only networks that have an egress
+// policy before or after the change.
 func edited(c *cnm.Change) (ids []string) {
 	for _, p := range c.Networks {
 		if p.Was != nil && p.Is != nil && (p.Was.HasEgress() || p.Is.HasEgress()) && !reflect.DeepEqual(p.Was.Policies, p.Is.Policies) {
@@ -102,7 +103,7 @@ func edited(c *cnm.Change) (ids []string) {
 	return ids
 }
 
-// concerned returns the IDs of the sandboxes whose egress a change may alter.
+// concerned returns the IDs of the sandboxes whose egress rules may be affected by a change.
 func concerned(v *cnm.View, c *cnm.Change) []string { return sandboxesOf(v, c, edited(c)) }
 
 // sandboxesOf returns the IDs of the change's sandboxes and of all sandboxes on the given networks.

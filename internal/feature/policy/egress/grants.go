@@ -13,8 +13,8 @@ import (
 
 // This file keeps the firewall in sync with each container's grants: the addresses that DNS answers have allowed.
 
-// mostGrants limits the address and port pairs that DNS answers can allow for one container. When it is exceeded, one
-// eighth of them are dropped, those that expire soonest.
+// mostGrants is the maximum number of (address, port) pairs that DNS answers can allow for one container. When the
+// maximum is exceeded, one eighth of the pairs are dropped, starting with those that expire soonest.
 const mostGrants = 1 << 15
 
 // commit updates the firewall entries of addresses that DNS answers have allowed. The next parameter maps each address
@@ -51,9 +51,9 @@ func (c *container) commit(ctx context.Context, r *rules, next map[netip.Addr]gr
 	return nil
 }
 
-// after returns the firewall update that takes a DNS-allowed address from its previous state (the was parameter) to the
-// state g. The differs result is false if no update is needed, or if g allows no ports. With the rewrite flag, ports
-// that are already open are written again.
+// after returns the firewall update for an address that a DNS answer has allowed. The "was" parameter is the address's
+// old state, and g is its new state. The "differs" result is false if no update is needed, or if g allows no ports. If
+// rewrite is true, the update also includes the ports that are already open.
 func (g grant) after(was grant, rewrite bool, now time.Time) (out netstate.Grant, differs bool) {
 	if len(g.ports) == 0 {
 		return out, false
@@ -87,8 +87,8 @@ func (c *container) store(r *rules, next map[netip.Addr]grant) {
 	}
 }
 
-// reconsider re-evaluates, under the policies r, the addresses that DNS answers have allowed for the container. It adds
-// each address's new state to the map named next, unless that map already has the address.
+// reconsider applies the policies r to the addresses that DNS answers have allowed for the container. It stores each
+// address's new state in the "next" map, and skips addresses that are already in that map.
 func (c *container) reconsider(r *rules, next map[netip.Addr]grant) {
 	for address, was := range c.grants {
 		if _, decided := next[address]; !decided {
@@ -106,9 +106,9 @@ func (c *container) decide(r *rules, address netip.Addr, all holders) grant {
 	return r.grantOf(all)
 }
 
-// evict keeps the container within mostGrants. If the pending updates in the map named next would exceed that limit, it
-// adds removals to the map for the allowed addresses that expire soonest. Addresses that have a pending update are
-// evicted last.
+// evict enforces the container's limit of mostGrants allowed (address, port) pairs. The "next" map holds the pending
+// updates. If they would exceed the limit, evict adds updates that close the addresses that expire soonest. Addresses
+// that already have a pending update are evicted last.
 func (c *container) evict(next map[netip.Addr]grant) {
 	size := c.size
 	for address, is := range next {
@@ -178,8 +178,9 @@ func (f *Feature) adopt(ctx context.Context) error {
 	return errors.Join(append(errs, f.Firewall.Grant(ctx, orphans))...)
 }
 
-// adopt imports this container's DNS-allowed addresses from the found map, which holds the firewall's entries by bridge
-// port as they were at the given time. It deletes the container's ports from that map.
+// adopt imports the addresses that the firewall already allows for this container because of DNS answers. The "found"
+// map holds the firewall's entries by bridge port, and "then" is the time at which they were read. adopt deletes the
+// container's bridge ports from the map.
 func (c *container) adopt(ctx context.Context, found map[string][]netstate.Grant, then time.Time) error {
 	c.learns.Store(true)
 	c.writing.Lock()

@@ -11,28 +11,29 @@ import (
 )
 
 const (
-	// longestTTL caps the TTL for which a DNS answer keeps an address open without any traffic.
+	// longestTTL is the maximum TTL that is honoured in a DNS answer. The TTL sets how long the firewall keeps allowing
+	// an address that gets no traffic.
 	longestTTL = 24 * time.Hour
 	// slack is added to the lifetime of each open address, so that repeated answers within that time need no firewall
 	// update.
 	slack = 10 * time.Second
-	// mostHolders bounds the names that are remembered for one address or alias.
+	// mostHolders is the maximum number of DNS names that are remembered for one IP address or CNAME alias.
 	mostHolders = 16
 )
 
-// holder is a DNS name that a policy allows and whose answer contained a given address or CNAME alias. That address or
-// alias stays allowed until all such names have expired.
+// holder is an allowed DNS name that has resolved to some IP address or CNAME alias. The address or alias stays allowed
+// until all of its holders have expired.
 type holder struct {
 	name string
-	// used is the time of the last DNS answer or packet; zero if only an earlier daemon process saw one. valid is when
-	// the answer's TTL ends.
+	// used is the time of the last DNS answer for the name, or of the last packet to the address. It is zero if there
+	// has been neither since this process started. valid is the time at which the answer's TTL ends.
 	used, valid time.Time
 	// forgeable is true if the container could have forged the answer. Such an answer counts only in audit mode.
 	forgeable bool
 }
 
-// holders lists the DNS names because of which one address or CNAME alias is allowed, the most recently answered first.
-// It is copied on write.
+// holders lists the allowed DNS names that have resolved to one IP address or CNAME alias. The most recently answered
+// name comes first. The list is copied on write.
 type holders []holder
 
 func later(a, b time.Time) time.Time {
@@ -42,8 +43,8 @@ func later(a, b time.Time) time.Time {
 	return b
 }
 
-// until returns when the DNS answer h stops keeping its address open. It returns the zero Time if the policies do not
-// allow the name or do not trust the answer.
+// until returns the time at which the DNS answer h expires, and no longer allows traffic to its address. It returns the
+// zero Time if the policies do not allow the name or do not trust the answer.
 func (r *rules) until(h holder) time.Time {
 	if h.forgeable && !r.Audit || !r.resolves(h.name) {
 		return time.Time{}
@@ -70,16 +71,17 @@ func (r *rules) keepOpen(name string) time.Duration {
 	return longest
 }
 
-// covers reports whether adding h to the list is unnecessary. That is so if the list has an entry for the same DNS name
-// whose times are no earlier than h's times minus the constant slack.
+// covers reports whether the list already has an up-to-date entry for h's DNS name, so that h need not be added. An
+// entry is up to date if its timestamps lag behind h's by no more than the constant slack.
 func (all holders) covers(h holder) bool {
 	return slices.ContainsFunc(all, func(has holder) bool {
 		return has.name == h.name && has.forgeable == h.forgeable && !has.used.Add(slack).Before(h.used) && !has.valid.Add(slack).Before(h.valid)
 	})
 }
 
-// with returns the list with h added or renewed. If the list is full, it prefers to evict the oldest name in the same
-// domain as h, so that the many names matched by one wildcard displace only each other.
+// with returns a copy of the list in which h is added or renewed. If the list is full, the oldest name in h's domain is
+// evicted or, failing that, the oldest name overall. The many names that match one wildcard thus tend to displace only
+// each other.
 func (all holders) with(h holder) holders {
 	out := holders{h}
 	for _, has := range all {

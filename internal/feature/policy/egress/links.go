@@ -15,8 +15,9 @@ import (
 
 // This file detects paths out of a container that its egress policies cannot filter.
 
-// startTime is how long Docker may take to start a container. New ports on Docker's gateway bridge are blocked while a
-// container under an egress policy starts; a block that lasts longer than this is reported as a problem.
+// startTime is the maximum time that Docker is expected to take to start a container. New ports on Docker's gateway
+// bridge are blocked while a container with an egress policy starts. A block that outlasts startTime is reported as a
+// problem.
 const startTime = 30 * time.Second
 
 // dockerResolver is the address of Docker's DNS server inside its containers.
@@ -115,8 +116,8 @@ func (f *Feature) foreign(ctx context.Context, v *cnm.View, sb *cnm.Sandbox) (ou
 	return out
 }
 
-// unresolved returns a problem if a container's DNS queries bypass the daemon, so that its egress policies cannot work
-// as written.
+// unresolved checks whether a container's DNS queries bypass the daemon, in which case its egress policies cannot work
+// as written. It returns a description of the problem, or nil.
 func (f *Feature) unresolved(ctx context.Context, v *cnm.View, sb *cnm.Sandbox, c cnm.Confinement) []string {
 	const setup = "; with Docker 28 or later, restart it; otherwise run dnet setup docker --restart, and start it again without --dns"
 	names := slices.ContainsFunc(c.Policies, func(p cnm.EgressPolicy) bool { return len(f.indexOf(p.Egress).names) > 0 })
@@ -150,8 +151,8 @@ func labelled(value string) func(*cnm.Endpoint) bool {
 	return func(ep *cnm.Endpoint) bool { return ep.Labels[cnm.LabelRuntimeLabels] == value }
 }
 
-// lacksGateway reports whether a Docker container needs Docker's gateway bridge, but its port on that bridge is not
-// known.
+// lacksGateway reports whether a Docker container needs a port on Docker's gateway bridge and the daemon has not found
+// that port.
 func lacksGateway(sb *cnm.Sandbox, members []*cnm.Endpoint) bool {
 	return sb.Namespace.Kind == cnm.Handover && sb.Runtime.Uplink.Gateway == "" &&
 		slices.ContainsFunc(members, func(ep *cnm.Endpoint) bool { return ep.SeeksGateway }) &&

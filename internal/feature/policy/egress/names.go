@@ -14,7 +14,8 @@ import (
 
 // This file decides which of a container's DNS queries its egress policies allow to be forwarded upstream.
 
-// moment caches data derived from the records between two commits. Each item is computed when a query first needs it.
+// moment caches data that is derived from the records, and is valid until the next commit. Each item is computed when a
+// DNS query first needs it.
 type moment struct {
 	// over is closed when the next commit makes this cache stale.
 	over chan struct{}
@@ -136,8 +137,8 @@ type rules struct {
 	indexes []*index
 	// links lists the container's bridge ports.
 	links []string
-	// unlabelled is the sandbox's record while the container's labels are unknown and might match a policy in audit
-	// mode. It is nil otherwise, and once the runtime has reported the labels.
+	// unlabelled is the sandbox's record if the runtime has not yet reported the container's labels, and those labels
+	// might match a policy in audit mode. It is nil otherwise.
 	unlabelled *cnm.Sandbox
 }
 
@@ -189,7 +190,7 @@ type Lookup struct {
 	SandboxID, Name string
 	// Addresses are the addresses in the answer, and Host is the subset that belongs to the host.
 	Addresses, Host []netip.Addr
-	// Type is the record type of an answer, unless that is A or AAAA.
+	// Type is the DNS record type of the answer. It is empty for A and AAAA records.
 	Type string
 	// Refused is true if no policy allows the name. If Audit is also true, the query is forwarded anyway, and a second
 	// Lookup reports the answer.
@@ -254,9 +255,9 @@ type gate struct {
 	observer Observer
 }
 
-// Ask decides whether and how a container's query for name is forwarded. If an egress policy is enforced, the upstream
-// query is sent from the host's namespace. In the container's namespace, the container could forge the answer, and the
-// policy blocks other DNS servers.
+// Ask decides whether and how a container's DNS query for name is forwarded. Under an enforced egress policy, the
+// upstream query is sent from the host's namespace. The container's namespace is unsuitable for two reasons: the
+// container could forge the answer there, and the policy blocks traffic from there to other DNS servers.
 func (c gate) Ask(name string) resolver.Verdict {
 	r := c.rules()
 	switch {

@@ -13,9 +13,9 @@ import (
 	"github.com/docker/libnetwork/internal/netstate/firewall"
 )
 
-// Parts returns the firewall rules for egress policies. The rules for allowed subnets belong to the policy's network.
-// The rules that restrict a bridge port, and those that allow a container as a destination, belong to its endpoint, so
-// that starting one container never changes another's rules.
+// Parts returns the firewall rules for egress policies. A network owns the rules for the subnets that its policies
+// allow. An endpoint owns the rules that restrict its bridge port, and the rules that allow it as a destination.
+// Starting one container therefore never changes the rules of another.
 func (f *Feature) Parts(v *cnm.View, c *cnm.Change) (out []netstate.Part, _ error) {
 	add := func(owner string, intents []netstate.Intent) {
 		if len(intents) > 0 {
@@ -74,7 +74,7 @@ type port struct {
 	addresses   []netip.Addr
 }
 
-// ports returns the bridge ports of a sandbox, and the endpoints whose interfaces have none.
+// ports returns the bridge ports of a sandbox. It also returns the endpoints that have an interface but no bridge port.
 func (f *Feature) ports(v *cnm.View, sb *cnm.Sandbox) (out []port, unbridged []*cnm.Endpoint, _ error) {
 	parts, err := f.Attach.Sandbox(v, sb)
 	if err != nil {
@@ -99,8 +99,8 @@ func (f *Feature) ports(v *cnm.View, sb *cnm.Sandbox) (out []port, unbridged []*
 	return out, unbridged, nil
 }
 
-// policies returns the firewall rules that subject the bridge port to its egress policies. Policies beyond the per-port
-// limit allow nothing.
+// policies returns the firewall rules that apply a container's egress policies to the bridge port. If the container has
+// more policies than one port supports, the excess policies allow no traffic.
 func (p port) policies(c cnm.Confinement) (out []netstate.Intent) {
 	if len(c.Policies) == 0 {
 		return []netstate.Intent{{Kind: netstate.Egress, Link: p.link, PolicyNumber: netstate.PendingPolicy}}
@@ -158,8 +158,8 @@ func ofNetwork(n *cnm.Network) (out []netstate.Intent) {
 	return out
 }
 
-// subnets returns the firewall rules for a policy's allowed subnets. Rules must not overlap, so a nested subnet gets
-// only the ports that the enclosing ones lack.
+// subnets returns the firewall rules for a policy's allowed subnets. Rules must not overlap. If one subnet lies inside
+// another, the inner subnet's rules therefore omit the ports that the outer subnet already allows.
 func subnets(p *cnm.Policy) (out []netstate.Intent) {
 	ports := make(map[netip.Prefix][]cnm.PolicyPorts)
 	for _, d := range p.Egress.Allow {

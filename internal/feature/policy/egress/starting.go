@@ -10,9 +10,9 @@ import (
 	"github.com/docker/libnetwork/internal/dns/resolver"
 )
 
-// A container can send its first DNS query before its runtime has reported its labels, or before its link to Docker's
-// gateway bridge has been found. An enforced policy drops its packets until then. A flow recording or a policy in audit
-// mode must drop nothing, so the query is delayed briefly instead.
+// A container can send its first DNS query before the daemon knows the container's labels or its port on Docker's
+// gateway bridge. An enforced policy drops the container's packets until they are known. Flow recordings and policies
+// in audit mode must not drop packets, so they delay the query briefly instead.
 
 // AwaitsGateway reports whether Docker is starting a container whose gateway link is not known yet.
 func AwaitsGateway(v *cnm.View, sb *cnm.Sandbox) bool {
@@ -35,8 +35,8 @@ func mayBeAudited(v *cnm.View, sb *cnm.Sandbox) bool {
 	})
 }
 
-// isNew reports whether a sandbox was created less than startTime ago. Older ones that are still starting were left by
-// a crashed runtime.
+// isNew reports whether a sandbox was created less than startTime ago. If an older sandbox is still starting, its
+// container runtime has crashed.
 func isNew(sb *cnm.Sandbox) bool { return time.Since(sb.Created) < startTime }
 
 // expects reports whether a DNS query from an unknown address might come from a starting container whose traffic is
@@ -83,8 +83,8 @@ func (n newcomer) Ask(name string) resolver.Verdict {
 	return resolver.Verdict{}
 }
 
-// Answered passes the answer on to the gate of the client's container, if that is known by now. It implements
-// resolver.Gate.
+// Answered implements resolver.Gate. If the client's container has been identified since the query arrived, Answered
+// passes the DNS answer to that container's Gate.
 func (n newcomer) Answered(a resolver.Answer) error {
 	if gate := n.f.Gate(n.f.now.Load().clients()[n.client], n.observer); gate != nil {
 		return gate.Answered(a)

@@ -11,10 +11,10 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// The firewall itself expires an address that a DNS answer has allowed once it is idle, even while the daemon is
-// stopped. A periodic sweep then removes the address's remaining entries. The sweep also extends the lifetime of
-// addresses in use to their policy's KeepOpen, a setting that the firewall does not know. No sweeps run while no such
-// address is allowed.
+// The firewall stops allowing an address from a DNS answer once the address is idle, even while the daemon is stopped.
+// A periodic sweep then removes the address's remaining firewall entries. The sweep also extends the lifetime of
+// addresses that are in use, because the firewall does not know the policy's KeepOpen duration. Sweeps run only while
+// at least one address from a DNS answer is allowed.
 
 // longestPause is the maximum time between two sweeps. It is shorter than the time for which the firewall remembers the
 // last packet to an open address.
@@ -70,8 +70,8 @@ func (f *Feature) sweep(ctx context.Context, _ string) error {
 	return err
 }
 
-// sweep records when each of the container's DNS-allowed addresses was last used, and drops the DNS answers that had
-// expired by the given time.
+// sweep updates the last-use time of each address that DNS answers have allowed for the container. It then drops the
+// DNS answers that had expired at the time given in the "then" parameter.
 func (c *container) sweep(ctx context.Context, used map[use]time.Time, then time.Time) error {
 	c.writing.Lock()
 	defer c.writing.Unlock()

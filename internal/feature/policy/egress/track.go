@@ -12,12 +12,12 @@ import (
 )
 
 // trackOpenConnections adds conntrack entries for the open connections of containers that a change has taken off the
-// eBPF fast path. Conntrack has seen only the handshakes of those connections, and an egress policy drops any segment
-// that it does not allow and that matches no conntrack entry.
+// eBPF fast path. Conntrack has seen only the handshakes of those connections. Without an entry, their segments would
+// be dropped by any egress policy that does not allow the destination.
 //
-// The connections are read from the container's sockets, which can be trusted only at this moment: no egress policy
-// applied to it on the fast path, so it was free to open any of them. This is done whatever the reason for leaving the
-// fast path, because a policy may be added later.
+// The connections are read from the container's sockets. The sockets can be trusted only now: a container on the fast
+// path has no egress policy, so it was allowed to open all of them. Entries are added even if the container leaves the
+// fast path for a reason other than a policy, because a policy may be added later.
 func (f *Feature) trackOpenConnections(v *cnm.View, c *cnm.Change) {
 	for _, owner := range leftFastPath(c.Applied) {
 		ep := v.Endpoint(core.OwnerID("endpoint", owner))
@@ -54,7 +54,8 @@ func leftFastPath(applied netstate.Changes) (owners []string) {
 	return owners
 }
 
-// isNeighbour reports whether an address is on a network and is not its gateway. Connections to the host never take the fast path.
+// isNeighbour reports whether an address is in one of the network's subnets and is not the gateway. The gateway is
+// excluded because it is the host, and connections to the host never take the fast path.
 func isNeighbour(n *cnm.Network, address netip.Addr) bool {
 	return slices.ContainsFunc(slices.Concat(n.Subnets4, n.Subnets6), func(s cnm.Subnet) bool {
 		return s.Pool.Prefix.Contains(address) && address != s.Gateway.Addr()

@@ -13,8 +13,8 @@ import (
 // reportedLater reports whether a packet that was logged as it left a container will be logged again, by policy rules
 // further along its path that give the final verdict.
 func (f *Feature) reportedLater(s sighting) bool {
-	// The bridge's rules leave the verdict on routed non-TCP packets to the IP layer, where conntrack can recognize
-	// replies.
+	// For a routed non-TCP packet, the final verdict comes from the IP-layer rules and not from the bridge rules,
+	// because conntrack can recognize replies at the IP layer.
 	if s.routed && s.Protocol != netstate.TCP && len(f.egress(s.at.Container, Dropped))+len(f.egress(s.at.Container, Audited)) > 0 {
 		if verdict := f.judge(s.at.sandboxID, s); !verdict.Allowed || !verdict.Selected() {
 			return true
@@ -31,8 +31,8 @@ func (f *Feature) judge(sandboxID string, s sighting) cnm.EgressVerdict {
 	return f.Egress.Judge(sandboxID, s.Protocol, netip.AddrPortFrom(s.To.Address, s.Port))
 }
 
-// deciding returns the names of the policies that allowed a flow or, for a denied flow, those that select the
-// container.
+// deciding returns the names of the policies responsible for a flow's verdict. For an allowed flow, these are the
+// policies that allowed it. For a denied flow, they are the policies that select the container.
 func (f *Feature) deciding(s sighting) []string {
 	if s.Verdict != Allowed && !s.inbound {
 		return f.egress(s.at.Container, s.Verdict)
@@ -87,7 +87,8 @@ func verdictOf(p *cnm.Policy) Verdict {
 	return Dropped
 }
 
-// inbound returns the policies that select a flow's destination, and those of them that allow it.
+// inbound returns the names of the ingress policies that select a flow's destination, and the subset that allows the
+// flow.
 func (f *Feature) inbound(s sighting) (selecting, allowing []string) {
 	to := s.To.Container
 	if to == nil {

@@ -13,7 +13,8 @@ const (
 	// departedTime is how long a deleted container stays in the directory, because the kernel may still deliver its
 	// last logged packets.
 	departedTime = 2 * time.Second
-	// mostPeers limits the size of the cache that maps IP addresses to flow sources and destinations (End).
+	// mostPeers is the maximum number of entries in the cache that maps an IP address to a flow's source or
+	// destination.
 	mostPeers = 1 << 12
 )
 
@@ -134,7 +135,8 @@ func (d *directory) add(v *cnm.View, sb *cnm.Sandbox, resolved *names) {
 	attach(sb.Owner(), "", sb.Runtime.Uplink.Addresses())
 }
 
-// at returns the local container behind a bridge port, or else the one with the address.
+// at returns the local container that is attached to the named bridge port. If there is none, it returns the local
+// container that has the given address.
 func (d *directory) at(link string, address netip.Addr) (attachment, bool) {
 	if a, found := d.byLink[link]; found {
 		return a, true

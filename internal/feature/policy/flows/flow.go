@@ -27,8 +27,8 @@ const (
 // Flow aggregates the connections from one source to one destination port that had the same verdict.
 type Flow struct {
 	From, To End
-	// Protocol is the transport protocol, or zero if the flow is a DNS lookup. A lookup is a flow only if policies do
-	// not allow the name, or if it returned non-address records, whose type is in RecordType.
+	// Protocol is the transport protocol, or zero if the flow is a DNS lookup. A lookup is recorded as a flow in two
+	// cases: no policy allows the name, or the answer has records other than A and AAAA (see RecordType).
 	Protocol   netstate.Protocol
 	Port       uint16
 	RecordType string
@@ -52,8 +52,8 @@ type End struct {
 	// Host is true if the address belongs to this host: it is a network's gateway, or another host address that a DNS
 	// name resolved to.
 	Host bool
-	// Network is the name of the container's network, and Service names a service there that the container is a backend
-	// of.
+	// Network is the name of the container's network. Service is the name of a service in that network that has the
+	// container as a backend.
 	Network, Service string
 	// Names are the DNS names that the source resolved to the address, the latest first.
 	Names []string
@@ -77,8 +77,8 @@ type membership struct {
 // shortID is the length of an abbreviated container ID.
 const shortID = 12
 
-// containerOf describes a sandbox's container. Gateway networks are left out of its memberships, unless it has no
-// others.
+// containerOf returns a description of a sandbox's container. The description lists gateway networks only if the
+// container is on no other network.
 func containerOf(v *cnm.View, sb *cnm.Sandbox) *Container {
 	members := v.Members(sb.ID)
 	c := &Container{ID: sb.ContainerID, Name: cmp.Or(cnm.RuntimeName(sb, members), cnm.ShortenID(sb.ContainerID))}
@@ -144,7 +144,7 @@ func (c *Container) Selector(network string) map[string]string {
 	all := c.labelsIn(network)
 	out := maps.Clone(all)
 	maps.DeleteFunc(out, func(key, value string) bool {
-		// Skip keys that contain a dot, and "maintainer": they come from runtimes and images.
+		// Keep only user-defined labels. Container runtimes and images set "maintainer" and keys that contain a dot.
 		return key == cnm.LabelName || key == "maintainer" || strings.Contains(key, ".") || cnm.CheckSelector(map[string]string{key: value}) != nil
 	})
 	names := strings.Split(all[cnm.LabelName], "\n")

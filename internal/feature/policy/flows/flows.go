@@ -29,7 +29,8 @@ type Options struct {
 	Core   *core.Core
 	Log    sys.PacketLog
 	Attach *attach.Feature
-	// Egress observes the containers' DNS lookups, and knows which names have opened an address in the firewall.
+	// Egress is the egress policy feature. It reports containers' DNS lookups, and tells which DNS name made the
+	// firewall allow an address.
 	Egress *egress.Feature
 }
 
@@ -57,12 +58,13 @@ type Feature struct {
 	expiry  *time.Timer
 
 	mu sync.Mutex // guards what follows; nothing waits under it
-	// directory is nil while the log is not read.
+	// directory finds the container that a logged packet belongs to. It is nil while the kernel's packet log is not
+	// being read.
 	directory *directory
 	table     table
 	repeats   repeats
 	unclaimed unclaimed
-	// lost counts packets that the kernel could not deliver.
+	// lost counts the logged packets that did not reach the flow table because a buffer was full.
 	lost uint64
 	// denied counts the verdicts that the kernel has no counter for, such as refused DNS lookups.
 	denied map[denial]uint64
@@ -117,9 +119,9 @@ func (f *Feature) Reserve(_ context.Context, u *undo.Stack, v *cnm.View, c *cnm.
 	}
 	current := f.current()
 	for _, id := range c.SandboxIDs() {
-		// Switch the sandbox to the current recordings only if that is safe. It is always safe in a repair, which starts
-		// from the kernel's actual state. Any other change starts from the previous desired state, and may switch only
-		// if that adds or removes no logging rules.
+		// Switch the sandbox to the current flow recordings only if that is safe. In a repair it is always safe,
+		// because a repair compares against the kernel's actual state. Any other change compares against the previous
+		// desired state, so the switch is safe only if it leaves the sandbox's logging rules unchanged.
 		if was := f.appliedTo(id); len(was)+len(current) > 0 && (c.Found != nil && c.Repair || !f.outdated(v, id, current)) {
 			f.setApplied(id, current)
 			u.Push("roll back the flow recording", func(context.Context) error { f.setApplied(id, was); return nil })

@@ -6,8 +6,8 @@ import (
 )
 
 const (
-	// mostAddresses is the capacity of each of the two maps (recent and older) that cache a container's resolved
-	// addresses, so between one and two times this many are remembered.
+	// mostAddresses is the capacity of each of the two maps (recent and older) that cache the addresses in a
+	// container's DNS answers. A full cache holds between mostAddresses and twice as many addresses.
 	mostAddresses = 512
 	// mostNames limits the names remembered for one address.
 	mostNames = 8
@@ -16,7 +16,7 @@ const (
 // names caches the DNS names that a container recently resolved, by address. The zero value is empty.
 type names struct {
 	recent, older map[netip.Addr][]string
-	// host is the set of addresses that belonged to the host when they were last resolved.
+	// host is the set of addresses in the container's DNS answers that belonged to the host at the time of the answer.
 	host map[netip.Addr]bool
 }
 

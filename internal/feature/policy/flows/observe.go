@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// repeatTime is how long packets with the same addresses and ports count as one connection.
+	// repeatTime is the time window within which packets with the same addresses and ports count as one connection.
 	repeatTime = 10 * time.Second
 	// mostRepeats limits the number of connections remembered to detect repeats.
 	mostRepeats = 1 << 12
@@ -24,9 +24,10 @@ type connection struct {
 	from, to netip.AddrPort
 	protocol netstate.Protocol
 	dropped  bool
-	// sender is the sending sandbox's ID, because its address may be reused; empty if it is not on this host.
+	// sender is the ID of the sending sandbox, or empty if the sender is not on this host. The source address alone is
+	// not enough, because another container may reuse it.
 	sender string
-	// name is the queried name of a DNS lookup, which has no addresses.
+	// name is the queried DNS name if this entry stands for a DNS lookup. Such an entry has no IP addresses.
 	name string
 }
 
@@ -64,9 +65,10 @@ func (f *Feature) deliver(packets []netstate.LoggedPacket, lost uint64) {
 type sighting struct {
 	Flow
 	at attachment
-	// inbound says that the container is the destination.
+	// inbound is true if the packet is addressed to the local container for which it was logged.
 	inbound bool
-	// routed says that the packet has come from, or goes to, the host's IP stack.
+	// routed is true if the packet comes from or goes to the host's IP stack, instead of passing between two bridge
+	// ports.
 	routed bool
 	// uncounted is true if none of the kernel's per-policy counters has counted this packet, as for DNS lookups and
 	// published ports.
@@ -87,8 +89,8 @@ func (f *Feature) observe(p netstate.LoggedPacket, now time.Time) {
 	}
 }
 
-// owner returns the key under which a flow counts against the per-sender limit of the flow table. All non-container
-// clients of a container share one key, separate from the container's own.
+// owner returns the key that identifies a flow's sender, for the flow table's per-sender limit. A container is
+// identified by its ID. Senders that are not containers share one key per destination container.
 func (f *Feature) owner(s sighting) string {
 	switch sender := s.From.Container; {
 	case sender == nil:

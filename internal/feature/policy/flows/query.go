@@ -18,13 +18,13 @@ const page = 500
 
 // Filter selects flows. Zero fields select all.
 type Filter struct {
-	// Selection matches either end of a flow. If Selection.Shared is set, flows are omitted if either end is a
-	// container that is in no cluster network.
+	// Selection matches a flow if it matches the flow's source or destination. If Selection.Shared is set, every
+	// container in the flow must also be on a cluster network.
 	Selection
 	// Network matches the network name of either end.
 	Network string
 	Verdict Verdict
-	// Policy is NAME or NAME.NETWORK.
+	// Policy selects the flows that the named policy decided. The format is NAME or NAME.NETWORK.
 	Policy string
 	Port   uint16
 	Since  time.Time
@@ -58,8 +58,9 @@ func (f *Feature) Flows(filter Filter, after uint64) (flows []Flow, more bool) {
 type Counters struct {
 	// Policies has an entry for every policy that can drop packets on this host, even if it has dropped none.
 	Policies []PolicyCount
-	// Unlogged counts packets over a container's log rate limit, and Lost those that overflowed the reader's buffer.
-	// Evicted counts the connections of flows evicted from the table.
+	// Unlogged counts the packets that exceeded a container's log rate limit. Lost counts the logged packets that
+	// overflowed the log reader's buffer. Evicted counts the connections in flows that were evicted from the flow
+	// table.
 	Unlogged, Lost, Evicted uint64
 }
 
@@ -73,8 +74,8 @@ type PolicyCount struct {
 	Packets         uint64
 }
 
-// Counters returns this host's totals. It reads the kernel's counters only if a policy or recording can have counted
-// something.
+// Counters returns this host's totals of dropped and missed packets. It skips reading the kernel's counters if there
+// are no policies and no flow has been recorded.
 func (f *Feature) Counters(ctx context.Context) (Counters, error) {
 	f.mu.Lock()
 	out, used := Counters{Lost: f.lost, Evicted: f.table.evicted}, f.table.entries != nil

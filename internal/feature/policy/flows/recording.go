@@ -25,7 +25,7 @@ type Recording struct {
 
 // Selection selects containers. The zero value selects all of them.
 type Selection struct {
-	// Container is a name, an ID, or at least 12 digits of one.
+	// Container selects a container by its name, its ID, or an ID prefix of at least 12 digits.
 	Container string
 	// Labels selects containers that have these labels in one of their networks.
 	Labels map[string]string

@@ -22,7 +22,7 @@ const (
 // table holds this host's flows. The zero value is empty.
 type table struct {
 	entries map[key]*entry
-	// all lists the entries in Sequence order, as does each list in byOwner.
+	// all lists every entry of the table, ordered by Sequence. The per-sender lists in byOwner have the same order.
 	all     list.List
 	byOwner map[string]*list.List
 	// sequence is the last sequence number given to a flow. It starts from the clock time of the first flow, so that it
@@ -37,7 +37,7 @@ type entry struct {
 	key            key
 	owner          string
 	inAll, inOwner *list.Element
-	// generation is the value of Feature.generation when Policies was computed.
+	// generation is the commit count (Feature.generation) at which the flow's Policies field was computed.
 	generation uint64
 }
 

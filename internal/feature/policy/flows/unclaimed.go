@@ -12,7 +12,8 @@ import (
 // and the logged packets are kept until the port is matched to a container.
 
 const (
-	// mostUnclaimed limits both the number of unknown ports and the packets kept for each.
+	// mostUnclaimed is the maximum number of tracked bridge ports whose container is unknown. It is also the maximum
+	// number of logged packets that are kept for each such port.
 	mostUnclaimed = 256
 	// unclaimedTime is the minimum time for which packets from an unknown bridge port are kept.
 	unclaimedTime = 30 * time.Second
@@ -24,7 +25,7 @@ type unclaimed map[string]*backlog
 type backlog struct {
 	since   time.Time
 	packets []netstate.LoggedPacket
-	// lost counts the packets that did not fit.
+	// lost counts the logged packets that were discarded because the port's backlog was full.
 	lost uint64
 }
 
@@ -59,8 +60,9 @@ func (f *Feature) observeOther(p netstate.LoggedPacket, now time.Time) {
 	if !at.gateway || !covers(f.current(), at.Container) {
 		return
 	}
-	// The port had no egress rules when this packet was logged, so work out the verdict now. Ignore a packet that an
-	// enforced policy forbids: it was dropped because the port was still unknown, and the container will resend it.
+	// The bridge port had no egress rules when this packet was logged, so compute the verdict now. Ignore the packet if
+	// an enforced policy forbids it. The firewall dropped such a packet because the port was still unknown, and the
+	// container will resend it.
 	switch verdict := f.Egress.Judge(at.sandboxID, p.Protocol, p.To); {
 	case verdict.Allowed:
 		p.Reason = netstate.LogSent
@@ -72,7 +74,8 @@ func (f *Feature) observeOther(p netstate.LoggedPacket, now time.Time) {
 	f.observe(p, now)
 }
 
-// claim processes the kept packets of ports whose container is now known.
+// claim processes the logged packets that were set aside because their bridge port's container was unknown, for each
+// port whose container is now known.
 func (f *Feature) claim() {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -9,7 +9,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// tcpBackends returns the backends that may keep the port's open TCP connections, sorted.
+// tcpBackends returns, sorted, the backends to which the port's established TCP connections may still be forwarded.
 func (p publication) tcpBackends(v *cnm.View, number func(host string) int) (out []netstate.IngressBackend) {
 	for _, m := range slices.Concat(p.members, p.withheld, p.down) {
 		if m.host != "" {
@@ -41,8 +41,9 @@ func (m member) addresses(v *cnm.View) []netip.Addr {
 	return out
 }
 
-// disconnected returns the addresses of the local backends that have left their sandbox. It considers only the backends
-// of TCP ports and ranges that were removed or resized between the old and the new map of published ports.
+// disconnected returns the addresses of the local backends that have left their sandbox. It compares two versions of
+// the published ports, "before" and "after". Only backends of TCP ports or ranges that were removed or resized are
+// considered.
 func disconnected(v *cnm.View, before, after map[portKey]publication) (out []netip.Addr) {
 	for key, p := range before {
 		if key.protocol != uint8(netstate.TCP) || after[key].count == p.count {

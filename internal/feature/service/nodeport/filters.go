@@ -10,11 +10,11 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// filters returns the firewall rules that apply the policies of each service's network to its local backends, whichever
-// network the traffic enters them through.
+// filters returns the firewall rules that apply the policies of each service's network to the service's local backends.
+// The rules apply even if the traffic enters a backend through another network.
 //
-// The firewall tells a backend's ports apart by the host port, and not by the host address. If the same host port on
-// two addresses leads to one backend under different policies, the port is closed.
+// The rules match on the host port, but not on the host address. So if one host port on two addresses leads to the same
+// backend under different policies, the rules block that port for the backend.
 func filters(v *cnm.View, wanted map[portKey]publication) (out []netstate.Intent) {
 	type entrance struct {
 		protocol uint8

@@ -1,7 +1,8 @@
-// Package nodeport is the feature that publishes service ports on all hosts of a cluster, including those without a
-// backend. The host that receives a connection forwards it to a host with a backend, which sees the client's address.
+// Package nodeport is the feature that publishes service ports on all hosts of a cluster, including hosts without a
+// backend. The host that receives a connection forwards it to a host with a backend. The backend sees the client's
+// original address.
 //
-// None of this is stored: the backend for a connection is derived from the endpoints that all hosts know.
+// The forwarding tables are not stored. Each host derives them from the cluster's endpoints, which all hosts know.
 package nodeport
 
 import (
@@ -27,7 +28,7 @@ import (
 // Options holds the feature's dependencies and settings.
 type Options struct {
 	Core *core.Core
-	// Rootless is true for a rootless daemon, whose published services external traffic could not reach.
+	// Rootless is true if the daemon is rootless. External traffic cannot reach a rootless daemon's service ports.
 	Rootless bool
 	Drivers  *providers.Set
 	Ports    *portmap.Mapper
@@ -106,9 +107,9 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	if c.Cluster != nil {
 		f.Core.Queue.Add(Kind, "")
 	}
-	// If a backend leaves or is disabled, or a policy changes, make the operation wait for the refresh. When the
-	// operation returns, the new policy is in force, and no port forwards to a disabled backend or to an address that a
-	// backend has given up.
+	// Make the operation wait for the published ports to be refreshed if a backend leaves or is disabled, or if a
+	// policy changes. When the operation returns, the new policy is then in force, and no port forwards to a disabled
+	// backend or to a backend's former address.
 	if f.followBackends(v, c) && (slices.ContainsFunc(c.Endpoints, cnm.Leaves) || slices.ContainsFunc(c.Endpoints, cnm.ChangesMembership)) ||
 		slices.ContainsFunc(policy.Changed(v, c), f.publishes) {
 		c.Later(f.Await)
@@ -199,8 +200,8 @@ type Answer struct {
 	InRange bool
 }
 
-// At returns the service published at a host port and address, or false if there is none. Unless the address is a
-// floating address, only its IP family matters.
+// At returns the service that is published at the given host port and address, and reports whether there is one. A
+// floating address must match exactly. Any other address only selects the IP family.
 func (f *Feature) At(protocol netstate.Protocol, port uint16, address netip.Addr) (Answer, bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -229,7 +230,8 @@ func (f *Feature) At(protocol netstate.Protocol, port uint16, address netip.Addr
 	return out, true
 }
 
-// HostPorts returns the ports of a protocol that are published for services, in order. It leaves out ranges.
+// HostPorts returns the sorted host ports that services publish for the given protocol. It omits ports that are
+// published as part of a range.
 func (f *Feature) HostPorts(protocol netstate.Protocol) (out []uint16) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -19,8 +19,8 @@ import (
 // each other. Swarm networks do not.
 func needsTunnel(n *cnm.Network) bool { return n.TunnelID != 0 && !n.Dynamic }
 
-// tunnels returns the ingress tunnels that this host needs. A tunnel that no published service uses is kept for
-// liveness probes.
+// tunnels returns the ingress tunnels that this host needs. A tunnel may be needed even if no published service uses
+// it, because liveness probes also travel through it.
 func (f *Feature) tunnels(all []service, others []cnm.Node) ([]cnm.IngressTunnel, error) {
 	var out []cnm.IngressTunnel
 	numbers, networks := f.numbers(), f.Core.View().Networks()
@@ -58,7 +58,8 @@ func (f *Feature) tunnels(all []service, others []cnm.Node) ([]cnm.IngressTunnel
 	return out, nil
 }
 
-// ingressPeer returns the tunnel end of host o, and whether that host can receive on the tunnel.
+// ingressPeer describes host o as a peer of the ingress tunnel. The "takes" result is false if that host has no address
+// at which to receive tunnel traffic.
 func ingressPeer(o cnm.Node, encrypted bool) (host cnm.IngressPeer, takes bool) {
 	host = cnm.IngressPeer{ID: o.ID, Address: o.Address, Sources: []netip.Addr{o.Address}}
 	if encrypted {
@@ -149,7 +150,8 @@ func (f *Feature) plan(v *cnm.View, wanted map[portKey]publication, tunnels []cn
 	return out
 }
 
-// backends returns the backends that may keep the port's existing flows, including those that get no new connections.
+// backends returns the backends to which the port's existing flows may still be forwarded. The result includes backends
+// that get no new connections.
 func (p publication) backends(number func(host string) int) (out []netstate.IngressBackend) {
 	for _, m := range slices.Concat(p.members, p.withheld) {
 		for family, reached := range m.reached {

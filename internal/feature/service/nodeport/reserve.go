@@ -117,8 +117,8 @@ func (f *Feature) publisherOf(key portKey) string {
 	return ""
 }
 
-// has reports whether the host has an address. If that is unclear it returns true, so that the reservation reports the
-// error.
+// has reports whether the given address belongs to this host. If the check itself fails, has returns true, so that the
+// caller tries to reserve the port and reports the resulting error.
 func (f *Feature) has(ctx context.Context, address netip.Addr) bool {
 	socket, err := f.Sockets.Bind(ctx, netstate.UDP, netip.AddrPortFrom(address, 0), false)
 	if err == nil {

@@ -20,8 +20,8 @@ type service struct {
 	members []member
 	// withheld lists the backends that get no new connections but keep their existing ones.
 	withheld []member
-	// down lists the backends whose hosts are unreachable; they keep only their TCP connections. lost lists those whose
-	// hosts have been unreachable for so long that TCP connections are reset too.
+	// down lists the backends on unreachable hosts. They get no new connections, but keep their open TCP connections.
+	// lost lists the backends whose hosts have been unreachable for so long that open TCP connections are reset.
 	down, lost []member
 }
 
@@ -114,7 +114,8 @@ func (f *Feature) read(v *cnm.View, n *cnm.Network) (out []service, known bool) 
 	return out, true
 }
 
-// readSwarm returns the services of a swarm's ingress network. Their only backend is this host's load balancer.
+// readSwarm returns the services of a swarm's ingress network. Each returned service has one backend: this host's load
+// balancer.
 func (f *Feature) readSwarm(v *cnm.View, n *cnm.Network) (out []service, known bool) {
 	mesh := cnm.RoutingMeshOf(v, n.ID)
 	if mesh == nil {
@@ -133,7 +134,8 @@ func (f *Feature) readSwarm(v *cnm.View, n *cnm.Network) (out []service, known b
 	return out, true
 }
 
-// member describes a backend. elsewhere is its remote record, or nil if it is on this host.
+// member returns the description of a backend. The "elsewhere" parameter is the record of a backend on another host,
+// and is nil for a local backend.
 func (f *Feature) member(v *cnm.View, one cnm.Named, elsewhere *cnm.Remote) member {
 	m := member{id: one.ID, host: one.Host}
 	if elsewhere != nil {
@@ -146,17 +148,17 @@ func (f *Feature) member(v *cnm.View, one cnm.Named, elsewhere *cnm.Remote) memb
 	return m
 }
 
-// portKey is a port that hosts publish, or the first of a range.
+// portKey identifies a published host port. A port range is identified by its first port.
 type portKey struct {
 	protocol uint8
 	port     uint16
-	// floating is the floating address at which the port is published, or the zero Addr if there is none. Such a port is
-	// independent of the same port number at other addresses.
+	// floating is the floating address at which the port is published, or the zero Addr if there is none. A port at a
+	// floating address does not conflict with the same port number at other addresses.
 	floating netip.Addr
 }
 
-// published maps each host port, or non-overlapping port range, to its service. If two services publish the same port,
-// the first gets it and an error is returned.
+// published returns a map from each host port or port range to its service. The ranges do not overlap. If two services
+// publish the same port, the first service gets the port, and an error is returned along with the map.
 func published(all []service) (out map[portKey]publication, doubled error) {
 	out = make(map[portKey]publication)
 	cuts := rangeCuts(all)
@@ -182,7 +184,7 @@ func published(all []service) (out map[portKey]publication, doubled error) {
 type publication struct {
 	*service
 	port uint16
-	// count is the length of a range, and 1 for a single port.
+	// count is the number of consecutive ports that are published: 1 for a single port, and more for a range.
 	count int
 	// addresses limits the host addresses on which the port is published. Empty means all.
 	addresses []netip.Addr
