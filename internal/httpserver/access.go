@@ -102,7 +102,8 @@ func (s *Server) container(key string) (*engine.Sandbox, error) {
 	return sb, s.checkContainer(sb.ID)
 }
 
-// deleteOwn deletes an endpoint of this host, unless its sandbox provides host access or serves a WireGuard peer.
+// deleteOwn deletes an endpoint of this host. It refuses if the daemon manages the endpoint's sandbox itself, either to
+// give the host access to a network or to serve a WireGuard peer.
 func (s *Server) deleteOwn(ctx context.Context, ep *engine.Endpoint, force bool) error {
 	if err := s.checkContainer(ep.SandboxID); err != nil {
 		return err

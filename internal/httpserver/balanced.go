@@ -44,7 +44,7 @@ func balancedRoutes() []route {
 	}
 }
 
-// networksOf returns the network that the query names, or all of them without one.
+// networksOf returns the network named in the "network" query parameter, or all networks if the parameter is empty.
 func (s *Server) networksOf(r *request) ([]*engine.Network, error) {
 	key := r.query.Get("network")
 	if key == "" {
@@ -118,8 +118,9 @@ func (s *Server) deleteBalanced(r *request) (any, error) {
 	return nil, s.deleteAnywhere(r.Context(), n, one.ID, one.Names[0])
 }
 
-// deleteAnywhere deletes a service, whichever host manages it. If that host runs an older release, this host cannot
-// take the service over, and asks that host to delete it.
+// deleteAnywhere deletes a service, whichever host manages it. Normally this host takes the service over and deletes
+// it. If the managing host runs an older release that cannot hand services over, that host is asked to delete the
+// service.
 func (s *Server) deleteAnywhere(ctx context.Context, n *engine.Network, id, name string) error {
 	ep, err := s.engine.OwnService(ctx, n, id)
 	if there := s.engine.Places(n.ID)[id]; there != nil && errors.Is(err, cnm.Unsupported) {

@@ -16,7 +16,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// decodeBody decodes a request body of one JSON value. It ignores unknown fields, except in declarations.
+// decodeBody decodes a request body, which must be a single JSON value. Unknown fields are an error in a "dnet apply"
+// request, and are ignored in all other requests.
 func decodeBody(w http.ResponseWriter, req *http.Request, into any, optional bool) error {
 	if content := req.Header.Get("Content-Type"); content != "" {
 		if kind, _, err := mime.ParseMediaType(content); err != nil || kind != "application/json" {

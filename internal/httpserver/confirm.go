@@ -24,7 +24,7 @@ type confirmation struct {
 	Before httpapi.Apply `json:"before"`
 }
 
-// longestConfirm is how long a declaration may wait to be confirmed.
+// longestConfirm is the maximum time that a "dnet apply" request may allow for its confirmation.
 const longestConfirm = 7 * 24 * time.Hour
 
 // applyConfirmed applies a "dnet apply" declaration. If in.ConfirmSeconds is nonzero, the declaration is rolled back

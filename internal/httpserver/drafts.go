@@ -90,13 +90,14 @@ func parseAliases(aliases []string) (map[string]string, error) {
 // host.
 const mostPorts = 1<<16 - 1
 
-// bindings converts port mappings to engine port bindings. In a range without host ports, each port gets any free host
-// port.
+// bindings converts the API's port mappings to the engine's port bindings. If a mapping gives a range of container
+// ports but no host ports, each container port gets any free host port.
 func bindings(ports []httpapi.PortMapping) ([]engine.PortBinding, error) {
 	var out []engine.PortBinding
 	count := 0
 	for _, m := range ports {
-		// Validate the JSON form by parsing its text form, so that both accept the same mappings.
+		// Validate the mapping by formatting it as text and parsing that text. The JSON syntax and the text syntax then
+		// accept the same mappings.
 		if m.Protocol == "" {
 			m.Protocol = "tcp"
 		}

@@ -151,15 +151,16 @@ const (
 	actionDelete   = "delete"
 	actionLeave    = "leave"
 	actionBackends = "backends"
-	// actionGive deletes an endpoint that is in no sandbox and returns its record, so that the requesting host can take
-	// it over.
+	// actionGive asks a host to delete one of its endpoints and return the record, so that the requesting host can
+	// recreate the endpoint. The endpoint must not be in a sandbox.
 	actionGive = "give"
-	// actionTaken confirms that the requesting host has created the endpoint.
+	// actionTaken completes the move of an endpoint. It tells the former host that the new host has created the
+	// endpoint.
 	actionTaken = "taken"
 )
 
-// hostRequest is a request from one daemon's API server to another's. Its JSON field names differ from those of all
-// other requests between hosts, so that the receiver can tell them apart.
+// hostRequest is a request that one daemon's API server sends to another daemon's. The receiver recognizes a
+// hostRequest by its JSON field names, which no other kind of request between hosts uses.
 type hostRequest struct {
 	Service *serviceRequest `json:"service,omitempty"`
 	Why     *whyRequest     `json:"why,omitempty"`

@@ -223,7 +223,8 @@ func (s *Server) deleteService(r *request) (any, error) {
 	return nil, s.deleteOwn(r.Context(), x.here, in.Force)
 }
 
-// backends returns a list with the sandbox that an endpoint has joined, or an empty list.
+// backends returns the sandbox that an endpoint has joined, as a list of one element. The list is empty if the endpoint
+// is in no sandbox.
 func (s *Server) backends(r *request) (any, error) {
 	x, err := s.serviceOfPath(r)
 	if err != nil {

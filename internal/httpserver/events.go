@@ -37,7 +37,7 @@ func (s *Server) events(r *request) error {
 	if p, ok := r.w.(*deadlineWriter); ok {
 		p.ending = s.ctx
 	}
-	// Without a deadline, a write to a stalled client would outlast Close.
+	// Set a write deadline when the server closes. Otherwise a write to a stalled client would stay blocked.
 	defer context.AfterFunc(s.ctx, func() { _ = control.SetWriteDeadline(time.Now().Add(closeTime)) })()
 	if !send(": events\n\n") {
 		return nil
@@ -78,8 +78,8 @@ func (s *Server) events(r *request) error {
 	}
 }
 
-// after returns the sequence number of the last event that the client has seen. If the request gives none, it returns
-// the maximum, which selects only future events.
+// after returns the sequence number of the last event that the client has seen. If the request gives no number, after
+// returns the largest uint64, which selects only future events.
 func (r *request) after() (uint64, error) {
 	text := r.Header.Get("Last-Event-ID")
 	if text == "" {

@@ -71,8 +71,8 @@ func notFound[R any](key string, all []R, id func(R) string, names func(R) []str
 	return errors.New("not found; " + spelling.Advice(key, known))
 }
 
-// findInCluster calls lookup. If that returns NotFound, it waits until this host has caught up with the cluster store,
-// and calls lookup again. If the name being looked up may be an endpoint's or a service's, pass it in the endpoint
+// findInCluster calls lookup. If lookup returns NotFound, findInCluster waits until this host has caught up with the
+// cluster store, and calls lookup again. When looking for an endpoint or a service, pass its name in the endpoint
 // parameter. Otherwise pass "".
 func findInCluster[R any](ctx context.Context, s *Server, endpoint string, lookup func() (R, error)) (R, error) {
 	found, err := lookup()
@@ -113,8 +113,8 @@ func (s *Server) endpoint(networkID, key string) (*engine.Endpoint, error) {
 	return found.here, err
 }
 
-// findService finds an endpoint by ID, ID prefix, NAME or NAME.NETWORK. It searches the endpoints that the callback
-// returns for a network ID.
+// findService returns the endpoint that matches key, which is an ID, an ID prefix, NAME or NAME.NETWORK. The "among"
+// callback lists the endpoints to search in a given network.
 func (s *Server) findService(networkID, key string, among func(networkID string) []service) (service, error) {
 	if ep := s.engine.View().Endpoint(key); ep != nil && (networkID == "" || networkID == ep.NetworkID) {
 		return service{id: ep.ID, name: ep.Name, networkID: ep.NetworkID, here: ep}, nil

@@ -37,9 +37,9 @@ func (s *Server) addFloating(hosts []httpapi.ReachHost) {
 	}
 }
 
-// updatePorts returns a service's published ports after an update. If the request sets Floating, that decides whether
-// the ports use floating addresses, which move between hosts. Otherwise the new ports use floating addresses if the old
-// ports did and the new ones can.
+// updatePorts returns a service's published ports after an update. If in.Floating is set, it decides whether the ports
+// use floating addresses, which move between hosts. If it is nil, the new ports use floating addresses whenever
+// possible, provided that the old ports used them.
 func updatePorts(ports, updated []engine.PortBinding, in *httpapi.BalancedServiceUpdate) ([]engine.PortBinding, error) {
 	floated := len(cnm.FloatingAddresses(ports)) > 0
 	replace(&ports, in.IngressPorts, updated)
@@ -52,9 +52,9 @@ func updatePorts(ports, updated []engine.PortBinding, in *httpapi.BalancedServic
 	return ports, nil
 }
 
-// checkFloatingPorts returns an Exists error if another service already publishes one of a service's ports at the same
-// floating address. Hosts would give the port to only one of the two, and not always to the older one. Files are not
-// checked, because they may move a port between two services in either order.
+// checkFloatingPorts returns an Exists error if the draft service publishes a port that another service already
+// publishes at the same floating address. Only one of the two services would get the port, and not always the older
+// one. "dnet apply" skips this check: when it moves a port between two services, it may update either service first.
 func (s *Server) checkFloatingPorts(draft *engine.Endpoint) error {
 	if len(cnm.FloatingAddresses(draft.IngressPorts)) == 0 {
 		return nil

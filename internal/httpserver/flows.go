@@ -52,7 +52,7 @@ type flowQuery struct {
 	Port      uint16            `json:"port,omitempty"`
 	// Since is the maximum age of the flows to return. It is a duration because the hosts' clocks may differ.
 	Since time.Duration `json:"since,omitempty"`
-	// After has the sequence number of the last flow already received from each host, by shortened host ID.
+	// After maps each shortened host ID to the sequence number of the last flow already received from that host.
 	After map[string]uint64 `json:"after,omitempty"`
 }
 

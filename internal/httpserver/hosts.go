@@ -49,7 +49,7 @@ func (s *Server) clusterReach(r *request) (any, error) {
 // reachFor is how long a reachability result is cached.
 const reachFor = 500 * time.Millisecond
 
-// reached caches the latest reachability result.
+// reached caches the latest measurement of the connectivity between the cluster's hosts.
 type reached struct {
 	sync.Mutex
 	last httpapi.ClusterReach
@@ -120,7 +120,8 @@ func (s *Server) reachHosts(r *request, lastView bool) ([]httpapi.ReachHost, err
 	return out, nil
 }
 
-// addPaths fills in the path and path MTU from this host to each other host.
+// addPaths records in out how this host reaches each other host (directly, through a relay, or not at all), and the
+// path MTU to each host.
 func (s *Server) addPaths(out []httpapi.ReachHost, hosts []engine.ClusterHost) {
 	var paths map[string]cluster.Path
 	if site := s.engine.Config.Site; site != nil {

@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// Inside serves API requests in-process, for a program that has exclusive use of the records. Bodies and responses are
-// the Go values that HTTP clients send and receive as JSON.
+// Inside serves API requests in-process, without HTTP, for a program that shares its records with no other program.
+// Request and response bodies are passed as Go values instead of JSON.
 type Inside struct{ server *Server }
 
 // NewInside returns an Inside that serves the same routes as New.
@@ -16,8 +16,9 @@ func NewInside(o Options) Inside {
 	return Inside{&Server{Options: o, engine: o.Engine.Inside(), repairs: o.Engine.Repair, private: true}}
 }
 
-// Answer calls the route for method and path. If the route takes a request body, the last parameter must point to it.
-// The result has the route's response type, or is nil if the route has no response body.
+// Answer calls the handler of the route that matches method and path. If the route takes a request body, the "in"
+// parameter must point to the body. The result has the route's response type, or is nil if the route has no response
+// body.
 func (i Inside) Answer(ctx context.Context, method string, path []string, query url.Values, in any) (any, error) {
 	asked := &request{Request: (&http.Request{Method: method}).WithContext(ctx), query: query, body: in}
 	// Search linearly: for a few requests, that is faster than building an http.ServeMux.

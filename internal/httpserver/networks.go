@@ -76,8 +76,7 @@ func (s *Server) checkUnneeded(n *engine.Network) error {
 	return nil
 }
 
-// pruneNetworks deletes the networks that have no endpoints. One that gets an endpoint
-// meanwhile stays.
+// pruneNetworks deletes the networks that have no endpoints. A network that gains an endpoint during the call is kept.
 func (s *Server) pruneNetworks(r *request) (any, error) {
 	report := httpapi.PruneReport{Deleted: []httpapi.Network{}}
 	var errs []error
@@ -157,8 +156,8 @@ func (s *Server) connect(r *request) (_ any, err error) {
 		return nil, err
 	}
 	if abandoned(r.Context()) {
-		// The client was killed, and its runtime may already have cleaned up after it. Roll back, so that the endpoint
-		// does not leak.
+		// The client has disconnected, and the container runtime may already have run its cleanup. Nothing would delete
+		// the endpoint later, so roll back.
 		return nil, cnm.E("connect", cnm.Timeout, errors.New("the client has disconnected"))
 	}
 	return s.endpointView(made), nil
@@ -173,7 +172,8 @@ func hasLabels(n *engine.Network, wanted map[string]string) error {
 	return nil
 }
 
-// sandboxToConnect returns the request's existing sandbox, or creates the one that the request describes.
+// sandboxToConnect returns the sandbox for a connect request. The request either names an existing container, or
+// describes a new sandbox, which sandboxToConnect creates.
 func (s *Server) sandboxToConnect(r *request, u *undo.Stack) (*engine.Sandbox, error) {
 	in := r.body.(*httpapi.NetworkConnect)
 	if in.Sandbox == nil {

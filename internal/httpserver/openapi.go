@@ -38,7 +38,7 @@ func Document(version string) map[string]any {
 // schemas collects the JSON schemas of named types, by name.
 type schemas struct {
 	made map[string]any
-	// asked has the names of the types used in request bodies.
+	// asked is keyed by the names of the Go types that are used in request bodies.
 	asked map[string]any
 }
 

@@ -17,8 +17,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/spelling"
 )
 
-// policyRoutes returns the routes for network policies. Egress policies are listed and created at a separate path,
-// because clients and daemons of earlier releases would take them for ingress policies.
+// policyRoutes returns the HTTP routes for network policies. Egress policies are listed and created at a separate path,
+// because clients and daemons of earlier releases would mistake them for ingress policies.
 func policyRoutes() []route {
 	const of, egress = "/policies", "/egress-policies"
 	return []route{
@@ -225,8 +225,8 @@ func declaredPolicies(in map[string]httpapi.DeclaredPolicy) (out []engine.Policy
 	return out, nil
 }
 
-// declarationOfPolicies returns the policies of a network that were applied under the declaration name owner, or all of
-// them if owner is empty.
+// declarationOfPolicies returns a network's policies in the form that "dnet apply" takes. If owner is not empty, it
+// returns only the policies that were applied under that declaration name.
 func declarationOfPolicies(n *engine.Network, owner string) map[string]httpapi.DeclaredPolicy {
 	out := make(map[string]httpapi.DeclaredPolicy)
 	for i := range n.Policies {

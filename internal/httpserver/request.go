@@ -164,8 +164,8 @@ func accepts(req *http.Request, wanted string) bool {
 	return false
 }
 
-// unversioned strips a version prefix such as /v1 from the request's path. It treats the first path element as a
-// version if routes start with the second element but not with the first.
+// unversioned strips a version prefix such as /v1 from the request's path. The first path element counts as a version
+// if no route starts with it and some route starts with the second element.
 func (s *Server) unversioned(req *http.Request) *http.Request {
 	first, rest, found := strings.Cut(strings.TrimPrefix(req.URL.Path, "/"), "/")
 	second, _, _ := strings.Cut(rest, "/")

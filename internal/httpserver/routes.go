@@ -17,7 +17,7 @@ type route struct {
 	path string
 	// summary describes the route in a few words, for the OpenAPI document.
 	summary string
-	// query has the names of the accepted query parameters.
+	// query lists the names of the query parameters that the route accepts.
 	query []string
 	// in returns a pointer to decode the request body into. It is nil if the route takes no body.
 	in func() any

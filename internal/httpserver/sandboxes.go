@@ -50,9 +50,9 @@ func (s *Server) createSandbox(r *request) (any, error) {
 	return sb.ID, nil
 }
 
-// makeSandbox creates a sandbox. If the sandbox's lifetime is tied to a process, its labels record that process, so the
-// tie survives even if the daemon exits before responding. If the joins parameter is true, the sandbox is not stored
-// yet; that happens when an endpoint joins it.
+// makeSandbox creates a sandbox. If the sandbox must be deleted when a process exits, that process is recorded in the
+// sandbox's labels, in case the daemon exits before responding. If the joins parameter is true, the sandbox is not
+// stored until an endpoint joins it.
 func (s *Server) makeSandbox(ctx context.Context, in *httpapi.SandboxCreate, joins bool) (*engine.Sandbox, error) {
 	draft, err := sandboxDraft(in)
 	if err != nil {

@@ -15,7 +15,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/keylock"
 )
 
-// Options are the server's dependencies. A route whose function is nil responds with an Unsupported error.
+// Options holds the server's dependencies. If a route needs one of these functions and the function is nil, the route
+// responds with an Unsupported error.
 type Options struct {
 	// Engine carries out the requests. It is required.
 	Engine *engine.Engine
@@ -32,13 +33,13 @@ type Options struct {
 	// Lifetimes deletes a sandbox when the process that it is tied to exits.
 	Lifetimes Lifetimes
 	// Describe, if not nil, adds information from the container's runtime to an endpoint that is about to be created.
-	// If isNew is true, the sandbox is new too, and Describe adds information to it as well.
+	// If isNew is true, the sandbox is also about to be created, and Describe fills in the sandbox as well.
 	Describe func(_ context.Context, _ *engine.Network, _ *engine.Sandbox, isNew bool, _ *engine.Endpoint) error
 	// Membership manages the host's cluster membership. It is nil if the program has no built-in etcd.
 	Membership            Membership
 	Doctor, CheckFirewall func(context.Context) ([]httpapi.Finding, error)
 	Explain               func(ctx context.Context, from, to string, port int, protocol string) (httpapi.Explanation, error)
-	// Reach measures connectivity between the given hosts, and adds the results to their descriptions.
+	// Reach measures the connectivity between the given cluster hosts, and returns the hosts with the results.
 	Reach func(context.Context, []httpapi.ReachHost) (httpapi.ClusterReach, error)
 	// Dump writes a support bundle.
 	Dump func(context.Context, io.Writer) error
@@ -85,7 +86,8 @@ type Server struct {
 	connecting keylock.Locks
 	// declaring serializes the "dnet apply" requests that apply a declaration under the same name.
 	declaring keylock.Locks
-	// confirming wakes GoBack when a pending confirmation has changed. It has a buffer of one.
+	// confirming wakes the goroutine that rolls back unconfirmed "dnet apply" requests (GoBack), when a pending
+	// confirmation has changed. The channel has a buffer of one.
 	confirming chan struct{}
 	// repairs is the engine's Repair method, which makes the kernel match the records.
 	repairs func(context.Context, engine.RepairOptions) ([]engine.Difference, error)
@@ -93,12 +95,12 @@ type Server struct {
 	mux    *http.ServeMux
 	ctx    context.Context
 	cancel context.CancelFunc
-	// first has the first path elements of all routes.
+	// first lists the first path element of each route, such as "networks".
 	first []string
 	// writeTime is the timeout for each write of a response.
 	writeTime time.Duration
-	// private is true if the program has exclusive use of the records. Its networks may then have names that are
-	// reserved on command lines, such as "container:web".
+	// private is true if the server runs inside a program that shares its records with no other program. Network names
+	// that are reserved on command lines, such as "container:web", are then allowed.
 	private bool
 }
 
@@ -131,7 +133,8 @@ func (s *Server) Close() error {
 // handler.
 func (s *Server) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	defer func() {
-		// Log panics here, since net/http's error log is at debug level to keep clients from flooding it.
+		// Log panics here as errors. net/http would log them too, but its log is set to debug level, to keep clients
+		// from flooding it.
 		if cause := recover(); cause != nil {
 			if cause != http.ErrAbortHandler { //nolint:errorlint // net/http compares it so
 				s.Log.Error("a request handler panicked; please report this bug", "path", req.URL.Path, "panic", cause, "stack", string(debug.Stack()))

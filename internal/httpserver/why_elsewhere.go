@@ -22,7 +22,7 @@ import (
 // ask the packet's destination host.
 const whyTime = 2 * hostTime
 
-// Names for a packet's source or destination that is not a container.
+// Names that stand for the host or the outside world as the source or destination of a traced packet.
 const (
 	whyHost    = "host"
 	whyOutside = "outside"
@@ -40,7 +40,8 @@ type whyReply struct {
 	Explanation httpapi.Explanation `json:"explanation,omitzero"`
 }
 
-// explainOn asks the cluster host named by key to trace a packet that is sent from there.
+// explainOn asks a cluster host to trace a packet that originates on that host. The key parameter is the host's name or
+// ID.
 func (s *Server) explainOn(ctx context.Context, key string, asked whyRequest) (out httpapi.Explanation, err error) {
 	hosts, _, err := s.readHosts(ctx, true)
 	if err != nil {
@@ -101,7 +102,7 @@ func (s *Server) explainForHost(ctx context.Context, asked whyRequest) *whyReply
 		err = notShared(asked.To)
 	default:
 		if out, err = s.Explain(ctx, from, asked.To, asked.Port, asked.Protocol); errors.Is(err, cnm.NotFound) {
-			// Replace the error, whose suggestions would list this host's containers.
+			// Replace the NotFound error. It suggests similar names, which would reveal this host's containers.
 			err = cnm.E(quote("container", asked.To), cnm.NotFound, errors.New("not on this host; give its address"))
 		}
 	}
