@@ -47,7 +47,7 @@ func (n number) minus(m number) number {
 
 func (n number) next() number { return n.plus(number{low: 1}) }
 
-// uint64 returns the number, or the largest uint64 if it is larger.
+// uint64 converts n to a uint64. It returns math.MaxUint64 if n does not fit.
 func (n number) uint64() uint64 {
 	if n.high != 0 {
 		return math.MaxUint64

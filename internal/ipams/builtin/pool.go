@@ -17,20 +17,20 @@ type pool struct {
 	holder  string       // may be empty
 
 	base number // the address at offset 0
-	// first and last are the offsets that bound automatic allocation.
+	// first and last are the offsets of the lowest and highest address that may be allocated automatically.
 	first, last number
 
 	mu    sync.Mutex // guards the fields below
 	taken set
 	used  uint64 // number of addresses in taken
-	// usedInRange is the number of taken addresses from first to last.
+	// usedInRange is the number of taken addresses within the range that is used for automatic allocation.
 	usedInRange uint64
 	// hint is the offset at which the search for a free address starts. All addresses below it that could be allocated
 	// automatically are taken.
 	hint number
 	// next is the offset at which serial allocation continues.
 	next number
-	// started is true once an automatic address was allocated.
+	// started is true once the pool has chosen an address itself, instead of granting a requested one.
 	started bool
 }
 
@@ -162,13 +162,13 @@ func (p *pool) release(address netip.Addr) error {
 
 func (p *pool) inRange(n number) bool { return !n.less(p.first) && !p.last.less(n) }
 
-// size returns how many automatic addresses the pool has.
+// size returns the number of addresses in the range that is used for automatic allocation.
 func (p *pool) size() number { return p.last.minus(p.first).next() }
 
 // name describes the pool for error messages: its subnet, and the network that uses it.
 func (p *pool) name() string { return heldBy(fmt.Sprintf("subnet %q", p.prefix), p.holder) }
 
-// subject describes the pool in errors about automatic addresses.
+// subject describes the pool, and its sub-pool if it has one, for errors from automatic address allocation.
 func (p *pool) subject() string {
 	if p.subPool.IsValid() {
 		return fmt.Sprintf("address range %q of %s", p.subPool, p.name())

@@ -14,8 +14,8 @@ type block struct {
 	used  int
 }
 
-// set is a sparse set of numbers below 2^127. Blocks are allocated with their first member and freed with their last,
-// so memory depends on the contents and not on the range. Each operation takes a few steps, regardless of the set's
+// set is a sparse set of numbers below 2^127, stored as bitmap blocks. Only non-empty blocks are allocated, so memory
+// use depends on the set's contents and not on its range. Each operation takes a few steps, regardless of the set's
 // size. The zero set is empty.
 type set struct {
 	blocks map[number]*block // by number / blockSize

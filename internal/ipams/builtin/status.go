@@ -2,7 +2,8 @@ package builtin
 
 // Status says how much of a pool is in use.
 type Status struct {
-	// Used counts the allocated addresses, including gateways and those chosen outside the sub-pool.
+	// Used counts the allocated addresses. It includes gateways, and addresses outside the sub-pool that were requested
+	// explicitly.
 	Used uint64
 	// Available is the number of addresses that can still be allocated automatically. If the pool has a sub-pool, only
 	// addresses in the sub-pool count. The value is capped at the largest uint64.

@@ -85,7 +85,8 @@ func (c *client) renew(ctx context.Context, rebinding bool) (cnm.Lease, error) {
 		}
 	}
 	// Request the address as a rebooted client would, because the server answers such a request by broadcast. A unicast
-	// reply would go to the container, which may have exited or may be on a bridge that hides the reply from the host.
+	// reply would go to the container's address. The container may have exited, or its bridge may hide the reply from
+	// the host.
 	return c.request(ctx, cnm.ClientMessage{}, address, from, brief, wanted(address))
 }
 
@@ -184,7 +185,7 @@ func (c *client) message(kind dhcpv4.MessageType, with ...dhcpv4.Modifier) (*dhc
 	return out, nil
 }
 
-// send sends a message, using the source and destination in envelope.
+// send sends a DHCP message. The envelope parameter gives the source and destination addresses.
 func (c *client) send(message *dhcpv4.DHCPv4, envelope cnm.ClientMessage) error {
 	message.NumSeconds = uint16(min(time.Since(c.began)/time.Second, 1<<16-1))
 	envelope.Data, envelope.MAC = message.ToBytes(), c.lease.MAC
@@ -218,8 +219,8 @@ func (c *client) exchange(ctx context.Context, message *dhcpv4.DHCPv4, envelope 
 	return cnm.E("", cnm.Timeout, fmt.Errorf("no DHCP server on link %q has answered for %s", c.lease.Segment.Link, time.Since(c.began).Round(time.Second)))
 }
 
-// discover sends a DHCPDISCOVER and returns the first acceptable offer. If the want parameter is a valid address,
-// discover asks for that address. If the parameter called only is also true, offers of other addresses are rejected.
+// discover sends a DHCPDISCOVER and returns the first acceptable offer. If "want" is a valid address, discover asks for
+// that address. If "only" is true as well, discover rejects offers of any other address.
 func (c *client) discover(ctx context.Context, want netip.Addr, only bool) (offer cnm.Lease, err error) {
 	var with []dhcpv4.Modifier
 	if want.IsValid() {

@@ -69,8 +69,8 @@ func (m *IPAM) refusePool(ctx context.Context, err error, id string, kept []cnm.
 	return m.giveBack(ctx, err, "ReleasePool", protocol.ReleasePoolRequest{PoolID: id})
 }
 
-// offeredBefore returns an error if the pool that the plugin has just offered repeats one of its earlier offers, which
-// are listed in the kept parameter. Asking such a plugin again would not help.
+// offeredBefore returns an error if the plugin offers a pool that it has offered before, because asking that plugin
+// again would not help. The "kept" parameter lists the earlier offers.
 func offeredBefore(kept []cnm.Pool, pool cnm.Pool) error {
 	for _, k := range kept {
 		if k.Prefix == pool.Prefix {

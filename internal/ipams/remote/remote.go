@@ -25,9 +25,10 @@ const Type = "IpamDriver"
 // giveBackTime is the timeout for releasing a pool or address after an error.
 const giveBackTime = 5 * time.Second
 
-// IPAM implements cnm.IPAM with a plugin. It is safe for concurrent use. Create one with New.
+// IPAM implements cnm.IPAM by calling a plugin. It is safe for concurrent use. Create one with New.
 //
-// It remembers the pools from RequestPool, or after a restart from Restore, to check that addresses belong to them.
+// An IPAM remembers its pools, to check that the plugin's addresses lie within them. It learns of a pool from
+// RequestPool or, after a restart, from Restore.
 type IPAM struct {
 	registry *plugin.Registry
 	name     string
@@ -62,8 +63,8 @@ type Needs struct {
 	Replay bool
 }
 
-// Needs returns the plugin's capabilities, which are cached until it restarts. A plugin that lacks the method, or
-// answers with an error, has none.
+// Needs returns the plugin's capabilities, which are cached until the plugin restarts. If the plugin does not implement
+// GetCapabilities or answers with an error, Needs returns the zero value.
 func (m *IPAM) Needs(ctx context.Context) (Needs, error) {
 	p, err := m.registry.Get(ctx, m.name, Type)
 	if err != nil {

@@ -16,16 +16,18 @@ import (
 type pool struct {
 	id       string
 	instance string
-	// automatic is the range that automatic addresses come from.
+	// automatic is the range from which addresses are allocated automatically: the sub-pool if there is one, and
+	// otherwise the whole pool.
 	automatic netip.Prefix
 
 	mu sync.Mutex // guards the fields below; never held during I/O
 	// replica is an in-memory IPAM driver that holds a copy of this pool, including the addresses that were taken when
 	// the store was last read. It chooses which address this host tries to claim next.
 	replica cnm.IPAM
-	// earlier holds the addresses that this node claimed before this process started, and has not requested since.
+	// earlier holds the addresses that this node claimed before its last restart and has not requested again.
 	earlier map[netip.Addr]bool
-	// heat rises when this host's claims collide with those of other hosts; see mostHeat.
+	// heat is the pool's collision score. It rises when this host tries to claim an address that another host has just
+	// taken, up to mostHeat.
 	heat int
 }
 
@@ -43,8 +45,8 @@ func (m *IPAM) pool(ctx context.Context, poolID string) (*pool, error) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	// If another goroutine has loaded the pool meanwhile, use its copy and discard ours. Only that copy was certainly
-	// read before this process claimed any address, so only it knows which claims predate the restart.
+	// If another goroutine has loaded the pool meanwhile, use its copy and discard ours. Our copy may include claims
+	// that this process has made since, and would mistake them for claims from before the restart.
 	if first := m.pools[poolID]; first != nil {
 		return first, nil
 	}
@@ -91,8 +93,8 @@ func (m *IPAM) load(ctx context.Context, poolID string) (*pool, error) {
 			m.log.Debug("ignoring a claim of no address in its pool", "key", e.Key, "error", err)
 			continue
 		}
-		// The address is marked as taken even if its record cannot be decoded. If this node claimed it before
-		// restarting, remember that, so that it can be requested once more.
+		// The address is now marked as taken, even if its record cannot be decoded. If this node claimed the address
+		// before restarting, add it to p.earlier, which lets this node request it again.
 		if claimed, err := decodeAddress(e.Key, e.Value); err == nil && m.replays && claimed.Node == m.node && !claimed.Gateway {
 			p.earlier[address] = true
 		}
@@ -188,7 +190,8 @@ func (p *pool) untake(ctx context.Context, address netip.Addr) error {
 	return p.replica.ReleaseAddress(ctx, p.id, address)
 }
 
-// refreshEach is the number of failed claims in a row after which the pool is reloaded from the cluster store.
+// refreshEach is the number of consecutive failed attempts to claim an address that triggers a reload of the pool from
+// the cluster store.
 const refreshEach = 6
 
 // RequestAddress implements cnm.IPAM. It claims an address for this node in the cluster store. A claimed address can be
@@ -212,8 +215,8 @@ var errReplaced = errors.New("was released and requested again")
 // replacedLimit is the maximum number of attempts at a request that keeps failing with errReplaced.
 const replacedLimit = 5
 
-// onPool calls fn with a pool's cached state, and retries with fresh state if the pool was replaced by another of the
-// same ID.
+// onPool calls fn with a pool's cached state. If the pool has been released and recreated with the same ID, onPool
+// reloads the state and calls fn again.
 func (m *IPAM) onPool(ctx context.Context, poolID string, fn func(*pool) error) error {
 	for range replacedLimit {
 		p, err := m.pool(ctx, poolID)

@@ -17,8 +17,8 @@ type Idle struct {
 	// Spare is set for an address that the host keeps in reserve, for containers that start while the cluster store has
 	// no quorum.
 	Spare bool `json:"spare,omitempty"`
-	// Resting is set for an address whose endpoint was deleted. It cannot be reused until the other hosts have
-	// acknowledged that they saw the address being freed.
+	// Resting is set for an address whose endpoint was deleted. The address cannot be reused until the other hosts have
+	// acknowledged its release.
 	Resting bool `json:"resting,omitempty"`
 	// Count is set for a Resting address. It is the sequence number of this host's announcement that the address was
 	// freed. The other hosts must acknowledge that number before the address is reused.

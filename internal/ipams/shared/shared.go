@@ -46,13 +46,14 @@ const (
 // longestNode is the maximum length of a node name, in bytes.
 const longestNode = 256
 
-// Options describe this host.
+// Options configures the IPAM driver on one host.
 type Options struct {
 	// Node is this host's name in the store, and is required. It must stay the same across restarts, and only one IPAM
 	// may use it at a time.
 	Node string
-	// NoReplay is set if the caller tracks this host's claimed addresses itself. RequestAddress then treats an address
-	// that this host claimed before a restart as taken, instead of handing it out once more.
+	// NoReplay is set if the caller keeps its own record of the addresses that this host has claimed. By default,
+	// RequestAddress grants an address again if this host claimed it before a restart. With NoReplay, such an address
+	// counts as taken.
 	NoReplay bool
 	// Log receives errors from cleaning up entries. If it is nil, nothing is logged.
 	Log *slog.Logger
@@ -105,7 +106,8 @@ func (m *IPAM) AddressSpaces(context.Context) (local, global string, err error) 
 	return m.local, m.global, nil
 }
 
-// schemaVersion is the version of the records below. A reader refuses higher ones.
+// schemaVersion is the format version of the stored pool and address records. Records with a higher version are
+// rejected.
 const schemaVersion = 1
 
 // poolRecord is a pool in the store.
@@ -122,7 +124,7 @@ type poolRecord struct {
 	Node string `json:"node,omitempty"`
 }
 
-// addressRecord is the value of a claimed address in the store. The address itself is in the key.
+// addressRecord is the value that the store holds for a claimed address. The address itself is part of the store key.
 type addressRecord struct {
 	Schema int    `json:"schema"`
 	Node   string `json:"node"`
@@ -257,7 +259,7 @@ func (m *IPAM) ReleasePool(ctx context.Context, poolID string) error {
 		return cnm.Wrap(opReleasePool, err)
 	}
 	m.forget(poolID, record.Instance)
-	// The addresses became free when the pool's record was deleted. Their entries only take up space.
+	// Deleting the pool's record has already freed its addresses. Delete their store entries only to save space.
 	if err := m.deleteAddresses(ctx, addressKeys+record.Instance+"/", nil); err != nil {
 		m.log.Info("entries of a released pool stay in the store until the next sweep", "pool", poolID, "error", err)
 	}
