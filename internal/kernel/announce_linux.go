@@ -86,7 +86,8 @@ func (s *openNamespace) deleteLearnedNeighbor(ctx context.Context, link int, add
 	return err
 }
 
-// packetSocket opens a packet socket that only sends. It never blocks, since a rate-limited container can keep its frames queued.
+// packetSocket opens a send-only packet socket. The socket is non-blocking, because a container's bandwidth limit can
+// keep sent frames queued.
 func (s *openNamespace) packetSocket() (fd int, err error) {
 	err = s.namespace.Do(func() (err error) {
 		fd, err = unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)

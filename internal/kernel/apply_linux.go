@@ -35,7 +35,7 @@ func (h *host) Apply(ctx context.Context, changes netstate.Changes) error {
 	for len(changes) > 0 {
 		n := runLength(changes)
 		if err := a.apply(changes[:n]); err != nil {
-			// Queued changes precede the one that failed, so their error takes priority.
+			// Send the steps that are still queued. They precede the failed change, so their error takes priority.
 			return cmp.Or(a.flush(), err)
 		}
 		changes = changes[n:]
@@ -51,8 +51,8 @@ type applier struct {
 	space *openNamespace
 	// steps are the netlink requests queued for the next datagram.
 	steps []step
-	// marksOnly is set if the queued steps do nothing but set the alias (our ownership mark) and attributes of newly
-	// created links. In that case sysctls may be written without sending the steps first.
+	// marksOnly is true if all queued steps merely set the attributes or the alias (our ownership mark) of newly
+	// created links. Sysctls may then be written before the queued steps are sent.
 	marksOnly bool
 	// known caches links by namespace and name, as they will be once the queued steps have run.
 	known map[netstate.Peer]rtnl.Link
@@ -175,7 +175,7 @@ func (a *applier) leave() {
 	}
 }
 
-// add queues a step for the next datagram.
+// add queues a step, to be sent with the next batch of netlink requests.
 func (a *applier) add(s step, isMark bool) {
 	a.marksOnly = isMark && (a.marksOnly || len(a.steps) == 0)
 	a.steps = append(a.steps, s)
@@ -243,8 +243,8 @@ func (a *applier) writeSysctls(run netstate.Changes) error {
 	return nil
 }
 
-// wasThere reports whether the named link exists but is not ours, which means that we are using another program's link
-// instead of creating one. It returns false for an empty name.
+// wasThere reports whether the named link already exists and belongs to another program. We use such a link instead of
+// creating our own. wasThere returns false for an empty name.
 func (a *applier) wasThere(s *openNamespace, name string) (bool, error) {
 	if name == "" {
 		return false, nil
@@ -287,7 +287,8 @@ func (h *host) writeSysctl(ctx context.Context, s *openNamespace, setting netsta
 	if err != nil || before == setting.Value {
 		return err
 	}
-	// Skip the warning in a user namespace: all links there serve containers, so the setting affects nothing else.
+	// Skip the warning in a user namespace. All links there serve containers, so the sysctl cannot affect other
+	// programs' links.
 	if err := s.sysctls.Write(setting.Key, setting.Value); err != nil || process.InUserNamespace() {
 		return err
 	}

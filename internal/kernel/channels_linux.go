@@ -23,9 +23,9 @@ import (
 // inFlightTime is an upper bound on the time between the kernel selecting an SA for a packet and encrypting the packet.
 const inFlightTime = 10 * time.Millisecond
 
-// ipsec returns the namespace's XFRM netlink socket, and opens it on first use. A caller that is about to add SAs sets
-// the asked parameter, which forces the socket to be opened. Without it, ipsec returns nil if no process has an XFRM
-// socket in the namespace: no SAs can exist then, and opening a socket would load a kernel module.
+// ipsec returns the namespace's XFRM netlink socket, and opens it on first use. Set "asked" before adding SAs, to force
+// the socket to be opened. If "asked" is false and no process has an XFRM socket in the namespace, ipsec returns nil.
+// No SAs can exist in that case, and opening a socket would needlessly load a kernel module.
 func (h *host) ipsec(s *openNamespace, asked bool) (conn *rtnl.Conn, err error) {
 	s.ipsecMu.Lock()
 	defer s.ipsecMu.Unlock()
@@ -93,7 +93,7 @@ func (s *openNamespace) hasIPsec() bool {
 func hasSocket(protocol int) bool {
 	list, err := os.ReadFile("/proc/thread-self/net/netlink")
 	for line := range bytes.Lines(list) {
-		// The first fields are an address and the protocol.
+		// Each line describes one socket. Its second field is the netlink protocol.
 		if fields := bytes.Fields(line); len(fields) > 1 && string(fields[1]) == strconv.Itoa(protocol) {
 			return true
 		}
@@ -279,7 +279,7 @@ func (p *channelPlan) addStates(change netstate.Change, wanted, there []rtnl.Sta
 		for _, all := range [][]rtnl.State{p.there.sends, p.there.takes, p.there.others} {
 			if slices.ContainsFunc(all, func(o rtnl.State) bool { return sameState(o, s) }) {
 				// Replace the existing SA that has the same destination and SPI. The SPI is derived from our key, so
-				// that SA must have been left by an earlier engine that this one replaces.
+				// the existing SA must be left over from an earlier engine on this host.
 				p.comes = append(p.comes, step{change: change, request: rtnl.RemoveState(s), tolerate: gone})
 			}
 		}
@@ -290,8 +290,8 @@ func (p *channelPlan) addStates(change netstate.Change, wanted, there []rtnl.Sta
 // sameState reports whether two SAs have the same destination and SPI. The kernel can hold only one of two such SAs.
 func sameState(a, b rtnl.State) bool { return a.To == b.To && a.SPI == b.SPI }
 
-// leave plans the deletion of obsolete SAs and policies between the channel's two hosts. It keeps the outbound SAs
-// listed in sends, the inbound SAs listed in takes, and the policy for the given port.
+// leave plans the deletion of obsolete SAs and policies between the channel's two hosts. It keeps the outbound SAs in
+// the "sends" list, the inbound SAs in the "takes" list, and the policy for the given port.
 func (p *channelPlan) leave(change netstate.Change, c netstate.Channel, sends, takes []rtnl.State, port uint16) {
 	for _, policy := range p.there.policies {
 		if policy.From == c.Local && policy.To == c.Remote && policy.Port != port {

@@ -54,10 +54,11 @@ func checkTunnel(t netstate.Tunnel) error {
 
 // Upper bounds on the burst of a bandwidth limit.
 const (
-	// mostBurst is the largest allowed burst in bytes. It is low enough that the burst plus the queue fits the kernel's
-	// 32-bit limit.
+	// mostBurst is the maximum burst of a bandwidth limit, in bytes. The burst plus the queue size must fit the
+	// kernel's 32-bit limit field.
 	mostBurst = 1 << 30
-	// longestSeconds is the longest duration of a burst. It fits the kernel's counter of 2^32 ticks of 64 ns.
+	// longestSeconds is the maximum time that sending a burst may take at the limit's rate. The kernel stores that time
+	// as a 32-bit count of 64 ns ticks.
 	longestSeconds = 270
 )
 
@@ -72,7 +73,8 @@ func CheckLimit(l netstate.Limit) error {
 	return nil
 }
 
-// choiceError wraps an error about a value that the user chose. Its message needs no further context.
+// choiceError wraps an error about a value that the user chose, such as a parent link. The message can be shown without
+// a description of the failed change.
 type choiceError struct{ error }
 
 // Unwrap returns the wrapped error.

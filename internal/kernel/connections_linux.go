@@ -32,7 +32,7 @@ type connections struct {
 	serviceMask uint32
 	// idle is closed when the worker exits. It is nil while no worker runs.
 	idle chan struct{}
-	// unable is set once the kernel has turned out not to support deleting entries.
+	// unable is set once a deletion has failed because the kernel cannot delete conntrack entries.
 	unable bool
 	conn   *conntrack.Conn
 }
@@ -72,10 +72,10 @@ func (c *connections) follow(changes netstate.Changes) {
 	}, len(removed)+len(added))
 }
 
-// followIngress queues the deletion of stale UDP conntrack entries when a published service port gets its first backend
-// or loses one. Otherwise a client that keeps sending would never be balanced again. Only entries that point to one of
-// this host's backends are kept. Entries of flows that are forwarded between hosts, in either direction, are checked
-// too.
+// followIngress queues the deletion of stale UDP conntrack entries when a published service port gets its first
+// backend, or loses a backend. Otherwise a client that keeps sending would never be assigned a new backend. Entries
+// that point to a current backend on this host are kept. The deletion also covers flows that are forwarded to or from
+// other hosts.
 func (c *connections) followIngress(before, after *netstate.Ingress) {
 	if after == nil {
 		return
@@ -95,8 +95,8 @@ func (c *connections) followIngress(before, after *netstate.Ingress) {
 		if p.Protocol != netstate.UDP || !opens && !loses {
 			continue
 		}
-		// The loopback addresses count as valid targets, so that flows to the userland proxy are kept. Listing both of
-		// them also ensures that both IP families are scanned.
+		// Treat the loopback addresses as valid targets, to keep the flows to the userland proxy. Listing both
+		// 127.0.0.1 and ::1 also makes the deletion scan both IP families.
 		targets := []netip.AddrPort{netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), p.Port), netip.AddrPortFrom(netip.IPv6Loopback(), p.Port)}
 		for _, b := range p.Backends {
 			if b.Target.IsValid() {
@@ -171,7 +171,7 @@ func (c *connections) work() {
 		c.mu.Lock()
 		switch {
 		case errors.Is(err, cnm.Unsupported) && c.unable:
-			// The lack of kernel support was logged the first time.
+			// The kernel cannot delete conntrack entries, and that has already been logged.
 		case err != nil:
 			c.unable = errors.Is(err, cnm.Unsupported)
 			c.h.log.Error("cannot flush conntrack entries; connections to removed or new container ports and addresses may keep their old destination", "error", err)
@@ -266,7 +266,7 @@ func (c *connections) wait() {
 func (c *connections) close() {
 	c.wait()
 	if c.conn != nil {
-		// Closing an idle socket returns no error of interest.
+		// Ignore the error: the socket is idle, so nothing can be lost.
 		_ = c.conn.Close()
 	}
 }

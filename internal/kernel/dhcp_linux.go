@@ -35,8 +35,8 @@ const (
 	longestFrame = 9000
 )
 
-// clientSocket implements cnm.ClientSocket. It reads frames from a packet socket, because no link has the requested
-// address yet, so a UDP socket would not receive the replies.
+// clientSocket implements cnm.ClientSocket. It reads DHCP replies from a packet socket. A UDP socket would not receive
+// them, because the requested address is not yet assigned to any link.
 type clientSocket struct {
 	link    rtnl.Link
 	mac     netstate.MAC
@@ -44,7 +44,8 @@ type clientSocket struct {
 	// byHost is a raw IP socket, whose broadcasts also reach a DHCP server on this host. It is nil if this host runs no
 	// DHCP server.
 	byHost *os.File
-	// served holds the indexes of the links that byHost sends on.
+	// served holds the indexes of the links on which a DHCP server on this host may be listening. The byHost socket
+	// broadcasts on each of them.
 	served []int
 	// onHost runs a function on a thread in the host's namespace.
 	onHost func(func() error) error
@@ -95,8 +96,8 @@ func (s *clientSocket) findServed(ctx context.Context, conn *rtnl.Conn, p ports)
 	return err
 }
 
-// listen returns a packet socket on the link, with the given BPF filter. It binds to ETH_P_ALL, because replies from a
-// server on this host are outgoing frames on the link, and only such sockets see those.
+// listen returns a packet socket on the link, with the given BPF filter. Replies from a DHCP server on this host are
+// outgoing frames on the link. Only ETH_P_ALL sockets see outgoing frames, so listen binds to ETH_P_ALL.
 func (s *clientSocket) listen(program []bpf.Instruction) (*os.File, error) {
 	return listenPackets(s.link, unix.ETH_P_ALL, program)
 }

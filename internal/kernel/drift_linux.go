@@ -11,7 +11,7 @@ import (
 )
 
 // drift returns the space-separated names of the attributes that another program has changed on one of our host links.
-// It covers only attributes that should always have the same value.
+// It checks only the attributes that we always set to a fixed value.
 func (h *host) drift(link rtnl.Link) string {
 	names := strings.Fields(link.Drift + " " + link.PortDrift)
 	if h.leftGroup(link) {
@@ -107,15 +107,16 @@ func (t *linkTracker) follow(e rtnl.LinkEvent) {
 	} else if e.Port != nil {
 		is.SetPort(e.Port)
 	}
-	// A new qdisc needs a repair in two cases: it replaces our bandwidth limit, or it is on a bridge port, whose eBPF
-	// fast path must then deliver packets through the qdisc.
+	// A new qdisc needs a repair in two cases. The first is that it replaces our bandwidth limit. The second is that
+	// the link is a bridge port, because the eBPF fast path must then stop bypassing the port's qdisc.
 	isPort := was.Kind == string(netstate.Veth) && was.Master != 0
 	requeued := e.Queue && (was.Queue == bucketKind || isPort)
 	if tracked && (e.Deleted || e.ReversePath || requeued || e.Unpinned && isPort || !sameAttributes(was, is)) {
 		owner, _ := t.h.owner(was)
 		t.lost[owner] = true
 	}
-	// If another program overwrote the link's alias, keep the old entry, whose alias still names the link's owner.
+	// Update the tracked copy of the link. If another program has overwritten the link's alias, keep the old copy,
+	// because its alias still names the link's owner.
 	if owner, _ := t.h.owner(is); e.Deleted || !is.Up {
 		delete(t.links, e.Index)
 	} else if owner != "" {

@@ -84,8 +84,8 @@ func (s *electionSocket) Receive(ctx context.Context, until time.Time) (out []ne
 		out, readErr = s.drain(int(fd))
 		return len(out) > 0 || readErr != nil
 	}
-	// raw.Read does not call read once the deadline has passed, so call it directly. A process that was stalled must
-	// still see the replies that arrived in time.
+	// Once the deadline has passed, raw.Read no longer runs its callback, so run the callback through raw.Control. If
+	// this process was stalled, it must still see the replies that arrived before the deadline.
 	if err = raw.Read(read); errors.Is(err, os.ErrDeadlineExceeded) {
 		err = raw.Control(func(fd uintptr) { read(fd) })
 	}
@@ -102,7 +102,7 @@ func (s *electionSocket) drain(fd int) (out []netstate.ElectionMessage, err erro
 		} else if err != nil {
 			return out, err
 		}
-		// Skip frames for VLANs on top of the link and for other hosts, which the socket also receives.
+		// The socket also receives frames of the link's VLANs, and frames addressed to other hosts. Skip both kinds.
 		if from, is := from.(*unix.SockaddrLinklayer); !is || from.Ifindex != s.link || from.Pkttype == unix.PACKET_OTHERHOST {
 			continue
 		}

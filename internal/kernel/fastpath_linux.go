@@ -192,8 +192,8 @@ func (f *fastPaths) put(entries []fastpath.Entry) error {
 	return f.table.Delete(entries...)
 }
 
-// attachment returns the requests that add a link's clsact qdisc and attach the programs to its blocks. Attaching a
-// program again is cheaper than checking for it.
+// attachment returns the netlink requests that add a clsact qdisc to a link and attach the fast path's programs to the
+// qdisc's tc blocks. The programs are always attached, because that is cheaper than checking whether they already are.
 func (f *fastPaths) attachment(ctx context.Context, conn *rtnl.Conn, link rtnl.Link) ([]rtnl.Request, error) {
 	blocks := f.blocks(link)
 	out := []rtnl.Request{rtnl.AddBlocks(link.Index, blocks), rtnl.SetProgram(blocks.Egress, f.table.Learner().FD, fastpath.Version)}
@@ -259,7 +259,7 @@ func (a *applier) isForeign(link rtnl.Link) bool {
 	return !ours
 }
 
-// deletes reports whether the list of changes deletes a link of the host.
+// deletes reports whether the current Apply call deletes the named link in the host's namespace.
 func (a *applier) deletes(name string) bool {
 	if a.deleted == nil {
 		a.deleted = make(map[string]bool)

@@ -48,8 +48,8 @@ func arrival(p Publication) filter {
 	return filter{ipv6: f.ipv6, original: f.original}
 }
 
-// common returns the narrowest single filter that covers all the published ports, which must be of one IP family. It
-// gets each port's own filter from the "like" callback, and merges those filters.
+// common returns the narrowest single filter that covers all the published ports, which must be of one IP family. The
+// "like" callback returns the filter for one port.
 func common(publications []Publication, like func(Publication) filter) filter {
 	out := like(publications[0])
 	for _, p := range publications[1:] {
@@ -80,9 +80,9 @@ func commonEnd(a, b netip.AddrPort) netip.AddrPort {
 	return netip.AddrPortFrom(address, port)
 }
 
-// exact returns one filter per port that together match exactly the DNATed connections of the published ports. It
-// returns nil if that takes more than limit filters, and for IPv6 and SCTP: the kernel cannot filter by IPv6 address,
-// and compares only TCP and UDP ports.
+// exact returns one filter for each published port. Together the filters match the ports' DNATed connections and no
+// others. exact returns nil if the number of filters would exceed limit. It also returns nil for IPv6 and SCTP, because
+// the kernel cannot filter by IPv6 address or by SCTP port.
 func exact(publications []Publication, limit int) []filter {
 	var out []filter
 	for _, p := range publications {
@@ -139,7 +139,7 @@ func (f filter) message(kind uint16) []byte {
 	return m
 }
 
-// flags returns the flags of the fields that are set.
+// flags returns the filter flags that tell the kernel to compare the tuple's nonzero fields.
 func (t tuple) flags() (flags uint32) {
 	for _, part := range []struct {
 		set  bool
@@ -158,7 +158,7 @@ func (t tuple) flags() (flags uint32) {
 	return flags
 }
 
-// encode returns the attributes of the fields that are set.
+// encode returns the tuple's nonzero fields as netlink attributes.
 func (t tuple) encode() []byte {
 	var ip, protocol, out []byte
 	for _, end := range []struct {

@@ -90,8 +90,8 @@ func (c *Conn) Stranded(ctx context.Context, addresses []netip.Addr) (deleted in
 	return deleted, cnm.Wrap("conntrack: forget UDP flows to unreachable backends", err)
 }
 
-// The time that a dump takes per conntrack entry, as a multiple of the time that a filtered deletion takes. In a narrow
-// dump the kernel filters the entries; in a whole dump it sends them all to this process.
+// The cost of a dump per conntrack entry, relative to the cost of a filtered deletion. narrowDump applies if the kernel
+// filters the entries. wholeDump applies if the kernel sends all entries to this process.
 const (
 	narrowDump = 1
 	wholeDump  = 5

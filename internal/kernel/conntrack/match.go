@@ -50,18 +50,19 @@ type key struct {
 	address  netip.Addr
 }
 
-// index looks up published ports by protocol, address and host port. The time of a lookup depends only on the number of
-// publications that match all three.
+// index looks up published ports by protocol, address and host port. The cost of a lookup depends only on the number of
+// matching publications.
 type index map[key][]span
 
 // span is a published port range in a list that is sorted by HostPort.
 type span struct {
 	Publication
-	// reach is the highest host port of this span and all earlier ones.
+	// reach is the highest host port in this port range or in any earlier range of the sorted list.
 	reach uint16
 }
 
-// newIndex indexes the published ports by protocol and by the address that the function by selects.
+// newIndex indexes the published ports by protocol and address. The "by" callback returns the address under which to
+// index each port.
 func newIndex(publications []Publication, by func(Publication) netip.Addr) index {
 	x := make(index)
 	for _, p := range publications {

@@ -20,8 +20,8 @@ const (
 	messageGetStats = unix.NFNL_SUBSYS_CTNETLINK<<8 | 5
 )
 
-// Attributes (enums ctattr_type, ctattr_tuple, ctattr_ip, ctattr_l4proto,
-// ctattr_stats_global and ctattr_filter in the same header).
+// Netlink attribute types (enums ctattr_type, ctattr_tuple, ctattr_ip, ctattr_l4proto, ctattr_stats_global and
+// ctattr_filter in nfnetlink_conntrack.h).
 const (
 	attributeOriginal   = 1
 	attributeReply      = 2
@@ -46,7 +46,7 @@ const (
 	protocolSourcePort      = 2
 	protocolDestinationPort = 3
 
-	// protocolState is CTA_PROTOINFO_TCP_STATE, and CTA_PROTOINFO_SCTP_STATE.
+	// protocolState is the value of both CTA_PROTOINFO_TCP_STATE and CTA_PROTOINFO_SCTP_STATE.
 	protocolState = 1
 
 	globalEntries = 1
@@ -62,8 +62,8 @@ const statusTranslated = 1 << 5
 // statusReplied is set once a reply was seen (IPS_SEEN_REPLY in nf_conntrack_common.h).
 const statusReplied = 1 << 1
 
-// statusAssured is set once packets have flowed both ways, for UDP for two seconds (IPS_ASSURED in
-// nf_conntrack_common.h).
+// statusAssured is the IPS_ASSURED status bit (nf_conntrack_common.h). The kernel sets it once packets have flowed in
+// both directions. A UDP flow must also have lasted two seconds.
 const statusAssured = 1 << 2
 
 // headerSize is the length of the headers before the attributes: struct nlmsghdr and struct nfgenmsg
@@ -92,7 +92,7 @@ func appendAttribute(m []byte, kind uint16, value []byte) []byte {
 	return append(m, make([]byte, nlsocket.Align(len(value))-len(value))...)
 }
 
-// appendNested adds an attribute that consists of attributes.
+// appendNested appends a nested netlink attribute to m. The value holds the encoded inner attributes.
 func appendNested(m []byte, kind uint16, value []byte) []byte {
 	return appendAttribute(m, kind|unix.NLA_F_NESTED, value)
 }
@@ -107,8 +107,8 @@ func deletion(e *entry, ipv6 bool) []byte {
 	return appendAttribute(m, attributeID, e.name.id)
 }
 
-// parseEntry parses the message body after struct nlmsghdr. An entry without an original tuple or an ID is an error,
-// because a request to delete it would delete others.
+// parseEntry parses a conntrack entry from the message body that follows struct nlmsghdr. It returns an error if the
+// entry lacks an original tuple or an ID, because a deletion request without them would delete other entries.
 func parseEntry(body []byte) (entry, error) {
 	if len(body) < familySize {
 		return entry{}, nlsocket.ErrTruncated

@@ -48,13 +48,15 @@ type Publication struct {
 	Target netip.Addr
 	// TargetPort is the container port that HostPort maps to. The rest of a range maps to consecutive ports.
 	TargetPort uint16
-	// MarkMask is set if other hosts forward the port's flows to this one. Such flows keep the other host's address as their
-	// destination, and have one of these bits in their connection mark. Only [Conn.Added] uses it.
+	// MarkMask is nonzero if other hosts forward the port's flows to this host. A forwarded flow keeps the forwarding
+	// host's address as its destination, and has one of the MarkMask bits set in its connection mark. Only [Conn.Added]
+	// uses MarkMask.
 	MarkMask uint32
 }
 
-// normal validates p and returns its canonical form: plain addresses, a zero HostAddr for any address, and HostPortEnd
-// set. The second result is the target, which gives the family.
+// normal validates p and returns its canonical form. In that form, addresses are unmapped and have no zone, an
+// unspecified HostAddr is the zero Addr, and HostPortEnd is always set. The second result is p.Target, from which the
+// caller takes the IP family.
 func (p Publication) normal() (Publication, netip.Addr, error) {
 	invalid := func(format string, args ...any) (Publication, netip.Addr, error) {
 		return p, p.Target, cnm.E(fmt.Sprintf("publication of port %d", p.HostPort), cnm.Invalid, fmt.Errorf(format, args...))
@@ -85,7 +87,8 @@ func (p Publication) normal() (Publication, netip.Addr, error) {
 	return p, p.Target, nil
 }
 
-// normalAddress validates a container address and returns its canonical form twice, as byFamily expects.
+// normalAddress validates a container address, and returns its canonical form as both results. The function byFamily
+// uses the first result as the item to group, and the second to determine the IP family.
 func normalAddress(a netip.Addr) (netip.Addr, netip.Addr, error) {
 	a = plain(a)
 	if !a.IsValid() || a.IsUnspecified() {

@@ -50,8 +50,8 @@ func (c *Conn) Reset(ctx context.Context, own []netip.Addr, selected Selector) e
 		if len(addresses) == 0 {
 			continue
 		}
-		// Retry on EEXIST: a segment that arrives between a deletion and a creation gets a new entry, which may have to
-		// be reset too.
+		// Retry on EEXIST. A reset deletes a conntrack entry and then creates its replacement. If a segment arrives in
+		// between, the kernel creates a new entry, which may have to be reset too.
 		for range attempts {
 			if err = c.resetFamily(ctx, addresses, selected); !errors.Is(err, unix.EEXIST) {
 				break
@@ -99,8 +99,9 @@ func (c *Conn) resetFamily(ctx context.Context, own []netip.Addr, selected Selec
 	return refused
 }
 
-// resetting returns the request that creates the replacement for e, with DNAT to port 0 of an address in own. It
-// prefers one of the connection's two addresses, because any other may be removed from the namespace sooner.
+// resetting returns the request that creates a replacement for the conntrack entry e. The replacement DNATs to port 0
+// of one of the namespace's addresses, which are listed in "own". The connection's source or destination address is
+// preferred, because any other address may be removed from the namespace sooner.
 func resetting(e *entry, own []netip.Addr, mark uint32) []byte {
 	from, to := e.original.source, e.original.destination
 	m := creationOf(Connection{e.original.protocol, from, to}, e.name.original, max(e.timeout, 1))

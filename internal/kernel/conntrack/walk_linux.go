@@ -22,7 +22,8 @@ type job struct {
 	match func(*entry) bool
 }
 
-// forget plans and runs a deletion job for each family that has items, and returns the number of deleted entries.
+// forget deletes conntrack entries, one IP family at a time, and returns the number deleted. For each family with a
+// non-empty list in "all", the "plan" callback returns the deletion job to run.
 func forget[T any](ctx context.Context, c *Conn, all families[T], plan func(things []T, count int) job) (deleted int, err error) {
 	if len(all[0])+len(all[1]) == 0 {
 		return 0, nil

@@ -92,8 +92,8 @@ func (c *bursting) Exchange(answer func(out, msg []byte, from netip.AddrPort) []
 	return c.send(b, answers)
 }
 
-// send sends the replies in b. The answers parameter is their number. It skips any reply that the kernel refuses, for
-// example because the client is gone.
+// send sends the replies in b; "answers" is the number of replies. A reply that the kernel refuses, for example because
+// the client is gone, is skipped.
 func (c *bursting) send(b *burst, answers int) error {
 	for first := 0; first < answers; {
 		err := c.raw.Write(func(fd uintptr) bool {

@@ -96,7 +96,7 @@ func (c *Command) wait(command *exec.Cmd) (int, error) {
 	for {
 		select {
 		case s := <-c.Signals:
-			// This fails only if the command has just exited.
+			// Ignore the error: sending a signal fails only if the command has just exited.
 			_ = command.Process.Signal(s)
 		case err := <-ended:
 			var exit *exec.ExitError

@@ -7,8 +7,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Byte offsets and sizes of the keys and values in the member table, and the values of their fields. Both keys and
-// values begin with the index of a link.
+// Layout of the keys and values in the BPF map of fast path members: byte offsets, sizes, and the constants stored in
+// the fields. Each key and each value begins with a link index.
 const (
 	keyMAC     = 4
 	keyFamily  = 10
@@ -37,7 +37,7 @@ type Entry struct {
 	Address  netip.Addr
 	Receiver bool
 	TCPOnly  bool
-	// Direct delivers straight to the veth's peer, bypassing the port's qdisc.
+	// Direct is true if frames are delivered straight to the veth's peer, bypassing the bridge port's qdisc.
 	Direct bool
 }
 
@@ -57,7 +57,7 @@ func Entries(f netstate.FastPath, link, bridge int) (out []Entry) {
 	return out
 }
 
-// Remote returns the entry that sends the frames for a MAC address to a tunnel.
+// Remote returns the fast path entry that directs frames for a remote MAC address into the given tunnel link.
 func Remote(mac netstate.MAC, tunnel, bridge int) Entry {
 	return Entry{Link: tunnel, Bridge: bridge, MAC: mac, Receiver: true}
 }

@@ -58,8 +58,9 @@ const (
 	otherLink = asm.R9
 )
 
-// probe is the tc_index value with which the forwarder program flags a packet, so that the learner program records its
-// flow. Forging it gains nothing, since the learner sees only packets that have already been delivered.
+// probe is a tc_index value. The forwarder program sets it on a packet to ask the learner program to record the
+// packet's flow. A container gains nothing by forging the value, because the learner sees only packets that have
+// already passed the firewall.
 const probe = 0x6c6e
 
 // Jump labels.
@@ -144,8 +145,8 @@ func parse() code {
 		parseFamily(familyIPv6, 6, 8, 16, headerIPv6))
 }
 
-// parseFamily emits the part of parse for one IP version. The offsets are relative to the IP header, in which the
-// destination follows the source.
+// parseFamily emits the code that parses the headers of one IP version. protocolAt and sourceAt are offsets in the IP
+// header. The destination address must directly follow the source address.
 func parseFamily(family int64, protocolAt, sourceAt, addressSize, headerSize int16) code {
 	transport := ethernet + headerSize
 	return slices.Concat(
@@ -186,7 +187,7 @@ func fullPath() code { return code{asm.Mov.Imm(asm.R0, -1).WithSymbol(toBridge),
 func forwarder(members, flows int) code {
 	return slices.Concat(
 		code{asm.Mov.Reg(skb, asm.R1)}, parse(),
-		// Look up the sender: a container with its own addresses, or else a tunnel.
+		// Look up the sender. First try a container, by link and source addresses. Then try a tunnel, by link alone.
 		label(parsed, move(asm.RFP, atSender, skb, skbLink, 4, asm.Word)),
 		lookUp(members, atSender), code{asm.JNE.Imm(asm.R0, 0, "sender")}, lookUpPart(members, atSender, 0, 0),
 		code{asm.LoadMem(flags, asm.R0, valueFlags, asm.Word).WithSymbol("sender"), asm.And.Imm(flags, flagTCPOnly)},
@@ -201,7 +202,7 @@ func forwarder(members, flows int) code {
 			asm.LoadMem(asm.R1, skb, skbLink, asm.Word),
 			asm.JEq.Reg(otherLink, asm.R1, toBridge),
 		},
-		// The bridge itself must have an entry for this address family.
+		// Check that the fast path is enabled on the bridge for this address family.
 		lookUpPart(members, atReceiver, keyFamily, 2),
 		code{
 			asm.JEq.Imm(protocol, unix.IPPROTO_TCP, "redirect"),

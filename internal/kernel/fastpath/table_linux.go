@@ -129,7 +129,7 @@ func (t *Table) Put(entries ...Entry) error {
 	return nil
 }
 
-// Find returns the entry that has the key of e.
+// Find looks up the stored entry that has the same key as e, and reports whether there is one.
 func (t *Table) Find(e Entry) (Entry, bool) {
 	key, value := e.encode()
 	err := onElement(unix.BPF_MAP_LOOKUP_ELEM, t.members, key, value)
