@@ -149,8 +149,8 @@ func (f *fastPaths) prune(ctx context.Context, conn *rtnl.Conn, entries map[int]
 	return f.table.Delete(slices.Concat(slices.Collect(maps.Values(stale))...)...)
 }
 
-// fastPath rebuilds a link's netstate.FastPath from its entries in the BPF map. It sets Damaged if the entries are
-// incomplete or inconsistent, that is, if applying the result would write different ones.
+// fastPath rebuilds a link's netstate.FastPath from the link's entries in the BPF map. It sets the result's Damaged
+// field if those entries are incomplete or inconsistent, and so differ from the entries that the result would produce.
 func (p *picture) fastPath(link rtnl.Link, entries []fastpath.Entry) netstate.FastPath {
 	out, bridge := netstate.FastPath{Link: link.Name}, 0
 	there := make(map[fastpath.Entry]bool, len(entries))
@@ -175,11 +175,11 @@ func (p *picture) fastPath(link rtnl.Link, entries []fastpath.Entry) netstate.Fa
 	return out
 }
 
-// switched queues conntrack deletions for links on which the fast path was just enabled or disabled while they had open
-// connections. With br_netfilter, conntrack sees only some packets of those connections, and would treat later ones as
-// invalid or never see the connections end.
+// switched queues the deletion of conntrack entries for links on which the fast path was just enabled or disabled.
+// Connections that are open at that moment change their path. With br_netfilter, conntrack sees only some of their
+// packets. It would treat later packets as invalid, or never see the connections end.
 //
-// The caller holds fastPaths.mu, so that forgetNeighbours finds such a link either in the BPF map or in this queue.
+// The caller holds fastPaths.mu. That ensures that forgetNeighbours finds each link in the BPF map or in the queue.
 func (c *connections) switched(entries []fastpath.Entry) {
 	c.order(nil, func() { c.changedPath = append(c.changedPath, entries...) }, len(entries))
 }
@@ -204,8 +204,9 @@ func (f *fastPaths) forgetNeighbours(ctx context.Context, tracker *conntrack.Con
 	if f.mu.Lock(); f.table != nil {
 		members, err = f.table.All()
 	}
-	// Also include the links that are queued for the next batch. Otherwise a connection between a link of this batch
-	// and a link of the next could be missed: by then the first link may be in neither the BPF map nor the queue.
+	// Also include the links that are queued for the next batch of conntrack deletions. Otherwise a connection between
+	// a link of this batch and a link of the next could be missed. When the next batch runs, this batch's link may have
+	// left both the BPF map and the queue.
 	pending := f.h.firewall.connections.pendingSwitches()
 	if f.mu.Unlock(); err != nil {
 		return err

@@ -187,8 +187,8 @@ func channeled(c netstate.Change) bool {
 }
 
 // zoneFor returns the firewalld zone to update for the changes, or nil if there is none. To save time, a short-lived
-// process (options.Brief) opens the zone and reads the firewall only if the changes add or remove a network. Other
-// changes do not affect the zone, and neither create nor delete our table.
+// process (options.Brief) connects to firewalld and reads the firewall only when it adds or removes a network. No other
+// change affects the zone, or creates or deletes our firewall table.
 func (f *firewall) zoneFor(ctx context.Context, filter filter, changes netstate.Changes) (*zone, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

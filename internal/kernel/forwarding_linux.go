@@ -60,7 +60,8 @@ func (h *host) forwardingAdvice(ctx context.Context) string {
 	return "; to let it forward for containers only in any case (dnet doctor reports bridges that the rule misses): " + forwardedLinks(parts).ForwardOnly()
 }
 
-// addsNamedBridge reports whether a change adds a bridge whose name matches none of the built-in link name patterns.
+// addsNamedBridge reports whether a change adds a bridge with a custom name. A name is custom if it matches none of the
+// patterns for our default link names (netstate.FirewallLinks).
 func addsNamedBridge(c netstate.Change) bool {
 	i, ok := c.Object.(netstate.Intent)
 	return ok && c.Verb == netstate.Add && i.Kind == netstate.Inbound && !netstate.FirewallLinks("forward").Match(i.Link)

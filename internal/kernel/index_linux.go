@@ -41,9 +41,9 @@ func (a *applier) key(name string) netstate.Peer {
 	return netstate.Peer{Namespace: a.space.name, Name: name}
 }
 
-// unknown returns the names of the links that must be looked up before the changes can be applied, because they are not
-// in the a.known cache. These can be masters, links that may belong to another program, and links to be configured.
-// Links that the changes create are left out, because they are cached on creation.
+// unknown returns the names of the links that must be looked up before the changes can be applied. These are the links
+// that the changes need and that are not yet cached in a.known: masters, links that may belong to another program, and
+// links to be configured. Links that the changes create are left out, because they are cached on creation.
 func (a *applier) unknown(run netstate.Changes) []string {
 	var names []string
 	made := make(map[string]bool)
@@ -176,7 +176,7 @@ func (a *applier) foreignNeighbors(among []onLink) (map[onLink]bool, error) {
 const lastResort = 1<<31 - 1
 
 // stopOthers adds or removes a lowest-priority unreachable route with the same destination as the given route. If the
-// route's link goes away, that keeps packets from falling back to a less specific route.
+// given route disappears with its link, the unreachable route keeps packets from taking a less specific route.
 func (a *applier) stopOthers(c netstate.Change, route netstate.Route) {
 	stop := rtnl.Route{Destination: route.Destination, Metric: lastResort, Unreachable: true}
 	if c.Verb == netstate.Add {

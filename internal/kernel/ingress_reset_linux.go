@@ -50,10 +50,10 @@ func tcpPort(table netstate.Ingress, at netip.AddrPort) (out *netstate.IngressPo
 	return out
 }
 
-// departed reports whether a backend has been removed from the published TCP port at the given address. A non-zero host
-// parameter is the cluster number of the remote host that has the backend. If host is zero, the backend parameter is
-// the address of a local container. If the port is no longer published at all, departed reports whether that address is
-// in table.Disconnected.
+// departed reports whether a backend no longer serves the TCP port that is published at the address "at". A remote
+// backend is identified by the "host" parameter, which is its host's number in the cluster. For a local backend, "host"
+// is zero and "backend" is the container's address. If the port is no longer published at all, departed reports whether
+// the backend's address is in table.Disconnected.
 func departed(table netstate.Ingress, at netip.AddrPort, host int, backend netip.Addr) bool {
 	p := tcpPort(table, at)
 	if p == nil {
@@ -89,8 +89,9 @@ func (c *connections) noteBackends(table netstate.Ingress) {
 	c.backends, c.serviceMask = backends, table.Mask
 }
 
-// resetReleased resets connections to published services whose backend address has been released. Their conntrack
-// entries may be deleted before the service table is updated, and resetDeparted would then not find them.
+// resetReleased resets connections to published services whose backend had one of the released addresses. This cannot
+// wait until the service table is updated and resetDeparted runs: by then, the connections' conntrack entries may have
+// been deleted.
 func (c *connections) resetReleased(ctx context.Context, released []netip.Addr) error {
 	c.mu.Lock()
 	backends, mask := c.backends, c.serviceMask

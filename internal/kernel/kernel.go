@@ -54,9 +54,9 @@ type Firewall interface {
 	// may be reported once.
 	Watch(ctx context.Context, notify func()) error
 	// Restore puts back firewall rules that another program has removed or changed, and returns the number of changes
-	// that this took. The desired rules are those found by the first Observe, plus all changes applied since. It also
-	// restores the table for published service ports. It waits only for other firewall operations, never for a slow
-	// Apply or Observe of a container's namespace.
+	// that it made. The desired rules are those that the first call of Host.Observe found, plus all changes applied
+	// since. Restore also restores the table for published service ports. It waits only for other firewall operations,
+	// never for a slow Apply or Observe of a container's namespace.
 	Restore(ctx context.Context) (int, error)
 	// Grant adds, renews or revokes grants, in order. A grant lets a container with an egress policy reach an address
 	// from a DNS answer. All grants are lost when the last egress policy is removed, and Restore does not restore them.
@@ -70,10 +70,10 @@ type Firewall interface {
 	// Hold drops traffic from new ports of another program's bridge until their containers are identified. The host has
 	// at most one such hold. A call with a non-nil argument starts or updates the hold, and a call with nil ends it.
 	Hold(ctx context.Context, want *netstate.Hold) error
-	// Track creates conntrack entries on the host for a container whose traffic no longer takes the eBPF fast path, so
-	// that the firewall sees its connections as established. It adds an entry for each open TCP connection whose local
-	// address is among the given addresses, and whose remote address isNeighbour accepts. It does nothing without
-	// br_netfilter.
+	// Track creates conntrack entries on the host for a container's open TCP connections. It is called when the
+	// container leaves the eBPF fast path, so that the firewall sees those connections as established. A connection is
+	// included if its local address is in the given list and isNeighbour returns true for its remote address. Track
+	// does nothing without br_netfilter.
 	Track(ctx context.Context, namespace string, addresses []netip.Addr, isNeighbour func(netip.Addr) bool) error
 	// ConnectionLimit returns the limit on each container's connections (see [netstate.Count]), and how many packets
 	// were dropped for exceeding it. It returns Unsupported if the kernel cannot enforce the limit.
@@ -160,11 +160,11 @@ type FirewallOptions struct {
 	// AcceptMark and AcceptMask make the firewall accept marked packets into all networks. A packet matches if its
 	// fwmark, masked with AcceptMask, equals AcceptMark. A zero mask matches no packet.
 	AcceptMark, AcceptMask uint32
-	// ConnectionLimit is how many connections each container may have open (see [netstate.Count]). Zero means half of
-	// nf_conntrack_max, and a negative value means no limit.
+	// ConnectionLimit is the maximum number of open connections per container (see [netstate.Count]). Zero means half
+	// of nf_conntrack_max, and a negative value means no limit.
 	ConnectionLimit int
-	// Bus is the D-Bus address of the host's firewalld. Empty means the system bus if the host is the process's own
-	// namespace, and no bus otherwise.
+	// Bus is the address of the D-Bus bus on which to reach firewalld. If Bus is empty, the system bus is used, but
+	// only when Options.HostNamespace is the process's own network namespace. Otherwise firewalld is not contacted.
 	Bus string
 	// LoopbackProxied turns off DNAT for ports published on the host's loopback, because a userland proxy serves them.
 	LoopbackProxied bool

@@ -28,8 +28,8 @@ func (h *host) owner(link rtnl.Link) (owner string, ours bool) {
 	return "", !strings.HasPrefix(link.Alias, markPrefix) && link.Group == h.group
 }
 
-// mayTake reports whether an existing link may be reused or deleted for the given network or endpoint: the link is
-// ours, and its alias names that owner or none.
+// mayTake reports whether the given owner, a network or endpoint, may reuse or delete an existing link. The link must
+// be ours, and its alias must name either the same owner or no owner.
 func (h *host) mayTake(link rtnl.Link, owner string) bool {
 	found, ours := h.owner(link)
 	return ours && (found == owner || found == "")
@@ -77,7 +77,8 @@ func portOf(link netstate.Link) rtnl.BridgePort {
 	return rtnl.BridgePort{Isolated: link.Isolated, Hairpin: link.Hairpin, Static: link.Kind == netstate.VXLAN && link.Master != ""}
 }
 
-// dropSameMAC omits the MAC address if the link already has it, because setting it flushes the neighbour tables.
+// dropSameMAC clears out.MAC if the link already has that MAC address. Setting the address again would flush the link's
+// neighbour entries.
 func (a *applier) dropSameMAC(out *rtnl.Attributes, link netstate.Link) {
 	if bytes.Equal(a.known[a.key(link.Name)].MAC, out.MAC) {
 		out.MAC = nil
@@ -103,7 +104,7 @@ func (h *host) attributes(owner string, link netstate.Link) rtnl.Attributes {
 	return out
 }
 
-// setMaster sets the link's master in out. The master must be in a.known.
+// setMaster sets out.Master to the index of the link's bridge. The bridge must already be in the a.known cache.
 func (a *applier) setMaster(out *rtnl.Attributes, link netstate.Link) error {
 	if link.Kind == netstate.Existing || link.Kind != netstate.Veth && link.Master == "" {
 		return nil
@@ -195,7 +196,8 @@ func (a *applier) makeLink(link netstate.Link, attributes rtnl.Attributes) error
 	case errs[0] != nil || errs[1] != nil:
 		return cmp.Or(errs[0], errs[1])
 	}
-	// Later changes must see both ends as ours, although the request that sets the alias is still queued.
+	// Cache both ends of the pair as ours. Later changes rely on that, but the request that writes the alias (our
+	// ownership mark) to the kernel is still queued.
 	made.Alias = attributes.Alias
 	a.known[a.key(link.Name)] = made
 	if link.Peer.Name != "" {
@@ -257,8 +259,8 @@ func (a *applier) checkExisting(owner string, link netstate.Link) (adopted bool,
 	case kindOf(existing) == link.Kind && a.h.mayTake(existing, owner):
 		return false, nil
 	case link.Kind == netstate.WireGuard && existing.Kind == programKind && existing.Alias == "":
-		// The link is ours although it has no alias, because its name is derived from this host's WireGuard key. An
-		// earlier process was killed while it started the userspace WireGuard.
+		// An earlier process was killed while starting the userspace WireGuard, before it could set this link's alias
+		// (our ownership mark). The link is still ours, because its name is derived from this host's WireGuard key.
 		return false, a.space.conn.Execute(a.ctx, rtnl.SetLinkGroup(existing.Index, a.h.group))
 	case link.Adopt && (link.Kind == netstate.VLAN || existing.Kind == string(link.Kind)) && !ours:
 		return true, nil
@@ -266,7 +268,8 @@ func (a *applier) checkExisting(owner string, link netstate.Link) (adopted bool,
 	return false, cnm.E("", cnm.Exists, fmt.Errorf("link %q: exists and is not managed by libnetwork; remove it or choose another name", link.Name))
 }
 
-// deleteLinks deletes the links of a run that are ours, and returns adopted links to the host.
+// deleteLinks applies a series of link deletions. It deletes only links that are ours. A link that was adopted from
+// another program is moved back to the host instead.
 func (a *applier) deleteLinks(run netstate.Changes) error {
 	var names []string
 	run = slices.Clone(run)

@@ -25,10 +25,10 @@ const (
 	redirectChain = "LN-RESOLVER"
 )
 
-// freeTime is how long to keep a netfilter socket open after an nftables change. The kernel frees the old state about
-// 10 ms later, once it is unreferenced. Closing the socket earlier waits for that, and blocks the creation and deletion
-// of links in the namespace meanwhile (nft_rcv_nl_event in nf_tables_api.c and nf_tables_netdev_event in
-// nft_chain_filter.c take the same lock).
+// freeTime is how long to keep a netfilter socket open after an nftables change. The kernel frees the replaced nftables
+// objects about 10 ms after the change, once they are unreferenced. An earlier close would wait until then, and
+// meanwhile block the creation and deletion of links in the namespace. (nft_rcv_nl_event in nf_tables_api.c and
+// nf_tables_netdev_event in nft_chain_filter.c take the same lock.)
 const freeTime = 100 * time.Millisecond
 
 // Listen implements Container. It opens UDP and TCP sockets in the namespace, and redirects the given loopback address
@@ -139,8 +139,8 @@ func namespaceOf(socket any) (is identity, err error) {
 	return is, errors.Join(controlErr, err)
 }
 
-// The port range of servers behind a redirect. It lies above the kernel's default range of ephemeral ports
-// (ip_local_port_range in the kernel's ip-sysctl document).
+// The range of ports that a container's DNS server binds; a firewall rule redirects queries there. The range lies above
+// the kernel's default ephemeral ports (ip_local_port_range in the kernel's ip-sysctl document).
 const (
 	firstServerPort = 61000
 	serverPorts     = 1<<16 - firstServerPort
@@ -190,7 +190,8 @@ func (c container) redirect(ctx context.Context, backend string, want netstate.R
 	return nil
 }
 
-// closeLater calls closeSocket, unless it is nil, in the background after freeTime or when the host is closed.
+// closeLater calls closeSocket in the background, after a delay of freeTime. Closing the host cuts the delay short. A
+// nil closeSocket is ignored.
 func (c container) closeLater(closeSocket func() error) {
 	if closeSocket == nil {
 		return

@@ -75,7 +75,7 @@ func (h *host) existing(names []string) ([]*openNamespace, error) {
 type peerFinder struct {
 	links map[string][]rtnl.Link // by namespace
 	byID  map[int32]string       // namespace names by their netnsid on the host
-	// hostID maps a namespace's name to the host's netnsid in that namespace.
+	// hostID maps each namespace's name to the ID (netnsid) by which that namespace refers to the host's namespace.
 	hostID map[string]int32
 }
 
@@ -107,9 +107,10 @@ func (p *peerFinder) identify(ctx context.Context, spaces []*openNamespace) erro
 	return nil
 }
 
-// of returns the peer of a veth link on the host, if link is the end that created the pair. Otherwise it returns the
-// zero Peer. The creating end is always on the host. If both ends are on the host, the creating end has the higher
-// index, because the kernel registers the peer first (veth_newlink in drivers/net/veth.c).
+// of returns the other end of a veth link on the host. Each pair is reported only once, for the end that it was created
+// from; for the other end, the result is the zero Peer. Pairs are always created from the host. If both ends are on the
+// host, the creating end has the higher index, because the kernel registers the peer first (veth_newlink in
+// drivers/net/veth.c).
 func (p *peerFinder) of(link rtnl.Link) netstate.Peer {
 	namespace := ""
 	if link.HasPeerNamespace {
@@ -147,9 +148,9 @@ func (p *picture) part(owner string) *netstate.Part {
 	return p.parts[owner]
 }
 
-// partOf returns the netstate.Part in which to record an address, route or neighbour found on a link. If the object has
-// our protocol number, that is the Part of the network or endpoint that owns the link. Otherwise it is the Part for
-// other programs' objects.
+// partOf returns the netstate.Part in which to record an address, route or neighbour found on a link. An object with
+// our protocol number belongs to the Part of the network or endpoint that owns the link. Any other object belongs to
+// the Part for other programs' objects.
 func (p *picture) partOf(link int, protocol uint8) *netstate.Part {
 	if protocol != rtnl.Protocol {
 		return p.part("")
@@ -261,7 +262,8 @@ func (p *picture) addTables(ctx context.Context, conn *rtnl.Conn) error {
 		}
 		part := p.partOf(a.Link, a.Protocol)
 		if !p.addrProtocol {
-			// Without IFA_PROTO, the address is attributed to the link's owner.
+			// This kernel does not store IFA_PROTO, which marks our addresses. Assume that the address belongs to the
+			// network or endpoint that owns the link.
 			part = p.part(p.owners[a.Link])
 		}
 		part.Addrs = append(part.Addrs, netstate.Addr{Link: p.links[a.Link].Name, Prefix: a.Prefix})

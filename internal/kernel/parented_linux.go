@@ -146,8 +146,8 @@ func explainParented(link netstate.Link, err error) error {
 	return errno.Wrap("", err)
 }
 
-// checkParent checks that the parent link can carry child links of the kind and MTU that the load parameter gives. If
-// it cannot, the error says why.
+// checkParent returns an error if the parent link cannot carry a child link of the kind load.Kind with the MTU
+// load.MTU.
 func (a *applier) checkParent(host *openNamespace, parent rtnl.Link, load netstate.Load) error {
 	refuse := func(kind cnm.Kind, format string, values ...any) error {
 		return aboutParent(kind, parent.Name, format, values...)

@@ -62,7 +62,8 @@ func (p *pool) take() *openNamespace {
 	return s
 }
 
-// listened records the DNS server's address, for the namespaces that are prepared next.
+// listened records the address that containers' DNS servers listen on. Namespaces that the pool prepares from now on
+// get DNS sockets for this address.
 func (p *pool) listened(address netip.AddrPort) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -13,8 +13,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
-// reaperWorkers limits the concurrent link deletions, each of which blocks a thread in the kernel. Concurrent deletions
-// share their RCU grace periods.
+// reaperWorkers is the maximum number of concurrent link deletions. Each deletion blocks a thread in the kernel, but
+// concurrent deletions share their RCU grace periods.
 const reaperWorkers = 32
 
 // reaper deletes links in the background. RTM_DELLINK returns only once the links are unreferenced, after about 17 ms,
@@ -41,8 +41,8 @@ func newReaper() *reaper {
 	return r
 }
 
-// note records that the given host links are being deleted (if dying is true) or no longer are. It ignores links in
-// other namespaces.
+// note marks the given host links as being deleted, or removes that mark if the "dying" parameter is false. It does
+// nothing for links in other namespaces.
 func (r *reaper) note(s *openNamespace, indexes []int, dying bool) {
 	if s.name != "" {
 		return

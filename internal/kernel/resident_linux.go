@@ -10,8 +10,9 @@ import (
 )
 
 // resident is a thread that stays in the host's network namespace, and runs frequent, short operations there, such as
-// binding a port. Entering the namespace, or even waking this thread, takes longer than such an operation. So callers
-// batch them: a nested call of do runs directly, at no cost.
+// binding a port. Such an operation takes less time than entering the namespace, or even than waking this thread.
+// Callers therefore group several operations in one call of [resident.do]. Nested calls of that method run directly,
+// without another wake-up.
 type resident struct {
 	h     *host
 	once  sync.Once

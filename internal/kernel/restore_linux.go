@@ -11,8 +11,9 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// wanted is the firewall's desired state: the rules first observed, plus every change since. It allows restoring the
-// firewall without reading the store's records, which running operations may be about to change.
+// wanted is the firewall's desired state. It starts as the rules that this process first read from the kernel, and
+// follows every change applied since. The firewall is restored from this state rather than from the store's records,
+// which running operations may be about to change.
 type wanted struct {
 	// mu is held while the firewall is changed, so that other goroutines never see the firewall differ from the intents
 	// field. The goroutine that holds mu waits only for the firewall backend.

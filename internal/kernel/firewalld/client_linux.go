@@ -45,8 +45,8 @@ type Client struct {
 
 	reloaded chan struct{}
 	running  atomic.Bool
-	// echo is set if we have asked firewalld to reload, so that its next Reloaded signal is expected. It needs no lock:
-	// Open uses it first, and afterwards only the goroutine that runs [Client.follow].
+	// echo is set if we have asked firewalld to reload, and therefore expect a Reloaded signal. The field needs no
+	// lock: only Open uses it at first, and afterwards only the goroutine that runs [Client.follow].
 	echo bool
 
 	// turn is a mutex in the form of a channel, so that a context can cancel the wait. It guards the fields below, and

@@ -72,8 +72,8 @@ func (c *Client) present(ctx context.Context) (present bool, err error) {
 	return present, c.explain("ask the bus for "+service, err)
 }
 
-// stillThere reports whether firewalld is still on the bus. If it or the bus is gone, a failed call is not an error,
-// since its rules are gone too.
+// stillThere reports whether firewalld is still on the bus. Callers ignore a failed call if firewalld or the bus is
+// gone, because firewalld's rules are then gone too.
 func (c *Client) stillThere() bool {
 	present, err := c.present(c.closing)
 	return present || err != nil && c.conn.Connected()

@@ -22,8 +22,8 @@ import (
 type DockerAccepts struct {
 	// Services means that the host publishes services. Their packets carry netstate.ServiceMark.
 	Services bool
-	// Inbound lists the links whose traffic we filter in nftables. They need accept rules, or Docker's DROP policy
-	// would block them.
+	// Inbound lists the links whose traffic we filter in nftables. Each link also needs iptables accept rules, or the
+	// DROP policy that Docker sets on FORWARD would block its traffic.
 	Inbound []netstate.Intent
 }
 
@@ -31,7 +31,7 @@ type DockerAccepts struct {
 // Docker's chains. It is not safe for concurrent use.
 type DockerRules struct {
 	Options Options
-	// clean records the iptables variants (nft, legacy) that are known to hold none of these rules.
+	// clean records the iptables variants (nft, legacy) that are known to hold none of our accept rules.
 	clean map[string]bool
 }
 
@@ -112,7 +112,8 @@ func (o Options) accepts(f family, saved string, want DockerAccepts) string {
 	in := func(chain string) []line {
 		return slices.DeleteFunc(slices.Clone(lines), func(l line) bool { return l.table != tableFilter || l.chain != chain })
 	}
-	// If our own forward chain exists, jump to it instead of accepting, so that it can still drop the packet.
+	// Choose the target of the DOCKER-USER rule for published services. If our own forward chain exists, jump to that
+	// chain instead of accepting, so that our rules can still drop the packet.
 	target := ""
 	if want.Services && chains[chainID{tableFilter, chainUser}] {
 		if target = o.prefix() + chainForward; !chains[chainID{tableFilter, target}] {
@@ -133,7 +134,8 @@ func (o Options) accepts(f family, saved string, want DockerAccepts) string {
 	return s.String()
 }
 
-// dropsForDocker reports whether the FORWARD policy is DROP on a host that does not use ufw.
+// dropsForDocker reports whether Docker appears to have set the FORWARD policy to DROP. It assumes so if the policy is
+// DROP and FORWARD jumps to no chain of the ufw firewall, which sets the same policy.
 func dropsForDocker(saved string, forward []line) bool {
 	_, filter, _ := strings.Cut(saved, "*"+tableFilter+"\n")
 	filter, _, _ = strings.Cut(filter, "\nCOMMIT")

@@ -37,7 +37,7 @@ type Filter struct {
 	wanted []map[entry]bool
 	// seal detects changes by other programs. It is nil until needed.
 	seal changeDetector
-	// seen is the detector's change count at the time when states was last valid.
+	// seen is the number of other programs' changes that f.seal had counted when the f.states cache was last valid.
 	seen int
 	// own counts the changes that this Filter has made to the tables.
 	own int
@@ -130,7 +130,7 @@ func (f *Filter) Apply(ctx context.Context, changes netstate.Changes) error {
 }
 
 const (
-	// attempts limits the tries of an operation while other programs change the tables.
+	// attempts is the maximum number of tries for an operation that fails because other programs change the tables.
 	attempts = 7
 	// The delay before a retry doubles from firstPause to lastPause.
 	firstPause, lastPause = 5 * time.Millisecond, 160 * time.Millisecond
@@ -193,7 +193,7 @@ func closes(i netstate.Intent) bool {
 	return i.Kind == netstate.Confine || i.Kind == netstate.Inbound && i.Policy == netstate.Nothing
 }
 
-// serves reports whether i applies to any IP family that has working iptables commands.
+// serves reports whether the intent applies to at least one IP family that has working iptables commands.
 func (f *Filter) serves(i netstate.Intent) bool {
 	return slices.ContainsFunc(f.families, func(p programs) bool { return p.concerns(i) })
 }
@@ -233,8 +233,9 @@ func (f *Filter) attempt(ctx context.Context, wants []want) error {
 	return nil
 }
 
-// prepare returns the additions and removals that apply to the IP family with index i. If the family's state is not
-// cached, it reads the kernel's rules and also re-adds the missing ones. It returns an error for conflicting rules.
+// prepare returns those of the requested additions and removals that apply to the IP family f.families[i]. If that
+// family's rules are not cached, prepare reads them from the kernel, and includes an addition for each desired rule
+// that is missing. It returns an error if two rules conflict.
 func (f *Filter) prepare(ctx context.Context, i int, wants []want) ([]want, error) {
 	p := f.families[i]
 	here := slices.DeleteFunc(slices.Clone(wants), func(w want) bool { return !p.concerns(w.intent) })
@@ -294,8 +295,9 @@ func (s *state) conflict(wants []want) error {
 	return nil
 }
 
-// overlapping returns a published port range that overlaps the range in i, and whether there is one. It searches the
-// installed ranges that are not being removed (going), and the ranges that are being added.
+// overlapping returns a published port range that overlaps the given intent's range, and whether there is one. It
+// searches the installed ranges and the "added" map. It skips installed ranges in the "going" map, which are being
+// removed.
 func (s *state) overlapping(i netstate.Intent, going map[entry]bool, added map[netstate.Intent]netstate.Intent) (netstate.Intent, bool) {
 	for e := range s.present {
 		if !going[e] && ranges(e.intent) && overlap(e.intent, i) {
@@ -310,7 +312,7 @@ func (s *state) overlapping(i netstate.Intent, going map[entry]bool, added map[n
 	return netstate.Intent{}, false
 }
 
-// restore runs iptables-restore with a script, unless that is empty.
+// restore runs iptables-restore with the given text as its input. It does nothing if the text is empty.
 func (f *Filter) restore(ctx context.Context, p programs, text string) error {
 	if text == "" {
 		return nil

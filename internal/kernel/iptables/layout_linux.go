@@ -148,8 +148,8 @@ func (f family) String() string {
 	return "iptables"
 }
 
-// tables returns the tables that we have chains in. Those that block traffic come first, and nat, which publishes
-// ports, last.
+// tables returns the iptables tables that contain our chains. The tables that block traffic come first. The nat table,
+// which publishes ports, comes last.
 func (f family) tables() []string {
 	if f.six {
 		return []string{tableFilter, tableNAT}
@@ -222,7 +222,8 @@ func (o Options) translating(f family) []rule {
 		to(table, chainPublish, "", chainAny),
 		to(table, chainPublish, "", chainRange),
 		to(table, chainPost, "", chainSource),
-		// Hairpin packets reach this chain by a goto, so no other rule of ours sees them.
+		// Masquerade hairpin traffic to published ports. It enters chainHome by a goto, and so skips our other source
+		// NAT rules.
 		does(table, chainHome, matchTranslated, "MASQUERADE"),
 	)
 }
@@ -234,8 +235,8 @@ func (o Options) layout(f family) string {
 		_, _ = fmt.Fprintln(hash, f.chains(table), f.jumps(table, true))
 	}
 	_, _ = fmt.Fprintln(hash, o.static(f))
-	// Hash sample rules too: a rule is deleted by its exact text, so a change in how rules are written must change the
-	// hash.
+	// Also hash the rules of some sample intents. iptables deletes a rule by its exact text, so the hash must change
+	// whenever a new version formats rules differently.
 	for _, i := range []netstate.Intent{
 		{Kind: netstate.Inbound}, {Kind: netstate.Inbound, Policy: netstate.Nothing}, {Kind: netstate.Confine}, {Kind: netstate.Allow}, {Kind: netstate.Separate},
 		{Kind: netstate.Loopback}, {Kind: netstate.Hairpin}, {Kind: netstate.Masquerade},
@@ -251,5 +252,5 @@ func (o Options) layout(f family) string {
 // staticMark is the beginning of the comments of our static rules, in all versions.
 func (o Options) staticMark() string { return "libnetwork " + o.Instance + " layout " }
 
-// staticComment returns the comment of our static rules, which includes the layout hash.
+// staticComment returns the iptables comment that our static rules carry. It ends in a hash of our chain layout.
 func (o Options) staticComment(f family) string { return o.staticMark() + o.layout(f) }

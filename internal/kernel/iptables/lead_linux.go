@@ -9,15 +9,16 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Docker inserts rules at the top of FORWARD that accept all traffic from its bridges, including traffic to ours. While
-// they precede our jump, we insert "leading jumps" above them, so that our inbound policies see that traffic first. Our
-// main chain stays behind Docker's rules, because it accepts packets that Docker 28 would drop.
+// Docker inserts rules at the top of FORWARD that accept all traffic from Docker's bridges, even traffic to our
+// bridges. If those rules precede the jump to our forward chain, we insert extra "leading jumps" above them. The
+// leading jumps let our inbound policies see the traffic first. The jump to our forward chain stays below Docker's
+// rules, because that chain accepts packets that Docker 28 would drop.
 
 // Docker's chains. Since version 28, DOCKER-BRIDGE holds the jumps to DOCKER.
 const chainDocker, chainDockerBridge = "DOCKER", "DOCKER-BRIDGE"
 
-// leadComment returns the comment of our jumps ahead of Docker's rules in FORWARD. It starts with staticMark, so that
-// they are deleted with our other jumps.
+// leadComment returns the iptables comment for the jumps that we insert ahead of Docker's rules in FORWARD. The comment
+// starts with the same prefix (staticMark) as on our other jumps, so that all our jumps are deleted together.
 func (o Options) leadComment() string { return o.staticMark() + "lead" }
 
 // linkAfter returns the link name that follows an option such as -o, or "" if the rule lacks or negates that option.

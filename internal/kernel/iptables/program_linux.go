@@ -62,8 +62,8 @@ func hasIPv6() bool {
 	return err == nil
 }
 
-// variantOf runs an iptables command with --version to find its variant. Before version 1.8 there was only legacy,
-// which does not name itself.
+// variantOf runs an iptables command with --version to find its variant, nft or legacy. Versions before 1.8 print no
+// variant, and are always legacy.
 func variantOf(program string) (string, error) {
 	out, err := exec.Command(program, "--version").Output()
 	if err != nil {
@@ -75,8 +75,8 @@ func variantOf(program string) (string, error) {
 	return VariantLegacy, nil
 }
 
-// knownFor is how long an exited subprocess still counts as ours. Its events are queued before it exits, and read
-// shortly afterwards.
+// knownFor is how long we remember the PID of an iptables subprocess after it exits. Its nf_tables events may be read
+// shortly after the exit, and must still be recognised as ours.
 const knownFor = 5 * time.Second
 
 // children tracks the iptables subprocesses that we started recently.

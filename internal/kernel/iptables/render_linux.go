@@ -19,7 +19,7 @@ type entry struct {
 
 func (e entry) split() (owner string, intent netstate.Intent) { return e.owner, e.intent }
 
-// concerns reports whether i needs any iptables rules in this IP family.
+// concerns reports whether the intent needs any iptables rules in this IP family.
 func (f family) concerns(i netstate.Intent) bool {
 	switch i.Kind {
 	case netstate.Allow, netstate.Separate:
@@ -28,7 +28,7 @@ func (f family) concerns(i netstate.Intent) bool {
 	return i.Is6() == f.six
 }
 
-// rules returns the iptables rules that implement i in this IP family, or nil if i's kind is unknown.
+// rules returns the iptables rules that implement the intent in this IP family, or nil for an unknown kind of intent.
 func (f family) rules(i netstate.Intent) []rule {
 	switch i.Kind {
 	case netstate.Inbound:
@@ -99,8 +99,9 @@ func service(i netstate.Intent) string {
 	return text
 }
 
-// claim returns a key for the resource that i needs exclusively, such as a host port: i with its other fields cleared.
-// ok is false if i needs no such resource.
+// claim returns a key for the resource that the intent needs exclusively, such as a host port. The key is a copy of the
+// intent, without the fields that do not identify the resource. The ok result is false if the intent needs no exclusive
+// resource.
 func claim(i netstate.Intent) (key netstate.Intent, ok bool) {
 	switch {
 	case i.Kind == netstate.Inbound:

@@ -20,8 +20,8 @@ type script struct {
 	// prefix is the prefix of our chain names, and static is the comment on our static rules.
 	prefix, static string
 	tables         map[string]*strings.Builder
-	// opens is set if the script adds rules. In that case the tables that drop packets are written before the nat
-	// table, which publishes ports. Otherwise they are written after it.
+	// opens is set if the script adds rules. Such a script writes the tables that drop packets first, and then the nat
+	// table, which publishes ports. Any other script uses the reverse order.
 	opens bool
 }
 
@@ -99,8 +99,8 @@ func (s *script) plan(st *state, wants []want) {
 	}
 }
 
-// clear writes the commands that remove all our rules and chains. Chains listed in keep are flushed or created instead
-// of deleted.
+// clear writes the commands that remove all our rules and chains. The chains in the "keep" set are not deleted: they
+// are left empty, and are created if missing.
 func (s *script) clear(st *state, keep map[chainID]bool) {
 	var all []chainID
 	for p := range st.chains {

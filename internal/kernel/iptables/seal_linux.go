@@ -16,7 +16,8 @@ type changeDetector interface {
 	broken() int
 	// use tells the detector that we have chains in an IP family, so that it should watch that family's tables.
 	use(family)
-	// ours must be called after one of our subprocesses has changed the tables, so that the change is not counted.
+	// ours tells the detector that our own subprocess has just changed the tables, so that the change is not attributed
+	// to another program. It must be called after each such change.
 	ours()
 	close() error
 }
@@ -56,8 +57,8 @@ func (f *Filter) newSeal() (changeDetector, error) {
 // are read again.
 const sealBuffer = 1 << 20
 
-// eventSeal is the changeDetector for iptables-nft, based on nf_tables events. A process's events are queued before it
-// exits.
+// eventSeal is the changeDetector for iptables-nft. It reads nf_tables events. The kernel queues those events before
+// the process that caused them exits.
 type eventSeal struct {
 	socket  *nlsocket.Socket
 	buffer  []byte

@@ -35,8 +35,8 @@ func (f *Filter) watchSizes(ctx context.Context, notify, done func()) error {
 			if err != nil {
 				continue
 			}
-			// Notify if the table sizes show a change by another program. Our own changes can hide such a change, so
-			// compare the actual rules if we have changed the tables since the last check.
+			// Notify if the table sizes show a change by another program. If we have also changed the tables since the
+			// last check, the sizes may hide the other program's change. In that case, compare the rules themselves.
 			if nowSeen != seen || nowOwn != own && !f.verify(ctx) {
 				notify()
 			}
@@ -54,8 +54,8 @@ func (f *Filter) changes() (seen, own int, err error) {
 	return f.seen, f.own, err
 }
 
-// verify reports whether the kernel's rules still match the cached state. A family that cannot be read counts as
-// matching.
+// verify reports whether our rules in the kernel still match the cached copy, and discards the cache if they do not. It
+// skips an IP family whose rules cannot be read.
 func (f *Filter) verify(ctx context.Context) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -76,8 +76,8 @@ func (f *Filter) verify(ctx context.Context) bool {
 // sizes, such as a replaced rule.
 type sizeSeal struct {
 	sockets map[bool]int // the key is true for IPv6
-	// used holds the families known to have our chains. The others are not queried, because querying a table creates
-	// it.
+	// used holds the IP families that are known to have our chains; the key is true for IPv6. The tables of an unused
+	// family are not queried, because the query would create them.
 	used  map[bool]bool
 	last  map[tableOf]tableInfo
 	count int

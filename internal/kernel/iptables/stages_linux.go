@@ -44,8 +44,8 @@ func (o Options) filtering(f family) []rule {
 		to(tableFilter, chainForward, matchInvalid, chainUnknown),
 		to(tableFilter, chainForward, "", chainInbound),
 		to(tableFilter, chainForward, "", chainOutbound),
-		// Accept traffic to a published service whose backend is on another program's bridge. The chains above have
-		// already handled our own bridges.
+		// Accept traffic to a published service whose backend is on another program's bridge. Traffic to our own
+		// bridges does not get this far: the preceding jumps have accepted or dropped it.
 		does(tableFilter, chainForward, matchService(), "ACCEPT"),
 		does(tableFilter, chainConfined, "", "DROP"),
 		// Keep the host from resetting containers' connections. An out-of-window segment gets no NAT and so reaches the

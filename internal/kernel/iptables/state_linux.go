@@ -14,10 +14,10 @@ type state struct {
 	whole bool
 	// present holds the entries whose iptables rules in this IP family all exist.
 	present map[entry]bool
-	// claims maps each exclusive resource in use, such as a host port, to the intent that uses it and the number of
-	// entries that share that intent.
+	// claims tracks the resources that only one intent may use, such as host ports. Each value holds the intent that
+	// uses the resource, and how many installed entries have that intent.
 	claims map[netstate.Intent]claimed
-	// broken holds the remaining rules of incomplete entries, which are to be deleted.
+	// broken maps each partly installed entry to the iptables rules that are left of it. Those rules must be deleted.
 	broken map[entry][]line
 	// jumps are the rules in other chains that jump to ours.
 	jumps []line
@@ -68,8 +68,9 @@ func (s *state) drop(e entry) {
 	}
 }
 
-// confirm marks as broken each entry that is installed in this IP family but missing from the other. The inForce
-// argument holds the entries that are installed in all families that they apply to.
+// confirm finds the entries that need rules in both IP families but have them only in this one. It moves those entries
+// to s.broken, so that their rules get deleted. The inForce argument holds the entries that are installed in every
+// family that they apply to.
 func (s *state) confirm(inForce map[entry]bool, f family, prefix string) {
 	for _, e := range slices.Collect(maps.Keys(s.present)) {
 		if !inForce[e] {
@@ -123,8 +124,8 @@ func (o Options) read(f family, text string) *state {
 	return s
 }
 
-// whole reports whether all our chains exist and the static rules are complete and in order. fixed holds the targets of
-// the static rules that were found, by chain.
+// whole reports whether all our chains exist, and our static rules are complete and in order. The "fixed" parameter
+// maps each chain to the targets of the static rules that the kernel has in it.
 func (o Options) whole(f family, s *state, fixed map[chainID][]string) bool {
 	prefix := o.prefix()
 	want := make(map[chainID][]string)

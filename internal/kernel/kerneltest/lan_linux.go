@@ -89,8 +89,8 @@ func (l *Lan) apply(t testing.TB, parts ...netstate.Part) {
 	}
 }
 
-// Uplink connects the host to a new namespace through a link of the given name, as a second uplink. It returns that
-// namespace.
+// Uplink gives the host a second uplink: a veth link of the given name, whose other end is in a new namespace. It
+// returns the new namespace's path. The "host" and "other" parameters are the addresses of the two ends.
 func (l *Lan) Uplink(t testing.TB, link string, host, other []string) string {
 	t.Helper()
 	namespace := NewNamespace(t)

@@ -32,7 +32,7 @@ const (
 	socketBuffer = 4 << 20
 	// The kernel sends a batch when it has batchBytes, or batchTime hundredths of a second after its first packet.
 	batchBytes, batchTime = 16 << 10, 1
-	// mostNames bounds the cache of port names.
+	// mostNames is the maximum number of bridge port names that a Reader caches.
 	mostNames = 1 << 13
 )
 
@@ -128,7 +128,7 @@ func (r *Reader) name(index uint32) string {
 		return ""
 	}
 	request.SetUint32(index)
-	// The ioctl is answered in the socket's namespace.
+	// Use our own socket for the ioctl: the kernel looks up the index in the socket's network namespace.
 	if raw.Control(func(fd uintptr) { err = unix.IoctlIfreq(int(fd), unix.SIOCGIFNAME, request) }) == nil && err == nil {
 		name = request.Name()
 	}

@@ -36,7 +36,8 @@ const chainBalance = "services"
 // version, the chain or its first rule may be missing.
 const chainBalanceForwarded = "forwarded"
 
-// slotted is the nftables map for the services of one IP family that have a given number of load-balancing slots.
+// slotted is an nftables map from service VIPs to backends. A service's traffic is hashed into a fixed number of
+// buckets, called slots, each with one backend. There is one map for each IP family and number of slots.
 type slotted struct {
 	family
 	slots int
@@ -70,7 +71,8 @@ func (b Balance) Apply() (fresh []netip.Addr, closeSocket func() error, err erro
 // ErrOtherwise means that the VIPs and backends in the kernel's table differ from those in Balance.Was.
 var ErrOtherwise = errors.New("the namespace has other services than it was given")
 
-// change writes the differences between Was and Targets.
+// change updates the kernel's maps from the old backends (b.Was) to the new ones (b.Targets), without reading the
+// table. It returns the VIPs that had no backends before.
 func (b Balance) change(conn *nftables.Conn) (fresh []netip.Addr, err error) {
 	for service := range b.Targets {
 		if len(b.Was[service]) == 0 {
@@ -92,7 +94,7 @@ func otherwise(err error) error {
 	return errno.Wrap("nftables: change services", err)
 }
 
-// replace reads the table, creating it if it is missing, and writes the differences from Targets.
+// replace reads the kernel's table and makes its VIPs and backends match b.Targets. It creates a missing table.
 func (b Balance) replace(conn *nftables.Conn) (fresh []netip.Addr, err error) {
 	table := &nftables.Table{Name: b.Table, Family: tableFamily}
 	all := slottedMaps(table)
@@ -190,9 +192,9 @@ func (b Balance) make(conn *nftables.Conn, table *nftables.Table, maps []slotted
 func addBalanceChain(conn *nftables.Conn, table *nftables.Table, maps []slotted, name string) {
 	hook, rules := nftables.ChainHookOutput, []rule(nil)
 	if name == chainBalanceForwarded {
-		// Do not balance packets from other containers on the VIP's network. They could otherwise reach a backend
-		// through this namespace, although their policies were checked only against the VIP and not against the
-		// backend.
+		// Do not load-balance packets that come from other containers on the VIP's network. Network policies have
+		// checked those packets only against the VIP. Forwarding them would let the sender reach a backend that its
+		// policies may forbid.
 		hook, rules = nftables.ChainHookPrerouting, []rule{static("skip packets from the VIP's own network, whose containers balance for themselves", routedBack(), accept())}
 	}
 	for _, m := range maps {
@@ -212,7 +214,8 @@ func routedBack() match {
 	return all(match{&expr.Fib{Register: register1, FlagDADDR: true, FlagIIF: true, ResultOIF: true}}, differs(native(0)...))
 }
 
-// chains reports whether the output chain and the forwarded chain have all their rules.
+// chains checks the table's two load-balancing chains. The "own" result reports whether the chain for locally generated
+// packets has all its rules. The "forwarded" result reports the same for the chain for forwarded packets.
 func (b Balance) chains() (own, forwarded bool, err error) {
 	want := len(families()) * len(netstate.ServiceSlots())
 	count, err := countRules(unix.NFPROTO_INET, b.Table, chainBalance)
@@ -223,8 +226,8 @@ func (b Balance) chains() (own, forwarded bool, err error) {
 	return own, forwarded, errno.Wrap("nftables: look for services", err)
 }
 
-// target loads the backend address for the packet's destination. If there are several slots, a hash of the source
-// address, protocol and source port picks one.
+// target loads the address of a backend for the VIP that the packet is sent to. If the VIP has several load-balancing
+// slots, a hash of the source address, protocol and source port picks the slot.
 func (m slotted) target() match {
 	if m.slots == 1 {
 		return all(m.address(m.destination, register1), inMap(m.set.Name))
@@ -257,8 +260,9 @@ func (m slotted) elements(targets map[netip.Addr][]netip.Addr) elements {
 	return out
 }
 
-// fill updates one map to match b.Targets. If the fresh parameter is true, the map was just created and is not read.
-// Each VIP that the map already holds is deleted from the "unknown" set, which leaves the caller with the new VIPs.
+// fill updates one nftables map of backends to match b.Targets. If the "fresh" parameter is true, the map was just
+// created, and fill does not read it. Otherwise fill also deletes each VIP that it finds in the map from the "unknown"
+// set. The VIPs that remain in that set are new.
 func (b Balance) fill(conn *nftables.Conn, m slotted, fresh bool, unknown map[netip.Addr]bool) error {
 	there := make(elements)
 	if !fresh {

@@ -80,8 +80,8 @@ func (f family) service() match { return f.serviceBy(transport()) }
 // kernels refuse, so a saved ruleset would not load.
 func trackedProtocol() match { return match{&expr.Ct{Key: expr.CtKeyPROTOCOL, Register: register1}} }
 
-// serviceBy loads a set key of the protocol, the destination address and the destination port. The protocol argument is
-// the expression that loads the first field.
+// serviceBy loads a set key of three fields: the protocol, the destination address and the destination port. The caller
+// supplies the expression that loads the protocol.
 func (f family) serviceBy(protocol match) match {
 	return all(protocol, f.address(f.destination, behindOne), destinationPort(f.afterProtocolAddress))
 }
@@ -153,8 +153,9 @@ func (o Options) policies() []chain {
 	}
 }
 
-// antispoof returns the chain that keeps containers from reaching the host's loopback addresses, which route_localnet
-// would allow. For bridges with anti-spoofing (netstate.Guard), a separate table has the same rule.
+// antispoof returns the chain that drops packets from containers to the host's loopback addresses. The route_localnet
+// sysctl would otherwise let them through. Bridges with anti-spoofing (netstate.Guard) do not need this chain, because
+// the guard table has the same rule.
 func antispoof() chain {
 	v4 := families()[0]
 	return base("raw", nftables.ChainHookPrerouting, nftables.ChainPriorityRaw, nftables.ChainTypeFilter,
@@ -193,7 +194,8 @@ func prerouting() chain {
 func (o Options) output() chain {
 	c := base("output", nftables.ChainHookOutput, nftables.ChainPriorityNATDest, nftables.ChainTypeNAT)
 	for _, f := range families() {
-		// Linux never routes a packet from ::1 to another link, whatever the sysctls say.
+		// Always skip DNAT for the IPv6 loopback: Linux never routes a packet from ::1 to another link, whatever the
+		// sysctls say.
 		if o.LoopbackProxied || f.suffix == ipv6 {
 			c.rules = append(c.rules, static("leave loopback connections to the userland proxy", f.loopback(f.destination), leave()))
 		}

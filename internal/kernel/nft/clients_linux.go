@@ -11,16 +11,17 @@ import (
 // published port. A table of family bridge cannot do that, because only conntrack knows the host port that the client
 // connected to. The inet policy table and each table for published service ports have their own client filter.
 const (
-	// setFiltered holds the published ports that have an allow list, each as protocol, container address and host
-	// ports. Earlier releases name it "filtered"; see setIsolate for why it was renamed.
+	// setFiltered holds the published ports that have a client allow list. Each element consists of a protocol, a
+	// container address and a range of host ports. Earlier releases call this set "filtered"; it was renamed to make
+	// downgrades safe (see setIsolate).
 	setFiltered  = "limited"
 	setClients   = "clients" // like setFiltered, plus the allowed source addresses
 	chainClients = "clients"
 )
 
-// addClientFilter adds the sets and chains that limit who may connect to a published port. They run after SNAT, so they
-// see the same source address as the container. If the "when" parameter is not zero, the base chain is installed only
-// under that condition.
+// addClientFilter adds the sets and chains that limit which clients may connect to a published port. The chains run
+// after SNAT, and so see the same source address as the container. If the "when" parameter names a condition, the base
+// chain is installed only while that condition holds. Zero means always.
 func (l *layout) addClientFilter(o Options, when needs, of ...family) {
 	drops := o.verdictLog(netstate.LogClientDrop, expr.MetaKeyOIFNAME)
 	l.chains = append([]chain{{name: chainDenied, rules: []rule{static("log the drop", drops.log()), static("drop: no policy allows this client", drop())}}}, l.chains...)

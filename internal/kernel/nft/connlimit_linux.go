@@ -18,9 +18,9 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// The per-container connection limit is enforced in the inet guard (anti-spoofing) table. The limit's base chain is of
-// type nat, so only a connection's first packet traverses it. Within these chains, the packet's priority field holds
-// the number that identifies the sending container, called its account.
+// The per-container connection limit is enforced in the anti-spoofing (guard) table of family inet. The limit's base
+// chain is of type nat, so only a connection's first packet traverses it. Each container is identified by a number,
+// called its account. The limit's chains store the sender's account in the packet's priority field.
 
 // Sets and chains of the connection limit.
 const (
@@ -35,27 +35,30 @@ const (
 	chainOver      = "over-"
 )
 
-// Name suffixes for the sets and chains of a container's two connection budgets. One budget counts new connections. The
-// other counts TCP connections that conntrack picks up in mid-stream, as after a flush. With separate budgets, open
-// connections survive when a container is at its limit, and a flood of ACKs is still bounded.
+// Each container has two connection budgets, and these suffixes name their sets and chains. One budget counts new
+// connections. The other counts TCP connections that conntrack first sees in mid-stream, for example after its table
+// was flushed. The second budget lets open connections survive while the first is used up, yet still bounds a flood of
+// ACKs.
 const (
 	budgetNew     = "new"
 	budgetResumed = "resumed"
 )
 
 const (
-	// fullTime is how long a container's new connections are dropped without being counted, once it has hit its limit.
-	// "ct count" adds even a dropped connection to its list, and frees only a few per tick, so a flood would otherwise
-	// grow the list without bound.
+	// fullTime is how long a container's new connections are dropped outright after the container hits its limit.
+	// During that time they bypass the "ct count" expression. That expression records even dropped connections in a
+	// list, and frees only a few per tick, so a flood would grow the list without bound.
 	fullTime = 100 * time.Millisecond
 	// maxShards is the maximum number of elements in each set that counts connections. An element (a shard) counts a
 	// portion of one container's connections, and exists only while it has any.
 	maxShards = 1 << 22
-	// shardSize is the number of connections that one set element (shard) counts when the limit is large. It is small
-	// because the kernel looks up all of a shard's connections before it adds another.
+	// shardSize is the number of connections per shard when the connection limit is large. A shard is a set element
+	// that counts some of one container's connections. Shards are small because the kernel looks up every connection in
+	// a shard before it adds another.
 	shardSize = 32
-	// shardTries is how many shards must be full before a connection is dropped. Connections end unevenly across the
-	// shards, so one shard may be full when the container has reached only half of its limit.
+	// shardTries is how many of a container's connection counters (shards) a new connection tries. The connection is
+	// dropped only if all of those are full. One try is not enough: connections end unevenly, so a shard may be full
+	// while the container is at only half of its limit.
 	shardTries = 3
 )
 
@@ -74,8 +77,8 @@ func limitShapes() []setShape {
 }
 
 // shards splits a container's connection limit across equal counters (shards), rounding down. It returns the number of
-// shards and the size of each. The number of shards is prime because all containers share the round-robin counter that
-// picks a shard. Containers that take turns then still reach all of their shards.
+// shards and the size of each. All containers share the round-robin counter that picks a shard. The number of shards is
+// therefore prime, so that containers that connect in strict rotation still use all of their shards.
 func shards(limit int) (count, each int) {
 	count = max(int(math.Sqrt(float64(limit))), limit/shardSize, 1)
 	for count > 1 && !big.NewInt(int64(count)).ProbablyPrime(0) {
@@ -134,7 +137,8 @@ func budgetChains(budget string, limit int) []chain {
 	}})
 }
 
-// settleLimit adds the connection limit's chains to the layouts, if the kernel supports them.
+// settleLimit tests whether the kernel can enforce a per-container connection limit. If so, it adds the limit's chains
+// to the layout of the guard (anti-spoofing) table. If not, it records the reason in f.limitErr.
 func (f *Filter) settleLimit(chains func(limit int) []chain) {
 	if f.options.ConnectionLimit == nil || f.options.Tables == FilterTable {
 		return

@@ -41,13 +41,14 @@ type Options struct {
 	// KeepPackets omits the rules that write directly into packets, as opposed to using NAT. Newer kernels refuse such
 	// rules in an unprivileged user namespace.
 	KeepPackets bool
-	// IPsec means that the kernel supports IPsec and that nftables can match on it. Without it, no rule may set
-	// netstate.Intent.Channeled.
+	// IPsec is set if the kernel supports IPsec and nftables can match on it. Rules with netstate.Intent.Channeled are
+	// allowed only if IPsec is set.
 	IPsec bool
 	// ConnectionLimit returns how many connections each container may have open (see [netstate.Count]). A nil function
 	// or a result of zero means no limit. It is called at most once, after the kernel has loaded conntrack.
 	ConnectionLimit func() int
-	// Brief is set by a process that exits after one operation. The tables are then read only if the kernel rejects a
-	// change. Until Observe has been called, adding to a missing table returns NotFound.
+	// Brief is set by a process that exits after one operation. The Filter then applies changes without first reading
+	// its tables, and reads them only if the kernel rejects a change. If a table is missing, adding a rule returns
+	// NotFound until Observe has been called.
 	Brief bool
 }

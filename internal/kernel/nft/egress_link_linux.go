@@ -11,8 +11,8 @@ import (
 // its egress policies say. They match narrowly, so that such packets can smuggle out little other data.
 
 const (
-	// reportPriority is the packet priority that tags multicast listener reports and router solicitations. They may
-	// reach the bridge, the host and uplinks, but no other container.
+	// reportPriority is the packet priority that tags multicast listener reports and router solicitations. Packets with
+	// this tag may reach the bridge, the host and uplinks, but not other containers.
 	reportPriority = 0xfffa << 16
 	// longestARP is the maximum size in bytes of an ARP message: the payload of a frame padded to 64 bytes.
 	// longestDiscovery is the maximum size of an NDP packet: an IPv6 header plus a neighbour solicitation or

@@ -13,16 +13,18 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Egress policies are evaluated where a frame enters its bridge, the only place that knows the container's port. Not
-// every kernel has conntrack there, so a frame that no policy allows is not dropped but tagged: its priority is set to
-// the number of the port's first policy. A tagged packet is later dropped unless it belongs to an open connection. The
-// inet table checks that with conntrack. For a frame that stays on the bridge, the bridge's forward chain checks it.
+// Egress policies are evaluated where a frame enters its bridge, because only that hook knows the container's bridge
+// port. Not every kernel has conntrack at that hook, so replies cannot be recognised there. A frame that no policy
+// allows is therefore tagged instead of dropped: its priority is set to the number of the port's first policy. A later
+// chain drops the tagged packet unless it belongs to an open connection. For packets that reach the host, that chain is
+// in the inet table and uses conntrack. For frames that stay on the bridge, it is the bridge table's forward chain.
 
 // egressSuffix ends the names of the two egress tables, of families bridge and inet.
 const egressSuffix = "-egress"
 
-// Sets and maps of the egress tables. Each comment describes the elements. A port is a bridge port unless stated
-// otherwise, and a grant is an address that a DNS answer has allowed.
+// Names of the sets and maps in the egress policy tables. The comment on each name describes its elements. In those
+// comments, "port" means a bridge port unless stated otherwise, and "grant" means an address that a DNS answer has
+// allowed.
 const (
 	setConfined  = "confined"     // maps a port to the number of its first policy
 	setPlaced    = "placed"       // index of a policy, and its port; Linux 6.1 cannot test a map for a key
@@ -41,7 +43,8 @@ const (
 	setHeard     = "heard"        // inbound flows: port, remote address, protocol, remote and local L4 port
 	setHeardBare = "heardbare"    // like setHeard, for protocols without L4 ports
 	setHearing   = "hearing"      // per port, the rate of new flows to ports with egress policies
-	// routedSuffix distinguishes a set in the inet table from the bridge table's set of the same name.
+	// routedSuffix is appended to set names in the inet egress table. It keeps them distinct from the names of the
+	// corresponding sets in the bridge egress table.
 	routedSuffix = "-routed"
 )
 
@@ -74,8 +77,8 @@ const (
 	icmp6LastError, icmp6EchoReply = 127, 129
 )
 
-// reachProtocols returns the protocols that have their own sets of allowed destinations; see [destinations] for why.
-// Zero means any protocol.
+// reachProtocols returns the protocols that an egress rule can name; zero means any protocol. Each protocol has
+// separate nftables sets of allowed destinations; see [destinations] for why.
 func reachProtocols() []netstate.Protocol {
 	return []netstate.Protocol{0, netstate.TCP, netstate.UDP, netstate.SCTP, netstate.ICMP}
 }
@@ -249,8 +252,9 @@ func isTag(suffix string) match {
 	return all(meta(expr.MetaKeyPRIORITY, register1), inSet(setTags+suffix))
 }
 
-// tagged returns the chain that dispatches on the tag that our egress rules store in a packet's priority. The "more"
-// parameter holds the rules that differ between the bridge table and the inet table.
+// tagged returns the chain for packets that our egress rules have tagged, in the packet priority. A packet that no
+// policy has allowed goes on to the check for replies. A packet that a DNS answer has allowed is accepted. The "more"
+// parameter holds extra rules for the bridge or inet table, which run between those two steps.
 func tagged(suffix string, more ...rule) chain {
 	return chain{name: chainTagged, rules: slices.Concat([]rule{
 		static("check for a reply if tagged with a policy", isTag(suffix), goTo(chainReplies)),
@@ -259,9 +263,9 @@ func tagged(suffix string, more ...rule) chain {
 	}, more, []rule{static("accept destinations that a DNS answer has allowed", priorityIs(namePriority), pass())})}
 }
 
-// sends returns the chain that checks frames sent by containers with egress policies. An allowed frame has its tag (the
-// packet priority) cleared. That applies to every TCP segment, not only the SYN, so that an allowed connection does not
-// depend on its conntrack entry.
+// sends returns the chain that checks frames sent by containers with egress policies. The chain clears the tag (the
+// packet priority) of each frame that a policy allows. It checks every TCP segment, not only the SYN, so that an
+// allowed connection does not depend on its conntrack entry.
 func sends() chain {
 	return chain{name: chainSends, rules: slices.Concat([]rule{
 		static("accept ARP", etherType(unix.ETH_P_ARP), atMost(longestARP), pass()),
@@ -272,8 +276,8 @@ func sends() chain {
 	})}
 }
 
-// allowed returns the chain that passes frames allowed by a DNS answer or by one of the bridge port's policies. Other
-// frames return to the calling chain with their priority overwritten.
+// allowed returns the chain that accepts a frame if a DNS answer, or an egress policy of the sending container, allows
+// its destination. Any other frame returns to the calling chain, which must restore the frame's priority.
 func allowed() chain {
 	c, link := chain{name: chainAllowed}, meta(expr.MetaKeyIIFNAME, register1)
 	for _, f := range families() {
@@ -291,8 +295,8 @@ func allowed() chain {
 	return c
 }
 
-// granted returns the chain that checks whether a destination that a DNS answer allowed is still valid. If it has
-// expired, the frame returns to the calling chain.
+// granted returns the chain that allows a frame to an address from a DNS answer, provided that the address's permission
+// has not expired. If the permission has expired, the frame returns to the calling chain.
 func granted() chain {
 	c := chain{name: chainGranted}
 	for _, f := range families() {
@@ -303,8 +307,8 @@ func granted() chain {
 	return c
 }
 
-// grantAddress matches the IP family, and loads the input port and destination address as a key for setAnswered and
-// setUsed.
+// grantAddress matches packets of this IP family, and loads a key for the sets of DNS-allowed addresses. The key
+// consists of the input bridge port's name and the destination address.
 func (f family) grantAddress() match {
 	return all(etherType(f.etherType()), meta(expr.MetaKeyIIFNAME, register1), f.address(f.destination, behindName))
 }
@@ -325,8 +329,9 @@ func byName() chain {
 	return c
 }
 
-// places returns the chain that tries each of the port's policies in turn, and passes frames that one allows by
-// address. Other frames return to the calling chain with their priority overwritten.
+// places returns the chain that tries each egress policy of the sending container in turn. It accepts a frame if any
+// policy allows the destination address. Any other frame returns to the calling chain, with its priority overwritten by
+// a policy's number.
 func places() chain {
 	c := chain{name: chainPlaces}
 	for place := range netstate.MostPolicies {
@@ -338,7 +343,8 @@ func places() chain {
 	return c
 }
 
-// allows returns the chain that passes frames allowed by one policy, whose number is in the packet's priority.
+// allows returns the chain that accepts the frames that a single egress policy allows. The calling chain selects the
+// policy by storing the policy's number in the packet's priority.
 func allows() chain {
 	c := chain{name: chainAllows}
 	for _, f := range families() {
@@ -357,7 +363,8 @@ func allows() chain {
 	return c
 }
 
-// ourPorts returns a match for each kind of bridge port that leads only to containers, and never to a router.
+// ourPorts returns two matches on a link's name: one for our veths and one for our tunnels. Those bridge ports lead
+// only to containers, never to a router.
 func ourPorts(link expr.MetaKey) (out []match) {
 	for _, prefix := range []string{netstate.VethPrefix, netstate.TunnelPrefix} {
 		out = append(out, all(meta(link, register1), equals([]byte(prefix)...)))
@@ -365,9 +372,9 @@ func ourPorts(link expr.MetaKey) (out []match) {
 	return out
 }
 
-// replies returns the chain for frames that no egress policy has allowed and that stay on the bridge. It passes replies
-// to recorded incoming flows, and frames to other containers that cannot open a connection, such as mid-stream TCP and
-// ICMP errors. It denies all others.
+// replies returns the chain for frames that stay on the bridge and that no egress policy has allowed. It accepts
+// replies to recorded incoming flows. Between containers, it also accepts packets that cannot open a connection, such
+// as mid-stream TCP segments and ICMP errors. It denies everything else.
 func replies() chain {
 	c := chain{name: chainReplies}
 	harmless := []match{

@@ -15,8 +15,8 @@ import (
 type element struct {
 	set  string
 	item nftables.SetElement
-	// end is the first address past the interval, in an interval set keyed by address alone. Concatenated keys use
-	// item.KeyEnd instead.
+	// end is the first address past an interval. It is used only in interval sets whose key is a single address. Sets
+	// with concatenated keys use item.KeyEnd instead.
 	end []byte
 }
 

@@ -11,11 +11,12 @@ import (
 // elements holds a set's elements, by key.
 type elements map[string]nftables.SetElement
 
-// elementsPerChunk is the number of elements per netlink message, whose attributes are limited to 64 KiB.
+// elementsPerChunk is the maximum number of set elements in one netlink message. A netlink attribute holds at most 64
+// KiB.
 const elementsPerChunk = 500
 
-// batchElements is the number of element changes per transaction. The whole batch must fit into a socket buffer of a
-// few megabytes.
+// batchElements is the maximum number of set element changes in one transaction. The whole transaction must fit into a
+// socket buffer of a few megabytes.
 const batchElements = 32 * elementsPerChunk
 
 // replace queues the changes that turn a set's old elements (before) into its new ones (after), and flushes after every
@@ -72,7 +73,7 @@ func (e elements) some(keys []string) (out []nftables.SetElement) {
 
 func (e elements) put(value []byte, key ...[]byte) { e.add(nftables.SetElement{Val: value}, key) }
 
-// putInterval adds an interval of concatenated keys.
+// putInterval adds an element that maps a range of concatenated keys, from "first" to "end" inclusive, to a value.
 func (e elements) putInterval(value, first, end []byte) {
 	e[string(join(first, end))] = nftables.SetElement{Key: first, KeyEnd: end, Val: value}
 }
@@ -82,7 +83,8 @@ func (e elements) lead(how expr.VerdictKind, chain string, key ...[]byte) {
 	e.add(nftables.SetElement{VerdictData: &expr.Verdict{Kind: how, Chain: chain}}, key)
 }
 
-// add adds an element under key. Only concatenated keys are padded.
+// add adds an element with the given key fields. Several fields are concatenated, each padded to a multiple of 4 bytes.
+// A single field is not padded.
 func (e elements) add(one nftables.SetElement, key [][]byte) {
 	if one.Key = key[0]; len(key) > 1 {
 		one.Key = join(key...)

@@ -39,13 +39,14 @@ type Filter struct {
 	present map[entry]bool
 	// filled counts the entries in each optional table (one that exists only while it has entries).
 	filled map[*nftables.Table]int
-	// remnant is set if another version may have left an optional table in the kernel, although f.filled counts no
-	// entries for it.
+	// remnant is set if the kernel may still have an optional table, such as a policy table, that another version of
+	// this library left behind. The f.filled counts do not reflect such a table.
 	remnant bool
-	// broken holds the names of the tables that are missing or damaged, which the next batch must create. An example is
-	// the main table after a switch of firewall backend.
+	// broken holds the names of the tables that are missing or damaged. The next batch must create them. For example,
+	// the main table is missing after the host switches to nftables from another firewall backend.
 	broken map[string]bool
-	// changed, if not nil, records the entries that are added or removed while observeUnlocked reads the tables.
+	// changed records the firewall rules that Apply adds or removes while observeUnlocked is reading the tables. It is
+	// nil at all other times.
 	changed map[entry]bool
 	traces  traces
 	hooks   hooks
@@ -217,7 +218,8 @@ func (f *Filter) commitBatch(gone, come []entry) error {
 	return nil
 }
 
-// filledAfter returns the value that f.filled will have after a change.
+// filledAfter returns how many firewall rules each optional table will hold after a change. The "gone" parameter lists
+// the rules that the change removes, and "come" the rules that it adds.
 func (f *Filter) filledAfter(gone, come []entry) map[*nftables.Table]int {
 	out := make(map[*nftables.Table]int)
 	for _, l := range f.layouts {
@@ -228,7 +230,7 @@ func (f *Filter) filledAfter(gone, come []entry) map[*nftables.Table]int {
 	return out
 }
 
-// count returns how many of the entries belong in this optional table.
+// count returns how many of the given firewall rules belong in this table. The layout's "only" function must be set.
 func (l layout) count(entries []entry) (count int) {
 	for _, e := range entries {
 		if l.only(e.intent) {
@@ -286,7 +288,8 @@ func (f *Filter) flushElements(gone, come []entry) error {
 	return f.conn.Flush()
 }
 
-// elementsPerMessage keeps a message's element list within its 16-bit length field.
+// elementsPerMessage is the maximum number of set elements in one netlink message. The element list's length in bytes
+// must fit into a 16-bit field.
 const elementsPerMessage = 128
 
 func (f *Filter) queue(entries []entry, do func(*nftables.Set, []nftables.SetElement) error, commented bool) error {

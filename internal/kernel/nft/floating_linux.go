@@ -58,9 +58,9 @@ func GuardsFloating(table string, want netstate.Floating) (bool, error) {
 	return found == rules, errno.Wrap("nftables: read the rules for floating addresses", ignoreAbsent(err))
 }
 
-// floatingLayout returns the table that closes floating addresses to all but published services. It relies on the
-// ingress table, which has already marked connections to those services, and DNATed them or forwarded them to another
-// host.
+// floatingLayout returns the table that drops traffic to floating addresses, unless it is for a published service. The
+// ingress table runs first. It marks the connections to published services, and either DNATs them or forwards them to
+// another host.
 func floatingLayout(table string, want netstate.Floating) layout {
 	input := base(chainFloatingInput, nftables.ChainHookInput, nftables.ChainPriorityFilter, nftables.ChainTypeFilter)
 	translations := chain{name: chainFloatingNAT}

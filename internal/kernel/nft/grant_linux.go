@@ -18,9 +18,10 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// An address that a DNS answer has allowed (a grant) is stored as two kinds of set element: a permanent one for each
-// destination port, and an expiring one for the address, in setAnswered or setUsed. A packet must match both kinds.
-// Traffic refreshes only the element in setUsed, so a packet that races with a revocation cannot bring the grant back.
+// A grant is an address that a DNS answer has allowed a container to reach. It is stored as two kinds of set element.
+// Each destination port has a permanent element. The address has an expiring element, in setAnswered or setUsed. A
+// packet must match both kinds. Traffic refreshes only the element in setUsed, so a packet that races with a revocation
+// cannot bring the grant back.
 
 // portsPerBatch limits the number of DNS-allowed ports written in one batch, and so how long the batch blocks other
 // changes.
@@ -30,7 +31,8 @@ const portsPerBatch = 1024
 // socket, so Watch does not report these changes.
 func (f *Filter) Grant(grants []netstate.Grant) error { return inBatches(grants, f.grant) }
 
-// inBatches calls send with about portsPerBatch ports at a time. It does not split a grant.
+// inBatches splits the grants into batches, and calls send for each batch. The grants in one batch open or close about
+// portsPerBatch destination ports in total. A single grant is never split.
 func inBatches(grants []netstate.Grant, send func([]netstate.Grant) error) error {
 	for len(grants) > 0 {
 		count := 0

@@ -20,9 +20,9 @@ const (
 	setAdmit      = "admit"      // a host allowed to send through a tunnel, and the VNI
 	setEncrypting = "encrypting" // WireGuard links
 	setRelay      = "relay"      // ports that may get their own frames back, as input and output link
-	// setIsolate holds the bridge ports that may reach each other only through the host. Earlier releases name it
-	// "isolate". It was renamed so that, after a downgrade, an old program that runs without a daemon cannot add
-	// elements to it while the rule that enforces them may be missing.
+	// setIsolate holds the bridge ports that may reach each other only through the host. Earlier releases call this set
+	// "isolate". The new name makes a downgrade safe. An old program that runs without a daemon could otherwise add
+	// ports to the set, unaware that the rule that enforces the isolation may be missing.
 	setIsolate = "isolated"
 )
 
@@ -35,7 +35,7 @@ const (
 	chainSpoofed = "spoofed"
 )
 
-// Ports and ICMP types of messages that can reconfigure a container's neighbours.
+// UDP ports and ICMP types of the messages with which one container could change another's network configuration.
 const (
 	portDHCPServer   = 67  // RFC 2131 section 4.1
 	portDHCPv6Server = 547 // RFC 8415 section 7.2
@@ -80,16 +80,16 @@ func (o Options) replies() layout {
 	return l
 }
 
-// byLink returns the rule that dispatches on the input link. It checks the source of packets from a bridge. It drops
-// packets that a bridge hands back to their input port, which bypass all bridge rules, and packets that other hosts
-// send through WireGuard outside our tunnels.
+// byLink returns the rule that picks a verdict by the packet's input link. Packets from a bridge have their source
+// checked. Packets that a bridge hands back to their input port are dropped, because they bypass all bridge rules.
+// Packets from a WireGuard link are dropped too; an earlier rule has accepted those of our VXLAN tunnels.
 func byLink() rule {
 	return static("check packets from bridges, bridge ports and WireGuard links", meta(expr.MetaKeyIIFNAME, register1), verdictMap(setLinks))
 }
 
-// notHandedOver matches all packets except IPv4 packets on their way through an ingress tunnel to another host, which
-// have a temporary destination in 240.0.0.0/4. Their source must not be rewritten to the connection's original
-// destination: that is another host's address, and may have no route that passes the reverse path check.
+// notHandedOver matches all packets except the IPv4 packets that an ingress tunnel is about to carry to another host.
+// Those packets are recognised by their temporary destination in 240.0.0.0/4. Their source must not be rewritten to the
+// connection's original destination. That address belongs to another host, and may fail the reverse path check.
 func (f family) notHandedOver() match {
 	if f.suffix == ipv6 {
 		return nil
@@ -140,15 +140,17 @@ func isolated() rule {
 		meta(expr.MetaKeyPKTTYPE, register1), match{&expr.Cmp{Op: expr.CmpOpNeq, Register: register1, Data: []byte{unix.PACKET_HOST}}}, drop())
 }
 
-// relayedHops is the TTL given to a packet that one host relays to another, so that it is not relayed twice. Senders
-// start higher (64 is the lowest in use, RFC 1340), and there are few routers between containers.
+// relayedHops is the TTL that a host writes into a packet when it relays the packet to another host. Only packets with
+// a higher TTL are relayed, so none is relayed twice. Other packets do have a higher TTL: senders start at 64 or more
+// (RFC 1340), and there are few routers between containers.
 const relayedHops = 31
 
-// relayed returns the rules for frames that a bridge sends back out of their input port. They accept a unicast IP
-// packet only once.
+// relayed returns the rules for frames that a bridge sends back out of their input port. The rules accept a unicast IP
+// packet and lower its TTL, which marks it as relayed. They drop packets that were already relayed, and all other
+// frames.
 func relayed() []rule {
-	// IPv4 writes two bytes, because its checksum works on 16-bit words. IPv6 writes one: newer kernels refuse a write
-	// to the byte before the hop limit.
+	// To set the IPv4 TTL, write two bytes, because the header checksum is updated in 16-bit words. To set the IPv6 hop
+	// limit, write only one byte: newer kernels refuse a write to the preceding byte.
 	v4 := expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: 8, Len: 2, CsumType: expr.CsumTypeInet, CsumOffset: 10}
 	v6 := expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: 7, Len: 1}
 	return []rule{
@@ -167,8 +169,8 @@ func isUnicast() match {
 	}, equals(0)...)
 }
 
-// lowerTTL matches packets whose TTL exceeds relayedHops, and lowers it to that. The TTL is the first byte of field,
-// which is one or two bytes long.
+// lowerTTL matches packets whose TTL exceeds relayedHops, and sets their TTL to relayedHops. The "field" parameter
+// gives the one or two header bytes to write, of which the first is the TTL.
 func lowerTTL(field expr.Payload) match {
 	load := func(bytes uint32) expr.Any {
 		return &expr.Payload{Base: field.Base, Offset: field.Offset, Len: bytes, DestRegister: register1}
@@ -182,8 +184,9 @@ func lowerTTL(field expr.Payload) match {
 		&expr.Bitwise{SourceRegister: register1, DestRegister: register1, Len: 2, Mask: []byte{0, 0xff}, Xor: []byte{relayedHops, 0}}, &field)
 }
 
-// bound returns the chain that accepts only IP and ARP frames from a port's own addresses. Other protocols are of no
-// use to a container's neighbours, and could fill the bridge's forwarding database.
+// bound returns the chain that accepts an IP or ARP frame only if its source addresses are assigned to the input bridge
+// port. It drops all other protocols. They are of no use between containers, and could fill the bridge's forwarding
+// database.
 func bound() chain {
 	v4, v6 := families()[0], families()[1]
 	return chain{name: chainBound, rules: []rule{
@@ -287,9 +290,9 @@ func (f family) write(offset uint32) match {
 	if f.suffix == ipv4 {
 		return match{write}
 	}
-	// IPv6 has no header checksum, but the nftables library cannot request a transport checksum update without also
-	// requesting a header checksum update. So let the kernel write the header checksum over the flow label, and restore
-	// the label afterwards.
+	// The transport checksum needs an update. The nftables library can request that only together with an update of the
+	// header checksum, which IPv6 does not have. So let the kernel write a header checksum over the flow label, and
+	// restore the label afterwards.
 	write.CsumOffset = 2
 	label := expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: 2, Len: 2}
 	load, restore := label, label

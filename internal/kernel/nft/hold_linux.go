@@ -19,10 +19,10 @@ const (
 	knownPriority = 0xfffc << 16
 )
 
-// holding returns the two tables that drop traffic from those ports of a bridge whose containers are not identified
-// yet. Not every kernel can match on a port's bridge, so the work is split: the bridge table tags frames from known
-// ports, and the inet table drops the bridge's untagged packets. Both run after the bridge egress table and before the
-// inet one.
+// holding returns two tables that together drop traffic from a bridge's ports whose containers are not identified yet.
+// Two tables are needed because not every kernel can match on the bridge that a port belongs to. The table of family
+// bridge tags frames from identified ports. The table of family inet drops untagged packets from the given bridge. Both
+// tables run after the bridge-family egress table and before the inet egress table.
 func (o Options) holding(bridge string) (frames, packets layout) {
 	priority := func(value uint32) match { return all(meta(expr.MetaKeyPRIORITY, register1), equals(native(value)...)) }
 	frames = layout{
@@ -78,7 +78,8 @@ func (f *Filter) Hold(want *netstate.Hold, ports func() ([]string, error)) error
 	return errno.Wrap("nftables: hold new ports", errors.Join(err, f.conn.Flush()))
 }
 
-// deleteHold queues the deletion of both tables, which need not exist.
+// deleteHold queues the deletion of the two tables that drop traffic from unidentified containers. The tables need not
+// exist.
 func (f *Filter) deleteHold() {
 	frames, packets := f.options.holding("")
 	for _, table := range []*nftables.Table{frames.table, packets.table} {

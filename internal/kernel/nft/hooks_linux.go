@@ -23,8 +23,8 @@ type chainID struct {
 
 // hooks is the state of the conditional chains, whose rules are installed only while the host needs them.
 type hooks struct {
-	// causes holds the installed firewall rules whose presence decides which conditional rules are needed; see
-	// affectsNeeds.
+	// causes holds the installed firewall rules that make a conditional nftables rule necessary or unnecessary. An
+	// example is an overlay network's rule, which requires the rules that check VXLAN packets. See affectsNeeds.
 	causes map[entry]bool
 	// installed records which rules of each conditional chain are in the kernel. It is meaningless for tables that are
 	// missing or damaged.
@@ -40,8 +40,9 @@ func (l layout) conditional(yield func(chainID, chain) bool) {
 	}
 }
 
-// recognize returns which of the chain's rules are among those found in the kernel, matching them by comment. It
-// reports false if the kernel has other rules, or has them in a different order.
+// recognize compares the chain's rules, by comment, with the rules that were found in the kernel. It returns a bit set
+// of the chain's rules that are installed. The ok result is false if the kernel's chain has an unknown rule, or rules
+// in a different order.
 func (c chain) recognize(found []nftrules.Rule) (s selection, ok bool) {
 	for i, r := range c.rules {
 		if len(found) > 0 && bytes.Equal(found[0].UserData, r.userData()) {
@@ -69,8 +70,9 @@ func (c chain) reselect(conn *nftables.Conn, table *nftables.Table, from, to sel
 	}
 }
 
-// causesAfter returns what h.causes will be after a change, without modifying it. The "gone" parameter lists the
-// entries that the change removes, and "come" the entries that it adds.
+// causesAfter returns h.causes as it will be after a change: the firewall rules that decide which conditional rules are
+// needed. The "gone" parameter lists the rules that the change removes, and "come" the rules that it adds. The h.causes
+// map itself is not modified.
 func (h hooks) causesAfter(gone, come []entry) map[entry]bool {
 	if !slices.ContainsFunc(gone, affectsNeeds) && !slices.ContainsFunc(come, affectsNeeds) {
 		return h.causes
@@ -88,7 +90,8 @@ func (h hooks) causesAfter(gone, come []entry) map[entry]bool {
 	return out
 }
 
-// needsWith returns the conditions for optional rules that hold, given these entries and the host's routing.
+// needsWith returns the conditions that decide which conditional rules to install. It derives them from the given
+// firewall rules, and from whether the host routes by source address.
 func (f *Filter) needsWith(causes map[entry]bool) needs {
 	if f.routing == routingPlain {
 		return needsOf(maps.Keys(causes))
@@ -96,7 +99,7 @@ func (f *Filter) needsWith(causes map[entry]bool) needs {
 	return needsOf(maps.Keys(causes)) | needReplyRouting
 }
 
-// selections returns, for each conditional chain, the rules to install under the conditions n.
+// selections returns, for each chain with conditional rules, which rules to install while the given conditions hold.
 func (f *Filter) selections(n needs) map[chainID]selection {
 	out := make(map[chainID]selection)
 	for _, l := range f.layouts {
@@ -107,10 +110,10 @@ func (f *Filter) selections(n needs) map[chainID]selection {
 	return out
 }
 
-// widenUnseen queues the conditional rules that a change requires, for a Filter that has not read the kernel's set
-// elements. It cannot know what else is installed, so it never removes a protective rule; a later change does that once
-// the tables have been read. It returns ENOENT, and queues nothing, if a chain is damaged or was written by another
-// version.
+// widenUnseen queues the conditional rules that a change requires. It is used when the Filter has not read the kernel's
+// set elements, and so does not know which other conditions hold. It therefore never removes a rule that protects
+// containers. A later change removes unneeded rules, once the tables have been read. If a chain is damaged or was
+// written by another version, widenUnseen queues nothing and returns ENOENT.
 func (f *Filter) widenUnseen(gone, come []entry) error {
 	n := needsOf(slices.Values(come))
 	if slices.ContainsFunc(gone, func(e entry) bool { return e.intent.Kind == netstate.Guard }) {
@@ -169,8 +172,8 @@ func (f *Filter) SetSourceRouting(bySource bool) (err error) {
 	return errno.Wrap("nftables: route replies", f.routeReplies())
 }
 
-// routeReplies adds or deletes the chain that rewrites replies for source routing (needReplyRouting). It skips a
-// damaged table.
+// routeReplies adds or deletes the chain that rewrites the source of replies from published ports before routing. That
+// chain is needed only if the host routes by source address (needReplyRouting). A damaged table is left alone.
 func (f *Filter) routeReplies() error {
 	for _, l := range f.layouts {
 		for id, c := range l.conditional {

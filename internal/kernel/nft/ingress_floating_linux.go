@@ -11,9 +11,9 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Sets and chains for service ports published on a floating address, where a port may belong to a different service
-// than on the host's other addresses. They work like published port ranges: the address and ports map to a numeric tag,
-// and the backends are looked up by that tag in the same maps that ranges use.
+// Sets and chains for service ports that are published on a floating address. The same port number may belong to a
+// different service on the host's other addresses. The lookup has two steps, as for published port ranges. First the
+// address and port map to a numeric tag. Then the tag selects the backends, in the maps that port ranges also use.
 const (
 	setFloating        = "floating"        // ports at floating addresses
 	setFloatingTags    = "floatingtags"    // maps those ports to their tags
@@ -22,8 +22,9 @@ const (
 	chainFloatingTake = "take-floating"
 	chainFloatingBack = "back-floating"
 
-	// floatingPriority is the upper 16 bits of the tags that identify ports on floating addresses. The tag is stored in
-	// the packet priority, and no qdisc has a class of that number.
+	// floatingPriority is the base of the numeric tags that identify ports published on floating addresses. A tag's
+	// lower 16 bits identify the port. Rules store the tag in the packet priority; the base is chosen to match no qdisc
+	// class.
 	floatingPriority = 0xfff8 << 16
 )
 
@@ -76,8 +77,9 @@ func (l ingressLayout) floatingBack() chain {
 	return out
 }
 
-// addFloatingPort adds the set elements for a port or range published at a floating address. Its tag is a hash, so that
-// it stays the same while other ports come and go. The tags argument holds the hashes already in use.
+// addFloatingPort adds the set elements for a port or range published at a floating address. The port gets a numeric
+// tag, by which its backends are looked up. The tag is a hash of the protocol, address and port, so that it stays the
+// same while other ports come and go. The "tags" parameter holds the hashes already in use.
 func (l ingressLayout) addFloatingPort(sets map[string]elements, p netstate.IngressPort, slots []netstate.IngressSlot, tags map[uint16]bool) {
 	if p.Floating.Is6() != (l.suffix == ipv6) {
 		return

@@ -37,8 +37,8 @@ const (
 // icmp6TooBig is the ICMPv6 type of Packet Too Big (RFC 4443 section 3.2).
 const icmp6TooBig = 2
 
-// newIngressLayout returns the table for one IP family. A single inet table would have to test each packet's family in
-// rule after rule.
+// newIngressLayout returns the layout of one IP family's table for published service ports. Each family has a separate
+// table, because a shared inet table would have to test the packet's family in many rules.
 func newIngressLayout(f family, name string, want *netstate.Ingress) ingressLayout {
 	l := ingressLayout{family: f, links: want.Links, mark: markFields{want.Mask}}
 	address := nftables.TypeIPAddr
@@ -65,9 +65,9 @@ func newIngressLayout(f family, name string, want *netstate.Ingress) ingressLayo
 	return l
 }
 
-// noting returns two chains for each cluster host number, which record in the conntrack mark that a connection comes
-// from or goes to that host. The number of hosts is rounded up to a power of two, so that adding a host rarely changes
-// the table's layout.
+// noting returns two chains for each cluster host number. One chain records in the conntrack mark that a connection
+// comes from that host, and the other that it goes to that host. Chains are created for all numbers up to the next
+// power of two, so that adding a host rarely changes the table's layout.
 func (l ingressLayout) noting(hosts []netstate.IngressHost) []chain {
 	last := 7
 	for _, h := range hosts {
@@ -82,7 +82,8 @@ func (l ingressLayout) noting(hosts []netstate.IngressHost) []chain {
 	return out
 }
 
-// came returns the chain that gives a packet from a tunnel the sending host's address as its temporary source.
+// came returns the chain for packets that another host forwards here through an ingress tunnel. It temporarily replaces
+// the packet's source with that host's address, so that the packet passes the reverse path check.
 func (l ingressLayout) came() chain {
 	return chain{name: chainCame, rules: append(l.sparingTooBig(),
 		static("mark the connection with the host that forwarded it", isOriginal(), sourceMAC(), verdictMap(setFrom)),
@@ -91,8 +92,9 @@ func (l ingressLayout) came() chain {
 	)}
 }
 
-// sparingTooBig returns a rule that keeps the source address of a router's ICMPv6 Packet Too Big message from being
-// rewritten. That address could not be restored, and the ICMPv6 checksum covers it.
+// sparingTooBig returns a rule that exempts a router's ICMPv6 Packet Too Big messages from the temporary rewriting of
+// source addresses. The router's address could not be restored afterwards, which would break the ICMPv6 checksum. For
+// IPv4 it returns nil.
 func (l ingressLayout) sparingTooBig() []rule {
 	if l.suffix != ipv6 {
 		return nil
@@ -100,7 +102,8 @@ func (l ingressLayout) sparingTooBig() []rule {
 	return []rule{static("keep the source address of ICMPv6 Packet Too Big", icmp6(icmp6TooBig), bits(expr.CtKeySTATE, stateRelated), isOriginal(), leave())}
 }
 
-// back returns the chain that applies DNAT to the local backend in the connection's load-balancing slot.
+// back returns the chain that DNATs a connection for a published service port to a backend on this host. A hash of the
+// client's address and port selects the backend.
 func (l ingressLayout) back() chain {
 	return chain{name: chainBack, rules: append([]rule{static("DNAT to the local backend of the client's slot", l.slot(), inMap(setBack), match{
 		&expr.NAT{Type: expr.NATTypeDestNAT, Family: uint32(l.protocol), RegAddrMin: register1, RegProtoMin: l.afterAddress},
@@ -122,9 +125,9 @@ func (l ingressLayout) returning() chain {
 			l.nextHeader(), destinationPort(behindOne), inSet(setRanges), isLocal(&expr.Fib{FlagSADDR: true}), setOriginalZone(returningZone)),
 	}
 	if l.suffix == ipv6 {
-		// To check whether an ICMPv6 error concerns a local client, fib must look up the destination of the packet
-		// quoted in the error, but it reads only the outer header. So copy that address into the outer destination for
-		// the lookup, and then restore the outer destination from the quoted source.
+		// An ICMPv6 error concerns a local client if the packet quoted in the error has a local destination. The fib
+		// expression could test that, but it reads only the outer header. So copy the quoted destination into the outer
+		// destination for the lookup. Afterwards, restore the outer destination from the quoted packet's source.
 		quoted := func(offset uint32) match {
 			const icmpHeader = 8
 			return match{&expr.Payload{Base: expr.PayloadBaseTransportHeader, Offset: icmpHeader + offset, Len: l.bytes, DestRegister: register1}}
@@ -173,8 +176,9 @@ func (l ingressLayout) deciding() []chain {
 	}
 }
 
-// routing returns the chains that give packets the temporary addresses by which they are routed to other hosts. The
-// host's other traffic has no connection mark, and enters none of the regular (non-base) chains.
+// routing returns the chains that steer service packets to other cluster hosts. They temporarily replace a packet's
+// destination with an address that is routed to the right host. Other traffic lacks our conntrack mark, and passes only
+// through the base chains.
 func (l ingressLayout) routing() []chain {
 	const in, out = "marked-in", "marked-out"
 	to := static("route to the host that the connection mark names",
@@ -198,7 +202,8 @@ func (l ingressLayout) routing() []chain {
 // from other traffic, including untracked packets.
 func (l ingressLayout) marked() match { return bits(expr.CtKeyMARK, l.mark.mask) }
 
-// restoring returns the base chains that restore packets' real addresses after routing.
+// restoring returns the base chains that run after routing. They undo the temporary address rewrites by which service
+// packets are routed to and from other hosts.
 func (l ingressLayout) restoring(mtu int) []chain {
 	const headerTCP = 20 // RFC 9293 section 3.1
 	const forward, leaving = "marked-forward", "marked-leave"
@@ -238,8 +243,9 @@ func (l ingressLayout) trueSource() chain {
 	)}
 }
 
-// writeAddress writes a temporary address into the packet, or restores the real one. It leaves the transport checksum alone,
-// which is correct again after the restore and is not checked before.
+// writeAddress overwrites the IP address at the given header offset, to set a temporary address or to restore the real
+// one. It does not update the transport checksum. Nothing verifies that checksum while the temporary address is in
+// place, and restoring the real address makes it correct again.
 func (f family) writeAddress(offset uint32) match {
 	write := &expr.Payload{OperationType: expr.PayloadWrite, Base: expr.PayloadBaseNetworkHeader, Offset: offset, Len: f.bytes, SourceRegister: register1}
 	if f.suffix == ipv4 { // the kernel verifies the IPv4 header checksum if the packet came through br_netfilter
@@ -264,15 +270,16 @@ func (l ingressLayout) compareLink(link expr.MetaKey, op expr.CmpOp) match {
 	return append(meta(link, register1), &expr.Cmp{Op: op, Register: register1, Data: name})
 }
 
-// slotSeed is the hash seed that makes all hosts choose the same slot. Without a seed the kernel picks a random one for
-// each rule.
+// slotSeed seeds the load-balancing hash, so that all hosts hash a connection to the same slot. Without a seed, the
+// kernel would pick a random seed for each rule.
 const slotSeed = 1
 
 // slot loads the protocol, the destination port, and a slot number hashed from the source address and port.
 func (l ingressLayout) slot() match { return l.slotBy(destinationPort(behindOne)) }
 
-// slotBy loads a map key of three fields: the protocol, the value that the given expression loads, and a slot number
-// hashed from the source address and port.
+// slotBy loads the key for a map of backends. The key's three fields are the protocol, a value that identifies the
+// service, and a load-balancing slot. The "second" expression loads the second field. The slot is a hash of the source
+// address and port.
 func (l ingressLayout) slotBy(second match) match {
 	const chooser = unix.NFT_REG32_08 // past the registers of the map's key
 	sourcePort := &expr.Payload{Base: expr.PayloadBaseTransportHeader, Offset: offsetSourcePort, Len: 2, DestRegister: chooser + l.bytes/4}
@@ -314,8 +321,8 @@ func (m markFields) is(value, mask uint32) match {
 	return append(match{&expr.Ct{Key: expr.CtKeyMARK, Register: register1}, and(register1, mask)}, equals(native(value)...)...)
 }
 
-// set writes a number into our bits of the conntrack mark, and keeps the other bits. The number says where the
-// connection's backend or client is; see markFields.
+// set writes a number into our bits of the conntrack mark, and keeps the other bits. The number identifies the cluster
+// host that the connection is forwarded to or from; see markFields for the encoding.
 func (m markFields) set(units uint32) match {
 	return match{
 		&expr.Ct{Key: expr.CtKeyMARK, Register: register1},

@@ -19,7 +19,8 @@ import (
 type Ingress struct {
 	// Table is the table's name, in families ip and ip6.
 	Table string
-	// Filter is the name (Options.Table) of the [Filter] whose nflog group logs the packets that these tables drop.
+	// Filter is the table name (Options.Table) of the host's [Filter]. The name determines the nflog group to which the
+	// ingress tables log the packets that they drop.
 	Filter string
 	// made caches the tables that this process has written, by IP family.
 	made [2]madeIngress
@@ -81,8 +82,9 @@ func (i *Ingress) layout(f family, want *netstate.Ingress) ingressLayout {
 		l.addFloating()
 	}
 	if want.IPv4Only && f.suffix == ipv6 {
-		// Services are IPv4-only, so the IPv6 table keeps just one base chain, which drops new connections from a
-		// tunnel in case somebody enables IPv6 on it. That chain sees only the first packet of each connection.
+		// Services are IPv4-only, so the IPv6 table keeps just one base chain. That chain drops new connections from an
+		// ingress tunnel, in case somebody enables IPv6 on the tunnel. It sees only the first packet of each
+		// connection.
 		l.chains = slices.DeleteFunc(l.chains, func(c chain) bool { return c.hook != nil && c.name != chainDecideIn })
 	}
 	if slices.ContainsFunc(want.Filters, func(filter netstate.Intent) bool { return filter.Is6() == (f.suffix == ipv6) }) {
@@ -112,7 +114,8 @@ func (i *Ingress) apply(opened socket, f family, state *madeIngress, want *netst
 	conn := opened.conn
 	if want == nil {
 		*state = madeIngress{}
-		// Most hosts have no table, and a deletion holds up other changes for some 15 ms.
+		// Check that the table exists before deleting it. Most hosts do not have it, and a deletion blocks other
+		// nftables changes for about 15 ms.
 		if there, err := hasChain(f.protocol, i.Table, chainBack); !there {
 			return false, err
 		}

@@ -9,10 +9,10 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Sets and chains for published port ranges. A range is one interval element, which maps to a numeric tag. Its backends
-// are in hash maps keyed by that tag, so a change of backends rewrites no interval. The tag is passed between the two
-// lookups in the priority field of the connection's first packet, because the nft program cannot list a lookup that
-// uses the result of another.
+// Sets and chains for published port ranges. A packet's backend is found in two lookups. The first maps the destination
+// port to a numeric tag, with one interval element per range. The second maps the tag to a backend in a hash map, so a
+// change of backends rewrites no interval. Between the lookups, the tag is kept in the priority of the connection's
+// first packet. That is needed because the nft program cannot list a lookup that uses the result of another.
 const (
 	setRanges         = "ranges"         // all ranges, also those that only other hosts publish
 	setRangeTags      = "rangetags"      // maps those ranges to their tags
@@ -23,8 +23,9 @@ const (
 	setShiftedBack    = "shiftedback"    // like setRangeBack, for ranges whose backends use other ports
 	setShiftedPorts   = "shiftedports"   // maps each port of those ranges to the backends' port; nftables cannot add
 
-	// rangePriority is added to a range's first port to form its tag, which is stored in the packet priority. No qdisc
-	// has a class of that number.
+	// rangePriority is the base of the numeric tags that identify published port ranges. A range's tag is this base
+	// plus the range's first port. Rules store the tag in the packet priority; the base is chosen to match no qdisc
+	// class.
 	rangePriority = 0xfff9 << 16
 )
 
@@ -45,7 +46,8 @@ func rangeShapes(address nftables.SetDatatype) []setShape {
 // trackedPort loads the protocol and the destination port as the key of an interval set.
 func trackedPort() match { return all(trackedProtocol(), destinationPort(behindOne)) }
 
-// tagRange matches packets to a published range, and writes its tag into their priority.
+// tagRange matches packets to a published port range. It stores the number that identifies the range (its tag) in the
+// packet's priority.
 func tagRange() match {
 	return all(trackedPort(), inMap(setRangeTags), match{&expr.Meta{Key: expr.MetaKeyPRIORITY, SourceRegister: true, Register: register1}})
 }
@@ -84,8 +86,9 @@ func (l ingressLayout) addRange(sets map[string]elements, p netstate.IngressPort
 	}
 }
 
-// addTaggedSlots adds the map elements for the load-balancing slots of the port range with the given tag. It returns
-// the offset of the backends' ports from the published ones.
+// addTaggedSlots adds the map elements that assign each load-balancing slot of a published port range to a backend. The
+// "tag" parameter is the number that identifies the range in those maps. The result is the backends' port number minus
+// the published port number.
 func addTaggedSlots(sets map[string]elements, p netstate.IngressPort, tag []byte, slots []netstate.IngressSlot) (shift uint16) {
 	protocol := number(p.Protocol)
 	for number, slot := range slots {

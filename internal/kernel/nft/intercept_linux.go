@@ -27,8 +27,8 @@ type baseChain struct {
 	rules    []rule
 }
 
-// layouts returns the preferred chains of the table, and then the fallback for a kernel that has no tproxy or refuses
-// payload writes.
+// layouts returns two alternative lists of chains for the table. The first is preferred. The second uses DNAT, and is
+// the fallback for a kernel that has no tproxy or refuses rules that write into packets.
 func (i Intercept) layouts() [][]baseChain {
 	filter, output, ports := nftables.ChainTypeFilter, nftables.ChainHookOutput, i.chain()
 	translate := baseChain{"translate-" + ports, nftables.ChainTypeNAT, output, priorityOffset(nftables.ChainPriorityNATDest, -10), i.translation()}
@@ -43,9 +43,9 @@ func (i Intercept) layouts() [][]baseChain {
 	}, {translate}}
 }
 
-// ownQueries returns the rule that lets dnet's own queries, recognised by their packet priority, reach the container
-// engine's DNS server. A container could forge that priority but gains nothing: where this rule is used, the container
-// may query that server anyway.
+// ownQueries returns the rule that lets dnet's own DNS queries reach the container engine's DNS server. The rule
+// recognises them by their packet priority. A container could forge that priority but would gain nothing, because the
+// rule is installed only in containers that may query the engine's server anyway.
 func ownQueries() rule {
 	return static("accept queries that dnet forwards to the engine's DNS server", meta(expr.MetaKeyPRIORITY, register1), equals(native(CheckedPriority)...), accept())
 }
@@ -67,8 +67,9 @@ func (i Intercept) steering() []rule {
 	return out
 }
 
-// replies returns the rule that rewrites the source port of UDP replies. TCP needs none: an accepted socket has the
-// port that the engine's DNAT chose, so conntrack translates its replies.
+// replies returns the rule that rewrites the source port of our DNS server's UDP replies to the port that the client
+// queried. TCP needs no such rule. An accepted TCP socket keeps the port that the container engine's DNAT chose, so
+// conntrack translates the replies.
 func (i Intercept) replies() []rule {
 	v4 := families()[0]
 	return []rule{static("rewrite the source port of replies to the port that the client queried",
@@ -77,8 +78,9 @@ func (i Intercept) replies() []rule {
 		match{&expr.Notrack{}, immediate(port(i.Port)), writePort(offsetSourcePort, offsetChecksumUDP)})}
 }
 
-// guard returns the rules that make the container engine's DNS server unreachable. They exempt no packet, because with
-// CAP_NET_RAW a container can forge any address, mark or priority.
+// guard returns the rules that block queries to the container engine's DNS server, which would bypass egress policies.
+// Even our own queries are blocked, because a container with CAP_NET_RAW could forge any address, mark or priority that
+// exempted them.
 func (i Intercept) guard() []rule {
 	v4 := families()[0]
 	out := []rule{static("accept packets to other addresses", v4.address(v4.destination, register1), differs(i.Address.AsSlice()...), accept())}
@@ -110,8 +112,8 @@ func (i Intercept) Apply() (closeSocket func() error, err error) {
 func (i Intercept) Present() (there bool, err error) {
 	layouts := i.layouts()
 	if i.Mode == netstate.RedirectOff {
-		// Accept leftover tproxy rules even though the redirect is off: they do nothing once our sockets are closed,
-		// and deleting them would delay each container's stop.
+		// The redirect is turned off, but treat a leftover table of tproxy rules as correct. Those rules do nothing
+		// once our DNS sockets are closed, and deleting them would slow down stopping a container.
 		if there, err = i.has(layouts[0]); there || err != nil {
 			return there, err
 		}

@@ -98,18 +98,17 @@ func describe(to io.Writer, e expr.Any) {
 	_, _ = fmt.Fprintf(to, "%T %+v;", e, e)
 }
 
-// make queues the creation of the table with its sets and chains. It replaces any existing table of that name, which is
-// outdated or incomplete.
+// make queues the creation of the table with its sets and chains. Any existing table of the same name is replaced.
 func (l layout) make(conn *nftables.Conn, sets map[string]*nftables.Set) { l.makeFor(conn, sets, 0) }
 
-// makeFor queues the creation of the table, replacing any existing one. It includes the conditional rules that n calls
-// for.
+// makeFor queues the creation of the table, replacing any existing one. It includes a conditional rule only if the
+// given conditions call for that rule.
 func (l layout) makeFor(conn *nftables.Conn, sets map[string]*nftables.Set, n needs) {
 	conn.AddTable(l.table)
 	conn.DelTable(l.table)
 	conn.AddTable(l.table)
 	for _, shape := range l.shapes {
-		// Only sets with elements can fail here.
+		// Ignore the error: AddSet can fail only when it is given elements.
 		_ = conn.AddSet(sets[shape.name], nil)
 	}
 	for _, c := range l.chains {
@@ -141,8 +140,8 @@ func (l layout) whole(conn *nftables.Conn, socket *netlink.Conn) (bool, error) {
 	return l.inspect(conn, socket, make(map[chainID]selection))
 }
 
-// inspect reports whether the table exists with all its required chains and rules. It also fills the "installed" map
-// with the rules that each conditional chain has in the kernel.
+// inspect reports whether the table exists with all its required chains and rules. For each chain whose rules are
+// conditional, it also records in the "installed" map which of those rules the kernel has.
 func (l layout) inspect(conn *nftables.Conn, socket *netlink.Conn, installed map[chainID]selection) (bool, error) {
 	tables, err := conn.ListTablesOfFamily(l.table.Family)
 	if err != nil {

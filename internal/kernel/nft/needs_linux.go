@@ -9,12 +9,13 @@ import (
 // Every base chain adds a cost to each packet at its hook, whatever its rules are. So some rules are conditional: they
 // are installed only while the host needs them, and a base chain without rules is not installed at all.
 //
-// A packet can see one nftables generation at one hook and the next generation at a later hook. A conditional rule must
-// therefore meet two requirements. It must match nothing unless the set elements that require it exist. It must also be
-// added and removed in the same batch as those elements. A packet that misses the rule then gets the verdict that it
-// would get from an empty set.
+// A ruleset update can take effect while a packet is between two hooks. To make that safe, a conditional rule must meet
+// two requirements. First, it must match nothing until the set elements that it enforces exist. Second, it must be
+// added and removed in the same batch as those elements. A packet that passes a hook without the rule is then treated
+// exactly as if the set were empty.
 
-// needs is a bit set of conditions on the host, each of which requires some optional rules to be installed.
+// needs is a bit set of conditions, such as "the host has VXLAN tunnels". Each condition enables some nftables rules
+// that are otherwise not installed.
 type needs uint8
 
 const (
@@ -25,16 +26,17 @@ const (
 	needIsolation
 	needRelay
 	needClientFilter
-	// needStrict4 and needStrict6 are set if, for some bridge, the forward chain drops even established connections of
-	// that IP family.
+	// needStrict4 and needStrict6 are set if some bridge's IPv4 or IPv6 traffic must be filtered even after a
+	// connection is established. The forward chain then cannot simply accept all established connections.
 	needStrict4
 	needStrict6
-	// needReplyRouting is set if the host has routes or routing rules that select by source address. Unlike the other
-	// conditions, it does not follow from any firewall rule, and the rules that it enables drop nothing.
+	// needReplyRouting is set if the host has routes or routing rules that select by source address. It is the only
+	// condition that is not derived from firewall rules. The nftables rules that it enables only rewrite replies, and
+	// drop nothing.
 	needReplyRouting
 )
 
-// strict returns needStrict4 or needStrict6.
+// strict returns needStrict6 for IPv6, and needStrict4 for IPv4.
 func strict(ipv6 bool) needs {
 	if ipv6 {
 		return needStrict6
@@ -42,7 +44,8 @@ func strict(ipv6 bool) needs {
 	return needStrict4
 }
 
-// needOf returns the conditions that one firewall rule sets, without regard to other rules.
+// needOf returns the conditions, such as needTunnels, that hold while the given firewall rule is installed. It ignores
+// the effect of other firewall rules.
 func needOf(i netstate.Intent) needs {
 	switch i.Kind {
 	case netstate.Loopback:
@@ -70,7 +73,7 @@ func needOf(i netstate.Intent) needs {
 // affectsNeeds reports whether an entry can influence which conditional rules are installed.
 func affectsNeeds(e entry) bool { return needOf(e.intent) != 0 || e.intent.Kind == netstate.Guard }
 
-// needsOf returns the conditions that the entries set when taken together.
+// needsOf returns the conditions, such as needTunnels, that hold while all the given firewall rules are installed.
 func needsOf(entries iter.Seq[entry]) (out needs) {
 	var loopbacks []string
 	guarded := make(map[string]bool)
@@ -105,10 +108,12 @@ func (r rule) exceptFor(n needs) rule {
 	return r
 }
 
-// selection has a bit for each installed rule of a conditional chain, by its index. Zero means that the chain does not exist.
+// selection is a bit set that says which of a chain's conditional rules are installed. Bit i stands for the rule at
+// index i. Zero means that the chain does not exist.
 type selection uint64
 
-// conditions returns all conditions that the chain's rules depend on. The chain is conditional if there are any.
+// conditions returns the union of the conditions that decide whether the chain's rules are installed. Zero means that
+// all of its rules are always installed.
 func (c chain) conditions() (out needs) {
 	for _, r := range c.rules {
 		out |= r.when | r.unless
@@ -116,10 +121,10 @@ func (c chain) conditions() (out needs) {
 	return out
 }
 
-// wanted reports whether the rule should be installed under the conditions n.
+// wanted reports whether the rule should be installed while the given conditions hold.
 func (r rule) wanted(n needs) bool { return (r.when == 0 || r.when&n != 0) && r.unless&n == 0 }
 
-// selectFor returns which of the chain's rules should be installed under the conditions n.
+// selectFor returns a bit set of the chain's rules that should be installed while the given conditions hold.
 func (c chain) selectFor(n needs) (out selection) {
 	for i, r := range c.rules {
 		if r.wanted(n) {
@@ -129,9 +134,9 @@ func (c chain) selectFor(n needs) (out selection) {
 	return out
 }
 
-// widen takes the set s of a chain's installed rules, and returns the smallest modification of it that is safe under
-// the conditions n. It adds the rules that n requires and removes those that n forbids, but keeps rules that other
-// conditions may require.
+// widen takes a bit set of the chain's installed rules, and returns it with the fewest changes that the given
+// conditions demand. It adds the rules that those conditions require, and removes the rules that they forbid. It keeps
+// all other installed rules, because other conditions may require them.
 func (c chain) widen(s selection, n needs) selection {
 	for i, r := range c.rules {
 		switch {

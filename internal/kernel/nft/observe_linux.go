@@ -71,7 +71,8 @@ func (f *Filter) parts() []netstate.Part {
 	return netstate.IntentParts(slices.Values(all), entry.split)
 }
 
-// noteChanges starts recording Apply's changes in f.changed. It returns false if there is no cached state yet.
+// noteChanges makes Apply record the firewall rules that it adds or removes, in f.changed. If the kernel's rules are
+// not cached yet, noteChanges does nothing and returns false.
 func (f *Filter) noteChanges() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -110,7 +111,8 @@ type contents struct {
 	installed map[chainID]selection
 }
 
-// differs reports whether any conditional chain of an intact table has different rules than the argument lists.
+// differs reports whether the conditional rules that were read from the kernel differ from those in the "installed"
+// map. It ignores damaged tables.
 func (c contents) differs(installed map[chainID]selection) bool {
 	for id, s := range c.installed {
 		if !c.broken[id.table.Name] && installed[id] != s {
@@ -165,8 +167,8 @@ func (f *Filter) read(s socket, into contents) error {
 	return nil
 }
 
-// breakUnsafe marks as broken each table that lacks a conditional rule required by the conditions n, or has one that
-// they forbid. It reports whether it marked any.
+// breakUnsafe checks the tables' conditional rules against the given conditions. It adds a table to there.broken if the
+// table lacks a required rule or has a forbidden one. It reports whether it added any table.
 func (f *Filter) breakUnsafe(there contents, n needs) (found bool) {
 	if there.broken[f.options.Table+guardSuffix] {
 		n &^= needLoopback // it is unknown which bridges the guard table protected
@@ -195,7 +197,8 @@ func (f *Filter) countAll(s socket, broken map[string]bool) (map[entry]int, erro
 	return found, nil
 }
 
-// count reads a set, and increments found for the entry that each element's comment names.
+// count reads a set and counts its elements per firewall rule, adding the counts to the "found" map. An element's
+// comment names the firewall rule that the element belongs to.
 func (s socket) count(set *nftables.Set, found map[entry]int) error {
 	elements, err := s.conn.GetSetElements(set)
 	for _, e := range elements {

@@ -67,14 +67,15 @@ func hasChain(family byte, table, chain string) (bool, error) {
 	return err == nil, err
 }
 
-// make replaces the table with one that has these chains.
+// make creates the redirect's table with the given chains, replacing any existing table.
 func (r Redirect) make(chains ...baseChain) (closeSocket func() error, err error) {
 	conn, err := nftables.New(nftables.AsLasting())
 	if err != nil {
 		return nil, err
 	}
 	table := &nftables.Table{Name: r.Table, Family: nftables.TableFamilyIPv4}
-	// First try without deleting: a new namespace has no table, and deleting one is slow.
+	// First try to create the table without deleting an old one. A new namespace has no old table, and a deletion is
+	// slow.
 	for _, replace := range []bool{false, true} {
 		if replace {
 			conn.AddTable(table)
@@ -98,7 +99,8 @@ func (r Redirect) make(chains ...baseChain) (closeSocket func() error, err error
 	return conn.CloseLasting, nil
 }
 
-// translation returns the DNAT rules that are used if the kernel refuses payload writes.
+// translation returns rules that implement the redirect with DNAT. They are the fallback for kernels that refuse rules
+// that rewrite ports directly in the packet.
 func (r Redirect) translation() []rule {
 	v4 := families()[0]
 	var out []rule

@@ -47,8 +47,8 @@ const (
 	// maxFlows is the maximum number of remembered flows per IP family, for all ports together. Each takes about 150
 	// bytes.
 	maxFlows = 1 << 19
-	// askedEach and askedAtOnce are the rate per second and the burst at which new flows from one bridge port are
-	// remembered. They limit one port to about an eighth of maxFlows.
+	// askedEach is the maximum number of new flows per second that are remembered for one bridge port, and askedAtOnce
+	// is the maximum burst. Together they limit one port to about an eighth of maxFlows.
 	askedEach, askedAtOnce = 1000, 1000
 )
 
@@ -115,18 +115,20 @@ func (o Options) restrictions() layout {
 	return l
 }
 
-// answerPriority is the packet priority that tags replies from published ports. The inet table, where conntrack can
-// identify them, sets it, and the bridge table reads it. Its low bits are the same as in ordinary packets, and no qdisc
-// has a class with that number.
+// answerPriority is the packet priority that tags replies from published ports. The inet table identifies those replies
+// with conntrack and sets the tag, and the bridge table reads the tag. The value's low bits are the same as in ordinary
+// packets, and the value matches no qdisc class.
 const answerPriority = 0xfffe << 16
 
-// CheckedPriority is the socket priority (SO_PRIORITY) that exempts a connection of the host from policies. Setting it takes
-// CAP_NET_ADMIN or CAP_NET_RAW on the host, and a veth resets it.
+// CheckedPriority is the socket priority (SO_PRIORITY) that exempts a connection made by the host from network
+// policies. Setting this priority on the host requires CAP_NET_ADMIN or CAP_NET_RAW. A container cannot pass it in,
+// because a packet's priority is reset when it crosses a veth.
 const CheckedPriority = 0x7ffd << 16
 
-// published returns the layout of the inet policy table. It holds the allow lists of published ports, and tags replies
-// from ports that other containers on the bridge publish. The tag is needed because, with br_netfilter, the bridge
-// forwards such a reply before its NAT is fully undone, so it would match no remembered flow.
+// published returns the layout of the policy table of family inet, which has two jobs. It enforces the client allow
+// lists of published ports. It also tags replies from a published port, so that the bridge table accepts them for a
+// client on the same bridge. With br_netfilter, the bridge forwards such a reply before its NAT is fully undone, so
+// without the tag the reply would match no remembered flow.
 func (o Options) published() layout {
 	l := layout{
 		table: &nftables.Table{Name: o.Table + policySuffix, Family: tableFamily}, only: netstate.Intent.Restricts,
@@ -137,39 +139,43 @@ func (o Options) published() layout {
 	return l
 }
 
-// setPriority writes the packet's priority. It is zero in packets that come from containers.
+// setPriority sets the packet's priority to the given value. Packets from containers arrive with priority zero.
 func setPriority(value uint32) match {
 	return match{&expr.Immediate{Register: register1, Data: native(value)}, &expr.Meta{Key: expr.MetaKeyPRIORITY, SourceRegister: true, Register: register1}}
 }
 
-// policyAt loads a set key of two fields: a policy's index (place) and a link's name. The nft program cannot load a
-// constant into a key. As a workaround the rule loads the packet mark, masks it to zero and XORs in the index, which
-// nft accepts only for the first field of a key.
+// policyAt loads a set key that identifies one of a link's policies. The key's fields are the policy's index, given in
+// the "place" parameter, and the link's name.
+//
+// The nft program cannot load a constant into a key. As a workaround, the rule loads the packet mark, masks it to zero
+// and XORs in the index. nft accepts this only in the first field of a key.
 func policyAt(link expr.MetaKey, place int) match {
 	return all(meta(expr.MetaKeyMARK, register1), match{
 		&expr.Bitwise{SourceRegister: register1, DestRegister: register1, Len: 4, Mask: native(0), Xor: native(uint32(place))},
 	}, meta(link, behindOne))
 }
 
-// choose returns a rule that selects the bridge port's policy with the given index, for the rules of byPolicy. It
-// stores the policy's number in the packet's priority, because the nft program cannot list a rule that uses a map's
-// result in another lookup. That is safe because no qdisc has seen the packet yet.
+// choose returns a rule that looks up one of the output bridge port's policies by index, and stores that policy's
+// number in the packet's priority. The rules from byPolicy read the number there. This detour is needed because the nft
+// program cannot list a rule that uses a map's result in another lookup. Overwriting the priority is safe, because no
+// qdisc has seen the packet yet.
 func choose(place int) rule {
 	return static("select the port's next policy", policyAt(expr.MetaKeyOIFNAME, place), inMap(setPolicies), match{
 		&expr.Meta{Key: expr.MetaKeyPRIORITY, SourceRegister: true, Register: register1},
 	})
 }
 
-// byPolicy returns a rule that accepts a packet if the selected policy permits both its source address, which is looked
-// up in the named set, and its destination port.
+// byPolicy returns a rule that accepts a packet if an inbound policy permits both its source address and its
+// destination port. The policy's number must already be in the packet's priority. The source address is looked up in
+// the named set.
 func (f family) byPolicy(comment, set string) rule {
 	return static(comment, etherType(f.etherType()),
 		meta(expr.MetaKeyPRIORITY, register1), f.address(f.source, behindOne), inSet(set+f.suffix), jump(chainPorts))
 }
 
-// destinations returns the name of the set of permitted ports for a protocol. Each protocol has its own set, because an
-// interval key that includes the protocol would have to load it from conntrack (see trackedProtocol), which is not
-// available in the bridge family.
+// destinations returns the name of the set that holds the permitted destination ports for a protocol. Each protocol has
+// a separate set. A shared interval set would need the protocol in its key, loaded from conntrack (see
+// trackedProtocol), and conntrack is not available in the bridge family.
 func destinations(protocol netstate.Protocol) string {
 	if protocol == netstate.TCP {
 		return setDestination
@@ -177,7 +183,8 @@ func destinations(protocol netstate.Protocol) string {
 	return setDestination + "-" + protocol.String()
 }
 
-// permittedPorts returns the chain that accepts the chosen policy's protocols and ports.
+// permittedPorts returns the chain that accepts a packet if an inbound policy permits its protocol and destination
+// port. The policy's number must already be in the packet's priority.
 func permittedPorts() chain {
 	policy, permit := meta(expr.MetaKeyPRIORITY, register1), all(setPriority(0), accept())
 	c := chain{name: chainPorts, rules: []rule{static("accept if the policy allows all protocols", policy, inSet(setAllowAll), permit)}}
@@ -197,11 +204,12 @@ func (f family) etherType() uint16 {
 	return unix.ETH_P_IP
 }
 
-// forwarded returns the chain for frames from another port of the same bridge, whose source address cannot be spoofed.
+// forwarded returns the chain that applies inbound policies to frames from another port of the same bridge. The source
+// address of such a frame cannot be spoofed.
 func forwarded() chain { return judge(chainForwarded, setNeighbour, goTo(chainPermitted)) }
 
-// permitted returns the chain that checks the source against the policies' address ranges, and drops the packet if none
-// permits it.
+// permitted returns the chain that checks a packet's source address against the address ranges in the receiver's
+// inbound policies. The packet is dropped if no policy permits it.
 func permitted() chain { return judge(chainPermitted, setPermitted, goTo(chainDenied)) }
 
 // denied returns the chain that drops a packet. It counts the drop for each of the port's policies, since none of them
@@ -222,8 +230,9 @@ func isMulticast() match {
 	return out
 }
 
-// judge returns a chain that tries each of the bridge port's policies, looking up the source address in the named set.
-// The "otherwise" parameter is the verdict for a packet that no policy accepts.
+// judge returns a chain that tries each inbound policy of the receiving bridge port in turn. The "set" parameter names
+// the set that holds each policy's permitted source addresses. The "otherwise" parameter is the verdict for a packet
+// that no policy accepts.
 func judge(name, set string, otherwise match) chain {
 	c := chain{name: name}
 	for place := range netstate.MostPolicies {
@@ -327,8 +336,9 @@ func (f family) conversation(link expr.MetaKey, address, there, here uint32) mat
 	return append(f.portless(link, address), load(there, protocol+1), load(here, protocol+2))
 }
 
-// portless loads a link's name, the remote address and the protocol. It uses the name because a saved ruleset with a
-// link index loads only while the link exists.
+// portless loads a flow key without port numbers: a link's name, the remote IP address and the protocol. The key has
+// the link's name rather than its index, because a saved ruleset that contains an index can be loaded only while that
+// link exists.
 func (f family) portless(link expr.MetaKey, address uint32) match {
 	return all(meta(link, register1), f.address(address, behindName), meta(expr.MetaKeyL4PROTO, behindName+f.bytes/4))
 }

@@ -29,8 +29,9 @@ func (l layout) reloaded(socket *netlink.Conn) (bool, error) {
 const (
 	// loadableComment is the longest comment that the nft program loads, in bytes.
 	loadableComment = 128
-	// shortened marks a truncated owner name in an element's comment. The rest of the name follows the comment after a
-	// zero byte, where the nft program stops reading.
+	// shortened is appended to the name of a network or endpoint that was truncated to fit into a set element's
+	// comment. The rest of the name is stored at the end of the comment, after a zero byte at which the nft program
+	// stops reading.
 	shortened = "~"
 )
 
@@ -51,8 +52,9 @@ func (e entry) comment() string {
 	return e.owner[:shown] + shortened + text + "\x00" + e.owner[shown:]
 }
 
-// parseComment decodes an element's comment. It fails for interval ends, for other programs' elements, and if reloading
-// a saved ruleset has truncated the owner.
+// parseComment recovers a firewall rule and its owner from a set element's comment. It returns false for an element
+// that ends an interval, and for another program's element. It also returns false if part of the owner's name was lost
+// when a saved ruleset was reloaded.
 func parseComment(comment string) (e entry, ok bool) {
 	visible, rest, complete := strings.Cut(comment, "\x00")
 	owner, text, _ := strings.Cut(visible, ": ")

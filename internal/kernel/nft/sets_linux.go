@@ -32,7 +32,8 @@ type setShape struct {
 	// learned is the maximum size of a dynamic set, whose elements are added by rules and later expire. It is zero for
 	// other sets.
 	learned uint32
-	// untimed means that a dynamic set has no timeout, because each element's expression removes it.
+	// untimed is set for a dynamic set whose elements have no timeout. The kernel instead removes an element when the
+	// expression attached to it, such as "ct count", has nothing left to track.
 	untimed bool
 }
 

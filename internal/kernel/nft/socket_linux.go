@@ -65,7 +65,8 @@ func (s *socket) prepare() error {
 // a few hundred of them overflow the receive buffer, after the kernel has committed the batch.
 type passthrough struct {
 	to *netlink.Conn
-	// acks is how many acknowledgements the library still expects for a batch that has succeeded.
+	// acks is the number of acknowledgements that the nftables library has yet to read for a successful batch. The
+	// kernel sent none, so passthrough supplies them.
 	acks int
 }
 
@@ -179,8 +180,8 @@ func (p *passthrough) ReceiveIter() iter.Seq2[netlink.Message, error] {
 	}
 }
 
-// cause unwraps a netlink.OpError. The library's connection wraps our errors in one again, which would repeat the
-// operation's name.
+// cause returns the error inside a netlink.OpError, or err itself. The netlink library wraps the errors that we return
+// in another OpError, so the message would otherwise name the operation twice.
 func cause(err error) error {
 	if op := (*netlink.OpError)(nil); errors.As(err, &op) {
 		return op.Err

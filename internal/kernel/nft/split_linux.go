@@ -9,9 +9,9 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// onlyAllows reports whether a firewall rule can only let more packets through, never fewer. Only such rules come in
-// thousands, and [Filter.commitInSteps] may spread them over several batches. It applies all other rules in one atomic
-// batch.
+// onlyAllows reports whether a firewall rule can only let more packets through, never fewer. These are the only rules
+// that come in thousands. [Filter.commitInSteps] may spread them over several batches, but applies all other rules in
+// one atomic batch.
 func onlyAllows(e entry) bool {
 	switch e.intent.Kind {
 	case netstate.Reach, netstate.Permit, netstate.PermitPorts, netstate.AllowClients, netstate.Sender, netstate.Admit, netstate.Publish, netstate.Open:
@@ -44,9 +44,9 @@ func (f *Filter) commitInSteps(gone, come []entry) error {
 		after[e.intent.PolicyNumber] = true
 	}
 	last, revoked := partition(revoked, func(e entry) bool { return e.intent.PolicyNumber != 0 && !after[e.intent.PolicyNumber] })
-	// Add the allow rules of new policies before the atomic batch. The exception is when another version may have left
-	// a table (f.remnant) that still enforces a policy. Whichever batch comes first replaces that table, so the atomic
-	// batch must then be the first.
+	// Add the allow rules of new policies first, ahead of the atomic batch that puts those policies in force. Skip this
+	// step if another version may have left a policy table in the kernel (f.remnant). The first batch replaces that
+	// table, so its policies would not be enforced until the atomic batch ran.
 	ahead, granted := partition(granted, func(e entry) bool { return e.intent.PolicyNumber != 0 && !before[e.intent.PolicyNumber] && !f.remnant })
 
 	remove := func(some []entry) error { return f.commitBatch(some, nil) }

@@ -37,24 +37,27 @@ const (
 )
 
 const (
-	// traceLogRate is the rate per second, and the burst, of connections logged for one port and direction.
+	// traceLogRate is the maximum number of connections per second that are logged for one bridge port and direction.
+	// It is also the burst size.
 	traceLogRate = 20000
 	// knownTime is how long an idle flow is remembered (nf_conntrack_udp_timeout).
 	knownTime = 30 * time.Second
 	// maxTracedFlows is the maximum number of remembered flows per IP family. Each takes about 150 bytes.
 	maxTracedFlows = 1 << 17
-	// tracePriority runs after all filter chains and br_netfilter.
+	// tracePriority is the priority of the chains that log connections. They run after all filter chains and after
+	// br_netfilter.
 	tracePriority   = 250
 	icmpEchoRequest = 8
 )
 
-// traces is the state of the trace table. Only this socket can change the table, so it is never read back.
+// traces is the state of the trace table, which logs new connections. Only the Filter's own netlink socket can change
+// that table, so its contents never need to be read back from the kernel.
 type traces struct {
 	present map[entry]bool
 	// table and sets are nil while no port is traced.
 	table *nftables.Table
 	sets  map[string]*nftables.Set
-	// unlogged is the number of unlogged packets that earlier trace tables counted.
+	// unlogged is the number of packets that exceeded the log rate limit in trace tables that have since been deleted.
 	unlogged uint64
 }
 
@@ -97,8 +100,8 @@ func (o Options) tracing() layout {
 	return l
 }
 
-// firstPackets returns the chains that log the first packet of each connection in one direction. flow loads a key that
-// both directions share.
+// firstPackets returns the chains that log the first packet of each connection, for one direction of a bridge port. The
+// "flow" parameter loads a set key that is the same for both directions of a connection.
 func firstPackets(v verdictLog, flow func(family) match) []chain {
 	is := func(protocol netstate.Protocol) match { return all(transport(), equals(byte(protocol))) }
 	datagrams, fresh := chain{name: string(v.reason) + "-datagrams"}, []rule(nil)
@@ -193,7 +196,8 @@ func (f *Filter) CanTrace() error {
 	return nil
 }
 
-// ownTraceTable sets tableOwner in a message that creates the trace table. The library writes the flags last, and always as zero.
+// ownTraceTable sets the NFT_TABLE_F_OWNER flag if the given message creates the trace table. The nftables library
+// always encodes a table's flags as zero, at the end of the message, so the last byte is patched.
 func ownTraceTable(m *netlink.Message) {
 	if bytes.Contains(m.Data, []byte(traceInfix)) {
 		m.Data[len(m.Data)-1] = tableOwner

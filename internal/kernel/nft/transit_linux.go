@@ -31,9 +31,10 @@ type Transit struct {
 	Instance string
 }
 
-// layout returns the transit table. It flags transit packets in the forward hook, but drops them only after source NAT,
-// and spares those that another program has translated. That program wants them forwarded, and so keeps working even if
-// no daemon is running to remove the table.
+// layout returns the table that drops transit traffic: forwarded packets that involve no container network. The table
+// flags those packets in the forward hook, but drops them only after source NAT. It spares packets that another program
+// has translated, because that program evidently wants them forwarded. Its traffic thus keeps flowing even if no daemon
+// is running to remove the table.
 func (t Transit) layout() layout {
 	table := &nftables.Table{Name: TransitTable, Family: nftables.TableFamilyIPv4}
 	if t.IPv6 {
@@ -67,9 +68,9 @@ func (t Transit) Present() (bool, error) {
 	return there, ignoreAbsent(err)
 }
 
-// Apply replaces this instance's links in the table, and returns the total number of links of all instances. If that
-// number is not zero, it re-creates a missing or damaged table. When it re-creates the table, it calls the routed
-// callback to get the links whose incoming packets may all be forwarded.
+// Apply replaces this instance's list of container links in the table, and returns the total number of links of all
+// instances. Unless the total is zero, Apply also re-creates a missing or damaged table. It then calls the "routed"
+// callback, which lists the links from which any packet may be forwarded.
 func (t Transit) Apply(links []string, routed func() ([]string, error)) (total int, err error) {
 	const op = "nftables: limit forwarding to containers"
 	opened, err := dial(Options{})
@@ -111,7 +112,8 @@ func (t Transit) Apply(links []string, routed func() ([]string, error)) (total i
 	return len(after), opened.conn.Flush()
 }
 
-// create queues the creation of the table, without the instances' links.
+// create queues the creation of the table. It fills only the set of links from which any packet may be forwarded, which
+// the "routed" callback lists. The caller adds the container links.
 func (t Transit) create(conn *nftables.Conn, sets map[string]*nftables.Set, routed func() ([]string, error)) error {
 	links, err := routed()
 	if err != nil {
@@ -125,7 +127,7 @@ func (t Transit) create(conn *nftables.Conn, sets map[string]*nftables.Set, rout
 	return replace(conn, sets[setTransitOpen], nil, open)
 }
 
-// links reads the links of all instances.
+// links reads the table's set of container links. Each element's comment names the instance that added the link.
 func (t Transit) links(conn *nftables.Conn, set *nftables.Set) (elements, error) {
 	if there, err := t.Present(); !there {
 		return nil, err

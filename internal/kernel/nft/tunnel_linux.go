@@ -15,8 +15,9 @@ const (
 	chainAdmitted                 = "admitted"
 )
 
-// Keys that the library lacks: whether a packet arrived through IPsec, and whether it will leave through it
-// (NFT_META_SECPATH and NFT_RT_XFRM in include/uapi/linux/netfilter/nf_tables.h).
+// Expression keys that the nftables library does not define. They test whether a packet arrived through IPsec
+// (NFT_META_SECPATH), and whether it will leave through IPsec (NFT_RT_XFRM). See
+// include/uapi/linux/netfilter/nf_tables.h.
 const (
 	metaIPsec  expr.MetaKey = 25
 	routeIPsec expr.RtKey   = 4

@@ -9,16 +9,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Key types for values that the nft program treats as plain integers. The program has no name for an integer type, yet
-// refuses to load a rule that looks up such a value in a set of another type. A set with one of these is therefore
-// declared with "typeof" and an example expression. The kernel and older nft programs see another type of the same
+// Set key types for values that the nft program treats as plain integers. That program has no type name for integers,
+// and refuses to load a rule that looks up an integer in a set of any other type. We therefore declare sets with these
+// keys by "typeof" and an example expression. The kernel and older versions of nft see a stand-in type of the same
 // size.
 var (
 	// typeTunnelID is the 24-bit VNI of a VXLAN header, followed by a zero byte.
 	typeTunnelID = integerType("tunnel ID", nftables.TypeMark)
-	// typeNumber is the result of a hash or of a number generator.
+	// typeNumber is the key type for the result of a hash or numgen expression.
 	typeNumber = integerType("number", nftables.TypeMark)
-	// typeHalfAddress is 64 bits of an IPv6 address in a header.
+	// typeHalfAddress is the key type for one 64-bit half of an IPv6 address, loaded as raw bytes from a packet.
 	typeHalfAddress = integerType("half address", nftables.TypeTime)
 )
 
@@ -27,8 +27,8 @@ func integerType(name string, t nftables.SetDatatype) nftables.SetDatatype {
 	return t
 }
 
-// Numbers by which the nft program stores an expression: enum expr_types in its include/expression.h, and enum
-// proto_desc_id with the header fields in include/proto.h.
+// Constants with which the nft program encodes a "typeof" expression in a set's user data. They come from its source:
+// enum expr_types in include/expression.h, and enum proto_desc_id and the header fields in include/proto.h.
 const (
 	exprVerdict, exprPayload, exprMeta, exprConcat, exprNumgen = 1, 7, 9, 13, 23
 
@@ -39,7 +39,8 @@ const (
 	baseTransport                = 3
 )
 
-// typeof returns the user data that declares the set with "typeof", or nil if its type names are sufficient.
+// typeof returns the set user data that declares the set's key and value types with "typeof". It returns nil if the key
+// has no plain integer field, because ordinary type names are then sufficient.
 func (s setShape) typeof() []byte {
 	if !slices.ContainsFunc(s.key, func(t nftables.SetDatatype) bool { return t == typeTunnelID || t == typeNumber || t == typeHalfAddress }) {
 		return nil
@@ -90,12 +91,13 @@ func example(of ...nftables.SetDatatype) []byte {
 	return userdata.Append(userdata.Append(nil, 0, native(kind)), 1, data)
 }
 
-// verbatim is the prefix of a set comment that really carries the set's raw user data. The library has no field for
-// that, so [passthrough] unwraps it.
+// verbatim marks a set comment whose remaining bytes are raw user data for the set. The nftables library has no field
+// for a set's user data, so we pass the data as a comment with this prefix. [passthrough] then unwraps the data in the
+// encoded message.
 const verbatim = "\x00verbatim"
 
-// unwrapUserData extracts the raw user data from a set comment, and reports whether the comment had the verbatim
-// prefix.
+// unwrapUserData returns the raw user data that we passed to the nftables library disguised as a set comment. It
+// returns false if the comment lacks the prefix that marks such data (the constant verbatim).
 func unwrapUserData(data []byte) ([]byte, bool) {
 	comment, _ := userdata.GetString(data, userdata.NFTNL_UDATA_SET_COMMENT)
 	return bytes.CutPrefix([]byte(comment), []byte(verbatim))

@@ -28,8 +28,8 @@ const (
 )
 
 const (
-	// verdictLogRate is the rate per second, and the burst, of verdicts logged for one link. The limit is per link so
-	// that one container cannot crowd out others.
+	// verdictLogRate is the maximum number of verdicts per second that are logged for one link. It is also the burst
+	// size. The limit is per link so that one container cannot crowd out others.
 	verdictLogRate = 1000
 	// counterLife is how long a counter is kept after its last packet, even if its policy is gone.
 	counterLife = 7 * 24 * time.Hour
@@ -40,7 +40,8 @@ const (
 	loggedBytes = 128
 )
 
-// LogGroup returns the nflog group of all our rules. A group has one reader, so instances on one host need different ones.
+// LogGroup returns the nflog group that all our rules log to. A group can have only one reader, so the number is
+// derived from the table's name, which differs between instances on a host.
 func (o Options) LogGroup() uint16 {
 	const first, count = 40000, 20000 // operators choose small numbers
 	hash := fnv.New32a()
@@ -84,9 +85,9 @@ func (v verdictLog) addTo(l *layout) {
 	}}}, l.chains...)
 }
 
-// count returns an expression that increments the counter of the policy whose number is in the packet's priority (see
-// choose). If the set of counters is full, the kernel skips the rest of the rule, so the verdict must be in a separate
-// rule.
+// count returns an expression that increments a policy's packet counter. The policy's number must already be in the
+// packet's priority. If the set of counters is full, the kernel skips the rest of the rule, so the verdict must be in a
+// separate rule.
 func (v verdictLog) count() match {
 	return all(meta(expr.MetaKeyPRIORITY, register1), updateSet(setCounted+string(v.reason)+v.suffix, counterLife, &expr.Counter{}))
 }
@@ -94,7 +95,8 @@ func (v verdictLog) count() match {
 // log logs the packet, and goes on with the next rule.
 func (v verdictLog) log() match { return jump(chainLog + string(v.reason) + v.suffix) }
 
-// updateSet adds or refreshes the key in the first register, and evaluates the element's expressions.
+// updateSet adds the key in the first register to a dynamic set, or refreshes that element's timeout. It also evaluates
+// the given per-element expressions, such as a counter or a rate limit.
 func updateSet(set string, timeout time.Duration, expressions ...expr.Any) match {
 	return match{&expr.Dynset{SrcRegKey: register1, SetName: set, Operation: unix.NFT_DYNSET_OP_UPDATE, Timeout: timeout, Exprs: expressions}}
 }

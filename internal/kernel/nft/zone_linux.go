@@ -10,9 +10,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// zoneStandIn is a conntrack key that we pass to the nftables library in place of the zone key, for which the library
-// omits the direction attribute. It does send the direction for this key. No valid rule can set this key, so
-// rewriteZone can safely replace it in the encoded message.
+// zoneStandIn is a placeholder for the conntrack zone key. We need the zone key with a direction attribute, which the
+// nftables library omits for that key but does send for the placeholder. rewriteZone then puts the real key into the
+// encoded message. The replacement is unambiguous, because no valid rule sets the placeholder key.
 const zoneStandIn = expr.CtKeyPROTOSRC
 
 // setOriginalZone returns the expressions for "ct original zone set". The connection's replies stay in the default

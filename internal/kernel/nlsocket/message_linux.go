@@ -118,7 +118,8 @@ func (m Message) Err(index int) error {
 	if m.Flags&unix.NLM_F_ACK_TLVS == 0 || len(rest) < unix.SizeofNlMsghdr {
 		return refused
 	}
-	// The attributes follow a copy of the request, or only of its header.
+	// Skip the echoed request to reach the error's attributes. With NLM_F_CAPPED, the kernel echoes only the request's
+	// header.
 	request := uint64(unix.SizeofNlMsghdr)
 	if m.Flags&unix.NLM_F_CAPPED == 0 {
 		request = uint64(binary.NativeEndian.Uint32(rest))

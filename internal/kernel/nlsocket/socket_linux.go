@@ -81,6 +81,6 @@ func (s *Socket) Receive(buffer []byte) (int, error) {
 // Close closes the socket.
 func (s *Socket) Close() error { return unix.Close(s.fd) }
 
-// File turns the socket into a file whose Read waits for a datagram, and ends at a deadline or on Close. The Socket must not be
-// used afterwards.
+// File converts the socket to an os.File. The file's Read blocks until a datagram arrives, a deadline passes or the
+// file is closed. The Socket must not be used afterwards.
 func (s *Socket) File() *os.File { return os.NewFile(uintptr(s.fd), "netlink") }

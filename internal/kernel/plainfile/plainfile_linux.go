@@ -119,7 +119,8 @@ func openStraight(path string) (int, error) {
 	})
 }
 
-// Straight reports whether the existing part of a directory's absolute path is known to contain no symbolic link.
+// Straight reports whether a directory's absolute path is free of symbolic links. Components that do not exist yet are
+// ignored. It returns false if the path cannot be checked.
 func Straight(path string) bool {
 	fd, err := openStraight(path)
 	if err == nil {

@@ -7,7 +7,7 @@ import (
 	"os"
 )
 
-// On these systems there are no containers that could change a path between checking and opening it.
+// Systems other than Linux have no containers that could change a path between checking and opening it.
 
 // Open opens a regular file for reading; symbolic links are followed.
 func Open(path string) (*os.File, error) {
@@ -44,7 +44,8 @@ func (f Folder) Create(name string) (*os.File, error) {
 	return f.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, newFileMode)
 }
 
-// OpenFolder opens the directory at an absolute path. If the second argument is true, it creates missing directories.
+// OpenFolder opens the directory at an absolute path. If the "missing" parameter is true, it creates the directories
+// that do not exist yet.
 func OpenFolder(path string, missing bool) (Folder, error) {
 	if missing {
 		if err := os.MkdirAll(path, folderMode); err != nil {

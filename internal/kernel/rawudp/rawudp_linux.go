@@ -20,7 +20,7 @@ const (
 const (
 	// longest is the size in bytes at which received datagrams are truncated.
 	longest = 512
-	// queued is how many datagrams may wait for the reader. More are dropped.
+	// queued is the maximum number of received datagrams that wait for the reader. Further datagrams are dropped.
 	queued = 1024
 )
 

@@ -217,10 +217,10 @@ func connect(pid int) (command *exec.Cmd, ended chan struct{}, err error) {
 	return nil, nil, fmt.Errorf("pasta has not connected the namespaces within %s", connectTime)
 }
 
-// loopbackForwarding returns the value for pasta's --tcp-ns option: "none", or "auto" for old versions such as Debian
-// 12's. Without "auto", old versions detect no new listeners in either direction. With "auto", they also forward the
-// machine's ports to the namespace's loopback, but only containers on the host network can reach that loopback. An old
-// version may report no version number, so it is recognised by its lack of the --map-host-loopback option.
+// loopbackForwarding returns the value for pasta's --tcp-ns option: "none", or "auto" for an old pasta such as Debian
+// 12's. Without "auto", an old pasta detects no new listeners in either direction. As a side effect, "auto" forwards
+// the machine's ports to the namespace's loopback, which only containers on the host network can reach. An old pasta
+// may report no version number, so we recognise it by its lack of the --map-host-loopback option.
 func loopbackForwarding() string {
 	help, _ := exec.Command("pasta", "--help").CombinedOutput() // old versions exit with an error
 	if strings.Contains(string(help), "--tcp-ns") && !strings.Contains(string(help), "--map-host-loopback") {

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// From include/uapi/linux/rtnetlink.h.
+// Netlink attributes and the special link index for shared tc blocks (include/uapi/linux/rtnetlink.h).
 const (
 	attributeIngressBlock = 13
 	attributeEgressBlock  = 14

@@ -28,7 +28,7 @@ func kindOptions(kind string) []option {
 	switch netstate.Kind(kind) {
 	case netstate.Bridge:
 		return []option{
-			// The option values, and the mask of the options to set (struct br_boolopt_multi).
+			// The value is a struct br_boolopt_multi: the bits of the boolean options, then a mask of the bits to set.
 			{"no_linklocal_learn", bridgeBooleans, append(nl.Uint32Attr(noLearningLinks), nl.Uint32Attr(noLearningLinks)...)},
 			{"fdb_max_learned", bridgeMostMACs, nl.Uint32Attr(mostLearned)},
 		}
@@ -38,7 +38,8 @@ func kindOptions(kind string) []option {
 	return nil
 }
 
-// portOptions returns the attributes that we set to fixed values on a bridge port. The argument is [BridgePort.Static].
+// portOptions returns the attributes that we set to fixed values on a bridge port. If the "static" parameter is true,
+// they turn MAC learning off and neighbour suppression on; see [BridgePort.Static].
 func portOptions(static bool) []option {
 	return []option{
 		{"learning", unix.IFLA_BRPORT_LEARNING, flag(!static)},

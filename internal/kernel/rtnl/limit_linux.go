@@ -18,7 +18,8 @@ const (
 	handleRoot    = 0xffffffff
 	handleIngress = 0xfffffff1
 	ingressMajor  = 0xffff0000
-	// ingressHook is the parent of filters on received packets, under both the "ingress" and the "clsact" qdisc.
+	// ingressHook is the tc parent handle for filters on incoming packets. It is the same for the "ingress" and the
+	// "clsact" qdisc.
 	ingressHook = ingressMajor | 0xfff2
 )
 
@@ -179,8 +180,8 @@ func parseQdisc(body []byte) (discipline, bool) {
 	return d, ours || d.ingress
 }
 
-// parse reads the options of a token bucket. If the bucket's size does not match its queue limit, another program has
-// changed it, and Burst stays zero.
+// parse reads the options of a tbf qdisc into l, and reports whether they are valid. It leaves l.Burst zero if the
+// bucket size does not match the queue limit, which means that another program has changed the qdisc.
 func (l *Limit) parse(data []byte) bool {
 	attributes, err := parseAttributes(data)
 	if err != nil {

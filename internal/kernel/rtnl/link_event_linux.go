@@ -7,8 +7,8 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/nlsocket"
 )
 
-// LinkEvent is a notification about a link. Only one field besides Index is set, except that Deleted is set together
-// with Link.
+// LinkEvent is a notification about a link. Each event reports one change, so it sets Index and only one other field.
+// The exception is a link deletion, which sets both Deleted and Link.
 type LinkEvent struct {
 	Index   int
 	Link    *Link
@@ -21,11 +21,12 @@ type LinkEvent struct {
 	Unhooked bool
 	// Unpinned is true if the bridge has deleted a static FDB entry of this port.
 	Unpinned bool
-	// Block is a shared tc block that has lost a filter. Index is zero then.
+	// Block is the index of a shared tc block from which a filter was deleted. Such an event concerns no single link,
+	// so its Index field is zero.
 	Block uint32
 }
 
-// From include/uapi/linux/netconf.h and pkt_sched.h.
+// Constants for parsing netconf and qdisc notifications (include/uapi/linux/netconf.h and pkt_sched.h).
 const (
 	netconfHeader   = 4 // struct netconfmsg, aligned
 	netconfIndex    = 1

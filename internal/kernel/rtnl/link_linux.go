@@ -34,7 +34,7 @@ type Link struct {
 	// Queue is the kind of the link's root qdisc.
 	Queue  string
 	NoIPv6 bool // the kernel generates no IPv6 address for it
-	// Settings holds the per-link sysctls that linkSettings lists.
+	// Settings holds the values of some of the link's sysctls; the linkSettings table lists which.
 	Settings []Setting
 	// Port is zero unless the link is a bridge port.
 	Port BridgePort
@@ -57,7 +57,7 @@ type Link struct {
 
 // BridgePort holds the flags of a bridge port. A new port has the zero value.
 type BridgePort struct {
-	// Isolated ports cannot reach each other.
+	// Isolated keeps the port from exchanging frames with other isolated ports of the bridge.
 	Isolated bool
 	// Hairpin lets frames leave by the port that they arrived on.
 	Hairpin bool
@@ -117,8 +117,8 @@ const (
 	mostLearned     = 8192
 )
 
-// NewBridge returns a request that creates a bridge, down and in our group. The bridge learns at most 8192 MAC
-// addresses, and none from link-local frames, which no firewall sees.
+// NewBridge returns a request that creates a bridge in our interface group, and leaves it down. The bridge learns at
+// most 8192 MAC addresses. It learns none from link-local frames, because those frames bypass the firewall.
 func NewBridge(name string, a Attributes) Request {
 	r := newLink(name, a)
 	r.AddData(kindInfo(netstate.Bridge))
@@ -334,8 +334,8 @@ func (l *Link) parseAttribute(kind uint16, value []byte) {
 	}
 }
 
-// bridgePort parses the attributes of a bridge port. Other kinds of master use these numbers differently, but ours are
-// always bridges.
+// bridgePort parses a link's port attributes as those of a bridge port. Other kinds of master, such as bonds, give the
+// same attribute numbers other meanings, but our links are only ever attached to bridges.
 func bridgePort(data []byte) (port BridgePort) {
 	attributes, err := parseAttributes(data)
 	if err != nil {

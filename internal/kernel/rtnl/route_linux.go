@@ -24,7 +24,7 @@ func AddRoute(route Route) Request {
 	return Request{message: routeRequest(unix.RTM_NEWROUTE, unix.NLM_F_CREATE|unix.NLM_F_REPLACE, route)}
 }
 
-// RemoveRoute returns a request that deletes our route that matches in all fields.
+// RemoveRoute returns a request that deletes one of our routes. All fields of the given route must match.
 func RemoveRoute(route Route) Request {
 	return Request{message: routeRequest(unix.RTM_DELROUTE, 0, route)}
 }

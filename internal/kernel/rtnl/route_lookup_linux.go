@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// GetOutputLink returns a route lookup that stores in out the index of the link for UDP packets to a destination.
-// Routing rules apply.
+// GetOutputLink returns a request that looks up the route for UDP packets to a destination, taking routing rules into
+// account. The request stores the index of the route's output link in *out.
 func GetOutputLink(to netip.AddrPort, out *int) Request {
 	r := nl.NewNetlinkRequest(unix.RTM_GETROUTE, 0)
 	r.AddData(&nl.RtMsg{RtMsg: unix.RtMsg{Family: uint8(family(to.Addr())), Dst_len: uint8(to.Addr().BitLen())}})

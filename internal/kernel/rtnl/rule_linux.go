@@ -94,8 +94,8 @@ func parseRule(body []byte) (rule Rule, ok bool) {
 	if header.Flags&unix.FIB_RULE_INVERT != 0 {
 		rule.Destination, selective = netip.PrefixFrom(all, 0), false
 	}
-	// The header's table field is enough here: for a table above 255 it holds RT_TABLE_COMPAT, which differs from the
-	// three tables below.
+	// The header's 8-bit table field is enough to recognise the main, local and default tables. For a table number
+	// above 255, the field holds RT_TABLE_COMPAT, which is none of those three.
 	usual := slices.Contains([]uint8{unix.RT_TABLE_MAIN, unix.RT_TABLE_LOCAL, unix.RT_TABLE_DEFAULT}, header.Table)
 	rule.Diverts = !selective && header.Type == unix.FR_ACT_TO_TBL && !usual
 	return rule, rule.Destination.IsValid()

@@ -25,8 +25,9 @@ const (
 // April 2025 omit IFLA_INET6_ADDR_GEN_MODE from a dump without statistics.
 const addrGenModePlace = 47
 
-// linkSettings lists the per-link sysctls to read, with their array indexes: IPV4_DEVCONF_ in include/uapi/linux/ip.h
-// minus one, and DEVCONF_ in include/uapi/linux/ipv6.h.
+// linkSettings lists the per-link sysctls to read, each with its index in the kernel's array of settings. For IPv4 the
+// index is the IPV4_DEVCONF_* constant (include/uapi/linux/ip.h) minus one. For IPv6 it is the DEVCONF_* constant
+// (include/uapi/linux/ipv6.h).
 var linkSettings = map[uint16][]struct {
 	name  string
 	place int
