@@ -85,7 +85,7 @@ func (c container) Forget(ctx context.Context, namespace string, d Departed) err
 }
 
 // resetConnections makes the namespace answer the next segment of each selected TCP connection with an RST. It searches
-// only the IP families of the addresses in families.
+// an IP family only if the "families" parameter has an address of that family.
 func (h *host) resetConnections(ctx context.Context, namespace string, families []netip.Addr, selected conntrack.Selector) error {
 	s, err := h.space(namespace)
 	if err != nil {
@@ -192,7 +192,8 @@ func (c container) Reset(ctx context.Context, namespace string, addresses []neti
 	})
 }
 
-// openFlows returns the open connections to addresses of the calling thread's namespace.
+// openFlows returns the open connections to the given local addresses, according to conntrack in the calling thread's
+// namespace.
 func openFlows(ctx context.Context, addresses []netip.Addr) ([]conntrack.Connection, error) {
 	connections, err := conntrack.Dial()
 	if err != nil {

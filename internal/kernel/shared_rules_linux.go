@@ -74,8 +74,8 @@ func (f *firewall) syncDocker(ctx context.Context) error {
 	defer f.docker.mu.Unlock()
 	f.docker.rules.Options = f.iptables("")
 	return f.docker.rules.Sync(ctx, func() (want iptables.DockerAccepts, err error) {
-		// Ask the kernel whether services are published, because a new process does not know that until it has heard
-		// from the other hosts.
+		// Ask the kernel whether any services are published. A daemon that has just started has no other way to know,
+		// until it has heard from the other hosts.
 		if err := f.inside(func() (err error) {
 			want.Services, err = nft.HasIngress(f.ingressTable())
 			return err
@@ -101,9 +101,11 @@ func (f *firewall) syncDockerOrWarn(ctx context.Context) {
 // Polling intervals for two changes that send no event: the IPv6 forwarding sysctl going from 2 to 1, and changes to
 // iptables-legacy rules.
 const (
-	// pollShared is the polling interval while the IPv6 forwarding sysctl is 2 or iptables-legacy is in use.
+	// pollShared is the short polling interval. It applies while iptables-legacy is in use, and while IPv6 forwarding
+	// is enabled for containers only (sysctl value 2).
 	pollShared = 500 * time.Millisecond
-	// pollBurst is how long to poll every pollShared after a link appears or forwarding changes, as when Docker starts.
+	// pollBurst is how long the short interval, pollShared, is used after a link appears or a forwarding sysctl
+	// changes. Both happen when Docker starts.
 	pollBurst = 10 * time.Second
 	// pollSharedIdle is the polling interval at all other times, when polling only has to notice that a program has
 	// started using iptables-legacy.

@@ -57,8 +57,8 @@ func (h *host) openSpace(name, path string) (*openNamespace, error) {
 	return s, nil
 }
 
-// openSockets opens the netlink socket and sysctl directory of s. It must run on a thread in the namespace. On success,
-// s takes over closing the namespace argument.
+// openSockets opens the netlink socket and sysctl directory of s. It must run on a thread in the given namespace. On
+// success, s owns the namespace handle and will close it.
 func (s *openNamespace) openSockets(namespace *netns.Namespace, sysctls *sysctl.Root) error {
 	var stat unix.Stat_t
 	if err := unix.Fstat(namespace.FD(), &stat); err != nil {

@@ -31,7 +31,7 @@ func validateTable(c netstate.Change, table netstate.Table) error {
 	return nil
 }
 
-// tables applies a run of netstate.Table changes. Each replaces a whole table.
+// tables applies consecutive netstate.Table changes. Each change replaces a whole table.
 func (a *applier) tables(run netstate.Changes) error {
 	if err := a.flush(); err != nil {
 		return err
@@ -139,7 +139,8 @@ func (h *host) holds(ctx context.Context, c *netstate.Change, deep bool) (same b
 		if table.Mode != 0 {
 			return read(intercept(table).Present)
 		}
-		// Reading iptables needs a subprocess, so assume that its rules are present.
+		// With a backend other than nftables, assume that the redirect is present. Reading iptables rules would need a
+		// subprocess.
 		if backend, err := inside.redirecting(ctx); backend != NFTables {
 			return true, err
 		}

@@ -53,8 +53,8 @@ func (f *firewall) Track(ctx context.Context, namespace string, addresses []neti
 	})
 }
 
-// bridgeFiltered returns those of the addresses whose IP family is passed to conntrack by br_netfilter. For another
-// family, conntrack would never see the connection end.
+// bridgeFiltered keeps only the addresses for whose IP family br_netfilter passes bridged traffic to conntrack. For the
+// other addresses, conntrack would never see a connection end.
 func (f *firewall) bridgeFiltered(addresses []netip.Addr) ([]netip.Addr, error) {
 	s, err := f.h.space("")
 	if err != nil {

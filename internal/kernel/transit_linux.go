@@ -13,9 +13,9 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// transit holds the state of the firewall tables that keep the host from routing non-container traffic, when IP
-// forwarding was enabled only for container networks. That fact is recorded nowhere but in the forwarding sysctl, as
-// the value netstate.ForwardingForContainers; see docs/internals/decisions/0039-forwarding.md.
+// transit holds the state of the firewall tables that keep the host from routing non-container traffic. The tables are
+// needed when IP forwarding was enabled only for container networks. The only record of that mode is the value
+// netstate.ForwardingForContainers in the forwarding sysctl; see docs/internals/decisions/0039-forwarding.md.
 type transit struct {
 	mu sync.Mutex // held while the sysctls or the tables change
 	// limited records, for IPv4 and IPv6, whether the sysctl was netstate.ForwardingForContainers when last read.
@@ -28,7 +28,7 @@ func (f *firewall) transitTable(key string) nft.Transit {
 	return nft.Transit{IPv6: key == netstate.Forwarding6, Instance: f.instance}
 }
 
-// enableForwarding turns on forwarding for a family, and logs a warning if it was off.
+// enableForwarding turns on forwarding for one IP family, and logs a warning if forwarding was off.
 func (f *firewall) enableForwarding(ctx context.Context, s *openNamespace, setting netstate.Sysctl) error {
 	f.transit.mu.Lock()
 	defer f.transit.mu.Unlock()
@@ -59,9 +59,9 @@ func (f *firewall) enableForwarding(ctx context.Context, s *openNamespace, setti
 }
 
 // forwardingValue returns the sysctl value that enables forwarding, normally netstate.ForwardingForContainers. It
-// returns 1 in a user namespace, and if our firewall filters no link of the sysctl's IP family, as when the operator
-// has turned it off. It also returns 1 inside Docker Engine, which treats any other value as off and would print a
-// warning for every container.
+// returns 1 in a user namespace. It returns 1 if our firewall filters no link of the sysctl's IP family, as when the
+// operator has disabled filtering. It also returns 1 inside Docker Engine, which treats any other value as off and
+// would print a warning for every container.
 func (f *firewall) forwardingValue(ctx context.Context, key string) (string, error) {
 	if insideDocker || process.InUserNamespace() {
 		return "1", nil
@@ -111,7 +111,7 @@ func linkForwardingKey(key, link string) string {
 	return "net/ipv4/conf/" + link + "/forwarding"
 }
 
-// routedLinks returns the links for which the operator has enabled forwarding one by one.
+// routedLinks returns the links on which the operator has enabled forwarding with the link's own sysctl.
 func routedLinks(ctx context.Context, s *openNamespace, key string) (out []string, err error) {
 	links, err := s.conn.Links(ctx)
 	for _, link := range links {
@@ -122,7 +122,8 @@ func routedLinks(ctx context.Context, s *openNamespace, key string) (out []strin
 	return out, err
 }
 
-// switchForwarding writes a family's sysctl, and restores the operator's settings that the kernel resets with it.
+// switchForwarding writes an IP family's global forwarding sysctl. That write makes the kernel reset the per-link
+// forwarding sysctls, and sometimes accept_redirects, so switchForwarding then restores the operator's values.
 func (f *firewall) switchForwarding(ctx context.Context, s *openNamespace, key, value string) error {
 	routed, err := routedLinks(ctx, s, key)
 	if err != nil {

@@ -136,8 +136,8 @@ type removals struct {
 }
 
 const (
-	// manyRemovals is the number of tracked deletions at which the expired ones are dropped. They accumulate because
-	// the kernel sends no event for deleting an entry that did not exist.
+	// manyRemovals is the number of tracked deletions that triggers a purge of the expired ones. Expired deletions
+	// accumulate because the kernel sends no event when asked to delete an entry that does not exist.
 	manyRemovals = 1024
 	// removalEventTimeout is how long to expect the kernel's event for a deleted entry.
 	removalEventTimeout = 10 * time.Second

@@ -67,7 +67,7 @@ func (a *applier) startWireGuard(in *openNamespace, name string) (made rtnl.Link
 	if there := in.conn.Execute(a.ctx, rtnl.GetLink(name, &made)); there != nil || made.Kind != programKind {
 		return made, cnm.E("", cnm.Internal, fmt.Errorf("%s: %w", program, errors.Join(err, there)))
 	}
-	// Unlike links that we create by netlink, this one is not in our group yet.
+	// The userspace program created this link, so it is not yet in the link group that we give our other links.
 	return made, in.conn.Execute(a.ctx, rtnl.SetLinkGroup(made.Index, a.h.group))
 }
 
@@ -114,8 +114,8 @@ func kindOf(link rtnl.Link) netstate.Kind {
 	return netstate.Kind(link.Kind)
 }
 
-// wireGuardOf returns the WireGuard for a namespace. The host's is a shared instance, which serialises the calls for
-// each link.
+// wireGuardOf returns the WireGuard client for a namespace. All callers share one client for the host's namespace, and
+// that client serialises the calls for each link.
 func (h *host) wireGuardOf(namespace string) (WireGuard, error) {
 	switch {
 	case h.openWireGuard == nil:

@@ -66,8 +66,9 @@ type Forward struct {
 	Host netip.Addr
 }
 
-// AddForward returns a request that sends the frames for a MAC address to a remote host. It updates the FDBs of both
-// the VXLAN link and its bridge. The zero MAC covers all addresses without an entry, and can have several hosts.
+// AddForward returns a request that adds an FDB entry, which sends the frames for a MAC address to a remote host. The
+// entry goes into the FDBs of both the VXLAN link and its bridge. The zero MAC instead adds a flood entry to the VXLAN
+// link. Flood entries apply to all addresses that have no entry, and there can be one for each host.
 func AddForward(link int, mac netstate.MAC, host netip.Addr) Request {
 	if mac.IsZero() { // the bridge floods by itself
 		return forwardRequest(unix.RTM_NEWNEIGH, unix.NLM_F_CREATE|unix.NLM_F_APPEND, unix.NTF_SELF, link, mac, host)
@@ -81,9 +82,9 @@ func RemoveForward(link int, mac netstate.MAC, host netip.Addr) Request {
 	return forwardRequest(unix.RTM_DELNEIGH, 0, unix.NTF_SELF, link, mac, host)
 }
 
-// RemoveBridgeForward returns a request that deletes a MAC address of the VXLAN link from the bridge's FDB. It is
-// separate from RemoveForward because the kernel stops at the first table that lacks the entry, and the bridge moves
-// its entry to any port that sends from that address.
+// RemoveBridgeForward returns a request that deletes the bridge's FDB entry for a MAC address behind the VXLAN link. It
+// cannot be combined with RemoveForward, because the kernel stops at the first FDB that lacks the entry. The bridge's
+// entry may well be missing: the bridge moves it to any port that sends from that MAC address.
 func RemoveBridgeForward(link int, mac netstate.MAC) Request {
 	return forwardRequest(unix.RTM_DELNEIGH, 0, unix.NTF_MASTER, link, mac, netip.Addr{})
 }
@@ -91,7 +92,8 @@ func RemoveBridgeForward(link int, mac netstate.MAC) Request {
 func forwardRequest(kind, flags int, tables uint8, link int, mac netstate.MAC, host netip.Addr) Request {
 	r := nl.NewNetlinkRequest(kind, flags)
 	header := &neighborHeader{
-		// Static, not permanent: the bridge treats a permanent entry as an address of the host itself.
+		// Use the state "static" (NUD_NOARP). The bridge would treat a permanent entry as an address of the host
+		// itself.
 		family: unix.AF_BRIDGE, index: uint32(link), state: unix.NUD_NOARP | unix.NUD_REACHABLE, flags: tables,
 	}
 	r.AddData(header)

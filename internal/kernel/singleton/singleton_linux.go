@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Start starts a command in a new session, unless the process of an earlier Start with the same log file is still
-// running. The log is truncated and becomes the process's stderr. The process holds a lock on it until it exits.
+// Start starts a command in a new session, unless a process that was started with the same log file is still running.
+// The log file is truncated and becomes the new process's stderr. That process holds a lock on the file until it exits.
 func Start(log string, command func() (*exec.Cmd, error)) error {
 	file, err := os.OpenFile(log, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
 	if err != nil {

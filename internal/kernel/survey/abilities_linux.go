@@ -39,7 +39,7 @@ func (t *surveyor) abilities(context.Context) error {
 // has reports whether a path exists below /proc/sys in the host's namespace, and if not, why.
 func (t *surveyor) has(key string) (present bool, reason string) {
 	err := t.host.Do(func() error {
-		// Paths below net refer to the calling thread's namespace.
+		// Paths below /proc/sys/net refer to the calling thread's network namespace.
 		_, err := os.Stat("/proc/sys/" + key)
 		return err
 	})
@@ -122,7 +122,7 @@ func probes() []probe {
 			},
 		},
 		{
-			// Since Linux 5.6 (net/netfilter/nft_set_pipapo.c).
+			// Linux has supported ranges in concatenated set keys since 5.6 (net/netfilter/nft_set_pipapo.c).
 			Ability{Name: "nftables: ranges in concatenations", Config: "CONFIG_NF_TABLES of Linux 5.6", Module: "nf_tables"},
 			func(c *nftables.Conn, table *nftables.Table) error {
 				key, err := nftables.ConcatSetType(nftables.TypeIPAddr, nftables.TypeInetService)

@@ -133,7 +133,8 @@ func ends(r nftrules.Rule) string {
 	return ""
 }
 
-// countRules counts the rules other than ours and unconditional returns, such as the last rule of DOCKER-USER.
+// countRules returns the number of rules, excluding our own rules and unconditional returns. The last rule of
+// DOCKER-USER is such a return.
 func countRules(rules []nftrules.Rule) int {
 	n := 0
 	for _, r := range rules {
@@ -144,7 +145,7 @@ func countRules(rules []nftrules.Rule) int {
 	return n
 }
 
-// hint notes the program that a chain belongs to, if the name shows it.
+// hint adds a program, such as ufw or Docker, to Report.Hints if the chain's name shows that this program created it.
 func (t *surveyor) hint(chain string) {
 	program := ""
 	switch {
@@ -165,7 +166,8 @@ func (t *surveyor) hint(chain string) {
 // legacyTime is the timeout for one run of iptables-legacy-save.
 const legacyTime = 5 * time.Second
 
-// legacy reads the iptables-legacy tables that are in use. Querying any other would create it.
+// legacy reads the iptables-legacy tables that already exist. It queries no other table, because the query would create
+// that table.
 func (t *surveyor) legacy(ctx context.Context) error {
 	var errs []error
 	for family, program := range map[string]string{"ip": "iptables-legacy-save", "ip6": "ip6tables-legacy-save"} {

@@ -63,7 +63,8 @@ func acceptsServiceMark(family byte, r nftrules.Rule) bool {
 	return false
 }
 
-// ownRule reports whether a rule in one of Docker's chains has our comment, which iptables stores in either of two places.
+// ownRule reports whether a rule in one of Docker's chains has our comment. iptables stores a comment either in the
+// rule's user data or in a match expression.
 func ownRule(r nftrules.Rule) bool {
 	has := func(data []byte) bool { return bytes.Contains(data, []byte(ownComment)) }
 	return has(r.UserData) || slices.ContainsFunc(r.Expressions, func(e nftrules.Expression) bool { return e.Name == "match" && has(e.Data) })

@@ -33,7 +33,7 @@ type Options struct {
 	Firewalld bool
 }
 
-// Port is a port of one of the host's addresses.
+// Port is a transport protocol, a host IP address and a port number.
 type Port struct {
 	Protocol netstate.Protocol
 	Address  netip.AddrPort
@@ -56,12 +56,13 @@ type Report struct {
 	UserRules int
 	// MarkRefused lists the bridges on which Docker's nftables backend drops packets with netstate.ServiceMark.
 	MarkRefused []Bridge
-	// Firewalld is set if firewalld is on the bus.
+	// Firewalld is set if firewalld is running, as shown by its name on D-Bus.
 	Firewalld bool
 	// Connections and MaxConnections are the current and maximum size of the conntrack table. Both are zero without
 	// conntrack.
 	Connections, MaxConnections int
-	// ARP and NDP are the neighbour tables of the whole machine; zero unless the host is the initial namespace.
+	// ARP and NDP hold the counters of the machine-wide neighbour tables. They are filled in only if the inspected host
+	// is the initial network namespace.
 	ARP, NDP NeighborTable
 	// Sockets lists the TCP listeners and all UDP sockets.
 	Sockets []Port
@@ -84,7 +85,7 @@ type Bridge struct {
 // NeighborTable has the counters of a neighbour table.
 type NeighborTable struct {
 	Entries int
-	// Overflows counts the entries that did not fit, since the boot.
+	// Overflows counts how often since boot an entry could not be added because the table was full.
 	Overflows uint64
 }
 
@@ -153,7 +154,8 @@ type Neighbor struct {
 
 // Chain is a base chain of nftables or iptables.
 type Chain struct {
-	// Family is "ip", "ip6", "inet", "bridge" or "arp". For iptables-legacy, the name in Table ends in " (legacy)".
+	// Family is "ip", "ip6", "inet", "bridge" or "arp". Table and Name are the names of the table and the chain. For a
+	// chain of iptables-legacy, Table ends in " (legacy)".
 	Family, Table, Name string
 	// Hook is the netfilter hook, such as "forward".
 	Hook     string
@@ -162,7 +164,7 @@ type Chain struct {
 	NAT bool
 	// Drops is set if the chain drops or rejects packets that no rule accepts.
 	Drops bool
-	// Why explains how it does so, such as "its policy is drop".
+	// Why explains how the chain drops packets, such as "its policy is drop". It is meaningful only if Drops is set.
 	Why string
 
 	rules  ruleset
@@ -241,7 +243,7 @@ func (s *Space) Way(address netip.Addr) (Route, bool) {
 type BridgedLink struct {
 	// Port is the name of the host's end of the veth pair, and Bridge is the name of the bridge that it is attached to.
 	Port, Bridge string
-	// MAC is the address of the container's end.
+	// MAC is the MAC address of the container's end of the veth pair.
 	MAC netstate.MAC
 	// Addresses are the container's addresses in the bridge's subnets.
 	Addresses []netip.Addr

@@ -57,7 +57,8 @@ func Bridged(ctx context.Context, host, container string) (out []BridgedLink, er
 	return out, cnm.Wrap("inspect the host's bridges", err)
 }
 
-// within returns the addresses of a link that are in the subnets of a bridge.
+// within returns those addresses of a link that lie in one of a bridge's subnets. The link and bridge parameters are
+// interface indexes. Link-local addresses and the bridge's own addresses are left out.
 func within(addresses []rtnl.Addr, link int, subnets []rtnl.Addr, bridge int) (out []netip.Addr) {
 	for _, a := range addresses {
 		address := a.Prefix.Addr()

@@ -11,11 +11,11 @@ import (
 // Packet describes the packet that a chain is evaluated for. A rule that tests a property which Packet does not
 // describe counts as a possible match.
 type Packet struct {
-	// In and Out are link names.
+	// In and Out are the names of the links on which the packet arrives and leaves.
 	In, Out  string
 	IPv6     bool
 	Protocol netstate.Protocol
-	// Reply is true for a packet of an established connection, and false for its first one.
+	// Reply is true for a packet of an established connection, and false for the first packet of a new connection.
 	Reply bool
 	// Port is the destination port; zero if it is not known.
 	Port uint16
@@ -49,7 +49,8 @@ const (
 	Undecided = Accepted | Dropped
 )
 
-// match is the three-valued result of a condition. Several conditions combine to their minimum.
+// match says whether a packet meets a condition: never, perhaps or always. The logical AND of several results is their
+// minimum.
 type match uint8
 
 const (
@@ -90,8 +91,8 @@ func toPorts(negated bool, ranges ...netstate.PortRange) func(Packet) match {
 	}
 }
 
-// toTypes models the iptables option --dst-type. The arguments say whether the option matches the host's own addresses
-// (local) and other unicast addresses (unicast).
+// toTypes returns the condition for the iptables option --dst-type. The "local" parameter says whether the option
+// matches the host's own addresses. The "unicast" parameter says whether it matches other unicast addresses.
 func toTypes(local, unicast bool) func(Packet) match {
 	return func(p Packet) match {
 		switch {
@@ -152,7 +153,8 @@ func hasMark(negated bool, value, mask uint32) func(Packet) match {
 // impossible is a condition that no ordinary packet meets, such as having an IPv6 routing header.
 func impossible(Packet) match { return never }
 
-// targetVerdict returns the verdict of an iptables target; zero for a chain, or a target that decides nothing.
+// targetVerdict returns the verdict of an iptables target. It returns zero for a jump to a chain, and for a target such
+// as LOG that does not decide the packet's fate.
 func targetVerdict(target string) Verdict {
 	return map[string]Verdict{
 		"ACCEPT": Accepted, "DROP": Dropped, "REJECT": Dropped, "RETURN": returned,
@@ -176,7 +178,7 @@ func (c Chain) Trace(p Packet) (v Verdict, by string) {
 	return v, e.by
 }
 
-// MayDrop reports whether the chain drops any packet at all.
+// MayDrop reports whether the chain can drop packets, either by a rule or by its policy.
 func (c Chain) MayDrop() bool {
 	for _, rules := range c.rules {
 		if slices.ContainsFunc(rules, func(r rule) bool { return r.verdict == Dropped }) {
@@ -257,7 +259,7 @@ func (e *evaluation) apply(chain string, r rule) (v Verdict, final bool) {
 	return v, final && m == always
 }
 
-// Beside reports whether c's table has a chain with the given name that is in use.
+// Beside reports whether the table that holds c also has a chain with the given name, and that chain is in use.
 func (c Chain) Beside(name string) bool {
 	_, has := c.rules[name]
 	return has
@@ -266,8 +268,8 @@ func (c Chain) Beside(name string) bool {
 // Handle returns the nftables handle of the rule at an index.
 func (c Chain) Handle(index int) uint64 { return c.rules[c.Name][index].handle }
 
-// Blocker returns the index of the first rule in the chain that drops the packet or returns it to the chain's policy,
-// or -1 if there is no such rule.
+// Blocker returns the index of the chain's first rule that may drop the packet, or that returns and so leaves the
+// packet to the chain's policy. The result is -1 if there is no such rule.
 func (c Chain) Blocker(p Packet) int {
 	for i, r := range c.rules[c.Name] {
 		if v, _ := c.evaluation(p).apply(c.Name, r); v&Dropped != 0 || v == returned {

@@ -26,7 +26,8 @@ type tableReader struct {
 	links []Link
 }
 
-// complete fills in the rules and policy of a base chain, in the out parameter. It skips the rules of our own tables.
+// complete copies the rules and the policy of the base chain c into the "out" parameter. For a chain in one of our own
+// tables, it reads no rules.
 func (t *tableReader) complete(out *Chain, c *nftables.Chain, rules []nftrules.Rule) {
 	if !strings.HasPrefix(out.Table, "libnetwork-") {
 		t.read(c.Name, rules)
@@ -100,7 +101,8 @@ func verdictOf(kind expr.VerdictKind) Verdict {
 	return map[expr.VerdictKind]Verdict{expr.VerdictAccept: Accepted, expr.VerdictDrop: Dropped, expr.VerdictReturn: returned, expr.VerdictGoto: returned}[kind]
 }
 
-// statement returns the verdict of an expression that rejects, translates or queues the packet.
+// statement returns the verdict for an nftables expression that rejects the packet, applies NAT or queues the packet.
+// It returns zero if the expression does not decide the packet's fate, as with SNAT.
 func (t *tableReader) statement(e nftrules.Expression) Verdict {
 	target, nat := new(expr.Target), new(expr.NAT)
 	switch {
@@ -172,7 +174,7 @@ func (t *tableReader) loadMeta(key expr.MetaKey) register {
 // header returns the bytes of p's header that a payload expression would load, or nil if they are not within a known
 // field.
 func (p Packet) header(want *expr.Payload) []byte {
-	// The keys are offsets: RFC 791 section 3.1, RFC 8200 section 3.
+	// fields maps the byte offset of each known header field to its value (RFC 791 section 3.1, RFC 8200 section 3).
 	var fields map[uint32][]byte
 	switch {
 	case want.Base == expr.PayloadBaseTransportHeader && p.Port != 0:
@@ -189,7 +191,8 @@ func (p Packet) header(want *expr.Payload) []byte {
 	return nil
 }
 
-// mask applies a bitwise expression to what the previous expression has loaded.
+// mask evaluates the nftables bitwise expression e. It returns a register that holds the value of the "loaded" register
+// after masking, or nil if that value is unknown.
 func (t *tableReader) mask(previous, e nftrules.Expression, loaded register) register {
 	bits, meta := new(expr.Bitwise), new(expr.Meta)
 	if !t.decode(e, bits) {
@@ -243,8 +246,8 @@ func (t *tableReader) compare(e nftrules.Expression, loaded register) func(Packe
 	})
 }
 
-// bothPorts adds a destination port condition to r if the expressions compare both ports at once, which is how "--sport
-// 67 --dport 68" is compiled.
+// bothPorts handles a pair of expressions that compare the source and destination port as one 4-byte value. That is how
+// iptables-nft compiles "--sport 67 --dport 68". For such a pair, bothPorts adds a destination port condition to r.
 func (t *tableReader) bothPorts(r *rule, load, compare nftrules.Expression) {
 	field, c := new(expr.Payload), new(expr.Cmp)
 	if load.Name == "payload" && t.decode(load, field) && field.Base == expr.PayloadBaseTransportHeader && field.Offset == 0 &&
@@ -309,7 +312,8 @@ func (t *tableReader) verdictMap(r rule, l *expr.Lookup, loaded register) (out [
 	return out
 }
 
-// find returns the index of the element that holds a key, or -1. In a set of intervals, the closest element at or below the key decides.
+// find returns the index of the set element that matches key, or -1 if there is none. In an interval set, the key
+// matches the closest element at or below it, unless that element ends an interval.
 func find(elements []nftables.SetElement, intervals bool, key []byte) int {
 	var closest []byte
 	found := -1

@@ -40,8 +40,8 @@ func (t *tableReader) extension(e nftrules.Expression) func(Packet) match {
 // destination returns the condition for an iptables match extension that tests the destination port or address type, or
 // nil for any other extension.
 func destination(m *expr.Match) func(Packet) match {
-	// ports builds the condition for a destination port range. If further is true, the match also has options that we
-	// do not evaluate, so a packet to those ports is only a possible match.
+	// ports builds the condition for a destination port range. The "further" parameter is true if the match extension
+	// also has options that we do not evaluate. A packet to those ports is then only a possible match.
 	ports := func(negated, further bool, to [2]uint16) func(Packet) match {
 		condition := toPorts(negated, netstate.PortRange{First: to[0], Last: to[1]})
 		if !further {

@@ -50,17 +50,19 @@ type Container interface {
 	// Subnets returns the same prefixes as Prefixes, each with the name of its link. It is slower, because it reads all
 	// links. A multipath route has an empty link name.
 	Subnets(ctx context.Context, namespace string) ([]netstate.Route, error)
-	// Listen opens UDP and TCP sockets that receive what the namespace's processes send to an IPv4 loopback address and
-	// port. The sockets are bound to other ports, to which a firewall rule redirects the traffic, so those processes
-	// can still bind the given port on other addresses and on the wildcard. With the NoFirewall backend there is no
-	// redirect, and the sockets occupy the given port. Listening again replaces the earlier redirect. Listen brings the
-	// loopback up.
+	// Listen opens UDP and TCP sockets that receive the traffic sent inside the namespace to an IPv4 loopback address
+	// and port. The sockets are bound to other ports, and a firewall rule redirects the traffic to them. The container
+	// can therefore still bind the given port on other addresses and on the wildcard address. With the NoFirewall
+	// backend there is no redirect, and the sockets occupy the given port. A second call replaces the earlier redirect.
+	// Listen also brings the loopback up.
 	Listen(ctx context.Context, namespace string, address netip.AddrPort) (net.PacketConn, net.Listener, error)
-	// Resume restores the redirect to sockets from an earlier Listen, which another process may have called. It returns
-	// Invalid if they belong to another namespace or do not fit the firewall backend.
+	// Resume restores the firewall rule that redirects traffic to the sockets of an earlier Listen call, possibly made
+	// by another process. It returns Invalid if the sockets belong to another namespace, or cannot be used with the
+	// current firewall backend.
 	Resume(ctx context.Context, namespace string, address netip.AddrPort, packets net.PacketConn, streams net.Listener) error
-	// ListenAhead opens the UDP and TCP sockets of a DNS server that takes queries before the container engine's own
-	// DNS server. It installs no firewall rule: the caller applies a [netstate.Redirect] with a Mode for that.
+	// ListenAhead opens the UDP and TCP sockets of a DNS server that intercepts queries meant for the container
+	// engine's own DNS server. It installs no firewall rule. To intercept the queries, the caller must apply a
+	// [netstate.Redirect] whose Mode is set.
 	ListenAhead(ctx context.Context, namespace string, address netip.Addr) (net.PacketConn, net.Listener, error)
 	// DialBehind connects from the namespace as Dial does, but bypasses a DNS redirect in mode RedirectAhead, and so
 	// reaches the container engine's own DNS server.
@@ -100,8 +102,8 @@ type Statistics struct {
 	TxBytes, TxPackets, TxErrors, TxDropped uint64
 }
 
-// InternetProbes returns the addresses that Container.Detains uses to test whether the internet is reachable. They are
-// reserved (RFC 7600 and RFC 5180), so no host has them, but a VPN's routes cover them.
+// InternetProbes returns the addresses that Container.Detains uses as stand-ins for the internet. The addresses are
+// reserved (RFC 7600 and RFC 5180), so no machine has them, but a VPN's routes still cover them.
 func InternetProbes() []netip.Addr {
 	return []netip.Addr{netip.AddrFrom4([4]byte{192, 0, 0, 8}), netip.AddrFrom16([16]byte{0x20, 0x01, 0, 2, 15: 1})}
 }
@@ -110,8 +112,8 @@ func InternetProbes() []netip.Addr {
 type Departed struct {
 	// Reset lists service backends whose DNATed TCP connections get an RST in reply to their next segment.
 	Reset []netip.Addr
-	// Released lists addresses whose conntrack entries are deleted, and Unreachable lists addresses that lose only
-	// their UDP entries, so that TCP survives a short outage.
+	// Released lists addresses for which all conntrack entries are deleted. Unreachable lists addresses for which only
+	// the UDP entries are deleted, so that TCP connections survive a short outage.
 	Released, Unreachable []netip.Addr
 }
 

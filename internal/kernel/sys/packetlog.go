@@ -6,8 +6,9 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// PacketLog reports the packets that policies drop or audit, and the first packets on ports with a netstate.Trace. It
-// needs nftables with every firewall backend, and its methods return Unsupported if nftables is missing.
+// PacketLog reports the packets that policies drop or audit. It also reports the first packet of each connection on a
+// bridge port that has a netstate.Trace rule. It needs nftables, whichever firewall backend is in use. Without
+// nftables, its methods return Unsupported.
 type PacketLog interface {
 	// Read starts a goroutine that reads logged packets, and returns once reading has started. The goroutine passes
 	// each batch to the deliver callback, with the number of packets that were lost before it. If the goroutine ends on

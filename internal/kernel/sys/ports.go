@@ -12,8 +12,8 @@ import (
 
 // Ports binds ports and opens sockets in the host's namespace.
 type Ports interface {
-	// Do runs fn in the host's namespace, where Bind and InUse are cheap. Other callers wait meanwhile, so fn must not
-	// block.
+	// Do runs fn in the host's namespace, so that calls to Bind and InUse in fn need not switch namespaces. Other
+	// callers wait until fn returns, so fn must not block.
 	Do(fn func() error) error
 	// Bind reserves a port by binding a socket to it, and returns the socket. No other program can bind the port, and
 	// the socket accepts no traffic until Admit is called. The admit parameter must be true if the socket will be
@@ -37,7 +37,7 @@ type Ports interface {
 	DialChecked(ctx context.Context, network, address string) (net.Conn, error)
 	// Probes opens a socket for liveness probes on a tunnel to other hosts.
 	Probes(ctx context.Context, link string) (ProbeSocket, error)
-	// Segments provides the access to Ethernet segments that floating (failover) addresses need.
+	// Segments gives access to the host's Ethernet segments. It is used for floating (failover) addresses.
 	Segments
 	// ClientSockets opens DHCP client sockets. It returns Unavailable if the link is down.
 	cnm.ClientSockets

@@ -11,8 +11,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Host gives access to a machine's network namespaces. The host's own is named "", and others by the path of their
-// file. It is safe for concurrent use.
+// Host gives access to a machine's network namespaces. Its methods identify a namespace by the path of its file, and
+// the host's own namespace by "". A Host is safe for concurrent use.
 type Host interface {
 	// Observe reads the current kernel state of the namespaces. It returns one [netstate.Part] for each namespace and
 	// owner (the network, endpoint or sandbox that an object belongs to). Other programs' objects are in a Part with an
@@ -35,9 +35,9 @@ type Host interface {
 	Forget(addresses ...netip.Addr)
 	// SplitDNS makes systemd-resolved, if it is running, send queries for the domains to a server behind a host link.
 	SplitDNS(ctx context.Context, link string, server netip.Addr, domains []string) error
-	// WatchSplitDNS calls the callback whenever SplitDNS must be called again, because systemd-resolved has started or
-	// the system bus has gone away. It watches until stop is called or the host is closed. Without a system bus it does
-	// nothing.
+	// WatchSplitDNS calls the "lost" callback when systemd-resolved starts or the system bus goes away. The caller must
+	// then call SplitDNS again. The watch lasts until stop is called or the host is closed. On a machine without a
+	// system bus, WatchSplitDNS does nothing.
 	WatchSplitDNS(lost func()) (stop func(), err error)
 }
 
@@ -62,7 +62,7 @@ type FeatureStatus struct {
 	Since string `json:"since"`
 	// Config is the kernel build option for the feature, such as CONFIG_VXLAN.
 	Config string `json:"config"`
-	// Module is the kernel module that provides the feature, unless it is built in.
+	// Module is the kernel module that provides the feature on kernels that do not have the feature built in.
 	Module string `json:"module"`
 	// Present is set if this kernel has the feature or, for FeatureWireGuard, the userspace implementation is
 	// installed.

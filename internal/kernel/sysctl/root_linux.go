@@ -7,7 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// path is the root of the sysctls, which shows those of the calling thread's namespace.
+// path is the root directory of the sysctls. The network sysctls below it are those of the calling thread's namespace.
 const path = "/proc/sys/"
 
 // lookups is how many sysctl directories a Root opens before it replaces its private procfs instance with a new one.
@@ -27,7 +27,7 @@ type Root struct {
 
 // open opens a directory below /proc/sys for the calling thread's namespace.
 func (r *Root) open(area string) (*os.File, error) {
-	// Respect a read-only /proc/sys, which the private instance would bypass.
+	// If /proc/sys is mounted read-only, do not use the private procfs instance, which would bypass that restriction.
 	var stat unix.Statfs_t
 	if err := unix.Statfs(path, &stat); r != nil && err == nil && stat.Flags&unix.ST_RDONLY == 0 {
 		if file := r.try(area); file != nil {
@@ -56,7 +56,8 @@ func (r *Root) try(area string) *os.File {
 	return os.NewFile(uintptr(fd), area)
 }
 
-// renew replaces the procfs instance. It leaves none if the kernel is older than Linux 5.2 or refuses.
+// renew replaces the private procfs instance with a new one. If the kernel is older than Linux 5.2 or refuses to create
+// an instance, the Root is left without one.
 func (r *Root) renew() {
 	r.drop()
 	fs, err := unix.Fsopen("proc", unix.FSOPEN_CLOEXEC)

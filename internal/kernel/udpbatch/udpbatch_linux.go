@@ -24,14 +24,14 @@ const (
 
 // Path holds the remote and local addresses of a datagram.
 type Path struct {
-	// Remote is zero for sending on a connected socket.
+	// Remote is the peer's address and port. Leave it zero when sending on a connected socket.
 	Remote netip.AddrPort
 	// Local is this host's IPv4 address. Zero lets the kernel choose. Received datagrams have it only after
 	// ReportLocal.
 	Local netip.Addr
 }
 
-// batch is consecutive datagrams on one path. All but the last have the same size.
+// batch is a run of consecutive datagrams with the same local and remote address. All but the last have the same size.
 type batch struct {
 	Path
 	start, end, size int
@@ -44,7 +44,8 @@ type queue struct {
 	bytes   []byte
 }
 
-// Conn implements net.PacketConn. One goroutine may receive, and any may send.
+// Conn is a UDP socket that sends and receives datagrams in batches. It implements net.PacketConn. Only one goroutine
+// may receive, but any number may send.
 type Conn struct {
 	*net.UDPConn
 
@@ -169,7 +170,8 @@ func (q *queue) add(datagram []byte, path Path, alone bool) {
 	q.batches = append(q.batches, batch{Path: path, start: start, end: len(q.bytes), size: size, closed: alone})
 }
 
-// drain sends the queued datagrams until the Conn is closed. Those queued during one send form the next batches.
+// drain sends the queued datagrams until the Conn is closed. Datagrams that are queued during a send are batched and
+// sent next.
 func (c *Conn) drain() {
 	var taken queue
 	for {

@@ -23,7 +23,8 @@ import (
 )
 
 const (
-	// answerTime is the timeout for a call to a link, which for userspace WireGuard goes to another process.
+	// answerTime is the timeout for reading or changing a WireGuard link's configuration. With userspace WireGuard,
+	// another process must answer the request.
 	answerTime = 5 * time.Second
 	// greetTime is the keepalive interval for peers whose new key is not confirmed yet (netstate.WireGuardPeer.Greet).
 	// It equals the interval at which WireGuard retries an unanswered handshake.
@@ -321,8 +322,8 @@ func sameIPs(have, want []net.IPNet) bool {
 	})
 }
 
-// keepalive returns the keepalive interval that a peer should have. For a peer under NAT traversal (Steered), Steer
-// turns keepalives on once there is a path.
+// keepalive returns the keepalive interval that a peer should have, given its current interval (have). For a peer that
+// uses NAT traversal (Steered), it only preserves keepalives that Steer has turned on after finding a path.
 func keepalive(p netstate.WireGuardPeer, have time.Duration) time.Duration {
 	switch {
 	case p.Greet:
@@ -333,9 +334,10 @@ func keepalive(p netstate.WireGuardPeer, have time.Duration) time.Duration {
 	return 0
 }
 
-// outdated reports whether a peer's current endpoint (have) must be overwritten with the desired one (want). A
-// difference alone is not enough, because WireGuard learns endpoints by itself. Either want must differ from the
-// endpoint that we last configured (sent), or the current endpoint must still be a relay on the loopback.
+// outdated reports whether a peer's current endpoint (have) must be overwritten with the desired endpoint (want). The
+// two may differ for a good reason, because WireGuard learns endpoints by itself. So a differing endpoint is
+// overwritten in only two cases: the desired endpoint is not the one that we last configured (sent), or the current
+// endpoint is still a relay on a loopback address.
 func outdated(have *net.UDPAddr, sent, want netip.AddrPort) bool {
 	return !same(have, want) && (sent != want || have.IP.IsLoopback())
 }
