@@ -9,7 +9,7 @@ import (
 
 	"dockertypes"
 
-	// Link the optional features, since the engine may be configured to use them.
+	// Link the optional DHCP and encryption features, because Docker Engine may be configured to use them.
 	_ "github.com/docker/libnetwork/dhcp"
 	_ "github.com/docker/libnetwork/encryption"
 	"github.com/docker/libnetwork/internal/runtimes/hook"

@@ -26,7 +26,7 @@ import (
 // DefaultExecRoot equals config.DefaultExecRoot. It is repeated here to avoid that package's dependencies.
 const DefaultExecRoot = defaultpath.ExecRoot
 
-// Success is the response to a successful request. Controllers of early 2017 send an empty response instead.
+// Success is the response to a successful request. Libnetwork versions of early 2017 send an empty response instead.
 const Success = "success"
 
 // Maximum sizes in bytes of a request and of a response. A request holds a path (PATH_MAX is 4096), an ID and ignored
@@ -145,7 +145,7 @@ func exchange(ctx context.Context, socket string, r Request) (string, error) {
 	defer conn.Close() //nolint:errcheck // all has been written or is of no use
 	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
 	defer stop()
-	// Prefer the response to a write error: it may explain why the controller stopped reading.
+	// Read the response even if the write fails, because the response may explain why the controller stopped reading.
 	writeErr := json.NewEncoder(conn).Encode(r)
 	answer, err := io.ReadAll(io.LimitReader(conn, maxResponseSize))
 	if len(answer) > 0 {

@@ -12,13 +12,14 @@ import (
 // Namespace is the namespace of one test.
 type Namespace struct {
 	File *os.File
-	// Handle is a *netlink.Handle. Naming the type would link its library into every user of the root package.
+	// Handle is a *netlink.Handle. The field has an interface type so that programs which import the root package do
+	// not have to link the netlink library.
 	Handle interface{ Close() }
 	thread string
 }
 
-// active lists the registered namespaces. It is global because the legacy signatures have no parameter that could carry
-// one.
+// active lists the registered test namespaces. It is global because the legacy API's functions have no parameter
+// through which a test could pass its namespace.
 var active struct {
 	sync.Mutex
 	list []*Namespace
