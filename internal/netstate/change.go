@@ -55,13 +55,13 @@ type Change struct {
 	Owner     string
 	Namespace string // empty means the host
 	Object    Object
-	// NoWait lets a link's deletion finish in the background. It is set when nothing depends on the link being gone or
-	// needs its name.
+	// NoWait lets a link's deletion finish in the background. It is set only if nothing needs the link to be gone, and
+	// nothing reuses the link's name.
 	NoWait bool
 	// Cause describes the difference in the kernel that made the change necessary. For an Update it names the link
 	// attributes that differ, and for a Write it gives the unwanted value that was found. It is empty if unknown.
 	Cause string
-	// Was is the Table that an Add replaces; nil if that is not known.
+	// Was is the previous Table, in an Add change that replaces a table. It is nil if the previous table is not known.
 	Was Table
 }
 

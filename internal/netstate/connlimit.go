@@ -27,7 +27,8 @@ type ConnectionLimit struct {
 	Drops map[uint32]LimitDrops
 }
 
-// LimitDrops counts the first packets of connections that the limit has dropped.
+// LimitDrops counts the packets that were dropped because they would have opened a connection beyond a container's
+// connection limit.
 type LimitDrops struct {
 	Packets uint64
 	// Ago is the time since the last drop.

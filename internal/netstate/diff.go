@@ -78,7 +78,7 @@ func (d *differ) classify() {
 		}
 	}
 	d.markChildrenFresh()
-	// If either end of a veth pair must be created, both must.
+	// If one end of a veth pair must be created, the other end must be created too.
 	for born, creator := range d.to.creator {
 		if d.fresh[born] || d.fresh[creator] {
 			d.fresh[born], d.fresh[creator] = true, true
@@ -198,8 +198,8 @@ func (d *differ) removeRoutes(namespace string) {
 		row := d.from.routes.rows[key]
 		link := linkKey{row.namespace, row.object.Link}
 		_, wanted := d.to.routes.get(key)
-		// A route with Route.Only is backed by an unreachable route to the same destination. The kernel does not delete
-		// that one with the link, so always emit a Remove for such a route.
+		// A route with Route.Only set comes with a second route, of type unreachable, to the same destination. The
+		// kernel keeps that second route when the link is deleted, so an explicit Remove change is always needed.
 		stays := row.object.Only && row.owner != "" && row.namespace == namespace
 		if !wanted && (stays || d.removable(row.owner, row.namespace, namespace, link)) {
 			rows = append(rows, row)
@@ -211,9 +211,9 @@ func (d *differ) removeRoutes(namespace string) {
 	}
 }
 
-// removable reports whether an unwanted address, route or similar object needs its own Remove change now. The object
-// must be ours, and its namespace (itsNamespace) must be the one being processed (namespace). Its link must also
-// survive: either the link is not being deleted, or it has Adopt set and may belong to another program.
+// removable reports whether an unwanted address, route or similar object needs its own Remove change now. Three
+// conditions must hold. The object is ours. Its namespace (itsNamespace) is the one being processed (namespace). Its
+// link may survive, because the link is not being deleted or has Adopt set and may belong to another program.
 func (d *differ) removable(owner, itsNamespace, namespace string, link linkKey) bool {
 	return owner != "" && itsNamespace == namespace && (!d.gone[link] || d.from.links.rows[link].object.Adopt)
 }
@@ -257,7 +257,8 @@ func (d *differ) removeChannels() {
 	}
 }
 
-// writeSysctls writes the sysctls that differ or that belong to a newly created link.
+// writeSysctls emits a Write change for each desired sysctl that is new, has a different value, or belongs to a newly
+// created link.
 func (d *differ) writeSysctls() {
 	for _, key := range d.to.sysctls.keys {
 		row := d.to.sysctls.rows[key]
@@ -283,8 +284,9 @@ func (d *differ) namesFreshLink(key sysctlKey) bool {
 	return false
 }
 
-// completeAll configures the links of one namespace after another, so that each needs only one netlink batch. The host
-// comes first, because its end of a veth pair must be up for the other end to have carrier.
+// completeAll emits the changes that configure the links. It groups them by namespace, so that each namespace needs
+// only one netlink batch. The host comes first, because the container's end of a veth pair has no carrier until the
+// host's end is up.
 func (d *differ) completeAll() {
 	for _, namespace := range d.to.namespaces() {
 		d.updateLinks(namespace)
@@ -396,8 +398,9 @@ func (d *differ) addRoutes(namespace string) {
 	}
 }
 
-// routeLost reports whether the kernel drops the route as a side effect of the diff: with its link, or possibly with
-// the link's last IPv4 address.
+// routeLost reports whether the kernel may drop the route as a side effect of the other changes. That happens when the
+// route's link is deleted. It can also happen to an IPv4 route when an IPv4 address is removed from the link, since
+// that address may be the link's last.
 func (d *differ) routeLost(row owned[Route]) bool {
 	link := linkKey{row.namespace, row.object.Link}
 	if d.lost(link) {
@@ -419,8 +422,8 @@ func hostLast(namespaces []string) []string {
 // basesFirst orders links so that bridges and parents come before the links that depend on them.
 func basesFirst(a, b owned[Link]) int { return cmp.Compare(height(a.object), height(b.object)) }
 
-// height returns a link's depth in the stack of links, for ordering: bridges before their ports, and VLANs before the
-// links on them.
+// height returns a sort key by which links come before the links that depend on them: bridges before their ports, and
+// VLAN links before their macvlan and ipvlan children.
 func height(l Link) int {
 	switch l.Kind {
 	case Bridge, Dummy, WireGuard:

@@ -13,7 +13,8 @@ func (d *differ) updateLinks(namespace string) {
 	}
 }
 
-// regainsIPv6 reports whether a link's MTU grows enough for IPv6. Until then it has no IPv6 sysctls.
+// regainsIPv6 reports whether an existing link's MTU rises from below the IPv6 minimum to at least that minimum. A link
+// has no IPv6 sysctls while its MTU is below the minimum.
 func (d *differ) regainsIPv6(key linkKey) bool {
 	have, ok := d.from.links.get(key)
 	return ok && !d.fresh[key] && mtu(have.object) < LeastIPv6MTU && mtu(d.to.links.rows[key].object) >= LeastIPv6MTU
@@ -56,8 +57,8 @@ func (d *differ) changedAttributes(from, to owned[Link]) string {
 		}
 	}
 	note("address", !want.MAC.IsZero() && want.MAC != have.MAC)
-	// For a link that another program created, compare only the MAC address and an explicitly requested MTU. Note that
-	// have.Adopt is never set in observed state, where a link has an owner only if we created it.
+	// For a link that another program created, compare only the MAC address and an explicitly requested MTU. If the old
+	// state was observed in the kernel, have.Adopt is never set: an observed link has an owner only if we created it.
 	if want.Kind == Existing || want.Kind == Adopted || want.Adopt && have.Adopt {
 		note("mtu", want.MTU != 0 && want.MTU != have.MTU)
 		return strings.Join(names, " ")

@@ -14,9 +14,10 @@ const (
 	// Place is its index among the port's policies. The policy at index 0 must have an Enforce or Audit rule, or be
 	// PendingPolicy.
 	Egress IntentKind = "egress"
-	// Enforce drops disallowed traffic from the bridge ports whose first egress policy (Place 0) is PolicyNumber.
+	// Enforce drops the traffic that egress policies do not allow. It applies to each bridge port whose first egress
+	// policy (index 0) is the policy that Intent.PolicyNumber identifies.
 	Enforce IntentKind = "enforce"
-	// Audit is like Enforce, but only logs the traffic.
+	// Audit logs the traffic that a rule of the kind Enforce would drop, and lets it pass.
 	Audit IntentKind = "audit"
 	// Reach adds an allowed destination to the egress policy that Intent.PolicyNumber identifies. The destination is
 	// either the container at Intent.Target, or any address in Intent.Prefix. The protocol and ports are given as for
@@ -30,8 +31,8 @@ const (
 // PendingPolicy is the number of a built-in deny-all egress policy, for containers whose labels are not known yet.
 const PendingPolicy = 0xfffd << 16
 
-// IsEgress reports whether the firewall rule belongs to an egress policy. These are always implemented in nftables,
-// whichever firewall backend is in use.
+// IsEgress reports whether the firewall rule belongs to an egress policy. Such rules are always implemented in
+// nftables, whichever firewall backend is in use.
 func (i Intent) IsEgress() bool {
 	return i.Kind == Egress || i.Kind == Enforce || i.Kind == Audit || i.Kind == Reach || i.Kind == Resolve
 }
@@ -83,7 +84,8 @@ type Grant struct {
 	// Open lists the destination ports to allow, and Close the ports to stop allowing. Ports in neither list are
 	// unchanged. A port stays in the firewall until it is closed, even after the grant has expired.
 	Open, Close []GrantPort
-	// Names are the DNS names that resolved to the address. The firewall stores as many as fit with each port in Open.
+	// Names are the DNS names that resolved to Address. The firewall stores them in a comment on the set element of
+	// each opened port, and omits the names that do not fit.
 	Names []string
 	// Life is how long, from now, the address stays reachable on all its allowed ports. Zero revokes the grant; the
 	// Close field must then list all of the grant's ports.
@@ -101,6 +103,7 @@ type GrantPort struct {
 // are identified.
 type Hold struct {
 	Bridge string
-	// Known lists ports that are exempt, in addition to those that the bridge had when the hold began.
+	// Known lists bridge ports whose traffic is not dropped. The ports that the bridge had when the Hold was first
+	// applied are exempt too.
 	Known []string
 }

@@ -138,12 +138,12 @@ func FastPaths(parts []Part, clearance func(owner string) Clearance) (out []Part
 	return out
 }
 
-// bridgeFastPaths returns the fast path entries for a bridge whose containers may talk to each other, and for its VXLAN
-// link.
+// bridgeFastPaths returns the fast path entries for a bridge whose containers may talk to each other, and for the
+// bridge's VXLAN link.
 //
-// With br_netfilter, a container can reach another by DNAT, and the replies must then pass conntrack. So an IP family
-// is included only if it has a Hairpin rule or a Confine rule. Hairpin sends such replies through the host, and Confine
-// lets the host forward nothing at all.
+// With br_netfilter, one container can reach another through DNAT, and the replies must then pass conntrack. An IP
+// family therefore takes the fast path only if it has a rule of the kind Hairpin or Confine. A Hairpin rule sends such
+// replies through the host. With a Confine rule, the host forwards nothing at all.
 func (p Part) bridgeFastPaths(bridge string) []FastPath {
 	if !slices.Contains(p.Intents, Intent{Kind: Allow, From: bridge, Link: bridge}) || !slices.Contains(p.Intents, Intent{Kind: Guard, Link: bridge}) {
 		return nil
@@ -168,8 +168,9 @@ func (p Part) bridgeFastPaths(bridge string) []FastPath {
 	return out
 }
 
-// portFastPaths returns the fast path entry for a bridge port whose source addresses are checked. If the port has a
-// rate limit on sending, the fast path delivers to the port's queue.
+// portFastPaths returns the fast path entry for a bridge port, or nil if the port is not eligible. The port must have
+// anti-spoofing rules. If the port's sending rate is limited, the entry passes frames through the port's transmit
+// queue.
 func (p Part) portFastPaths(l Link, c Clearance) []FastPath {
 	if !slices.Contains(p.Intents, Intent{Kind: Bound, Link: l.Name}) || slices.ContainsFunc(p.Limits, func(l Limit) bool { return l.Through != "" }) {
 		return nil

@@ -5,7 +5,7 @@ import "net/netip"
 // Floating lists the floating (failover) addresses currently assigned to this host. Only the published ports of
 // services are reachable at them.
 type Floating struct {
-	// Addresses are sorted.
+	// Addresses lists the floating addresses that this host has, sorted.
 	Addresses []FloatingAddr
 	// Mask selects the connection mark bits that identify connections to published services. It equals Ingress.Mask.
 	Mask uint32
@@ -53,9 +53,10 @@ const (
 	// ElectionAnswer is an ordinary ARP message or neighbour advertisement, which says that the machine with the
 	// message's MAC has the floating address.
 	ElectionAnswer ElectionKind = iota
-	// ElectionWatch is a unicast probe from a standby host to the host that has the address.
+	// ElectionWatch is a unicast probe from a standby host to the host that has the floating address.
 	ElectionWatch
-	// ElectionClaim says that the sender will take the address unless another machine answers for it.
+	// ElectionClaim announces that the sender will take the floating address, unless another machine replies that it
+	// has that address.
 	ElectionClaim
 	// ElectionHold says that the sender has the address.
 	ElectionHold
@@ -66,7 +67,8 @@ const (
 // ElectionMessage is an ARP or neighbour discovery frame by which hosts decide which of them has a floating address.
 type ElectionMessage struct {
 	Kind ElectionKind
-	// MAC is the sender of a received message, and the receiver of a sent one; zero broadcasts it.
+	// MAC is the source address of a received message, or the destination address of a message to send. A message with
+	// the zero MAC is broadcast.
 	MAC MAC
 	// Term counts how often the address has moved between hosts. It wraps around.
 	Term uint16

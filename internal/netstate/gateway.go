@@ -13,13 +13,14 @@ type Gateway struct {
 	Subnets []netip.Prefix
 	// Except lists addresses in Subnets that the client may not reach.
 	Except []netip.Addr
-	// DNSOverUDP and DNSOverTCP are the loopback sockets that get the client's queries to port 53 of Address; zero if there are none.
+	// DNSOverUDP and DNSOverTCP are the loopback addresses and ports of the DNS server, or zero if there is no server.
+	// The client's queries to port 53 of Address are redirected to them.
 	DNSOverUDP, DNSOverTCP netip.AddrPort
 }
 
-// HostGateway returns the next-hop addresses, with their prefix lengths, through which the host's processes reach
-// networks that have host access enabled. On the link to these next hops, the host itself has the next higher address
-// in each subnet. The IPv4 next hop is also the DNS server address that users put into their configuration.
+// HostGateway returns the IPv4 and IPv6 next hops, with prefix lengths, through which the host's processes reach
+// networks that have host access enabled. The host's own address on that link is the next hop's address plus one. Users
+// also configure the IPv4 next hop as their DNS server.
 func HostGateway() (four, six netip.Prefix) {
 	return netip.MustParsePrefix("169.254.53.53/30"), netip.MustParsePrefix("fd48:abaf:743a::1/126")
 }

@@ -23,8 +23,8 @@ type Ingress struct {
 	// Hosts are the other hosts of the cluster.
 	Hosts []IngressHost
 	Ports []IngressPort
-	// Disconnected lists the addresses of local backends that have left their networks since the previous table. It has
-	// only those backends whose TCP port stopped being published at the same time.
+	// Disconnected lists the addresses of local backends that have left their networks since the previous table was
+	// applied. A backend is listed only if the same update unpublished its TCP port or resized its port range.
 	Disconnected []netip.Addr
 	// Filters are the FilterClients and AllowClients rules, which restrict the clients that may reach this host's
 	// backends.
@@ -32,8 +32,8 @@ type Ingress struct {
 	// MTU is the size in bytes of the largest packet that fits into a tunnel. The TCP MSS of forwarded connections is
 	// clamped to it.
 	MTU int
-	// Mask selects the connection mark bits that identify the host a connection was forwarded from or to. They must be
-	// contiguous, and at least two.
+	// Mask selects the bits of the connection mark that identify the other host of a forwarded connection. The mask
+	// must have at least two bits, and they must be contiguous.
 	Mask uint32
 	// IPv4Only says that no tunnel carries IPv6, and no port has IPv6 slots.
 	IPv4Only bool
@@ -45,7 +45,8 @@ type IngressHost struct {
 	Number int
 	// MAC is the address of the host's end of the tunnel.
 	MAC MAC
-	// IPv4 and IPv6 are placeholder addresses that route to the host. They never appear in a packet outside this host.
+	// IPv4 and IPv6 are placeholder addresses that the local host routes to this remote host. They never appear in a
+	// packet that leaves the local host.
 	IPv4, IPv6 netip.Addr
 }
 
@@ -54,8 +55,8 @@ type IngressHost struct {
 type IngressPort struct {
 	Protocol Protocol
 	Port     uint16
-	// PortEnd, if not zero, is the last port of a range. The slots' targets give the backend port for Port, and later
-	// ports map to consecutive backend ports.
+	// PortEnd, if not zero, is the last port of a published range that starts at Port. A slot's target holds the
+	// backend port for the first port of the range. The following ports map to consecutive backend ports.
 	PortEnd uint16
 	// Floating is the floating address at which the port is published, if any. Such a port overrides a port with the
 	// same number and no floating address.
@@ -63,9 +64,9 @@ type IngressPort struct {
 	// Closed is true if another program has bound the port on this host. The host then accepts only connections
 	// forwarded by other hosts.
 	Closed bool
-	// Addresses restricts the port to these host addresses; empty means all. If the list includes 127.0.0.1, the host's
-	// own processes may connect at any host address. The userland proxy that serves 127.0.0.1 is such a process, and
-	// needs that exemption.
+	// Addresses lists the host addresses at which the port is published; empty means all. If the list includes
+	// 127.0.0.1, the host's own processes may connect at any host address. This exemption exists for the userland proxy
+	// that serves 127.0.0.1.
 	Addresses  []netip.Addr
 	IPv4, IPv6 []IngressSlot
 	// Backends lists every backend that may keep its existing UDP flows and TCP connections, including draining and
@@ -76,8 +77,8 @@ type IngressPort struct {
 // Last returns the last port of the range, or the only port.
 func (p IngressPort) Last() uint16 { return max(p.Port, p.PortEnd) }
 
-// IngressBackend is a destination for flows of one address family: another host, by its number, or a Target on this
-// host.
+// IngressBackend is a destination for a published port's traffic of one IP family. It is either another host,
+// identified by its number in Host, or a local backend at Target.
 type IngressBackend struct {
 	IPv6   bool
 	Host   int

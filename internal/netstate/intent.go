@@ -17,21 +17,21 @@ type Intent struct {
 	// Link is the name of a network's bridge. For the kinds Bound and Sender, it names a bridge port instead. The kinds
 	// Masquerade, Publish and Open leave it empty.
 	Link string `json:"link,omitempty"`
-	// From, for Allow, is the link that packets come from.
+	// From is the link that packets come from, in a rule of the kind Allow.
 	From string `json:"from,omitempty"`
 	// IPv6 selects the address family of Inbound and Confine; false means IPv4. Other kinds take their family from
 	// their address.
 	IPv6 bool `json:"ipv6,omitempty"`
 	// Policy, for the kind Inbound, selects which traffic is accepted.
 	Policy Policy `json:"policy,omitempty"`
-	// Prefix is the subnet of Hairpin and Masquerade.
+	// Prefix is the source subnet, in a rule of the kind Hairpin or Masquerade.
 	Prefix netip.Prefix `json:"prefix,omitzero"`
 	// Source is the SNAT address of a Masquerade rule, where zero means the address of the outgoing interface. In a
 	// Sender rule, it is an address that the bridge port may send from.
 	Source netip.Addr `json:"source,omitzero"`
-	// MAC, for Sender, is the MAC address that belongs with Source.
+	// MAC is the source MAC address that the bridge port may use together with Source, in a rule of the kind Sender.
 	MAC MAC `json:"mac,omitzero"`
-	// Protocol is the transport of Publish and Open: TCP, UDP or SCTP.
+	// Protocol is the transport protocol (TCP, UDP or SCTP), in a rule of the kind Publish or Open.
 	Protocol Protocol `json:"protocol,omitempty"`
 	// Host, for Publish, is the host address; unspecified (0.0.0.0 or ::) means any address of that family.
 	Host netip.Addr `json:"host,omitzero"`
@@ -39,17 +39,17 @@ type Intent struct {
 	// Open rule. For a single port, both fields hold that port.
 	Port    uint16 `json:"port,omitempty"`
 	PortEnd uint16 `json:"portEnd,omitempty"`
-	// Target is the container's address for Publish and Open.
+	// Target is the container's address, in a rule of the kind Publish or Open.
 	Target netip.Addr `json:"target,omitzero"`
 	// TargetPort is the container port to which a Publish rule maps the host port. A port range always maps each port
 	// to the same number, so TargetPort then equals Port.
 	TargetPort uint16 `json:"targetPort,omitempty"`
 	// TunnelID, for Tunneled and Admit, is a VXLAN network identifier.
 	TunnelID int `json:"tunnelID,omitempty"`
-	// Encrypted, for the kind Tunneled, accepts the network's VXLAN traffic only from links marked by an Encrypting
-	// rule.
+	// Encrypted makes a rule of the kind Tunneled accept the network's VXLAN traffic only from encrypted tunnels. Those
+	// are the links that have a rule of the kind Encrypting.
 	Encrypted bool `json:"encrypted,omitempty"`
-	// Channeled, for Tunneled, restricts the network's VXLAN traffic to an IPsec Channel.
+	// Channeled makes a rule of the kind Tunneled allow the network's VXLAN traffic only through an IPsec [Channel].
 	Channeled bool `json:"channeled,omitempty"`
 	// PolicyNumber, for Restrict, Permit and PermitPorts, identifies a network policy.
 	PolicyNumber uint32 `json:"policyNumber,omitempty"`
@@ -65,9 +65,11 @@ type IntentKind string
 
 // Kinds of firewall rule. Their comments refer to the fields of [Intent].
 const (
-	// Inbound says which packets of a family may be forwarded to Link.
+	// Inbound sets the policy for packets of one IP family that are forwarded to the bridge Intent.Link. Intent.Policy
+	// selects which packets are accepted.
 	Inbound IntentKind = "inbound"
-	// Confine drops all forwarded packets of a family that come from Link, unless an Allow accepts them.
+	// Confine drops the packets of one IP family that the host would forward from the bridge Intent.Link, unless a rule
+	// of the kind Allow accepts them.
 	Confine IntentKind = "confine"
 	// Allow accepts traffic that is forwarded from Intent.From to Intent.Link, even if an Inbound rule would drop it.
 	// If both fields name the same bridge, its containers may talk to each other.
@@ -77,8 +79,8 @@ const (
 	// traffic within itself.
 	Separate IntentKind = "separate"
 	// Loopback lets the host reach published ports through 127.0.0.0/8, by masquerading such packets to the address of
-	// the bridge Link. To keep containers from reaching the host's loopback in turn, packets from Link to 127.0.0.0/8
-	// are dropped.
+	// the bridge Intent.Link. It also drops packets from that bridge to 127.0.0.0/8, so that containers cannot reach
+	// the host's loopback.
 	Loopback IntentKind = "loopback"
 	// Hairpin lets containers reach published ports of other containers on the same bridge, Intent.Link. It masquerades
 	// such packets to the bridge's address if their source is in Intent.Prefix. Other traffic that stays on the bridge
@@ -86,14 +88,14 @@ const (
 	Hairpin IntentKind = "hairpin"
 	// Masquerade applies source NAT to packets from Prefix.
 	Masquerade IntentKind = "masquerade"
-	// Publish forwards host ports to Target with DNAT.
+	// Publish forwards host ports with DNAT to the container at Intent.Target.
 	Publish IntentKind = "publish"
-	// Open accepts traffic to the given ports of the container address Target. It applies on bridges whose Inbound
-	// policy is Opened, and to DNATed traffic on other programs' bridges.
+	// Open accepts traffic to the rule's ports of the container at Intent.Target. It applies on bridges whose inbound
+	// policy is [Opened]. On other programs' bridges, it applies to DNATed traffic.
 	Open IntentKind = "open"
-	// Guard drops packets from the bridge Link that spoof a host address as their source. It also makes the host route
-	// each reply from a published port as if it came from the host address that the client connected to. A host with
-	// two uplinks thus replies on the one that the request arrived on.
+	// Guard drops packets from the bridge Intent.Link whose source is a spoofed host address. It also affects replies
+	// from published ports: the host routes each reply by the host address that the client connected to. A host with
+	// two uplinks therefore replies on the uplink that the request arrived on.
 	Guard IntentKind = "guard"
 	// Bound is anti-spoofing for the bridge port Link: it drops IPv4, ARP, IPv6 and neighbour discovery packets unless
 	// a Sender rule for the port allows their source. It also drops router advertisements, redirects, DHCP server
@@ -109,8 +111,9 @@ const (
 	Admit IntentKind = "admit"
 	// Encrypting marks Link as an encrypted tunnel. Only the networks' VXLAN packets are accepted from it.
 	Encrypting IntentKind = "encrypting"
-	// Relay lets unicast IP packets that arrived on the bridge port Link be sent back out of it once. Their TTL is
-	// reduced, so that two hosts that forward to each other cannot loop them. The port must have Link.Hairpin set.
+	// Relay lets a unicast IP packet that arrived on the bridge port Intent.Link be sent back out of that port once.
+	// The packet's TTL is reduced, so that it cannot loop between two hosts that forward to each other. The port must
+	// be in hairpin mode (Link.Hairpin).
 	Relay IntentKind = "relay"
 	// Isolate drops frames between the bridge port Link and other ports that have an Isolate rule. Unlike the kernel's
 	// port isolation (Link.Isolated), it passes frames that were sent to the host and that DNAT then redirected to the
@@ -138,8 +141,8 @@ const (
 // MostPolicies is the maximum number of policies on one bridge port.
 const MostPolicies = 16
 
-// Guards reports whether the firewall rule checks or accounts for packet sources. These are always implemented in
-// nftables, whichever firewall backend is in use.
+// Guards reports whether the firewall rule checks where packets come from, or counts or logs them by source. Such rules
+// are always implemented in nftables, whichever firewall backend is in use.
 func (i Intent) Guards() bool {
 	switch i.Kind {
 	case Trace, Guard, Bound, Sender, Count, Tunneled, Admit, Encrypting, Relay, Isolate:
@@ -148,8 +151,8 @@ func (i Intent) Guards() bool {
 	return false
 }
 
-// Restricts reports whether the firewall rule belongs to an ingress policy. These are always implemented in nftables,
-// whichever firewall backend is in use.
+// Restricts reports whether the firewall rule belongs to an ingress policy. Such rules are always implemented in
+// nftables, whichever firewall backend is in use.
 func (i Intent) Restricts() bool {
 	return i.Kind == Restrict || i.Kind == Permit || i.Kind == PermitPorts || i.Kind == FilterClients || i.Kind == AllowClients
 }
@@ -162,18 +165,18 @@ type Policy string
 const (
 	// Published accepts packets that were forwarded from a published port.
 	Published Policy = "published"
-	// Opened accepts pings, and the ports named by firewall rules of the kind Open.
+	// Opened is the inbound policy that accepts pings, and traffic to the ports that rules of the kind Open list.
 	Opened Policy = "opened"
-	// Everything accepts all packets.
+	// Everything is the inbound policy that accepts all packets.
 	Everything Policy = "everything"
-	// Nothing accepts no packets, not even replies.
+	// Nothing is the inbound policy that accepts no packets, not even replies.
 	Nothing Policy = "nothing"
 )
 
 // Protocol is a transport protocol by its IANA number.
 type Protocol uint8
 
-// ICMP stands for the control messages of both families, which have no ports.
+// ICMP stands for both ICMP and ICMPv6. Neither has ports.
 const ICMP Protocol = 1
 
 // Transport protocols with ports (IANA Assigned Internet Protocol Numbers).

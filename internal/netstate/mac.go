@@ -17,7 +17,7 @@ func ParseMAC(s string) (MAC, error) {
 	return MACFrom(hw)
 }
 
-// MACFrom converts a net.HardwareAddr; one that is empty gives the zero MAC.
+// MACFrom converts a net.HardwareAddr to a MAC. An empty address gives the zero MAC.
 func MACFrom(hw net.HardwareAddr) (MAC, error) {
 	var m MAC
 	if len(hw) == 0 {
@@ -33,7 +33,7 @@ func MACFrom(hw net.HardwareAddr) (MAC, error) {
 // IsZero reports whether m is the zero MAC.
 func (m MAC) IsZero() bool { return m == MAC{} }
 
-// HardwareAddr returns a copy in the form of package net; nil for the zero MAC.
+// HardwareAddr returns a copy of m as a net.HardwareAddr, or nil if m is the zero MAC.
 func (m MAC) HardwareAddr() net.HardwareAddr {
 	if m.IsZero() {
 		return nil

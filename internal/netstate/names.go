@@ -25,13 +25,14 @@ const (
 // It never appears in an IP packet.
 func ProbeAddress() netip.Addr { return netip.AddrFrom4([4]byte{247, 90, 0, 1}) }
 
-// TunnelPriority is the packet priority that lets the host's own traffic enter a tunnel: liveness probes, and
-// connections to published services. Packets carry it until they are encapsulated. Setting it needs CAP_NET_ADMIN.
+// TunnelPriority is the packet priority that lets the host's own traffic enter a tunnel. That traffic consists of
+// liveness probes and connections to published services. A packet keeps the priority until it is encapsulated. Setting
+// the priority needs CAP_NET_ADMIN.
 const TunnelPriority = 0x7ffc << 16
 
 // LinkName describes the names of one kind of host link.
 type LinkName struct {
-	// Prefix is followed by Digits hexadecimal digits.
+	// Prefix is the fixed start of the link name. Digits is the number of hexadecimal digits that follow it.
 	Prefix string
 	Digits int
 	// Hooks are the netfilter hooks ("forward", "input") at which a host firewall must accept the link's traffic.

@@ -15,21 +15,22 @@ type LogReason string
 
 // Values of LogReason.
 const (
-	// LogInboundDrop is a packet to a container that no policy allows.
+	// LogInboundDrop marks a packet to a container that was dropped because no ingress policy allows the packet.
 	LogInboundDrop LogReason = "inbound-drop"
 	// LogClientDrop is a packet to a published port from a client that is not allowed (see FilterClients).
 	LogClientDrop LogReason = "client-drop"
-	// LogEgressDrop is a packet from a container that no egress policy allows.
+	// LogEgressDrop marks a packet from a container that was dropped because no egress policy allows the packet.
 	LogEgressDrop LogReason = "egress-drop"
 	// LogEgressAudit is a packet that egress policies in audit mode would have dropped if they were enforced.
 	LogEgressAudit LogReason = "egress-audit"
-	// LogSent is the first packet of a connection from a bridge port with a Trace rule, after policies have let it
-	// pass.
+	// LogSent marks the first packet of a connection from a bridge port that has a Trace rule. The packet is logged
+	// only after the policies have allowed it.
 	LogSent LogReason = "sent"
-	// LogReceived is like LogSent, for a connection to such a port.
+	// LogReceived marks the first packet of a connection to a bridge port that has a Trace rule. The packet is logged
+	// only after the policies have allowed it.
 	LogReceived LogReason = "received"
-	// LogOther is the first packet of a connection from a bridge port that only the wildcard Trace rule (OtherPorts)
-	// covers.
+	// LogOther marks the first packet of a connection from a bridge port that has no Trace rule of its own. The
+	// wildcard Trace rule (OtherPorts) logs such packets.
 	LogOther LogReason = "other"
 )
 

@@ -109,7 +109,7 @@ const DefaultMTU = 1500
 // lower MTU.
 const LeastIPv6MTU = 1280
 
-// Link is a network interface. A wanted link is always up.
+// Link is a network interface. In a desired state, a link is always up.
 type Link struct {
 	// Name is unique in its namespace, 1 to 15 bytes.
 	Name string `json:"name"`
@@ -145,34 +145,34 @@ type Link struct {
 	Tunnel Tunnel `json:"tunnel,omitzero"`
 	// Source is the name that an Adopted link has on the host.
 	Source string `json:"source,omitempty"`
-	// Carries describes the child links that this link, as their parent, must be able to support. Bringing the link up
-	// fails if it cannot. It is zero in observed links.
+	// Carries describes the macvlan or ipvlan children that this link must support as their parent. If the link cannot
+	// support them, bringing it up fails. Carries is zero in links observed in the kernel.
 	Carries Load `json:"carries,omitzero"`
-	// Adopt allows the use of an existing link that another program created. For the kind Bridge, an existing bridge of
-	// that name is used unchanged and never deleted. If there is none, the bridge is created as usual. For the kind
-	// VLAN, an existing link of any kind is accepted.
+	// Adopt allows the use of an existing link that another program created. For a Bridge, an existing bridge named
+	// Name is used unchanged and never deleted; a missing bridge is created as usual. For a VLAN, an existing link of
+	// any kind is accepted.
 	Adopt bool `json:"adopt,omitempty"`
 	// Handover is true if another program moves the link into the container and manages it from then on. We create the
 	// link and mark it as ours, but never bring it up.
 	Handover bool `json:"handover,omitempty"`
-	// Down is true only in observed links.
+	// Down is true if the link was observed in the kernel and is down. It is never set in a desired state.
 	Down bool `json:"down,omitempty"`
-	// Drift is set in observed links that another program has reconfigured. It names the changed attributes. It covers
-	// only attributes that we always set to a fixed value, which have no field in Link.
+	// Drift names the attributes that another program has changed on a link observed in the kernel. It covers only the
+	// attributes that have no field in Link because we always set them to a fixed value.
 	Drift string `json:"drift,omitempty"`
 }
 
 // Mode controls how macvlan or ipvlan links on the same parent reach each other.
 type Mode string
 
-// Macvlan modes, which are also the flags of an IPvlan.
+// Modes of a macvlan link. The bridge, private and VEPA modes are also the values of an ipvlan link's Flag.
 const (
 	// ModeBridge lets links on one parent talk to each other.
 	ModeBridge Mode = "bridge"
 	// ModePrivate isolates links on one parent from each other.
 	ModePrivate Mode = "private"
-	// ModeVEPA sends everything out by the parent: a switch there may send it back
-	// (IEEE 802.1Qbg).
+	// ModeVEPA sends all frames out through the parent link, even those for another link on the same parent. An
+	// external switch may send them back (IEEE 802.1Qbg).
 	ModeVEPA Mode = "vepa"
 	// ModePassthru gives a single Macvlan link exclusive use of the parent. It is not valid for IPvlan.
 	ModePassthru Mode = "passthru"
@@ -181,9 +181,9 @@ const (
 // IPvlan modes. The mode belongs to the parent: creating a link in another mode changes it for all links on that
 // parent.
 const (
-	// ModeL2 switches by IP address, and sends ARP and broadcasts.
+	// ModeL2 is the ipvlan mode that switches frames by IP address. It also carries ARP and broadcasts.
 	ModeL2 Mode = "l2"
-	// ModeL3 routes like the host, without neighbour discovery or broadcasts.
+	// ModeL3 is the ipvlan mode that routes packets as the host does. It has no neighbour discovery and no broadcasts.
 	ModeL3 Mode = "l3"
 	// ModeL3S is like ModeL3, but traffic passes through the host's netfilter and conntrack.
 	ModeL3S Mode = "l3s"
@@ -196,7 +196,7 @@ type Load struct {
 	// Mode and Flag are the IPvlan settings that all links on the parent must share.
 	Mode Mode `json:"mode,omitempty"`
 	Flag Mode `json:"flag,omitempty"`
-	// Alone says that no other link can be on the parent.
+	// Alone is true if the child link needs exclusive use of its parent.
 	Alone bool `json:"alone,omitempty"`
 	// MTU is the minimum MTU that the parent must have, in bytes; zero means any.
 	MTU int `json:"mtu,omitempty"`
@@ -213,7 +213,8 @@ type Tunnel struct {
 	Port uint16 `json:"port"`
 	// Local is this host's source address. The unspecified IPv6 address lets the route choose it.
 	Local netip.Addr `json:"local"`
-	// Channel restricts the tunnel's packets to IPsec channels, which match them by their source ports, ChannelPorts.
+	// Channel is true if the tunnel's packets may travel only through IPsec channels. The channels recognise these
+	// packets by their UDP source ports (see ChannelPorts).
 	Channel bool `json:"channel,omitempty"`
 }
 
@@ -239,15 +240,15 @@ type Addr struct {
 // Route is a unicast route of the main table. Routes that the kernel derives from
 // an address are not listed.
 type Route struct {
-	// Destination is masked; 0.0.0.0/0 or ::/0 is the default route.
+	// Destination is the route's prefix, with the host bits cleared. The default route has 0.0.0.0/0 or ::/0.
 	Destination netip.Prefix `json:"destination"`
 	// Gateway is the next hop; zero for an on-link route.
 	Gateway netip.Addr `json:"gateway,omitzero"`
 	Link    string     `json:"link"`
-	// Metric zero is the kernel's default: 0 for IPv4, 1024 for IPv6.
+	// Metric is the route's metric. Zero selects the kernel's default, which is 0 for IPv4 and 1024 for IPv6.
 	Metric uint32 `json:"metric,omitempty"`
-	// Only is true if packets to the destination must leave through Link or not at all: while the link is down or gone,
-	// they take no other route.
+	// Only is true if packets to Destination may leave only through Link. While that link is down or missing, the
+	// packets do not fall back to another route.
 	Only bool `json:"only,omitempty"`
 }
 
@@ -281,20 +282,20 @@ type Limit struct {
 	// Through, if set, makes this a limit on receiving. It names a dedicated IFB link in the same namespace, where
 	// incoming packets are queued. Otherwise the limit applies to what Link sends.
 	Through string `json:"through,omitempty"`
-	// Rate is in bits per second: a multiple of 8, and at least LeastRate.
+	// Rate is the maximum rate in bits per second. It must be a multiple of 8, and at least LeastRate.
 	Rate uint64 `json:"rate"`
 	// Burst is the token bucket size in bytes. It must hold the largest packet.
 	Burst uint32 `json:"burst"`
 }
 
-// LeastRate and MostRate bound a Limit, in bits per second. The queue size in bytes must fit into the kernel's 32-bit
-// field (struct tc_tbf_qopt in include/uapi/linux/pkt_sched.h).
+// LeastRate and MostRate are the minimum and maximum of Limit.Rate, in bits per second. The maximum keeps the queue
+// size in bytes within the kernel's 32-bit field (struct tc_tbf_qopt in include/uapi/linux/pkt_sched.h).
 const (
 	LeastRate = 8_000
 	MostRate  = 400_000_000_000
 )
 
-// LongestBurst bounds the burst of a Limit, in seconds at its rate.
+// LongestBurst is the maximum burst of a rate limit, expressed as seconds of traffic at the limit's rate.
 const LongestBurst = 270
 
 // Sysctl is one value under /proc/sys in a namespace. By default it is not reset when its network, endpoint or sandbox
@@ -303,10 +304,10 @@ type Sysctl struct {
 	// Key is a slash-separated path, for instance net/ipv4/conf/eth0/forwarding.
 	Key   string `json:"key"`
 	Value string `json:"value"`
-	// Optional tolerates a kernel that does not have the key.
+	// Optional is true if it is not an error for the kernel to lack this sysctl.
 	Optional bool `json:"optional,omitempty"`
-	// After, if not empty, is the value to write once the sysctl is no longer wanted. It is for links that may outlive
-	// the network or endpoint; a missing link is not an error.
+	// After, if not empty, is the value to write once the sysctl leaves the desired state. Use it for a sysctl of a
+	// link that may outlive its network or endpoint. It is not an error if the link is gone by then.
 	After string `json:"after,omitempty"`
 	// Made, if not empty, names a link in the same namespace. The sysctl is written only if we created that link, and
 	// not if we adopted an existing one.
@@ -326,7 +327,7 @@ const (
 // policy. If the value later becomes 1, we know that another program needs forwarding.
 const ForwardingForContainers = "2"
 
-// ServiceSlots returns the allowed numbers of load-balancing slots for a service, in ascending order. Each slot holds a
-// backend, and a hash of the client's port selects the slot. Only a few numbers are allowed, because each needs its own
-// firewall rule. A service has a single slot if each client always uses the same backend.
+// ServiceSlots returns the allowed sizes of a service's load-balancing table, in slots and in ascending order. Each
+// slot holds a backend, and a hash of the client's port selects the slot. Only a few sizes are allowed, because each
+// size needs its own firewall rule. A service has a single slot if each client always uses the same backend.
 func ServiceSlots() []int { return []int{1, 16, 128, 2048} }

@@ -19,7 +19,8 @@ type Table interface {
 
 // Balancers is the table that load-balances a namespace's own and forwarded connections from VIPs to backends.
 type Balancers struct {
-	// Groups are immutable, so that one changed service among thousands is found by comparing pointers.
+	// Groups holds the services, divided into groups. A group is never modified, so comparing pointers quickly finds
+	// the one changed service among thousands.
 	Groups []*BalancerGroup
 }
 
@@ -57,7 +58,7 @@ func slotsOutside(groups, others []*BalancerGroup) map[netip.Addr][]netip.Addr {
 	return out
 }
 
-// Redirect sends a namespace's DNS queries to the ports that its server listens on.
+// Redirect is the firewall table that sends a namespace's DNS queries to the ports on which our DNS server listens.
 type Redirect struct {
 	// Address is the IPv4 loopback address and port that clients send queries to.
 	Address  netip.AddrPort
@@ -71,12 +72,13 @@ type RedirectMode int
 
 // Modes of a Redirect.
 const (
-	// RedirectAhead redirects the queries while our sockets are open, and otherwise leaves them to the container
-	// engine's DNS server.
+	// RedirectAhead sends DNS queries to our server while its sockets are open. At other times, the queries go to the
+	// container engine's DNS server.
 	RedirectAhead RedirectMode = iota + 1
-	// RedirectExclusive makes the container engine's DNS server unreachable.
+	// RedirectExclusive sends DNS queries only to our server, and makes the container engine's DNS server unreachable.
 	RedirectExclusive
-	// RedirectOff leaves all queries to the container engine's DNS server, at the latest once our sockets are closed.
+	// RedirectOff leaves all DNS queries to the container engine's DNS server. The mode may not take effect until our
+	// server's sockets are closed.
 	RedirectOff
 )
 

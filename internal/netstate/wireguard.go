@@ -42,7 +42,8 @@ func (k *PublicKey) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// linkDigits is the number of hexadecimal digits from a key's tunnel address that form its link name.
+// linkDigits is the number of hexadecimal digits in a WireGuard link's name. The digits are taken from the tunnel
+// address of the link's key.
 const linkDigits = 12
 
 // Link returns the name of the WireGuard link that uses this key.

@@ -18,15 +18,15 @@ type Mode string
 
 // Gateway modes. The zero Mode means NAT.
 const (
-	// NAT hides containers behind the host: published ports are translated.
+	// NAT is the gateway mode that hides containers behind the host's addresses. Ports are published with DNAT.
 	NAT Mode = "nat"
-	// Unprotected is NAT, but a host that can route to a container can reach all its
-	// ports.
+	// Unprotected is like the NAT mode, except that any machine with a route to a container can reach all of the
+	// container's ports.
 	Unprotected Mode = "nat-unprotected"
-	// Routed translates nothing: published ports can be reached at the container's own
-	// address, and so can ping.
+	// Routed is the gateway mode without NAT. Other machines reach published ports at the container's own address, and
+	// can also ping that address.
 	Routed Mode = "routed"
-	// Isolated networks are internal, and the host has no address in them.
+	// Isolated is the gateway mode of an internal network in which the host has no address.
 	Isolated Mode = "isolated"
 )
 
@@ -99,8 +99,8 @@ func (n Network) Intents() []netstate.Intent {
 }
 
 // IsolatesByRule reports whether containers must be isolated from each other by a firewall rule on each bridge port
-// (netstate.Isolate). The rule replaces the kernel's port isolation where that would block hairpin NAT. The inbound
-// policy must then drop packets that containers route to each other.
+// (netstate.Isolate). The rule is used instead of the kernel's port isolation, which would block hairpin NAT. If the
+// result is true, the inbound policy must drop the packets that containers route to each other.
 func (n Network) IsolatesByRule() bool {
 	return n.Hairpin && !n.InterContainer && n.Guarded && n.IPv4.onlyPublished() && n.IPv6.onlyPublished()
 }
@@ -111,7 +111,8 @@ func (f Family) onlyPublished() bool { return !f.Off && (f.Mode == "" || f.Mode 
 // route_localnet. The kernel never routes the IPv6 loopback address.
 func (n Network) ReachedByLoopback() bool { return n.Loopback && !n.Internal && n.IPv4.publishes() }
 
-// TurnsRound reports whether a container can reach itself through its own published port, which needs hairpin mode.
+// TurnsRound reports whether a container can connect to its own published port. If so, its bridge port needs hairpin
+// mode.
 func (n Network) TurnsRound() bool { return !n.Internal && (n.IPv4.publishes() || n.IPv6.publishes()) }
 
 func (f Family) publishes() bool { return !f.Off && len(f.Subnets) > 0 && f.Mode.Translates() }
