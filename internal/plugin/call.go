@@ -157,8 +157,8 @@ func (s *session) url(method string) string {
 	return scheme + "://" + s.address.host() + "/" + method
 }
 
-// failure converts the error of an HTTP request that got no response to one with a kind, and records whether the
-// request may have reached the plugin.
+// failure classifies the error of an HTTP request that got no response. The returned error has a cnm.Kind, and records
+// whether the request may have reached the plugin.
 func (s *session) failure(ctx, timed context.Context, err error) error {
 	var early unsent
 	sent := !errors.As(err, &early)
@@ -206,9 +206,9 @@ const (
 	longestWait = 4 * time.Second
 )
 
-// retry calls attempt until it succeeds, fails permanently or times out. If the missing parameter is true, it also
-// retries while the plugin's socket or spec file does not exist yet. If the repeat parameter is true, it also retries
-// after a broken connection.
+// retry calls the attempt callback until it succeeds, fails permanently or times out. If the "missing" parameter is
+// true, retry also continues while the plugin's socket or spec file does not exist. If the "repeat" parameter is true,
+// retry also continues after a broken connection.
 func (p *Plugin) retry(ctx context.Context, missing, repeat bool, attempt func() error) error {
 	limit := p.registry.options.RetryFor
 	until := time.Now().Add(limit)

@@ -17,7 +17,8 @@ import (
 const (
 	// DefaultCallTimeout is the default time limit for a plugin to answer one request.
 	DefaultCallTimeout = 30 * time.Second
-	// DefaultRetryFor is how long a plugin may take to start, the same as in Docker.
+	// DefaultRetryFor is the default time for which connections to a plugin are retried while the plugin starts. Docker
+	// waits equally long.
 	DefaultRetryFor = 30 * time.Second
 )
 
@@ -185,8 +186,8 @@ func (r *Registry) find(ctx context.Context, name, implements string, wait bool)
 	return r.keep(p)
 }
 
-// drop closes the connections to a plugin after a failed lookup. It does nothing if the plugin is already registered,
-// since other goroutines may be calling it.
+// drop closes the connections to a plugin after a failed lookup. It does nothing if the registry already holds p from
+// an earlier lookup, because other goroutines may be using p.
 func (r *Registry) drop(p *Plugin) {
 	r.mu.Lock()
 	known := r.plugins[p.name] == p
@@ -225,8 +226,8 @@ func (r *Registry) keep(p *Plugin) (*Plugin, error) {
 	return known, nil
 }
 
-// begin registers a call, and returns a context that is cancelled when the registry closes, and the function that ends
-// the call.
+// begin registers a call in progress. It returns a context that is cancelled when the registry closes. The caller must
+// run the returned function when the call has ended.
 func (r *Registry) begin(ctx context.Context) (context.Context, func(), error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -93,10 +93,10 @@ func (p *Plugin) session(ctx context.Context) (*session, error) {
 	}
 }
 
-// good reports whether the session can be reused. That requires that the plugin's socket or spec file is unchanged, and
-// that no connection shows a restart of the plugin. The parameter describes the file as it was just found. Callers
-// check this before sending, because after a failure on a closed connection they cannot tell whether the plugin read
-// the request.
+// good reports whether the session can be reused. The plugin's socket or spec file must be unchanged, and no connection
+// may show that the plugin has restarted. The "found" parameter describes that file as it is now. Callers check this
+// before they send a request: if sending fails on a closed connection, they cannot tell whether the plugin read the
+// request.
 func (s *session) good(found source) bool {
 	select {
 	case <-s.ready:
@@ -106,8 +106,9 @@ func (s *session) good(found source) bool {
 	}
 }
 
-// connected reports whether the session's connections show no sign that the plugin has restarted. Over TCP at least one
-// connection must still be open, since nothing else would reveal a restart.
+// connected reports whether the plugin still appears to be the process that the session activated. It returns false if
+// the plugin has closed a connection. Over TCP it also returns false if no connection is open, because a restart would
+// then go unnoticed.
 func (s *session) connected() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -116,7 +117,8 @@ func (s *session) connected() bool {
 			return false
 		}
 	}
-	// Read s.lost last: a connection that ends sets that flag before it is removed from the map.
+	// Read s.lost after checking the connections. A connection that ends sets s.lost before it is removed from
+	// s.connections.
 	return !s.lost.Load() && (s.address.network == "unix" || len(s.connections) > 0)
 }
 

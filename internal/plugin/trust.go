@@ -12,8 +12,9 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// A plugin decides what containers are connected to. So only root and our own user may be able to replace its file,
-// whether by writing to it, to a directory on the way, or through a symbolic link.
+// A plugin decides what containers are connected to. Its socket or spec file is therefore trusted only if no user
+// except root and our own can replace it. A user could replace the file by writing to it, by writing to a directory in
+// its path, or through a symbolic link.
 
 // mostLinks is the maximum number of symbolic links followed in a path.
 const mostLinks = 16
@@ -92,10 +93,10 @@ func (w *walk) step() error {
 	return nil
 }
 
-// checkFolder checks the permissions of the directory that the walk has reached. The last parameter is true if that
+// checkFolder checks the permissions of the directory that the walk has reached. The "last" parameter is true if that
 // directory holds the plugin's file. A sticky directory such as /tmp is accepted earlier in the path, because other
-// users cannot delete our files there. It must not hold the plugin's file, because any user could create that name
-// first.
+// users cannot delete our files there. The plugin's file must not be directly in such a directory, because any user
+// could create a file of that name first.
 func (w *walk) checkFolder(last bool) error {
 	info, err := lstat(w.at)
 	if err != nil {
@@ -130,7 +131,7 @@ func (w *walk) finish(want fs.FileMode) (string, fs.FileInfo, error) {
 	case info.Mode().Type() != want:
 		return "", nil, cnm.E("", cnm.Invalid, fmt.Errorf("file %q: is not a regular file", w.given))
 	}
-	// Write access to a socket allows connecting but not replacing it, and a group often has it.
+	// A socket may be group-writable, as many are. Write access lets a user connect to the socket, but not replace it.
 	return path, info, checkWriters(path, info, want != fs.ModeSocket)
 }
 

@@ -33,7 +33,7 @@ type Handler func(http.ResponseWriter, Call)
 
 // Plugin is a fake plugin, running or stopped. Create one with Start or New.
 type Plugin struct {
-	// Folder is the directory of its socket, for plugin.Options.SocketFolders.
+	// Folder is the directory of the plugin's socket. Tests list it in plugin.Options.SocketFolders.
 	Folder string
 	Name   string
 

@@ -14,7 +14,8 @@ type FindNetworkRequest struct {
 
 // FindNetworkReply describes the network that was found.
 type FindNetworkReply struct {
-	// ID is empty if this host's containers cannot join such a network. Reason then says why.
+	// ID is the network's ID. It is empty if there is no matching network that this host's containers can join. Reason
+	// then says why.
 	ID     string
 	Reason string `json:",omitempty"`
 

@@ -5,11 +5,11 @@
 // know.
 package protocol
 
-// ContentType is the media type of replies, and of callers' Accept header. Versions 1.1 and 1.2 have the same messages
-// here.
+// ContentType is the media type of a plugin's replies. Callers send it in the Accept header. The messages in this
+// package are the same in protocol versions 1.1 and 1.2.
 const ContentType = "application/vnd.docker.plugins.v1.1+json"
 
-// The plugin types, which prefix their methods' names.
+// The plugin types. A method's name starts with its plugin type, as in NetworkDriver.Join.
 const (
 	NetworkDriver = "NetworkDriver"
 	IpamDriver    = "IpamDriver"

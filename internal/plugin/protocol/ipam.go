@@ -42,8 +42,8 @@ type DefaultAddressSpacesReply struct {
 // RequestPoolRequest asks for a subnet.
 type RequestPoolRequest struct {
 	AddressSpace string
-	// Pool is the requested subnet in CIDR form. Empty leaves the choice to the IPAM driver, which must never choose
-	// the same one twice.
+	// Pool is the requested subnet in CIDR form. If it is empty, the IPAM driver chooses a subnet, and must never
+	// choose the same subnet twice.
 	Pool string
 	// SubPool is the part of Pool that addresses are to come from; empty means all of it.
 	SubPool string
@@ -55,7 +55,7 @@ type RequestPoolRequest struct {
 // RequestPoolReply is the allocated pool.
 type RequestPoolReply struct {
 	PoolID string
-	// Pool is in CIDR form.
+	// Pool is the allocated subnet in CIDR form.
 	Pool string
 	Data map[string]string
 }

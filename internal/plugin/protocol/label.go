@@ -7,7 +7,7 @@ const (
 	// LabelGeneric is the key under which the driver's own options are nested, as a map.
 	LabelGeneric = prefix + "generic"
 
-	// Boolean network options.
+	// Keys of the boolean network options that enable IPv4, enable IPv6, and make a network internal.
 	LabelEnableIPv4 = prefix + "enable_ipv4"
 	LabelEnableIPv6 = prefix + "enable_ipv6"
 	LabelInternal   = prefix + "internal"
@@ -24,7 +24,7 @@ const (
 	LabelEndpointName = prefix + "endpoint.name"
 	// LabelInterfaceName is the key for the name of the endpoint's interface in the container.
 	LabelInterfaceName = prefix + "endpoint.ifname"
-	// LabelSysctls is the key for the sysctls of that interface.
+	// LabelSysctls is the key for the sysctls of the endpoint's interface in the container.
 	LabelSysctls = prefix + "endpoint.sysctls"
 	// Bandwidth limits on what a container receives and sends: rates in bits per second, and bursts in bits.
 	LabelIngress      = prefix + "endpoint.bandwidth.ingress"

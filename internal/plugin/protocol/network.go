@@ -33,7 +33,8 @@ type NetworkCapabilitiesReply struct {
 	// ConnectivityScope is the scope within which a network's containers reach each other. Empty means the same as
 	// Scope.
 	ConnectivityScope string `json:",omitempty"`
-	// GwAllocChecker is set if the driver implements GatewayCheck. Docker has supported it since 2025.
+	// GwAllocChecker is set if the driver implements the GatewayCheck method. Docker has supported this field since
+	// 2025.
 	GwAllocChecker bool `json:",omitempty"`
 }
 
@@ -43,7 +44,8 @@ type GatewayCheckRequest struct {
 	Options map[string]any
 }
 
-// GatewayCheckReply says for which families no gateway address is allocated unless the user names one.
+// GatewayCheckReply says for which IP families the caller should skip allocating a gateway address. A gateway address
+// that the user specifies is allocated regardless.
 type GatewayCheckReply struct {
 	SkipIPv4, SkipIPv6 bool
 }
@@ -55,7 +57,8 @@ type IPAMData struct {
 	Pool string
 	// Gateway is the gateway's address with the subnet's prefix length, or empty if there is none.
 	Gateway string `json:",omitempty"`
-	// AuxAddresses are named addresses that are reserved from endpoints, in the same form as Gateway.
+	// AuxAddresses maps names to reserved addresses, which are never given to endpoints. Each address has the subnet's
+	// prefix length.
 	AuxAddresses map[string]string `json:",omitempty"`
 }
 
@@ -79,7 +82,8 @@ type FreeNetworkRequest struct {
 // CreateNetworkRequest creates a network. The reply is Empty.
 type CreateNetworkRequest struct {
 	NetworkID string
-	// Options are keyed by label. The driver's own are in a map under com.docker.network.generic.
+	// Options are the network's options, keyed by label. Driver-specific options are in a nested map, under the key
+	// com.docker.network.generic.
 	Options            map[string]any
 	IPv4Data, IPv6Data []IPAMData
 }
@@ -100,12 +104,13 @@ type Interface struct {
 // CreateEndpointRequest creates an endpoint.
 type CreateEndpointRequest struct {
 	NetworkID, EndpointID string
-	// Interface may be nil, which is the same as empty.
+	// Interface holds the addresses already chosen for the endpoint. Nil is the same as an empty Interface.
 	Interface *Interface
 	Options   map[string]any
 }
 
-// CreateEndpointReply fills in only the addresses that were empty in the request. Interface may be nil.
+// CreateEndpointReply is the reply to CreateEndpoint. The driver may set only the addresses that were empty in the
+// request. Interface may be nil.
 type CreateEndpointReply struct {
 	Interface *Interface
 }
@@ -134,9 +139,9 @@ type JoinRequest struct {
 type InterfaceName struct {
 	// SrcName is the link's current name on the host.
 	SrcName string
-	// DstPrefix is the prefix of its name in the container, to which a number is appended.
+	// DstPrefix is the prefix of the link's name in the container. The caller appends a number to the prefix.
 	DstPrefix string
-	// DstName, if not empty, is its full name in the container. Docker has supported it since 2025.
+	// DstName, if not empty, is the link's full name in the container. Docker has supported this field since 2025.
 	DstName string `json:",omitempty"`
 }
 
@@ -208,7 +213,7 @@ const (
 // DiscoveryNotification is the request of DiscoverNew and DiscoverDelete.
 type DiscoveryNotification struct {
 	DiscoveryType int
-	// DiscoveryData is a NodeDiscoveryData for NodeDiscovery.
+	// DiscoveryData is the notification's payload. If DiscoveryType is NodeDiscovery, it is a NodeDiscoveryData.
 	DiscoveryData any
 }
 
