@@ -9,7 +9,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// candidates iterates over the host ports that a binding could start at.
+// candidates iterates over the host ports to try for a binding. For a port range, each candidate is the first port.
 type candidates struct {
 	first, last int
 	from        int // the first port to try

@@ -23,7 +23,7 @@ func (m *Mapper) DualStack(ctx context.Context, b cnm.PortBinding) bool {
 	if own != nil && own.proxied || !m.busy(ctx, six) || !m.busy(ctx, four) {
 		return false
 	}
-	// A dual-stack socket is listed once for each family. A TCP socket that does not listen is not listed.
+	// InUse lists a dual-stack socket twice, once for each IP family. It omits TCP sockets that are not listening.
 	used, err := m.sockets.InUse(ctx, six.protocol, six.ports)
 	return err == nil && !slices.ContainsFunc(used, func(u netstate.PortUse) bool {
 		twin := netstate.PortUse{Address: netip.AddrPortFrom(four.address, b.HostPort), Holder: u.Holder}

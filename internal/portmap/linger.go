@@ -15,8 +15,8 @@ import (
 // keeps its port while a thread that polls it, or a child between fork and exec, still refers to it.
 const lingerTime, lingerPause = time.Second, 5 * time.Millisecond
 
-// noteClosed records the time at which the sockets for c's ports are closed, so that bindOne waits for them to
-// disappear. The caller holds mu.
+// noteClosed records that the sockets for c's ports are being closed now. The kernel may keep such ports busy briefly,
+// so bindOne retries binding them. The caller holds m.mu.
 func (m *Mapper) noteClosed(c *claim) {
 	now := time.Now()
 	if now.Sub(m.pruned) > lingerTime {

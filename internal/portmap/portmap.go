@@ -1,8 +1,8 @@
 // Package portmap reserves host ports for containers, and proxies the traffic that the firewall cannot DNAT.
 //
-// A port is reserved by binding a socket that answers nothing, so that no other program on the host can take it. A
-// large port range gets no sockets, and is only checked for conflicts with existing ones. Reservations are not stored:
-// after a restart, callers reserve the same ports again.
+// A port is reserved by binding a socket that answers nothing, so that no other program on the host can take the port.
+// A large port range gets no sockets, and is only checked for conflicts with existing sockets. Reservations are not
+// stored: after a restart, callers reserve the same ports again.
 package portmap
 
 import (
@@ -215,8 +215,9 @@ func (m *Mapper) reserveGroup(ctx context.Context, r *Reservation, group []cnm.P
 	}
 }
 
-// claimGroup reserves the given host port, or the range that starts at it, on the host address of each binding in the
-// group. For a binding with cnm.PortBinding.Held set, it only records the port and binds no socket.
+// claimGroup reserves the given host port on the host address of each binding in the group. For a binding with several
+// ports, it reserves the range that starts at that port. For a binding with cnm.PortBinding.Held set, it only records
+// the port and binds no socket.
 func (m *Mapper) claimGroup(ctx context.Context, r *Reservation, group []cnm.PortBinding, port uint16) (taken []held, err error) {
 	defer func() {
 		if err != nil {
@@ -240,8 +241,8 @@ func (m *Mapper) claimGroup(ctx context.Context, r *Reservation, group []cnm.Por
 		}
 		target := netip.AddrPortFrom(b.IP, b.Port)
 		taken = append(taken, held{c, target})
-		// The same container may reserve a port twice, to carry it over to a new Reservation, but may not map it to two
-		// targets.
+		// A container may reserve the same port twice, which is how a port passes to a new Reservation. But one
+		// Reservation must not map a port to two different targets.
 		if slices.ContainsFunc(r.held, func(h held) bool { return h.claim == c && h.target != target }) {
 			return taken, wanted.allocated("another port of " + r.holder.Name)
 		}
@@ -282,7 +283,8 @@ func (m *Mapper) bind(ctx context.Context, c *claim) error {
 			continue
 		}
 		socket, err := m.bindOne(ctx, c, address)
-		// Without IPv6, no client can reach the IPv6 wildcard address anyway.
+		// If the kernel cannot create such a socket, a port without a proxy does not need one. Neither does a proxy on
+		// the IPv6 wildcard address, which no client can reach on a host without IPv6.
 		if errors.Is(err, cnm.Unsupported) && (!c.proxied || c.address == netip.IPv6Unspecified()) {
 			return nil
 		}

@@ -18,7 +18,7 @@ type claim struct {
 	ports    netstate.PortRange
 	proxied  bool
 
-	// users counts the reservations that share the claim; the table guards it.
+	// users is the number of Reservations that share the claim. Mapper.mu guards it.
 	users int
 	// sockets holds one bound socket for each port, in order. It is empty if the range is too long to bind every port
 	// (see widest), or if the kernel has no sockets for the protocol.
@@ -127,7 +127,8 @@ func (t *table) each(c *claim, visit func(slot)) {
 	}
 }
 
-// overlap reports whether sockets on the two addresses conflict. IPv6 sockets are IPv6-only.
+// overlap reports whether two sockets on the same port would conflict if they were bound to the addresses a and b.
+// Different IP families never conflict, because our IPv6 sockets are IPv6-only.
 func overlap(a, b netip.Addr) bool {
 	return a.Is4() == b.Is4() && (a == b || a.IsUnspecified() || b.IsUnspecified())
 }

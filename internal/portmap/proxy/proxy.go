@@ -37,8 +37,9 @@ const (
 	defaultDialTimeout    = 10 * time.Second
 )
 
-// Buffer sizes in bytes. maxDatagram fits the largest UDP payload: over IPv4 that is 65535 minus headers of 20 and 8
-// bytes (RFC 791, RFC 768), and over IPv6 it is 20 bytes larger. A larger streamBuffer is no faster.
+// Buffer sizes in bytes. Increasing streamBuffer does not make the proxy faster. maxDatagram fits the largest UDP
+// payload. Over IPv4 that payload is 65535 bytes minus headers of 20 and 8 bytes (RFC 791, RFC 768). Over IPv6 it is 20
+// bytes larger.
 const (
 	streamBuffer = 32 << 10
 	maxDatagram  = 1<<16 - 1
@@ -69,8 +70,9 @@ type Options struct {
 	// IdleHalfClosed is the idle timeout of a connection that one side has closed; 0 means 60 seconds. A fully open
 	// connection has no idle timeout.
 	IdleHalfClosed time.Duration
-	// KeepAlive detects a dead peer on an idle connection. If it is not enabled, package net's defaults apply, which
-	// give up after 150 seconds. With unsent data, the kernel gives up after about 15 minutes (tcp_retries2).
+	// KeepAlive configures the TCP keepalives that detect a dead peer on an idle connection. If KeepAlive.Enable is
+	// false, package net's defaults apply, which give up after 150 seconds. A connection with unsent data instead times
+	// out in the kernel, after about 15 minutes (tcp_retries2).
 	KeepAlive net.KeepAliveConfig
 	// IdleUDP is how long a UDP flow may have no traffic in either direction before it is dropped; 0 means 90 seconds.
 	IdleUDP time.Duration
@@ -96,7 +98,7 @@ type Statistics struct {
 	Refused, Displaced int64
 }
 
-// Proxy relays one port.
+// Proxy relays the TCP or UDP traffic of one host port to a container.
 type Proxy struct {
 	target   netip.AddrPort
 	listener Listener
@@ -184,8 +186,8 @@ func (p *Proxy) Statistics() Statistics {
 	}
 }
 
-// dial connects to the target and counts a failure. Clients can cause any number of
-// failures, so they are logged at level debug only.
+// dial connects to the target, and increments the dial error counter if that fails. Failures are logged only at debug
+// level, because clients can cause any number of them.
 func (p *Proxy) dial(ctx context.Context, dialer Dialer, network string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, p.options.DialTimeout)
 	defer cancel()

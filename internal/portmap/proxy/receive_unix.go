@@ -12,7 +12,8 @@ import (
 type source struct {
 	raw     syscall.RawConn
 	buffers *sync.Pool // of *[]byte
-	// attempt is the read callback, allocated once for all calls of receive. buffer, n and err are its results.
+	// attempt is the callback for syscall.RawConn.Read. It is allocated once and reused by every call of receive. It
+	// stores its results in the fields buffer, n and err.
 	attempt func(fd uintptr) (done bool)
 	buffer  *[]byte
 	n       int

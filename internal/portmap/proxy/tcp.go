@@ -22,8 +22,9 @@ func (p *Proxy) serveTCP(l *net.TCPListener) {
 	}
 }
 
-// admit serves a client if the budget has a slot for it. Otherwise it resets the connection, so that the client can try
-// something else at once, such as the other IP version. Leaving it in the accept queue would block those behind it.
+// admit serves a TCP client if the connection budget has a slot for it. Otherwise admit resets the connection, so that
+// the client can try something else at once, such as the other IP version. Leaving the connection in the accept queue
+// would block the clients queued after it.
 func (p *Proxy) admit(client *net.TCPConn) {
 	var from net.TCPAddr
 	if address, ok := client.RemoteAddr().(*net.TCPAddr); ok { // nil if the client has already disconnected

@@ -43,8 +43,8 @@ type flow struct {
 	routed time.Time
 }
 
-// routeAgain is how often Options.Route is called again for a UDP flow, and so how long a flow can continue after its
-// client is no longer allowed.
+// routeAgain is the interval at which Options.Route is asked again whether a UDP flow's client is allowed. A flow can
+// therefore continue for this long after its client has lost access.
 const routeAgain = 250 * time.Millisecond
 
 func newRelay(p *Proxy, conn *net.UDPConn) *relay {
@@ -193,8 +193,8 @@ type socket interface {
 	write(data []byte, to client) error
 }
 
-// newSocket enables reporting each datagram's destination address, without which a wildcard socket might reply from the
-// wrong one. A socket that cannot report it still works.
+// newSocket wraps conn, and asks the kernel to report each datagram's destination address. Without that address, a
+// wildcard socket might reply from the wrong source address. If the kernel refuses, the socket is still usable.
 func newSocket(conn *net.UDPConn) socket {
 	if local, ok := conn.LocalAddr().(*net.UDPAddr); ok && local.IP.To4() != nil {
 		s := socket4{ipv4.NewPacketConn(conn)}
