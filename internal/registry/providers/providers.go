@@ -26,7 +26,7 @@ type Set struct {
 	// Drivers and IPAMs are the built-in drivers, by name.
 	Drivers map[string]cnm.Driver
 	IPAMs   map[string]cnm.IPAM
-	// Clustered is true if the host shares a store with others.
+	// Clustered is true if this host shares a cluster store with other hosts.
 	Clustered bool
 
 	Registry *plugin.Registry
@@ -53,8 +53,8 @@ func New(options plugin.Options, log *slog.Logger, run func(func(context.Context
 	}
 }
 
-// Driver returns the built-in driver for a network type. For any other type it returns a driver that works from the
-// plugin's recorded responses.
+// Driver returns the built-in driver for a network type. If a plugin implements the type, the returned driver makes no
+// plugin calls, and uses the plugin's stored responses instead.
 func (p *Set) Driver(networkType string) cnm.Driver {
 	if driver, ok := p.Drivers[networkType]; ok {
 		return driver
@@ -62,8 +62,8 @@ func (p *Set) Driver(networkType string) cnm.Driver {
 	return remote.Recorded{}
 }
 
-// PlanOf returns what an existing network's driver needs for it, such as gateways and tunnels. It never calls a plugin,
-// and returns the zero Plan if the driver cannot parse the network's options.
+// PlanOf returns the resources, such as gateways and tunnels, that an existing network needs according to its driver.
+// It never calls a plugin. It returns the zero Plan if the driver cannot parse the network's options.
 func (p *Set) PlanOf(n *cnm.Network) cnm.Plan {
 	plan, err := p.Driver(n.Driver).Plan(n)
 	if err != nil {
