@@ -22,7 +22,7 @@ type api string
 // largestReply is the maximum size of an API response, in bytes. A network with 1,000 containers takes 300 KB.
 const largestReply = 24 << 20
 
-// container is the part of GET /containers/ID/json that is used.
+// container holds the fields that this package uses from the response to GET /containers/ID/json.
 type container struct {
 	ID    string `json:"Id"`
 	Name  string
@@ -45,7 +45,7 @@ type container struct {
 type attachment struct {
 	EndpointID string
 	Aliases    []string
-	// DNSNames are the container's name, aliases, short ID and host name, since Docker 25.
+	// DNSNames are the container's name, aliases, short ID and host name. Only Docker 25 and later report them.
 	DNSNames   []string
 	IPAMConfig struct{ LinkLocalIPs []netip.Addr }
 }
@@ -102,7 +102,8 @@ func (a api) inspect(ctx context.Context, name string) (container, error) {
 	return get[container](ctx, a, "/containers/"+url.PathEscape(name)+"/json")
 }
 
-// nameOf returns the name of an endpoint's container. Docker answers this while the container starts.
+// nameOf returns the name of an endpoint's container. It inspects the network, because Docker answers that request even
+// while the container is still starting.
 func (a api) nameOf(ctx context.Context, networkID, endpointID string) (string, error) {
 	network, err := get[struct {
 		Containers map[string]struct{ Name, EndpointID string }

@@ -11,8 +11,8 @@ import (
 )
 
 // declareCheck configures a service's health check from a container's labels. It runs before the container's endpoints
-// become backends, so that they get no connections until they have been checked. It skips endpoints that are already
-// backends. As a result, if containers declare different checks, the container that started last wins.
+// become backends, so that a new backend gets no connections until it has been checked. Endpoints that are already
+// backends are skipped. If several containers declare different checks, the container that started last therefore wins.
 func (f *follower) declareCheck(ctx context.Context, s service, members []*cnm.Endpoint) error {
 	if s.check == "" {
 		return nil

@@ -20,21 +20,22 @@ const (
 	// containerdTime is the total timeout for the requests to containerd about one container. The container cannot
 	// start until they finish.
 	containerdTime = 10 * time.Second
-	// longestCNIID is the length of a containerd namespace and ID, 76 bytes each, joined by a dash.
+	// longestCNIID is the maximum length in bytes of the container ID that ctr or nerdctl passes to CNI. That ID is a
+	// containerd namespace, a dash and a containerd ID. The two parts have at most 76 bytes each.
 	longestCNIID = 2*76 + 1
 	// nerdctlPrefix is the prefix of nerdctl's internal labels, and nerdctlIDLength the length of its container IDs.
 	nerdctlPrefix, nerdctlIDLength = "nerdctl/", 64
-	// labelsReported is the value of the label cnm.LabelRuntimeLabels on a CNI endpoint once its container's labels
-	// have been read from containerd. Other CNI endpoints lack that label.
+	// labelsReported is the value of a CNI endpoint's label cnm.LabelRuntimeLabels. The endpoint gets this label only
+	// once its container's labels have been read from containerd.
 	labelsReported = "reported"
 )
 
 // Containerd is a client of containerd. Unlike Docker and podman, containerd answers while it starts a container, so the labels are
 // known before the container has a link.
 type Containerd struct {
-	// Socket is the path of its API socket.
+	// Socket is the path of containerd's API socket.
 	Socket string
-	// DistrustImages keeps the labels that a container inherits from its image from giving it access under any policy.
+	// DistrustImages is true if no policy may grant a container access because of a label inherited from its image.
 	DistrustImages bool
 }
 
@@ -107,7 +108,8 @@ func (c Containerd) lookUp(ctx context.Context, cniID string) (out cnm.Runtime, 
 	return out, nil
 }
 
-// fromContainerd reads a Container of containerd's api/services/containers/v1/containers.proto, whose field 2 is the map of labels.
+// fromContainerd extracts a container's name and labels from containerd's Container message. Field 2 of that message is
+// the map of labels (api/services/containers/v1/containers.proto).
 func fromContainerd(namespace, id string, container message) (out cnm.Runtime, err error) {
 	labels := make(map[string]string)
 	for _, entry := range container.bytes[2] {

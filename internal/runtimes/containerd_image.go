@@ -25,7 +25,7 @@ const (
 // containerdImage returns the keys of the labels that a container inherited from its image. containerd records only the
 // image's name, so containerdImage returns an error if that image has changed since the container was created.
 func containerdImage(ctx context.Context, conn *grpc.ClientConn, container message, labels map[string]string) ([]string, error) {
-	// Fields of Container and Image in api/services, and of Descriptor in api/types.
+	// Protobuf field numbers in containerd's messages Container and Image (api/services) and Descriptor (api/types).
 	const containerImage, containerCreated, imageTarget, imageUpdated, targetDigest = 3, 8, 3, 8, 2
 	if container.text(containerImage) == "" { // ctr run --rootfs
 		return nil, nil

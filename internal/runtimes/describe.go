@@ -107,8 +107,8 @@ func (f *follower) inspect(ctx context.Context, r *runtime, sb *cnm.Sandbox, mem
 	if r == &f.podman || sb.Runtime.ID != "" {
 		return r.inspect(ctx, cmp.Or(sb.Runtime.ID, sb.ContainerID))
 	}
-	// Fetch the labels early if connections are being recorded or if any network has policies, since the container may
-	// be about to join that network.
+	// The labels are needed early if connections are being recorded. They are also needed early if any network has
+	// policies, because the container may be about to join such a network.
 	urgent := f.recording() || slices.ContainsFunc(f.Engine.View().Networks(), func(n *cnm.Network) bool { return len(n.Policies) > 0 })
 	if urgent && slices.ContainsFunc(members, joined) && !absent(r) {
 		starting, started := context.WithCancel(ctx)
@@ -157,12 +157,12 @@ func (f *follower) readEarlyLabels(ctx context.Context, r *runtime, early *cnm.R
 // recording reports whether the connections of any containers are being recorded.
 func (f *follower) recording() bool { return f.Engine.Inside().Flows.Recording() }
 
-// joined reports whether a Docker container's endpoint is on a dnet network that Docker has joined. If it returns
-// false, Docker created the network, and Docker resolves the names on it.
+// joined reports whether a Docker container's endpoint is on a network that dnet created and Docker only uses. Any
+// other network was created by Docker, whose own DNS server resolves the names on it.
 func joined(ep *cnm.Endpoint) bool { return ep.Labels[server.LabelNetwork] != "" }
 
-// selectable returns the container labels that a policy selector may match. It drops the name label and the daemon's
-// own labels, so that an image cannot forge them.
+// selectable returns the container labels that a policy selector may match. It drops cnm.LabelName and the "dnet."
+// labels that the daemon itself sets, so that a container image cannot forge them.
 func selectable(all map[string]string) (out map[string]string, _ error) {
 	size := 0
 	for key, value := range all {

@@ -59,9 +59,9 @@ func (b *backend) add(ctx context.Context) (httpapi.Endpoint, error) {
 	}
 }
 
-// tryAdd retries a failed attachment; the refused parameter is the error of the previous attempt. It first creates the
-// network if needed, and removes stale state. The boolean result is true if a concurrent change made this attempt fail,
-// in which case another may succeed. On failure, tryAdd deletes any network that it created.
+// tryAdd retries a failed attachment. The "refused" parameter is the previous attempt's error. Before attaching, tryAdd
+// creates the network if needed, and removes stale state. The "again" result is true if a concurrent change made this
+// attempt fail, so another attempt may succeed. On failure, tryAdd deletes any network that it created.
 func (b *backend) tryAdd(ctx context.Context, refused error) (made httpapi.Endpoint, again bool, err error) {
 	id, fresh, release, err := b.network(ctx)
 	if err != nil {

@@ -184,8 +184,8 @@ func (c *configuration) lock(ctx context.Context, path string) (*filelock.Lock, 
 	return nil, fail(types.ErrIOFailure, "%s", err)
 }
 
-// lockDaemon serialises the plugin calls that create or delete a daemon's networks. Without a daemon, all calls are
-// serialised already.
+// lockDaemon takes the file lock that serialises the plugin processes which create or delete networks in the daemon.
+// With the in-process engine it does nothing, because that engine's lock already serialises all plugin processes.
 func (b *backend) lockDaemon(ctx context.Context) (release func(), _ error) {
 	if b.own != nil {
 		return func() {}, nil

@@ -19,8 +19,8 @@ type calls struct {
 	own Engine
 }
 
-// call makes one API request and returns the decoded response. The parameter called in points to the request body, and
-// is nil if there is no body.
+// call makes one API request and returns the decoded response. The "in" parameter points to the request body, or is nil
+// if there is no body.
 func call[T any](ctx context.Context, c calls, method string, query url.Values, in any, path ...string) (out T, err error) {
 	if c.own != nil {
 		answer, err := c.own.Answer(ctx, method, path, query, in)

@@ -71,8 +71,8 @@ func deleteConflicting(ctx context.Context, k keeper, inTheWay func(httpapi.Netw
 	return removed, stays, nil
 }
 
-// removeAll deletes networks in order and returns how many it deleted. It stops at one that has gained an endpoint
-// meanwhile.
+// removeAll deletes the networks in order, and returns how many it deleted. If a network has gained an endpoint in the
+// meantime, removeAll stops there without an error.
 func removeAll(ctx context.Context, k keeper, networks []httpapi.Network) (int, error) {
 	for i, s := range networks {
 		if err := ignoreGone(k.deleteNetwork(ctx, s.ID)); errors.Is(err, cnm.Forbidden) {
@@ -84,8 +84,8 @@ func removeAll(ctx context.Context, k keeper, networks []httpapi.Network) (int, 
 	return len(networks), nil
 }
 
-// replace deletes the existing network, which has the wanted name but a different configuration, so that it can be
-// re-created. If that is not possible, the error says why.
+// replace deletes an existing network that has the configured name but different settings, so that the caller can
+// re-create the network. If the network cannot be deleted, the error says why.
 func replace(ctx context.Context, k keeper, is httpapi.Network, differs string) error {
 	_, stays, err := deleteConflicting(ctx, k, func(s httpapi.Network) bool { return s.ID == is.ID })
 	switch {
@@ -99,16 +99,17 @@ func replace(ctx context.Context, k keeper, is httpapi.Network, differs string) 
 		is.Name, differs, max(len(stays.Endpoints), 1))
 }
 
-// makeRoom deletes unused networks that conflict with a network that could not be created. The want parameter is that
-// network, and the refused parameter is the error from creating it. If makeRoom returns a nil error, creating the
-// network again may succeed. The boolean result reports whether any conflicting network was found.
+// makeRoom is called when creating the network "want" has failed with the error "refused". It deletes the unused
+// networks that conflict with the wanted one. A nil error means that another attempt to create the network may succeed.
+// The boolean result reports whether any conflicting network was found.
 func makeRoom(ctx context.Context, k keeper, want *network, refused error) (found bool, _ error) {
 	var inTheWay []func(httpapi.Network) bool
 	switch {
 	case errors.Is(refused, cnm.Exhausted):
 		inTheWay = append(inTheWay, func(s httpapi.Network) bool { return len(s.Endpoints) == 0 && createdConfig(s) != nil })
 	case errors.Is(refused, cnm.Exists), errors.Is(refused, cnm.Forbidden):
-		// Look for overlapping subnets before shared links, since networks may legitimately share a parent link.
+		// Check for overlapping subnets first, and only then for a shared link. Two networks can share a parent link
+		// without being in conflict.
 		inTheWay = append(inTheWay, want.overlaps, want.sharesLink)
 	}
 	for _, is := range inTheWay {
@@ -132,8 +133,8 @@ const defaultIPAM = "default"
 
 // overlaps reports whether an existing network's subnets overlap any of n's.
 func (n *network) overlaps(is httpapi.Network) bool {
-	// The plugin's networks are local and use the default IPAM driver. Other networks are in a different address space,
-	// and cannot overlap them.
+	// This plugin creates networks with local scope and the default IPAM driver. A network with another scope or IPAM
+	// driver is in a different address space, so its subnets cannot conflict.
 	usual := is.IPAMDriver == defaultIPAM && is.Scope == string(cnm.Local)
 	return slices.ContainsFunc(n.Subnets, func(s subnet) bool {
 		p, err := netip.ParsePrefix(s.Subnet)

@@ -78,14 +78,14 @@ type network struct {
 	given map[string]bool
 	// anySubnet is set if the runtime passes the subnets with each ADD. The subnets are then unknown during STATUS.
 	anySubnet bool
-	// podman is the name of the podman network, or empty for CNI. If it is set, any network with the right name is
-	// accepted, since its settings were checked by "podman network create".
+	// podman is the name of the podman network, or empty in CNI calls. If it is set, an existing network is matched by
+	// name alone, because "podman network create" has already checked the settings.
 	podman string
-	// existing is set if the network must exist already, so that the plugin never creates it.
+	// existing is set if the configuration refers to a network that must already exist. The plugin never creates it.
 	existing bool
 }
 
-// subnet is a pool of addresses.
+// subnet is the configuration of one of a network's subnets.
 type subnet struct {
 	// Subnet is in CIDR form, and Range is the part of it that automatic addresses come from.
 	Subnet  string            `json:"subnet"`
@@ -152,7 +152,8 @@ func (o *object) firstError() error {
 	return nil
 }
 
-// decodeLocation reads the keys that locate the network and its records, which are all that DEL needs.
+// decodeLocation reads the configuration keys that name the network and say where its records are kept. DEL needs no
+// other keys.
 func (c *configuration) decodeLocation(o *object) error {
 	var ours string
 	o.take("name", &c.name)
@@ -193,7 +194,7 @@ func (c *configuration) decodeLocation(o *object) error {
 	return nil
 }
 
-// decodeRest reads the settings of the network and of the attachment.
+// decodeRest reads the configuration keys that DEL and GC do not need: the settings of the network and the attachment.
 func (c *configuration) decodeRest(o *object, r *request) error {
 	var capabilities map[string]bool
 	o.take("capabilities", &capabilities)

@@ -13,13 +13,13 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// fail returns an error with one of the codes of the specification, section "Error".
+// fail returns a CNI error with the given code. The codes are listed in the section "Error" of the CNI specification.
 func fail(code uint, format string, arguments ...any) *types.Error {
 	return types.NewError(code, fmt.Sprintf(format, arguments...), "")
 }
 
-// unsupported returns the error for an unsupported configuration field. It names the key and value, as the
-// specification requires for that code.
+// unsupported returns the CNI error for an unsupported configuration field. The message names the key and value, as the
+// CNI specification requires for this error code.
 func unsupported(key string, value any, why string) *types.Error {
 	text, err := json.Marshal(value)
 	if err != nil {
@@ -61,7 +61,7 @@ type report struct {
 	*types.Error
 }
 
-// printError writes an error in the form of the specification.
+// printError writes err in the JSON error format of the CNI specification.
 func printError(to io.Writer, version string, err error) {
 	text, marshalErr := json.MarshalIndent(report{version, coded(err)}, "", "    ")
 	if marshalErr != nil {

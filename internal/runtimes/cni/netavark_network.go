@@ -15,7 +15,7 @@ import (
 // netavarkNetwork is a network as podman stores it. Absent fields are zero.
 type netavarkNetwork struct {
 	Name string `json:"name"`
-	// Interface is the value of --interface-name.
+	// Interface is the bridge or parent link given with "podman network create --interface-name".
 	Interface   string            `json:"network_interface"`
 	Subnets     []netavarkSubnet  `json:"subnets"`
 	Routes      []json.RawMessage `json:"routes"`

@@ -154,8 +154,8 @@ func (n *network) differs(is httpapi.Network) string {
 	return n.disagrees(is)
 }
 
-// disagrees compares n with an existing network in the keys that were set explicitly. It returns the name of a key that
-// differs, or "".
+// disagrees compares n with an existing network, but only in the configuration keys that were set explicitly. It
+// returns the name of a key that differs, or "" if they all match.
 func (n *network) disagrees(is httpapi.Network) string {
 	subnets := slices.ContainsFunc(n.Subnets, func(s subnet) bool {
 		p, err := netip.ParsePrefix(s.Subnet)
@@ -179,8 +179,8 @@ func (n *network) disagrees(is httpapi.Network) string {
 	return ""
 }
 
-// changed compares n with a newer configuration. It describes a key that differs, with its old and new value, or
-// returns "".
+// changed compares n with a newer configuration. It returns a description of the first key that differs, with the old
+// and new value, or "" if no key differs.
 func (n *network) changed(now *network) string {
 	type members map[string]json.RawMessage
 	var before, after members

@@ -42,7 +42,8 @@ func spaced(path string) string {
 	return fmt.Sprintf("%q in the ", path[:len(path)-1])
 }
 
-// spelling returns a key as the object spells it, preferring an exact match.
+// spelling returns the name of the object's member that matches key, ignoring case. An exact match is preferred. If no
+// member matches, it returns key.
 func (o *object) spelling(key string) string {
 	if o.members[key] != nil {
 		return key
@@ -56,7 +57,7 @@ func (o *object) spelling(key string) string {
 	return cmp.Or(found, key)
 }
 
-// peek returns a member and leaves it in place; nil if there is none.
+// peek returns the value of the member with the given key, without consuming it. It returns nil if there is none.
 func (o *object) peek(key string) json.RawMessage { return o.members[o.spelling(key)] }
 
 // remove consumes a member without decoding it. It returns nil if there is none.
@@ -67,7 +68,7 @@ func (o *object) remove(key string) json.RawMessage {
 	return text
 }
 
-// has reports whether there is such a member.
+// has reports whether the JSON object has an unconsumed member with the given key.
 func (o *object) has(key string) bool { return o.peek(key) != nil }
 
 // take removes the member with the given key from the object, and decodes its value into the given pointer. It reports

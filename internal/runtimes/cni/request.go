@@ -58,7 +58,8 @@ func badEnvironment(format string, arguments ...any) *types.Error {
 	return fail(types.ErrInvalidEnvironmentVariables, format, arguments...)
 }
 
-// require checks that the variables are set, and that ids and names are well formed.
+// require returns an error if one of the named environment variables is not set, or if the container ID or the
+// interface name is malformed.
 func (r *request) require(names ...string) error {
 	var missing []string
 	for _, name := range names {
@@ -77,8 +78,8 @@ func (r *request) require(names ...string) error {
 	return nil
 }
 
-// validID reports whether an ID is valid by the specification's section "Parameters": alphanumeric first, then also
-// '_', '.' and '-'.
+// validID reports whether id is valid according to the section "Parameters" of the CNI specification. An ID starts with
+// a letter or digit, and continues with letters, digits, '_', '.' and '-'. It has at most longestID bytes.
 func validID(id string) bool {
 	if len(id) > longestID {
 		return false

@@ -14,7 +14,8 @@ import (
 // resolver is the address of the daemon's DNS server in each container.
 const resolver = "127.0.0.11"
 
-// resolverNdots makes libc try a name as it is before the search domains, since container names have no dots.
+// resolverNdots is the resolv.conf option that makes libc look up a name unchanged before it appends the search
+// domains. It is needed because container names have no dots.
 const resolverNdots = "ndots:0"
 
 // result converts an endpoint to a CNI result, appended to the result of the previous plugins.
@@ -37,7 +38,7 @@ func (c *configuration) result(made httpapi.Endpoint) *types100.Result {
 	for _, address := range made.Addresses {
 		ip := &types100.IPConfig{Interface: types100.Int(inside), Address: ipNet(address)}
 		sameFamily := func(gateway netip.Addr) bool { return gateway.Is4() == address.Addr().Is4() }
-		// An unspecified gateway means that everything is on the link.
+		// An unspecified gateway address (0.0.0.0 or ::) means that all destinations are on-link.
 		if i := slices.IndexFunc(made.Gateways, sameFamily); i >= 0 && !made.Gateways[i].IsUnspecified() {
 			ip.Gateway = made.Gateways[i].AsSlice()
 		}

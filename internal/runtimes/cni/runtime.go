@@ -18,7 +18,7 @@ import (
 // attachment holds a runtime's settings for one interface of a container.
 type attachment struct {
 	container, ifname, netns string
-	// ipv4, ipv6 and mac may be empty, which leaves the choice to the network.
+	// ipv4, ipv6 and mac are the addresses requested for the interface. If one is empty, the network chooses it.
 	ipv4, ipv6 netip.Addr
 	mac        string
 	ports      []httpapi.PortMapping
@@ -27,13 +27,14 @@ type attachment struct {
 	// chained is set if the CNI bandwidth plugin may follow this one in the plugin chain. That plugin needs the link's
 	// tc hook, which the qdisc of our eBPF fast path would otherwise occupy.
 	chained bool
-	// nerdctl is true if CNI_ARGS has the key that only nerdctl sets.
+	// nerdctl is true if the caller is nerdctl, which is recognised by NERDCTL_CNI_DHCP_HOSTNAME in CNI_ARGS.
 	nerdctl bool
 	// dns holds the DNS settings requested for this container.
 	dns types.DNS
 	// aliases are the container's DNS names on the network.
 	aliases []string
-	// podman is the container's name if netavark is the caller, and empty for CNI.
+	// podman is the container's name in podman. It is set only if netavark invoked the plugin, and is empty in CNI
+	// calls.
 	podman string
 	// servers lists the upstream name servers from podman's network.
 	servers []string
@@ -81,7 +82,7 @@ func (c *configuration) decodeRuntime(o *object, r *request) error {
 	return run.firstError()
 }
 
-// mac reads the "mac" key. An empty value keeps the earlier choice.
+// mac sets the attachment's MAC address from the "mac" key. A missing or empty value leaves the address unchanged.
 func (o *object) mac(a *attachment) {
 	var mac string
 	if o.take("mac", &mac); mac != "" {
@@ -119,7 +120,7 @@ func (c *configuration) decodeRanges(run *object, sets [][]json.RawMessage) {
 	n.IPv4, n.IPv6 = families(n.Subnets)
 }
 
-// decodeArgs reads CNI_ARGS: IP, MAC, and the names of the pod.
+// decodeArgs reads the IP addresses, the MAC address and the pod's names from the value of CNI_ARGS.
 func (c *configuration) decodeArgs(text string) error {
 	if text == "" {
 		return nil
@@ -186,7 +187,8 @@ func (c *configuration) decodeConventions(o *object) error {
 	return own.done()
 }
 
-// addresses sets the attachment's addresses from texts, which may have a prefix length.
+// addresses parses IP addresses, each with or without a prefix length, and sets them on the attachment. It records an
+// error for each address that it cannot use.
 func (o *object) addresses(key string, texts []string, a *attachment) {
 	for _, text := range texts {
 		if why := a.address(text); why != "" {
@@ -213,7 +215,8 @@ func (a *attachment) address(text string) string {
 	return ""
 }
 
-// aliases reads the "aliases" key or capability: a list or, as podman writes it, an object with a list per network.
+// aliases reads the container's DNS aliases from the "aliases" key or capability. The value is either a list of names
+// or, from podman, an object that maps each network to such a list.
 func (o *object) aliases(network string, a *attachment) {
 	var list []string
 	var byNetwork map[string][]string
@@ -289,8 +292,8 @@ func (o *object) ports(a *attachment) {
 	}
 }
 
-// unboundedBurst is the threshold, in bits, from which a burst size means "not specified". Runtimes send this value or
-// a larger one for a pod that sets no burst. Such a pod gets the default burst.
+// unboundedBurst is the smallest burst size, in bits, that is treated as "not specified". Runtimes send this value or a
+// larger one for a pod that sets no burst. Such a pod gets the default burst.
 const unboundedBurst = 1<<31 - 1
 
 // mostKubeletRate is the highest rate that a pod's annotation may have, in bits per second.

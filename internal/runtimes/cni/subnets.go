@@ -153,8 +153,8 @@ func (o *object) hostLocalRange() []subnet {
 	return []subnet{s}
 }
 
-// decodeRoutes accepts only routes that containers have anyway: default routes, and routes via the network's gateway,
-// which the default route covers.
+// decodeRoutes validates the "routes" key, and adds no routes. It accepts only default routes and routes via the
+// network's gateway, because a container's default route already covers them.
 func (c *configuration) decodeRoutes(o *object, subnets []subnet) {
 	var routes []json.RawMessage
 	if !o.take("routes", &routes) {

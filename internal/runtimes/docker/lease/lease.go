@@ -54,7 +54,7 @@ type Book struct {
 	open, replayable map[string]time.Time
 }
 
-// Pool is an allocated pool.
+// Pool is a subnet that this IPAM driver has allocated.
 type Pool struct {
 	ID     string
 	Prefix netip.Prefix
@@ -67,7 +67,7 @@ type Pool struct {
 	Addresses map[netip.Addr]Address
 }
 
-// Address is an allocated address.
+// Address holds the details of an IP address that was allocated from a Pool.
 type Address struct {
 	// Gateway is set if the address was requested for the gateway.
 	Gateway bool
@@ -175,8 +175,8 @@ func (b *Book) RequestPool(ctx context.Context, r cnm.PoolRequest) (cnm.Pool, er
 	return pool, nil
 }
 
-// replayedPool returns the pool that an earlier process allocated for the same request, if its reply may have been
-// lost.
+// replayedPool returns the pool that was allocated for an identical request before a restart, if the reply to that
+// request may have been lost. Otherwise it returns nil.
 func (b *Book) replayedPool(r cnm.PoolRequest) *Pool {
 	for _, p := range b.pools {
 		space, err := spaceOf(p.ID)
@@ -188,9 +188,9 @@ func (b *Book) replayedPool(r cnm.PoolRequest) *Pool {
 	return nil
 }
 
-// replays reports whether a request should get the same reply as before a restart. The key parameter is the
-// allocation's store key. The result is true if the allocation is younger than ReplayTime and its reply may never have
-// reached the caller. The allocation is then moved to b.open, to await confirmation again.
+// replays reports whether a request should get the same reply as before a restart. That is the case if the allocation
+// is younger than ReplayTime and its reply may never have reached the caller. The allocation then moves to b.open, the
+// map of allocations that await confirmation. The key parameter is the allocation's store key.
 func (b *Book) replays(key string) bool {
 	allocated, ok := b.replayable[key]
 	delete(b.replayable, key)

@@ -11,7 +11,7 @@ import (
 
 const prefixNetwork = "lease/network/"
 
-// Network is one of the daemon's networks that Docker refers to by its own ID.
+// Network is a network of the dnet daemon that Docker uses under a different ID, which Docker chose.
 type Network struct {
 	ID string
 	// Granted is when Docker's network ID was mapped to this network.
@@ -27,8 +27,8 @@ type networkRecord struct {
 	Ignored string    `json:"ignored,omitempty"`
 }
 
-// SetNetwork records that Docker's network engineID stands for the daemon's network networkID. An empty networkID
-// deletes the mapping.
+// SetNetwork maps Docker's network ID (engineID) to the ID of a network of the dnet daemon (networkID). An empty
+// networkID deletes the mapping. The "ignored" parameter is stored as [Network.Ignored].
 func (b *Book) SetNetwork(ctx context.Context, engineID, networkID, ignored string) error {
 	release, err := b.acquire(ctx)
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 	"github.com/docker/libnetwork/internal/plugin/protocol"
 )
 
-// askTime is the timeout for a reply. The plugin itself gives up after two minutes.
+// askTime is how long Ask waits for the plugin's reply. It exceeds the plugin's own timeout of two minutes.
 const askTime = 3 * time.Minute
 
 // maxReply is the maximum reply size, enough to list a hundred thousand addresses.

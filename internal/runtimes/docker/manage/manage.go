@@ -26,7 +26,7 @@ type Listing struct {
 	Pools []ListedPool
 }
 
-// ListedNetwork is a network that was created for Docker, with Docker's ID.
+// ListedNetwork describes a network that the plugin created for Docker. Its ID field is Docker's network ID.
 type ListedNetwork struct {
 	ID        string
 	Name      string
@@ -36,13 +36,13 @@ type ListedNetwork struct {
 	Endpoints []ListedEndpoint
 }
 
-// ListedEndpoint is an endpoint, with Docker's ID.
+// ListedEndpoint describes an endpoint that the plugin created for Docker. Its ID field is Docker's endpoint ID.
 type ListedEndpoint struct {
 	ID                   string
 	Address, AddressIPv6 string
 	MacAddress           string
-	// Interface is the link's name on the host until Docker moves it. It is empty while the endpoint is in no
-	// container.
+	// Interface is the name that the endpoint's link has on the host, before Docker moves the link into a container.
+	// The field is empty if the endpoint has not joined a container.
 	Interface string
 	// Key is the path of the network namespace that Docker moves the link to. It is empty while the endpoint is in no
 	// container.
@@ -81,10 +81,10 @@ type PruneRequest struct {
 // KeptNetwork is a network that Docker still has.
 type KeptNetwork struct {
 	ID string
-	// Subnets lists all of the network's subnets, even those from another IPAM driver. They are not filtered by driver,
-	// because Docker refers to one driver by several names.
+	// Subnets lists all of the network's subnets, whichever IPAM driver allocated them. Filtering by driver would be
+	// unreliable, because Docker may refer to one driver by several names.
 	Subnets []string
-	// Endpoints are the IDs of its endpoints.
+	// Endpoints are the IDs of the network's endpoints.
 	Endpoints []string
 	// Addresses lists all addresses of the network and its endpoints, with or without a prefix length.
 	Addresses []string

@@ -92,7 +92,7 @@ func (s *Server) sweep(ctx context.Context) {
 	s.sweepFor(ctx, c)
 }
 
-// sweepFor removes the endpoints of dead containers that were created before the Docker process c started.
+// sweepFor removes each endpoint that is older than the calling Docker daemon process and whose container is dead.
 func (s *Server) sweepFor(ctx context.Context, c caller) {
 	links, err := s.hostLinks()
 	if err != nil {
@@ -104,9 +104,9 @@ func (s *Server) sweepFor(ctx context.Context, c caller) {
 		if rec.Labels[LabelPlugin] != s.Name || !rec.Created.Before(c.started) {
 			continue
 		}
-		// Keep the endpoint if its host veth exists, which shows that the container is alive. That test is not valid
-		// for a container that uses our DNS server, whose sockets keep the namespace and veth alive after the container
-		// has died.
+		// Keep the endpoint if its host veth exists, because the container is then alive. Skip this test for a
+		// container that uses our DNS server: the server's sockets keep the namespace and the veth in existence after
+		// the container has died.
 		if rec.DisableResolution && connected(rec, s.controller.Parts(rec.Owner()), links) {
 			continue
 		}
@@ -153,8 +153,8 @@ func (s *Server) hostLinks() (map[string]bool, error) {
 	return names, errors.Join(err, host.Close())
 }
 
-// connected reports whether an endpoint's host veth exists and its peer has left the host, which shows that the
-// container's namespace exists. It returns false while the peer is still waiting for Docker to move it.
+// connected reports whether an endpoint's veth pair has one end on the host and the other in a container. If so, the
+// container's namespace still exists. The result is false until Docker has moved the container's end off the host.
 func connected(rec *cnm.Endpoint, parts []netstate.Part, links map[string]bool) bool {
 	for _, part := range parts {
 		for _, link := range part.Links {
