@@ -9,7 +9,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Values of cnm.Runtime.Health, besides those of the runtime's health check.
+// Additional values of cnm.Runtime.Health, for containers that are not running. The other values come from the
+// runtime's health check.
 const (
 	healthPaused  = "paused"
 	healthStopped = "stopped"
@@ -17,8 +18,8 @@ const (
 
 var errStopped = errors.New("the container is not running")
 
-// vanished reports whether a Docker container's network namespace is missing, although the container has run or has had
-// time to start.
+// vanished reports whether a Docker container's network namespace is missing when it should exist. It should exist if
+// the container is known to have run, or if the sandbox is older than startTime.
 func vanished(sb *cnm.Sandbox) bool {
 	return (sb.Runtime.ID != "" || time.Since(sb.Created) >= startTime) && !hasNamespace(sb)
 }
@@ -37,7 +38,9 @@ func (f *follower) removeEnded(ctx context.Context, sb *cnm.Sandbox) error {
 	return f.describe(ctx, &f.docker, sb)
 }
 
-// stopped reports whether Docker's reply shows that the container run which created the sandbox has ended.
+// stopped reports whether the container has stopped since the sandbox was created. It is also true if the container has
+// since been removed, or restarted in a new namespace. The arguments c and err are the result of inspecting the
+// container through Docker's API.
 func stopped(sb *cnm.Sandbox, c container, err error) bool {
 	if err != nil {
 		return sb.Runtime.ID != "" && errors.Is(err, errNotFound)

@@ -28,7 +28,8 @@ const (
 	// askTime is the timeout for one attempt to inspect a container. It is long because the runtime does not answer
 	// until the container has started. After a boot, it does not answer until all containers have started.
 	askTime = time.Minute
-	// startTime is how long a container may be without a namespace before it counts as ended.
+	// startTime is the maximum time that a new container may take to get its network namespace. A container that still
+	// has none after this time is considered to have exited.
 	startTime = 5 * time.Minute
 	// Failed attempts are retried with exponential backoff, from firstPause up to longestPause.
 	firstPause, longestPause = 50 * time.Millisecond, 2 * time.Second
@@ -37,12 +38,14 @@ const (
 // Options configures Follow.
 type Options struct {
 	Engine *engine.Engine
-	// Plugin is the name of the plugin that Docker uses; empty if there is none.
+	// Plugin is the name under which this daemon serves as Docker's network plugin. It is empty if the daemon does not.
 	Plugin string
-	// Docker and Podman are the paths of the API sockets. A socket is used only while its runtime has containers here.
+	// Docker and Podman are the paths of the two runtimes' API sockets. A runtime's socket is used only while this
+	// daemon has a sandbox for one of that runtime's containers.
 	Docker, Podman string
 	Containerd     Containerd
-	// DistrustImages keeps the labels that a container inherits from its image from giving it access under any policy.
+	// DistrustImages stops a container from gaining access under a policy through labels that it inherited from its
+	// image.
 	DistrustImages bool
 	// RemoveEnded removes the endpoints of a Docker container that has ended; see [server.Server.RemoveEnded]. It is
 	// required if Plugin is set.
@@ -79,7 +82,8 @@ type follower struct {
 	// again has an entry for each sandbox ID whose container is being inspected. The value is true if the container has
 	// changed meanwhile and must be inspected again.
 	again map[string]bool
-	// awaitsUpgrade has the IDs of the sandboxes whose labels need a later release than some host runs.
+	// awaitsUpgrade is the set of IDs of sandboxes that wait for a cluster upgrade. Their containers' labels use a
+	// feature that at least one host is too old to support.
 	awaitsUpgrade map[string]bool
 }
 
@@ -132,8 +136,8 @@ func namespaceOf(sb *cnm.Sandbox) string {
 	return sb.Namespace.Path
 }
 
-// lives reports whether a container may still be running. The runtime is asked only about such containers, since any
-// request could start a stopped runtime by socket activation.
+// lives reports whether a container may still be running. Callers query the container runtime only if this is true,
+// because any request could start a stopped runtime through socket activation.
 func lives(sb *cnm.Sandbox) bool { return time.Since(sb.Created) < startTime || hasNamespace(sb) }
 
 // hasNamespace reports whether a container's namespace exists. It returns true if that cannot be determined.
@@ -214,7 +218,8 @@ func absent(r *runtime) bool {
 	return errors.Is(err, os.ErrNotExist)
 }
 
-// watch follows a runtime's events, and reconnects as long as the runtime has containers here.
+// watch subscribes to a container runtime's event stream. It reconnects after a failure, as long as a sandbox on this
+// host belongs to one of the runtime's live containers.
 func (f *follower) watch(ctx context.Context, r *runtime) {
 	its := func(sb *cnm.Sandbox) bool { return f.runtimeOf(sb) == r }
 	l := listener{

@@ -79,8 +79,8 @@ func inherited(labels map[string]string, images ...map[string]string) []string {
 	})
 }
 
-// imageRecord builds the record of which labels a container inherited from its image. The keys parameter lists the
-// inherited labels, and the known parameter is true if the image could be read.
+// imageRecord returns a cnm.ImageLabels that says which of a container's labels came from its image. The "keys"
+// parameter lists the inherited labels. The "known" parameter is true if the image could be read.
 func imageRecord(labels map[string]string, keys []string, known, distrusted bool) cnm.ImageLabels {
 	if len(labels) == 0 {
 		return cnm.ImageLabels{}
@@ -117,8 +117,9 @@ func (f *follower) forgetVerdict(r *runtime, id string) {
 	}
 }
 
-// pruneVerdicts deletes the stored image label lists of containers that were removed while the daemon was not watching
-// the runtime's events.
+// pruneVerdicts cleans up the on-disk cache of the labels that each container inherited from its image. It deletes the
+// files of containers that no longer exist. Such files remain if a container is removed while the daemon is not
+// watching the runtime's events.
 func (f *follower) pruneVerdicts(ctx context.Context, r *runtime) {
 	files, _ := os.ReadDir(string(r.verdicts)) // read first, so that the runtime's list includes all of these containers that still exist
 	if len(files) == 0 {

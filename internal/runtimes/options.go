@@ -12,7 +12,8 @@ import (
 	"github.com/docker/libnetwork/internal/runtimes/docker/server"
 )
 
-// This file applies the settings of a container that no plugin protocol carries, and reports those that have no effect.
+// This file applies the container settings that runtimes do not pass to their network plugins. It also reports settings
+// that have no effect.
 
 // checkLabels reads the container's "dnet." labels, other than the service labels, and records a problem if one is
 // unknown.
@@ -45,7 +46,8 @@ func (d *description) applyOptions(ep *cnm.Endpoint, reported attachment) {
 	if d.fullPath != "" {
 		ep.Labels = merge(ep.Labels, map[string]string{cnm.LabelFullPath: "true"})
 	}
-	// Docker adds the addresses of --link-local-ip itself, and the source check would drop their packets.
+	// Record the container's --link-local-ip addresses in the endpoint. Docker configures them without telling the
+	// plugin, so the anti-spoofing check on source addresses would otherwise drop their packets.
 	addresses := slices.DeleteFunc(slices.Clone(reported.IPAMConfig.LinkLocalIPs), func(a netip.Addr) bool { return !a.IsLinkLocalUnicast() })
 	if len(addresses) > 0 && ep.Labels[server.LabelPlugin] != "" {
 		var asked cnm.Endpoint

@@ -9,8 +9,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// publishedPorts returns the ports that Docker itself publishes for a container, one binding per port. It leaves out
-// those that this daemon publishes, which Docker may list too.
+// publishedPorts returns the ports that Docker itself publishes for a container, one binding per port. Docker's list
+// may also include ports that the dnet daemon publishes; those are left out.
 func publishedPorts(c container, members []*cnm.Endpoint) (out []cnm.PortBinding, _ error) {
 	type hostPort struct {
 		protocol uint8
@@ -43,7 +43,8 @@ func publishedPorts(c container, members []*cnm.Endpoint) (out []cnm.PortBinding
 	return out, nil
 }
 
-// inRanges merges single ports that are consecutive both in the container and on the host into ranges.
+// inRanges merges single-port bindings into port ranges. Two bindings are merged if both their container ports and
+// their host ports are consecutive.
 func inRanges(ports []cnm.PortBinding) (out []cnm.PortBinding) {
 	for _, b := range slices.SortedFunc(slices.Values(ports), func(a, b cnm.PortBinding) int {
 		return cmp.Or(a.HostIP.Compare(b.HostIP), cmp.Compare(a.Protocol, b.Protocol), cmp.Compare(a.HostPort, b.HostPort), cmp.Compare(a.Port, b.Port))

@@ -16,15 +16,15 @@ import (
 
 // Container labels that declare a service.
 const (
-	// labelService names the service that the container is a backend of: NAME on all of its networks, or NAME.NETWORK
-	// on one.
+	// labelService is the container label that makes the container a backend of a service. The value NAME applies to
+	// all of the container's networks, and the value NAME.NETWORK to one network.
 	labelService = "dnet.service"
 	// labelPublish lists the service's published ports, separated by commas, in the syntax of --publish-service.
 	labelPublish = labelService + ".publish"
 	// labelCheck sets the service's health check, in the syntax of --check. Exec checks are not allowed.
 	labelCheck = labelService + ".check"
-	// labelFloating makes the host addresses in labelPublish floating addresses, which move between hosts, if it is
-	// "true".
+	// labelFloating is the container label that enables floating addresses. If its value is "true", the host addresses
+	// listed in labelPublish can move between hosts.
 	labelFloating = labelService + ".floating"
 )
 
@@ -39,9 +39,9 @@ type service struct {
 	check string
 }
 
-// readService parses a container's service labels into d.service. If they cannot be applied, it records the reason in
-// d. The fromImage parameter lists the labels inherited from the image, and the unread parameter is the error from
-// reading the image, if any.
+// readService parses a container's service labels into d.service. If the labels cannot be applied, it records the
+// reason as a problem in d. The fromImage parameter lists the labels that the container inherited from its image. If
+// the image could not be read, the "unread" parameter holds the error.
 func (f *follower) readService(sb *cnm.Sandbox, c container, d *description, fromImage []string, unread error) {
 	labels := maps.Clone(c.Config.Labels)
 	maps.DeleteFunc(labels, func(key, _ string) bool { return !isServiceLabel(key) })
@@ -69,12 +69,12 @@ func (f *follower) readService(sb *cnm.Sandbox, c container, d *description, fro
 	}
 }
 
-// mayServe reports whether an endpoint can be a service backend. One on a local Docker network cannot, because Docker
-// resolves all names there.
+// mayServe reports whether an endpoint can be a service backend. An endpoint on a local network that Docker created
+// cannot, because Docker's own DNS server resolves all names on such a network.
 func mayServe(ep *cnm.Endpoint) bool { return ep.Labels[server.LabelPlugin] == "" || joined(ep) }
 
-// parseService parses a container's service labels. It rejects labels inherited from the image, which could otherwise
-// open ports on every host.
+// parseService parses a container's service labels. It rejects service labels inherited from the image, because
+// otherwise an image could open ports on every host.
 func parseService(labels map[string]string, fromImage []string) (service, error) {
 	for _, key := range slices.Sorted(maps.Keys(labels)) {
 		if !slices.Contains([]string{labelService, labelPublish, labelCheck, labelFloating}, key) {
@@ -89,7 +89,8 @@ func parseService(labels map[string]string, fromImage []string) (service, error)
 		return service{}, fmt.Errorf("label %q: %w", labelService, err)
 	}
 	if _, is := labels[labelCheck]; is {
-		// A label must not make the daemon run a program of the host.
+		// Reject health checks that run a program: a container label must not make the daemon execute anything on the
+		// host.
 		if _, err := cnm.ParseHealthCheck(out.check); err != nil || strings.HasPrefix(out.check, cnm.CheckByProgram) {
 			return service{}, fmt.Errorf("label %q is %q; want tcp:PORT or http:PORT/PATH", labelCheck, out.check)
 		}
@@ -133,7 +134,8 @@ func (s service) backends(v *cnm.View, members []*cnm.Endpoint) (name string, ou
 	return name, out
 }
 
-// apply makes endpoints backends of the service. The endpoint that joined first publishes the ports.
+// apply makes a container's eligible endpoints backends of the service. Only one endpoint gets the service's published
+// ports: the first of them that joined the container.
 func (s service) apply(v *cnm.View, members []*cnm.Endpoint) {
 	if s.name == "" {
 		return

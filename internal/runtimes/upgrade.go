@@ -7,8 +7,9 @@ import (
 	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
-// wakeAfterUpgrade has a sandbox's container inspected again once all hosts meet the requirements of its labels. It does
-// nothing if they already do. No event reports an upgrade, so it polls the view, which is in memory.
+// wakeAfterUpgrade waits in the background until all hosts are new enough for the features that a container's labels
+// need. It then schedules another inspection of the container. It does nothing if all hosts already qualify. No event
+// reports an upgrade, so it polls the engine's in-memory view.
 func (f *follower) wakeAfterUpgrade(ctx context.Context, id string, needs []cnm.Requirement) {
 	unmet := func() bool {
 		v := f.Engine.View()

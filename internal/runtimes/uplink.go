@@ -21,8 +21,8 @@ const gatewayBridge = "docker_gwbridge"
 // interval grows with the time spent waiting.
 const gatewayPoll = 5 * time.Millisecond
 
-// locate stores in d a Docker container's published ports, its network namespace, and its uplink, the interface that
-// Docker gave it for its default route.
+// locate fills in three parts of a Docker container's description d: the published ports, the network namespace and the
+// uplink. The uplink is the interface that Docker gave the container for its default route.
 func (f *follower) locate(ctx context.Context, sb *cnm.Sandbox, c container, d *description) (err error) {
 	ports, err := publishedPorts(c, d.members)
 	if err != nil {
@@ -72,8 +72,9 @@ func (f *follower) siblings(sb *cnm.Sandbox) (out []*cnm.Endpoint) {
 	return out
 }
 
-// uplink finds a container's gateway or default-route interface. It reads the namespace, because Docker does not list
-// the gateway endpoint among a container's networks.
+// uplink finds the container's interface on docker_gwbridge or, if there is none, the interface with its default route.
+// It inspects the container's network namespace, because Docker's API does not list the docker_gwbridge endpoint among
+// a container's networks.
 func (f *follower) uplink(ctx context.Context, sb *cnm.Sandbox) (out cnm.Uplink, _ error) {
 	links, err := survey.Bridged(ctx, f.Engine.HostNamespace(), namespaceOf(sb))
 	if err != nil {
@@ -130,8 +131,9 @@ func (f *follower) awaitGateway(ctx context.Context, sb *cnm.Sandbox) {
 	}
 }
 
-// takeUplink removes the IP and MAC addresses of a container's default-route interface from any other sandbox that
-// still lists them. Docker reuses addresses, and a Docker crash leaves stale sandboxes behind.
+// takeUplink clears stale uplink addresses from other sandboxes. An uplink is a container's default-route interface. If
+// another sandbox's record has the same IP or MAC address as the given uplink, that record is out of date: Docker
+// reuses addresses, and a Docker crash leaves old sandboxes behind.
 func (f *follower) takeUplink(ctx context.Context, sb *cnm.Sandbox, uplink cnm.Uplink) error {
 	for _, other := range f.Engine.View().Sandboxes() {
 		sameMAC := !uplink.MAC.IsZero() && other.Runtime.Uplink.MAC == uplink.MAC

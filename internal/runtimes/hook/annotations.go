@@ -17,7 +17,8 @@ import (
 // prefix is the prefix of our annotations.
 const prefix = "dnet."
 
-// Limits on a container's annotations. The daemon limits the number of ports.
+// Maximum length in bytes of one setting, and maximum number of networks, in a container's annotations. The number of
+// ports is not limited here, because the daemon checks it.
 const (
 	longestSetting = 64 << 10
 	mostNetworks   = 64
@@ -25,7 +26,7 @@ const (
 
 // Values of the files setting, which says how the container gets its resolv.conf and hosts.
 const (
-	// filesNone leaves the files to the runtime and the bundle.
+	// filesNone means that the hook provides no resolv.conf or hosts file. The runtime or the bundle must provide them.
 	filesNone = "none"
 	// filesBundle has the daemon maintain resolv.conf and hosts in the bundle, whose configuration mounts them.
 	filesBundle = "bundle"
@@ -43,7 +44,7 @@ type request struct {
 	addresses []netip.Addr
 	aliases   []string
 	mac       string
-	// name is the endpoint's name in all networks.
+	// name is the name that the container's endpoint gets in each of its networks.
 	name string
 }
 

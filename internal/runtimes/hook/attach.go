@@ -28,7 +28,8 @@ const (
 	// labelPID and labelStart identify the container's init process; see process.Process.
 	labelPID   = "oci.pid"
 	labelStart = "oci.start"
-	// labelBundle distinguishes containers of different runtimes that have the same ID.
+	// labelBundle holds the path of the container's bundle. The path tells two containers apart if different runtimes
+	// gave them the same ID.
 	labelBundle = "oci.bundle"
 )
 
@@ -102,7 +103,8 @@ type attachment struct {
 	state   specs.State
 	bundle  *bundle
 	request *request
-	// attempt is the random value of the sandbox's labelAttempt.
+	// attempt is a random value that identifies this run of the attach command. It is stored in the sandbox under the
+	// label labelAttempt.
 	attempt string
 	// start is the start time of the container's process (see process.Process), or empty if it is unknown.
 	start string
@@ -181,8 +183,8 @@ func (a *attachment) completeSandbox() (err error) {
 	return err
 }
 
-// do creates the sandbox and connects it, and rolls back on failure. It sets the namespace last, so that all networks
-// are set up in the kernel at once.
+// do creates the sandbox, connects it to its networks, and rolls back on failure. It assigns the container's network
+// namespace to the sandbox only after connecting, so that the daemon configures all networks in the kernel at once.
 func (a *attachment) do(ctx context.Context) error {
 	id, err := a.createSandbox(ctx)
 	if err != nil {
@@ -223,7 +225,8 @@ func (a *attachment) createSandbox(ctx context.Context) (string, error) {
 	return a.daemon.CreateSandbox(ctx, a.request.sandbox)
 }
 
-// isLeft reports whether attach created the sandbox for a process that has since exited.
+// isLeft reports whether the sandbox is a leftover: the attach command created it, and the container's process has
+// since exited.
 func isLeft(sb httpapi.Sandbox) bool {
 	text, _ := sb.Labels[labelPID].(string)
 	pid, err := strconv.Atoi(text)
@@ -245,8 +248,8 @@ func attached(sb httpapi.Sandbox) bool {
 	return ours
 }
 
-// rollBack deletes the sandbox, even if the reply to its creation was lost. It returns cause, together with any error
-// of its own.
+// rollBack deletes the sandbox after a failed attach. If id is empty because the daemon's reply was lost, it looks the
+// sandbox up by container ID. It returns the original error, cause, combined with any error from the deletion.
 func (a *attachment) rollBack(ctx context.Context, id string, cause error) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), takeBackTime)
 	defer cancel()
@@ -289,8 +292,8 @@ func detach(ctx context.Context, daemon *client.Client, state specs.State) error
 	return nil
 }
 
-// sameBundle reports whether two paths refer to the same bundle, which may no longer exist. An empty given path matches
-// any bundle.
+// sameBundle reports whether two paths refer to the same OCI bundle directory. The directory need not exist any more.
+// If the "given" parameter is empty, the result is always true.
 func sameBundle(recorded, given string) bool {
 	if given == "" || filepath.Clean(recorded) == filepath.Clean(given) {
 		return true

@@ -25,8 +25,8 @@ const HostVariable = "DNET_HOST"
 // SetKeyName is the executable name that selects the setkey command.
 const SetKeyName = "libnetwork-setkey"
 
-// The default timeout of a command, and the timeout of its rollback. Together they stay below a minute, which is about
-// as long as runtimes and users wait.
+// defaultTime is the default timeout of a hook command, and takeBackTime is the timeout for rolling back a failed
+// command. Their sum is under a minute, which is about as long as container runtimes and users will wait.
 const (
 	defaultTime  = 30 * time.Second
 	takeBackTime = 15 * time.Second
@@ -61,8 +61,9 @@ func Run(ctx context.Context, o Options) int {
 	return httpapi.ExitCode(cnm.KindOf(err))
 }
 
-// command returns the command's name and its arguments. The name is normally args[1]. It is taken from args[0] if the
-// program was run through a symbolic link named after a command, or if the bundle's args omit the program's name.
+// command splits the program's arguments into a subcommand name, such as "attach", and the subcommand's arguments. The
+// name is normally args[1]. It is args[0] in two cases: the program was run through a symbolic link named after a
+// subcommand, or the hook's args in the OCI bundle omit the program's name.
 func command(args []string) (name string, arguments []string) {
 	if len(args) == 0 {
 		return "", nil
@@ -131,8 +132,9 @@ type common struct {
 	timeout time.Duration
 }
 
-// parse parses the flags, and checks the number of arguments that follow them. The last parameter is the exact number
-// required. For -h, parse prints help to standard output and returns flag.ErrHelp.
+// parse parses the command-line flags, and checks the number of positional arguments that follow them. Despite its
+// name, the "most" parameter is the exact number required. For -h, parse prints help to standard output and returns
+// flag.ErrHelp.
 func parse(o Options, flags *flag.FlagSet, arguments []string, most int) error {
 	flags.SetOutput(io.Discard)
 	err := flags.Parse(arguments)
@@ -170,7 +172,8 @@ func (c *common) parse(o Options, flags *flag.FlagSet, arguments []string) error
 	return nil
 }
 
-// daemon returns a client for the daemon, which must be local so that it sees the same processes.
+// daemon returns a client for the dnet daemon. It fails if the daemon is on another machine, because the daemon must be
+// able to see the container's process.
 func (c *common) daemon() (*client.Client, error) {
 	daemon, err := client.New(c.host)
 	if err != nil {

@@ -17,16 +17,17 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Input size limits in bytes. Annotations make up most of a state, and a bundle's configuration has long lists of
-// system calls.
+// Maximum sizes in bytes of the OCI state, the bundle's config.json and the container ID. The first two are large
+// because a state includes annotations, and a config.json has long lists of system calls.
 const (
 	largestState  = 1 << 20
 	largestConfig = 8 << 20
 	longestID     = 1024
 )
 
-// awaitState reads a container's OCI state, and gives up when ctx is done. A read of standard input cannot be
-// interrupted, so its goroutine then lasts until the input or the process ends.
+// awaitState reads a container's OCI state, and returns a Timeout error if ctx is done first. A read of standard input
+// cannot be interrupted. So after a timeout, the reading goroutine keeps running until the input ends or the process
+// exits.
 func awaitState(ctx context.Context, from io.Reader) (specs.State, error) {
 	type result struct {
 		state specs.State
@@ -68,7 +69,8 @@ func readState(from io.Reader) (specs.State, error) {
 	return state, nil
 }
 
-// checkProcess rejects a state without a running process, whose namespace attach needs.
+// checkProcess returns an error if the OCI state has no running process. The attach command needs the process to find
+// the container's network namespace.
 func checkProcess(state specs.State) error {
 	if state.Pid <= 0 || state.Status == specs.StateStopped {
 		return invalid("state of the container: has no process (status %q, pid %d); want a createRuntime or prestart hook", state.Status, state.Pid)
@@ -78,8 +80,8 @@ func checkProcess(state specs.State) error {
 
 func namespaceOf(state specs.State) string { return fmt.Sprintf("/proc/%d/ns/net", state.Pid) }
 
-// checkNamespace rejects a container in the host's network namespace, where its links and addresses would become the
-// host's.
+// checkNamespace returns an error if the container shares the host's network namespace. Attaching such a container
+// would add links and addresses to the host itself.
 func checkNamespace(state specs.State) error {
 	theirs, err := os.Stat(namespaceOf(state))
 	if err != nil {

@@ -36,8 +36,8 @@ const (
 	modeL2        = "l2"
 )
 
-// parseNetworkOptions converts Docker's network options to the network to create. It ignores the options that enable
-// IPv4 and IPv6, because the subnets decide that.
+// parseNetworkOptions converts Docker's network options into a draft of the network to create. It ignores the options
+// that enable IPv4 and IPv6, because the network's subnets determine its address families.
 func parseNetworkOptions(given map[string]any) (engine.Network, error) {
 	n := engine.Network{Driver: driverBridge}
 	options, err := label.Texts(given)
@@ -162,8 +162,8 @@ func setEndpointOption(draft *engine.Endpoint, driver, key string, value any) er
 		_, err := portBindings(value)
 		return err
 	case protocol.LabelDNS:
-		// Keep the container's --dns servers as upstreams for the queries that an egress policy diverts from Docker's
-		// DNS server to ours.
+		// Keep the container's --dns servers. An egress policy redirects the container's queries from Docker's DNS
+		// server to ours, and our server then uses these servers as upstreams.
 		return redecode(value, &draft.DNS)
 	case protocol.LabelSysctls, protocol.LabelEndpointName:
 		// Ignore these options. Docker applies them itself, in the container's namespace.
@@ -219,8 +219,8 @@ func setMAC(draft *engine.Endpoint, value any) error {
 	return draft.SetMAC(text)
 }
 
-// interfaceAddress parses an address such as 192.0.2.2/24. Empty text gives the zero Addr, which leaves the choice to
-// us.
+// interfaceAddress parses an address in CIDR form, such as 192.0.2.2/24, and drops the prefix length. For empty text it
+// returns the zero Addr, which means that the plugin chooses the address.
 func interfaceAddress(text string, ipv6 bool) (none netip.Addr, err error) {
 	if text == "" {
 		return none, nil

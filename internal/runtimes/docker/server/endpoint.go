@@ -30,7 +30,7 @@ func (s *Server) endpoint(n *engine.Network, id string) *engine.Endpoint {
 }
 
 // withEndpoint looks up a network and an endpoint by their Docker IDs, and passes them to the callback while holding
-// the endpoint's lock. The parameter called what names the operation, and is used as a prefix for errors.
+// the endpoint's lock. The "what" parameter is the operation's name, which prefixes error messages.
 func (s *Server) withEndpoint(ctx context.Context, what, networkID, endpointID string, do func(*engine.Network, *engine.Endpoint) error) error {
 	op := fmt.Sprintf("%s endpoint %q", what, endpointID)
 	release, err := s.locks.Acquire(ctx, "endpoint "+endpointID)
@@ -113,8 +113,8 @@ func (s *Server) makeEndpoint(ctx context.Context, r *protocol.CreateEndpointReq
 	return ep, err
 }
 
-// added returns the IP and MAC addresses that this driver chose because Docker's request left them empty, or nil if
-// there are none. Docker rejects a reply that repeats the addresses that it requested.
+// added returns the endpoint's IP and MAC addresses that the driver chose, rather than Docker. It returns nil if the
+// driver chose none. Addresses from Docker's request are left out, because Docker rejects a reply that repeats them.
 func added(asked protocol.Interface, has *engine.Endpoint) *protocol.Interface {
 	var out protocol.Interface
 	if asked.MacAddress == "" && !has.MAC.IsZero() {
@@ -215,9 +215,9 @@ func (s *Server) join(ctx context.Context, r *protocol.JoinRequest) (*protocol.J
 	return out, err
 }
 
-// resolvesInside reports whether our DNS server should run in the network namespace of an endpoint's container. The
-// namespace must already exist when the endpoint joins, which is the case since Docker 28. On a network that Docker
-// created, Docker resolves all names, and our server runs only if the network has egress policies.
+// resolvesInside reports whether our DNS server should run in the network namespace of an endpoint's container. It
+// returns false if the namespace does not exist yet; since Docker 28, it exists when the endpoint joins. On a network
+// that Docker created, Docker resolves all names, so our server runs only if the network has egress policies.
 func (s *Server) resolvesInside(n *engine.Network, ep *engine.Endpoint, namespace string) bool {
 	if wanted := ep.Labels[LabelNetwork] != "" || n.HasEgress() && s.EngineSocket != ""; !wanted || namespace == "" {
 		return false
@@ -247,8 +247,8 @@ func (s *Server) sandboxFor(ctx context.Context, r *protocol.JoinRequest) (*engi
 		if r.SandboxKey == "" || sb.Labels[LabelPlugin] != s.Name || sb.Labels[LabelKey] != r.SandboxKey {
 			continue
 		}
-		// Older versions created a separate sandbox for each local network. Prefer the sandbox that is on the daemon's
-		// networks, since the policies apply to it.
+		// A container can have several sandboxes, because older versions of this plugin created one for each local
+		// network. Prefer the sandbox that is on a joined dnet network, since policies apply to that sandbox.
 		if found == nil || slices.ContainsFunc(v.Members(sb.ID), func(ep *engine.Endpoint) bool { return ep.Labels[LabelNetwork] != "" }) {
 			found = sb
 		}
@@ -275,7 +275,7 @@ func (s *Server) newSandbox(ctx context.Context, r *protocol.JoinRequest) (*engi
 	if !errors.Is(err, cnm.Exists) {
 		return sb, err
 	}
-	// An interrupted join has left an empty sandbox behind.
+	// The sandbox already exists, because an interrupted join left it behind, empty. Delete it and try again.
 	for _, left := range s.controller.View().Sandboxes() {
 		if left.ContainerID == draft.ContainerID {
 			if err := ignoreNotFound(s.controller.DeleteSandbox(ctx, left)); err != nil {
@@ -301,8 +301,9 @@ func joinReply(n *engine.Network, rec *engine.Endpoint, parts []netstate.Part) *
 	out := &protocol.JoinReply{
 		InterfaceName: interfaceName(n, rec),
 		StaticRoutes:  []protocol.StaticRoute{},
-		// Stop Docker from adding its own gateway interface, since a network without a gateway is meant to have none.
-		// Overlay networks are the exception: they rely on Docker for external connectivity.
+		// Stop Docker from connecting the container to docker_gwbridge: a network that has no gateway is meant to have
+		// no external connectivity. Overlay networks are the exception, because they rely on Docker for external
+		// connectivity.
 		DisableGatewayService: !rec.SeeksGateway,
 	}
 	for _, family := range []struct {
@@ -325,7 +326,8 @@ func joinReply(n *engine.Network, rec *engine.Endpoint, parts []netstate.Part) *
 		}
 		out.StaticRoutes = append(out.StaticRoutes, one)
 	}
-	// Add the driver's own routes for the container, such as those to other subnets.
+	// Add the routes that the network driver wants on the container's interface, such as routes to the network's other
+	// subnets.
 	for _, part := range parts {
 		for _, route := range part.Routes {
 			if route.Link != rec.Interface {
@@ -420,9 +422,9 @@ func (s *Server) programConnectivity(ctx context.Context, r *protocol.Connectivi
 	return &protocol.Empty{}, nil
 }
 
-// setPorts publishes a container's ports through the endpoint that Docker chose for the default route. The ports are
-// normally stored in the sandbox. If the chosen endpoint has only IPv6, they are stored in that endpoint instead,
-// because Docker may choose another endpoint for IPv4.
+// setPorts publishes a container's ports through the endpoint that Docker chose for the default route. The port
+// bindings are normally stored in the sandbox's record. If the chosen endpoint has only IPv6, the bindings are stored
+// in the endpoint's record instead, because Docker may choose another endpoint for IPv4.
 func setPorts(sb *engine.Sandbox, members []*engine.Endpoint, chosen *engine.Endpoint, ports []engine.PortBinding) {
 	if !chosen.IPv4.IsValid() {
 		setOwnPorts(members, chosen, ports)

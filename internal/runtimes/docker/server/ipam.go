@@ -14,8 +14,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/subnets"
 )
 
-// ipamCapabilities reports no special needs. Allocations are stored, so Docker need not replay requests after a
-// restart.
+// ipamCapabilities tells Docker that this IPAM driver has no special requirements. In particular, Docker need not
+// replay its requests after a restart, because the driver stores its allocations.
 func (s *Server) ipamCapabilities(context.Context, *protocol.Empty) (*protocol.IpamCapabilitiesReply, error) {
 	return &protocol.IpamCapabilitiesReply{}, nil
 }
@@ -66,8 +66,8 @@ func (s *Server) requestPool(ctx context.Context, r *protocol.RequestPoolRequest
 	return grantedPool{reply, s.Leases}, nil
 }
 
-// prefix parses a CIDR prefix and masks it, since Docker passes on what the user typed. Empty text gives the zero
-// Prefix.
+// prefix parses a CIDR prefix and clears its host bits, which may be set because Docker passes on the user's input
+// unchanged. For empty text it returns the zero Prefix.
 func prefix(what, text string) (netip.Prefix, error) {
 	if text == "" {
 		return netip.Prefix{}, nil

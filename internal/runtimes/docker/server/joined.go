@@ -13,8 +13,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/label"
 )
 
-// This file lets Docker join a network that it did not create, such as an overlay network. That network has one ID on
-// all hosts, but each Docker daemon refers to it by its own.
+// This file lets Docker use a network that Docker did not create, such as an overlay network. Such a network has the
+// same dnet ID on all hosts, but each Docker daemon refers to it by a separate Docker network ID.
 
 const (
 	// optNetwork is the option that names a dnet network. The Docker network then becomes an alias for that network.
@@ -24,13 +24,14 @@ const (
 	optSubnet = "subnet"
 	// optAlias is an endpoint option that adds a DNS name for its container, since Docker passes no names to plugins.
 	optAlias = "alias"
-	// LabelNetwork is the endpoint label that holds Docker's ID for one of the daemon's networks.
+	// LabelNetwork is the endpoint label that holds Docker's ID for the endpoint's network. It is used on dnet networks
+	// that Docker has joined but did not create.
 	LabelNetwork = "dnet.plugin.network"
 	// LabelInterface is the endpoint label that holds the interface name that the user requested.
 	LabelInterface = "dnet.plugin.ifname"
 )
 
-// joined returns the daemon's networks that Docker has joined, keyed by Docker's network ID.
+// joined returns the dnet networks that Docker has joined but did not create, keyed by Docker's network ID.
 func (s *Server) joined(ctx context.Context) (map[string]lease.Network, error) {
 	if s.Leases == nil {
 		return nil, nil
@@ -38,7 +39,8 @@ func (s *Server) joined(ctx context.Context) (map[string]lease.Network, error) {
 	return s.Leases.Networks(ctx)
 }
 
-// joinsNetwork reports whether the options name a network of the daemon, instead of describing a local one.
+// joinsNetwork reports whether Docker's network options name a dnet network to join. Otherwise they describe a new
+// local network.
 func joinsNetwork(given map[string]any) bool {
 	options, _ := label.Texts(given) // the caller reads them again, and reports the error
 	_, named := options[optNetwork]
@@ -89,7 +91,8 @@ func (s *Server) leaveNetwork(ctx context.Context, engineID string) error {
 	return s.Leases.SetNetwork(ctx, engineID, "", "")
 }
 
-// served is a network that Docker uses through this plugin, with Docker's ID for it and Docker's endpoints in it.
+// served describes a network that Docker uses through this plugin. It includes Docker's ID for the network, and the
+// endpoints that Docker created in it.
 type served struct {
 	id string // Docker's ID
 	*engine.Network

@@ -71,15 +71,16 @@ func listedEndpoint(ep *cnm.Endpoint, key string) manage.ListedEndpoint {
 	return out
 }
 
-// defaultAge is the default minimum age for pruning, longer than Docker retries a request.
+// defaultAge is the default minimum age that an object must have to be pruned. It is longer than the period during
+// which Docker retries a request.
 const defaultAge = time.Minute
 
 func (s *Server) prune(ctx context.Context, r *manage.PruneRequest) (*manage.PruneReply, error) {
 	return s.pruneAt(ctx, r, time.Now())
 }
 
-// pruneAt removes the networks, endpoints and addresses that Docker no longer has, except very recent ones. It computes
-// their age from the given current time.
+// pruneAt removes the networks, endpoints and addresses that the plugin still stores but Docker no longer has. It keeps
+// objects that are younger than the request's minimum age. The "now" parameter is the current time.
 func (s *Server) pruneAt(ctx context.Context, r *manage.PruneRequest, now time.Time) (*manage.PruneReply, error) {
 	const op = "prune"
 	p := &pruning{s: s, dryRun: r.DryRun, networks: make(map[string]manage.KeptNetwork), reply: &manage.PruneReply{Removed: []string{}}}
@@ -137,7 +138,7 @@ type pruning struct {
 	dryRun bool
 	before time.Time
 	reply  *manage.PruneReply
-	// The objects that Docker still has, which are kept: networks by ID, and their subnets and addresses.
+	// These three fields list the networks (by ID), subnets and addresses that Docker still uses. They are not pruned.
 	networks  map[string]manage.KeptNetwork
 	prefixes  map[netip.Prefix]bool
 	addresses map[netip.Addr]bool

@@ -111,7 +111,8 @@ func (s *Server) createNetwork(ctx context.Context, r *protocol.CreateNetworkReq
 	return &protocol.Empty{}, nil
 }
 
-// sameRequest returns an Exists error unless an existing object was created by this plugin for an identical request.
+// sameRequest checks whether a create request is a retry, given the existing network's labels and the request's digest.
+// It returns nil if this plugin created the network for an identical request, and an Exists error otherwise.
 func (s *Server) sameRequest(labels map[string]string, sum string) error {
 	switch {
 	case labels[LabelPlugin] != s.Name:

@@ -69,8 +69,9 @@ func readBody(w http.ResponseWriter, req *http.Request) ([]byte, error) {
 	return text, nil
 }
 
-// decode parses one JSON object. A method without arguments may have an empty body. Unknown fields come from a newer
-// Docker and are ignored, unlike unknown options.
+// decode parses a request body that holds one JSON object. An empty body counts as an empty object, for plugin methods
+// without arguments. Unknown JSON fields are ignored, because newer Docker versions may add fields. Unknown driver
+// options, in contrast, are rejected later.
 func decode(body []byte, into any) error {
 	if len(bytes.TrimSpace(body)) == 0 {
 		body = []byte("{}")

@@ -11,13 +11,15 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// This file gives a restarted container its old addresses back, as Docker's own bridge usually does. Programs that
-// resolve a name only once rely on that.
+// This file gives a restarted container its old addresses back, as Docker's own bridge driver usually does. Programs
+// that resolve a name only once rely on getting the same address.
 //
-// On a cluster network, a freed address is not reused until the other hosts have acknowledged that it is free. Docker
-// also does not say which container a new endpoint is for. So if a new endpoint has the same network and exposed ports
-// as a recently stopped container, we request that container's addresses and wait for the acknowledgements. The wait
-// ensures that, if the guess is wrong, the new container does not inherit the access that policies gave the old one.
+// Docker does not say which container a new endpoint is for, so the plugin guesses. If a new endpoint has the same
+// network and exposed ports as a recently stopped container, the plugin requests that container's addresses.
+//
+// On a cluster network, a freed address is not reused until the other hosts have acknowledged that it is free. The
+// plugin waits for these acknowledgements. So even if the guess is wrong, the new container does not inherit the access
+// that policies gave the old one.
 
 const (
 	// vacantTime is how long a stopped container's addresses are remembered. It is the longest delay of Docker's restart policies.
@@ -89,7 +91,8 @@ func (s *Server) reclaim(ctx context.Context, draft engine.Endpoint) *engine.End
 		if !found {
 			break
 		}
-		// Skip addresses that are in use again, and those of a removed container, which cannot be restarting.
+		// Skip this candidate if its addresses are in use again. Also skip it if Docker has removed its container,
+		// because a removed container cannot be restarting.
 		if s.inUse(one.endpoint, there) || !s.HasContainer(ctx, one.container) {
 			continue
 		}
@@ -113,8 +116,8 @@ func hasDownHost(there *cnm.Elsewhere) bool {
 	return false
 }
 
-// inUse reports whether an endpoint on any host has one of an earlier endpoint's addresses. The parameter called there
-// holds the network's endpoints on other hosts; if it is nil, only this host is checked.
+// inUse reports whether any address of a stopped container's endpoint now belongs to an endpoint on any host. The
+// *cnm.Elsewhere argument lists the network's endpoints on other hosts. If it is nil, only this host is checked.
 func (s *Server) inUse(earlier *engine.Endpoint, there *cnm.Elsewhere) bool {
 	had := func(a netip.Addr) bool { return a.IsValid() && (a == earlier.IPv4.Addr() || a == earlier.IPv6.Addr()) }
 	if there != nil {

@@ -38,12 +38,12 @@ const (
 
 // Limits on Docker's requests.
 const (
-	// maxBody is the maximum request size in bytes. It fits the largest request, which lists every port of two
-	// protocols twice, at about 130 bytes per port.
+	// maxBody is the maximum request size in bytes. It is sized for a container that publishes every port of two
+	// protocols. Docker's request then lists each port twice, at about 130 bytes per port.
 	maxBody     = 24 << 20
 	maxRequests = 64 // concurrent requests; others wait
-	// requestTime is the timeout for one request. The slowest is deleting a network with everything that a dead Docker
-	// daemon left in it.
+	// requestTime is the timeout for handling one plugin request. It must cover the slowest request: deleting a network
+	// that still has all the endpoints of a crashed Docker daemon.
 	requestTime = 2 * time.Minute
 )
 

@@ -160,7 +160,7 @@ func (s *Server) findOrCreate(ctx context.Context, want wanted) (*engine.Network
 func (s *Server) awaitNetwork(ctx context.Context, name string) *engine.Network {
 	ctx, cancel := context.WithTimeout(ctx, rivalTime)
 	defer cancel()
-	// The stream starts with past events, so it also covers a network that has arrived already.
+	// The event stream replays past events first, so this loop also finds a network that was created before the call.
 	for range s.controller.Events(ctx, 0) {
 		if n := s.controller.View().NetworkByName(name); n != nil {
 			return n

@@ -20,9 +20,9 @@ const (
 	folderMode = 0o700
 )
 
-// Listen creates a plugin's socket, accessible only to root, in a directory that only root can change. It creates the
-// directory if needed. A dead plugin's socket is replaced, and a live one returns Exists. Closing the listener removes
-// the file, unless it has been replaced by then.
+// Listen creates a plugin's Unix socket, accessible only to root, in a directory that only root can change. It creates
+// the directory if needed. A stale socket at path is replaced. If a running plugin listens there, Listen returns an
+// Exists error. Closing the listener removes the socket file, unless another file has replaced it.
 func Listen(path string) (_ net.Listener, err error) {
 	op := "listen at unix://" + path
 	if err := probe(path); err != nil {
@@ -95,7 +95,8 @@ func probe(path string) error {
 	return cnm.E("", cnm.Exists, errors.New("a plugin of that name is running; stop it, or choose another name"))
 }
 
-// makeFolder creates the socket's directory. It rejects one in which another user could replace the socket.
+// makeFolder creates the directory for a plugin socket. It returns an error if another user owns the directory or can
+// write to it, because that user could replace the socket.
 func makeFolder(path string) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return cnm.E("", cnm.Forbidden, err)
