@@ -25,12 +25,12 @@ type Options struct {
 	Listen, Advertise string
 	// Keys encrypt gossip traffic; the first is the primary key. Without keys the traffic is unencrypted.
 	Keys [][]byte
-	// Changed is called, from one goroutine, when endpoints of other nodes on a network
-	// have changed. It must not wait for the agent. Required.
+	// Changed is called with a network's ID when other nodes' endpoints on that network have changed. All calls come
+	// from one goroutine. The callback must not block on the Agent. This field is required.
 	Changed func(network string)
 	// Dial opens TCP connections to other nodes. If it is nil, a net.Dialer is used.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
-	// MTU is the maximum packet size in bytes, including headers. Zero suits a path MTU of 1500.
+	// MTU is the maximum packet size in bytes, including headers. Zero selects a default that suits a path MTU of 1500.
 	MTU int
 	// Log receives log output; nil discards it.
 	Log *slog.Logger
@@ -156,7 +156,8 @@ func (a *Agent) Lead(network string, peers map[string]Peer) error {
 	return announce(a, PeerTable, network, peers)
 }
 
-// announce replaces this node's entries in a network's table with records.
+// announce replaces this node's entries in one table of a network with the given records, which are keyed by endpoint
+// ID.
 func announce[R interface{ Marshal() []byte }](a *Agent, table, network string, records map[string]R) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -264,9 +265,8 @@ func (a *Agent) note(event networkdb.Event) (network string) {
 	return network
 }
 
-// keep decodes a record and stores it in the two-level map, by network and id. The last parameter is the function that
-// decodes value. If value is nil or malformed, keep deletes the record instead. It reports whether the map may have
-// changed.
+// keep decodes value with the "read" callback, and stores the resulting record at all[network][id]. If value is nil or
+// malformed, keep deletes that map entry instead. It reports whether the map may have changed.
 func keep[R any](all map[string]map[string]R, network, id string, value []byte, read func([]byte) (R, error)) (changed bool, err error) {
 	record, err := read(value)
 	if err != nil || value == nil {

@@ -35,7 +35,7 @@ type Node struct {
 	listening context.CancelFunc
 	// keys are the gossip keys, the primary one first.
 	keys [][]byte
-	// keyed is set once the cluster manager has supplied the keys, even if there are none.
+	// keyed is true once the cluster manager has supplied its list of gossip keys, even if that list is empty.
 	keyed bool
 	// agent is nil while gossip is not running.
 	agent *Agent
@@ -43,8 +43,8 @@ type Node struct {
 	joined string
 	// address is this node's data path address, where it receives overlay traffic.
 	address netip.Addr
-	// These channels let callers wait for the agent to start or stop. The started channel is in the closed state while
-	// the agent runs, and the stopped channel is in the closed state while it does not.
+	// These channels let callers wait for the agent to start or stop. While the agent runs, the "started" channel is
+	// closed and the "stopped" channel is open. At all other times it is the reverse.
 	started, stopped chan struct{}
 	// attached is the set of networks that the agent has joined.
 	attached map[string]bool
@@ -183,8 +183,8 @@ func (n *Node) SetKeys(keys []cluster.Key) error {
 // reconcileInterval is the interval of periodic reconciliation.
 const reconcileInterval = 5 * time.Second
 
-// Run implements cluster.Table. Until ctx is done, it starts and stops gossip as the provider requires, and announces
-// this host's endpoints to the other nodes.
+// Run implements cluster.Table. It starts and stops gossip according to the cluster.Provider's settings, and announces
+// this host's endpoints to the other nodes. It returns when ctx is done.
 func (n *Node) Run(ctx context.Context) {
 	ticker := time.NewTicker(reconcileInterval)
 	defer ticker.Stop()
@@ -260,7 +260,8 @@ func (n *Node) start(ctx context.Context, provider cluster.Provider) (started *A
 	return started, nil
 }
 
-// withoutPort strips the port from an address. It is the cluster manager's port, and gossip uses its own.
+// withoutPort strips the port from a host:port address. The port in such an address belongs to the cluster manager;
+// gossip listens on a different port.
 func withoutPort(address string) string {
 	if host, _, err := net.SplitHostPort(address); err == nil {
 		return host

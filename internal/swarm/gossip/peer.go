@@ -12,7 +12,8 @@ const PeerTable = "overlay_peer_table"
 
 // Peer tells other hosts where to tunnel the frames for an endpoint of an overlay network.
 type Peer struct {
-	// IP is the endpoint's address with its subnet's prefix length. Docker Engines need both to find the subnet.
+	// IP is the endpoint's address, with the prefix length of its subnet. Docker Engine needs the prefix length to find
+	// the subnet.
 	IP  netip.Prefix
 	MAC [6]byte
 	// Host is the tunnel endpoint (VTEP) address of the endpoint's host.

@@ -14,7 +14,8 @@ import (
 )
 
 // Places implements cluster.Table. It returns the endpoints that other nodes have on a network, by ID. The result also
-// includes the cluster manager's services, which no host announces: they are derived from their tasks' records.
+// has an entry for each of the cluster manager's services. No host announces these services, so Places derives them
+// from the endpoint records of their tasks.
 func (n *Node) Places(networkID string) map[string]*cluster.Place {
 	n.mu.Lock()
 	a, own := n.agent, n.own[networkID]

@@ -28,8 +28,8 @@ type Endpoint struct {
 	Disabled bool
 	// Ports are the service's ingress ports, which every host publishes.
 	Ports []cnm.TaskPort
-	// Unmanaged means that the cluster manager does not know the endpoint as a task, so the record does not imply that
-	// the service exists.
+	// Unmanaged is true if the endpoint is not one of the cluster manager's tasks. Receivers must then not infer from
+	// this record that the endpoint's service exists.
 	Unmanaged bool
 }
 

@@ -44,8 +44,8 @@ type Cluster struct {
 // Joined reports whether Join has made this host part of a cluster.
 func (c *Cluster) Joined() bool { return c.config.Load() != nil }
 
-// Join joins this host to the cluster that m describes. It may be called again at any time, and then applies only the
-// changes. Containers keep working if the program that supplied m exits.
+// Join joins this host to the cluster that the configuration m describes. Calling Join again applies only the settings
+// that have changed. Containers keep working if the external program that supplied the configuration exits.
 func (c *Cluster) Join(ctx context.Context, m Config) (err error) {
 	defer func() { err = cnm.Wrap("join a managed cluster", err) }()
 	if err := m.check(); err != nil {
@@ -181,9 +181,10 @@ func (c *Cluster) Network(ctx context.Context, name string) (*cnm.Network, error
 	return n, err
 }
 
-// deleteStale deletes this host's copies of networks that no longer exist in the swarm. It is called after name was
-// looked up on the manager, and the found parameter is the reply. A copy is stale if its ID differs from the reply's,
-// and it has the name that was looked up, the reply's name, or one of the reply's VNIs.
+// deleteStale deletes this host's copies of networks that no longer exist in the swarm. The "found" parameter is the
+// swarm manager's reply to a lookup of the given name. A local copy is stale if it has a different ID from the found
+// network, but conflicts with it. A conflict means that the copy has the requested name, the found network's name, or
+// one of the found network's VNIs.
 func (c *Cluster) deleteStale(ctx context.Context, ipam, name string, found *protocol.FindNetworkReply) error {
 	taken, _ := overlay.TunnelIDs(found.Options) // the driver reports an invalid list
 	for _, n := range c.View.Networks() {

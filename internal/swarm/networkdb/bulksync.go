@@ -18,8 +18,8 @@ const bulkBytes = 4 << 20
 
 var errNested = errors.New("messages are nested too deeply")
 
-// bulkMessages encodes all entries of the networks as bulk sync messages. Set unsolicited to start a sync rather than
-// answer one; the last message then requests a reply.
+// bulkMessages encodes all entries of the given networks as bulk sync messages. The "unsolicited" parameter is true to
+// start a sync, and false to answer one. When a sync is started, its last message requests a reply.
 func (s *state) bulkMessages(networks []string, unsolicited bool, now time.Time) [][]byte {
 	var out, events [][]byte
 	size := 0
@@ -83,7 +83,8 @@ func (d *NetworkDB) handleBulkSync(b message.BulkSync) error {
 			d.mu.Unlock()
 			return
 		}
-		// Docker Engines 29.6 and later accept a reply only if its time is later than their request's.
+		// Advance the Lamport clock before replying. Docker Engine 29.6 and later accepts a reply only if the reply's
+		// Lamport time is later than the request's.
 		d.state.tableClock.tick()
 		to, out := peer.member, d.state.bulkMessages(shared, false, now)
 		d.mu.Unlock()
@@ -111,8 +112,8 @@ func (d *NetworkDB) answered(name string) {
 	delete(d.awaited, name)
 }
 
-// firstSyncTimeout is how long to wait for one node's reply after joining a network. It is short because a node that
-// does not know this one yet never replies, while another may.
+// firstSyncTimeout is how long to wait for one peer's bulk sync reply after joining a network. A peer that has not yet
+// heard of this node never replies, so the timeout is short in order to try another peer soon.
 const firstSyncTimeout = 2 * time.Second
 
 // syncWith exchanges all entries of the networks that this node shares with the named node, and waits for its reply.
@@ -164,7 +165,8 @@ func (d *NetworkDB) syncWith(ctx context.Context, name string, timeout time.Dura
 	return nil
 }
 
-// syncNetwork bulk syncs with one of the network's other nodes, trying up to three. It returns nil if there are none.
+// syncNetwork performs a bulk sync with one other node in the network. It tries up to three random nodes until one
+// succeeds. It returns nil if the network has no other nodes.
 func (d *NetworkDB) syncNetwork(ctx context.Context, id string) error {
 	const tries = 3
 	d.mu.Lock()

@@ -10,8 +10,8 @@ const (
 	// advance by only one per event. Without a limit, a message could push the clock to its maximum value and leave no
 	// room for later events.
 	maxLeap = 1 << 40
-	// While the clock's value is below youngClock, it accepts any received time up to firstLeap. This allows for a node
-	// that has just joined a long-running cluster.
+	// A Lamport clock whose value is below youngClock accepts any received time up to firstLeap. This lets a new node
+	// catch up when it joins a long-running cluster.
 	youngClock = 1 << 20
 	firstLeap  = 1 << 62
 )

@@ -113,8 +113,8 @@ func setDefault[T comparable](field *T, value T) {
 	}
 }
 
-// Limits of PacketBufferSize in bytes: the UDP payload that every IPv4 host must accept, and about the most that UDP
-// can carry.
+// Minimum and maximum of PacketBufferSize, in bytes. The minimum is the UDP payload that every IPv4 host must accept.
+// The maximum is slightly below the largest payload that UDP can carry.
 const (
 	minPacket = 508
 	maxPacket = 65000

@@ -10,12 +10,13 @@ import (
 	"github.com/docker/libnetwork/internal/swarm/networkdb/message"
 )
 
-// Limits of one digest exchange. Differences beyond them are left for the next exchange.
+// Maximum number of entry summaries, and maximum bytes of repair events, that one digest exchange sends. Any remaining
+// differences between the two nodes are left for the next exchange.
 const (
 	maxSummaries   = 1 << 16
 	maxRepairBytes = 1 << 20
-	// exchangePause is the minimum time between member list exchanges triggered by a checksum mismatch. Lists differ
-	// for a few seconds whenever a node fails.
+	// exchangePause is the minimum time between two exchanges of the full member list that a checksum mismatch
+	// triggers. The limit is needed because the nodes' member lists differ for a few seconds whenever a node fails.
 	exchangePause = 2 * time.Second
 	// offerPackets is the maximum number of Offer packets that start an exchange. Each holds the checksums of at least
 	// 15 networks.
@@ -34,8 +35,8 @@ func (s *state) tableSum(n *network) (sum uint64) {
 	return sum
 }
 
-// compared reports whether the entries that the named node owns are included in checksum comparisons. A failed node's
-// entries are not: there is no way to tell which copy is right, and nodes expire them at different times.
+// compared reports whether checksum comparisons include the entries that the named node owns. The entries of a failed
+// node are excluded, because nodes expire them at different times and no node can tell which copy is right.
 func (s *state) compared(n *network, owner string) bool {
 	return n.attached(owner) && s.nodes[owner].condition() == active
 }
@@ -151,7 +152,8 @@ func (s *state) digest(d *message.Digest, now time.Time) []sending {
 	return out
 }
 
-// repairs packs the events that peer lacks into messages: packets if they are few, or else one stream message.
+// repairs returns the messages that send a peer the events that it lacks. A small amount of data is sent as UDP
+// packets, and a larger amount as one TCP message.
 func (s *state) repairs(peer *node, events [][]byte) []sending {
 	size := 0
 	for i, e := range events {
@@ -305,8 +307,8 @@ func (d *NetworkDB) handleDigest(step *message.Digest, now time.Time) {
 	d.mu.Unlock()
 	d.send(out)
 	if address != "" {
-		// The member lists differ, so one side has missed a node in memberlist's gossip. Joining exchanges the full
-		// lists.
+		// The two nodes' member lists differ, so one of them has missed a membership change in memberlist's gossip.
+		// Call Join, which makes them exchange their full lists.
 		d.submit(func(context.Context) {
 			if _, err := d.members.Join([]string{address}); err != nil {
 				d.log.Debug("exchange members", "node", step.Node, "error", err)
@@ -356,8 +358,8 @@ func (a *rateLimiter) take(now time.Time) bool {
 	return a.used <= a.perSecond
 }
 
-// callList holds the nodes with which a digest exchange should start at once. It keeps at most 16; other nodes wait for
-// the periodic exchanges.
+// callList is a queue of nodes with which to start a digest exchange immediately. It holds at most 16 nodes. A node
+// that does not fit has to wait for a periodic exchange.
 type callList struct {
 	wake chan struct{} // buffer of one
 

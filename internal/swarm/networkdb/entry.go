@@ -24,8 +24,8 @@ type entry struct {
 	// value, because Docker Engines before 29.0 need it to know what to remove.
 	deleted bool
 	expires time.Time
-	// keySum is the hash of the entry's table and key. The sum field is the hash of the whole entry, or zero if the
-	// entry is deleted. Both are sent in message.Summary.
+	// The keySum field is the hash of the entry's table name and key. The sum field is the hash of the whole entry, or
+	// zero if the entry is deleted. Both hashes are sent to other nodes in a message.Summary.
 	keySum, sum uint64
 }
 
@@ -53,7 +53,8 @@ func (e *entry) newerThan(other *entry) bool {
 	return bytes.Compare(e.value, other.value) > 0
 }
 
-// is reports whether the entry already has the time and the value or deletion that the event carries.
+// is reports whether the event describes the entry's current state. The Lamport times must be equal, and either both
+// are deletions or both have the same value.
 func (e *entry) is(event message.TableEvent) bool {
 	return e.time == event.Time && e.deleted == (event.Action == message.Delete) && (e.deleted || bytes.Equal(e.value, event.Value))
 }

@@ -19,7 +19,7 @@ type UpdateEvent struct {
 	NetworkID, Table, Key string
 	Value                 []byte
 	Owner                 string
-	// Previous is the value in the previous event for this entry.
+	// Previous is the entry's value before this update, as last reported to this watcher.
 	Previous []byte
 }
 
@@ -27,7 +27,7 @@ type UpdateEvent struct {
 // the network.
 type DeleteEvent struct {
 	NetworkID, Table, Key string
-	// Value and Owner are the same as in the previous event for this entry.
+	// Value and Owner are the entry's last value and owning node, as last reported to this watcher.
 	Value []byte
 	Owner string
 }

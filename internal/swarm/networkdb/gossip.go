@@ -14,15 +14,16 @@ import (
 const (
 	// fanOut is the number of nodes that each gossip round sends to. It equals memberlist's default.
 	fanOut = 3
-	// retransmitFactor sets how often an event is sent: this factor times the logarithm of the number of nodes.
-	// Memberlist uses the same factor for its own broadcasts.
+	// retransmitFactor determines how many times an event is sent: retransmitFactor times the base-10 logarithm of the
+	// number of nodes. Memberlist uses the same factor for its own broadcasts.
 	retransmitFactor = 4
-	// pulse is how long the first queued event waits before it is sent, so that later events can share its packets.
+	// pulse is the batching delay between queuing an event and starting a gossip round. Events that are queued during
+	// the delay can share packets with the first event.
 	pulse = 10 * time.Millisecond
 	// pause is the time between gossip rounds while events remain queued.
 	pause = 50 * time.Millisecond
-	// roundPackets is the maximum number of packets that one gossip round sends to one node for one network, so that
-	// they fit into socket buffers.
+	// roundPackets is the maximum number of packets that one gossip round sends per node and network. The limit keeps a
+	// burst of packets from overflowing socket buffers.
 	roundPackets = 8
 	// roundTotal is the approximate maximum number of packets in a whole round.
 	roundTotal = 96
@@ -39,7 +40,7 @@ type sending struct {
 	reliable bool
 }
 
-// packet returns how many bytes of a Gossip message fit into a packet.
+// packet returns the maximum size in bytes of a Gossip message that fits into one UDP packet.
 func (c Config) packet() int { return c.PacketBufferSize - packetOverhead }
 
 // transmissions returns how many times each event of a network is sent.
@@ -145,7 +146,8 @@ func pack(to memberlist.Node, messages [][]byte, digest *message.Digest, size in
 	return out
 }
 
-// gossip runs rounds while events are queued, until the context ends.
+// gossip is the loop that sends queued events to other nodes, in gossip rounds. It idles while no event is queued, and
+// returns when ctx is done.
 func (d *NetworkDB) gossip(ctx context.Context) {
 	timer := time.NewTimer(pulse)
 	defer timer.Stop()

@@ -43,10 +43,10 @@ func (d *NetworkDB) RemoveKey(key []byte) error {
 		if bytes.Equal(key, primary) {
 			return cnm.E(op, cnm.Forbidden, errors.New("it is the primary key: make another one primary first"))
 		}
-		// Move the key to the end of the keyring before removing it. Only the last key can be removed safely, because
-		// memberlist shifts the later keys within a slice that other goroutines are reading. Making a key primary moves
-		// it to the front, so do that for each later key in turn. This is harmless, because during a key rotation every
-		// node already has those keys.
+		// Move the key to the end of the keyring before removing it. Removing any other key is a data race: memberlist
+		// shifts the keys behind it within a slice that other goroutines are reading. UseKey moves a key to the front
+		// and makes it primary, so call UseKey for each key behind this one. Briefly changing the primary key is
+		// harmless, because during a key rotation every node already has those keys.
 		keys := slices.Clone(ring.GetKeys())
 		for _, behind := range keys[slices.IndexFunc(keys, func(k []byte) bool { return bytes.Equal(k, key) })+1:] {
 			if err := ring.UseKey(behind); err != nil {

@@ -75,8 +75,8 @@ func (g delegate) NotifyUpdate(member *memberlist.Node) {
 	g.db.state.nodeUpdated(member)
 }
 
-// countNodes caches the number of active nodes for memberlist's broadcast queue, which may ask for it while the state
-// is locked.
+// countNodes caches the number of active nodes in d.active. Memberlist's broadcast queue reads the cached number,
+// because the queue may need it while d.mu is already held.
 func (d *NetworkDB) countNodes() {
 	count := 0
 	for _, n := range d.state.nodes {

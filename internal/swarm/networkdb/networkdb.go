@@ -147,10 +147,10 @@ func (d *NetworkDB) memberConfig() *memberlist.Config {
 	c.ProbeTimeout = min(c.ProbeTimeout, d.config.ProbeInterval/2)
 	c.PushPullInterval = d.config.PushPullInterval
 	c.HandoffQueueDepth = handoff
-	// Compression barely shrinks names and values, and costs more time than everything else together. Compressed
-	// messages from other nodes are still accepted.
+	// Disable compression: it barely shrinks names and values, and takes more time than all other message processing
+	// combined. Compressed messages from other nodes are still accepted.
 	c.EnableCompression = false
-	// A node that failed may come back under another address.
+	// Let a failed node rejoin under the same name with a different address, after this delay.
 	c.DeadNodeReclaimTime = 10 * time.Second
 	c.Logger = log.New(logLines{d}, "", 0)
 	g := delegate{d}
@@ -226,9 +226,9 @@ func (d *NetworkDB) shutdown() {
 // NodeID returns the name of this node.
 func (d *NetworkDB) NodeID() string { return d.config.NodeID }
 
-// JoinNetwork attaches this node to a network and fetches the entries of the nodes already attached. It waits for them
-// for a few seconds at most, or until ctx is done. If no node replies, that is not an error, and the entries arrive
-// later. Joining again does nothing.
+// JoinNetwork attaches this node to a network and fetches the network's entries from the nodes already attached. It
+// waits for the entries for at most a few seconds, or until ctx is done. If no node replies, JoinNetwork still
+// succeeds, and the entries arrive later. Joining the same network again does nothing.
 func (d *NetworkDB) JoinNetwork(ctx context.Context, network string) error {
 	op := fmt.Sprintf("join network %q", network)
 	if err := checkName("network", network, MaxNameLength); err != nil {

@@ -154,9 +154,9 @@ func (s *state) networkEvent(e message.NetworkEvent, hearsay bool, now time.Time
 	}
 	switch {
 	case old == nil && leaving && hearsay:
-		// Ignore a push-pull report that a node has left a network, if we have no record of that node in the network.
-		// Our record of the departure may already have expired. Accepting the report would recreate the record, and
-		// other implementations could keep it alive forever that way.
+		// A push-pull message says that a node has left a network, but we have no record of that node in the network.
+		// Ignore the report. Our record of the departure may already have expired, and accepting the report would
+		// recreate it. Nodes running other implementations could keep the record alive forever that way.
 		return false
 	case old == nil && !s.room(known == nil):
 		s.refused++
@@ -289,7 +289,7 @@ func (s *state) plain(name string) bool {
 	return n != nil && !n.digests
 }
 
-// attachmentSum returns the checksum of which networks the active nodes have joined.
+// attachmentSum returns a checksum over the network memberships of all active nodes.
 func (s *state) attachmentSum() (sum uint64) {
 	for _, n := range s.networks {
 		for name, a := range n.members {

@@ -77,8 +77,8 @@ func (q *queue) dropOne() {
 	}
 }
 
-// heard records that another node also has the queued event with this ID and Lamport time. That node forwards it too,
-// so this node sends it one time fewer.
+// heard records that another node also has the queued event with the given ID and Lamport time. Since the other node
+// forwards the event too, this node counts that as one of its own transmissions.
 func (q *queue) heard(id queueID, time uint64) {
 	at, ok := q.items[id]
 	if !ok {
@@ -91,7 +91,8 @@ func (q *queue) heard(id queueID, time uint64) {
 	}
 }
 
-// listener says how the recipient of a gossip message was chosen.
+// listener is the kind of node that a gossip message is sent to: a random peer, this node's successor on the hash ring,
+// or the only peer.
 type listener int
 
 const (
@@ -100,9 +101,10 @@ const (
 	soleNode                 // the only peer, which counts as both
 )
 
-// take returns the events to send to one node, and counts one more transmission for each. It takes as many as fit in
-// the budget, in bytes, where each event costs its length plus the overhead. An event leaves the queue once its
-// transmissions have reached the limit and it has been sent to this node's successor on the hash ring.
+// take returns the events to send to one node, and increments the transmission count of each. The budget is the maximum
+// total size in bytes; each event counts as its length plus the overhead argument. An event leaves the queue once two
+// conditions hold: its transmission count has reached the limit argument, and it has been sent to this node's successor
+// on the hash ring.
 func (q *queue) take(to listener, budget, overhead, limit int) []*queued {
 	var taken []*queued
 	for n := 0; n < len(q.levels) && budget > 0; n++ {

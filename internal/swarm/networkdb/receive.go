@@ -6,7 +6,7 @@ import (
 	"github.com/docker/libnetwork/internal/swarm/networkdb/message"
 )
 
-// receive handles a message from another node. It does not block: memberlist waits for it.
+// receive handles a message from another node. It must not block, because memberlist calls it synchronously.
 func (d *NetworkDB) receive(data []byte) {
 	if err := d.handle(data, byGossip, true); err != nil {
 		d.mu.Lock()
@@ -66,7 +66,8 @@ func (d *NetworkDB) handle(data []byte, from source, outer bool) error {
 	return nil
 }
 
-// rebroadcast applies a node or network event by calling handle, and rebroadcasts the event if it was new.
+// rebroadcast applies a received node or network event by calling the "handle" callback. If the callback reports that
+// the event was new, rebroadcast forwards the event to other nodes.
 func (d *NetworkDB) rebroadcast(data []byte, name string, handle func(*state) bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -46,11 +46,12 @@ type node struct {
 	name string
 	// member is memberlist's record of the node.
 	member memberlist.Node
-	// alive is the liveness that memberlist reports, and gone is true if the node has left the cluster.
+	// The alive field is true if memberlist reports the node as reachable. The gone field is true if the node has left
+	// the cluster.
 	alive, gone bool
 	// time is the Lamport time of the node's last join or leave event.
 	time uint64
-	// since is when the node last became active, failed or left.
+	// since is the time of the node's last transition between the states active, failed and left.
 	since time.Time
 	// digests is true if the node supports digest exchanges.
 	digests bool
@@ -75,14 +76,14 @@ type network struct {
 	id string
 	// members records the nodes that have joined or recently left the network, by node name.
 	members map[string]*attachment
-	// joined is true if this node is attached. Otherwise the fields below are empty.
+	// joined is true if this node has joined the network. The fields below are empty while it is false.
 	joined   bool
 	holdings map[string]*holding // by owner
 	slots    map[entryID]*slot
 	queue    *queue
-	// silent is the name of a node with which a bulk sync is due, or empty. It is set when this node missed the join
-	// event of a node that does not support digests, and learned of the join only from a push-pull exchange. That
-	// node's entries may have been missed too.
+	// silent names a node with which a bulk sync is due, or is empty. It is set when a node's join event was lost, and
+	// only a later push-pull exchange revealed the join. That node's entries may have been lost too. Only nodes without
+	// digest support are recorded here.
 	silent string
 	// synced is true if all entries have been exchanged with another node since
 	// joining.
@@ -113,13 +114,14 @@ type holding struct {
 	entries map[entryID]*entry
 	// sum is the sum of the entries' checksums.
 	sum uint64
-	// orphaned is when the owning node was first found not to be a member of the network, or zero if it is a member.
+	// orphaned is the time at which this node noticed that the entries' owner is not a member of the network. It is
+	// zero while the owner is a member.
 	orphaned time.Time
 }
 
 // slot holds all versions of one key of a table.
 type slot struct {
-	// versions has one version per owner; usually there is only one.
+	// versions holds each node's version of the entry, keyed by node name. Usually only one node has written the key.
 	versions map[string]*entry
 	// shown is the visible version, as last reported to watchers, or nil.
 	shown *entry

@@ -25,7 +25,7 @@ type Status struct {
 	Work int `json:"work"`
 	// Watchers is the number of active watches.
 	Watchers int `json:"watchers"`
-	// Backlog is the number of changed entries that the watches' readers have yet to receive.
+	// Backlog is the number of entry changes that are waiting to be delivered to callers of Watch.
 	Backlog int `json:"backlog"`
 	// Refused counts messages and events that were malformed or exceeded a limit.
 	Refused uint64 `json:"refused"`
@@ -67,7 +67,8 @@ type NodeStatus struct {
 // NetworkStatus describes one network.
 type NetworkStatus struct {
 	ID string `json:"id"`
-	// Peers are the active nodes attached to the network. The fields below are zero if this node has not joined it.
+	// Peers lists the active nodes that have joined the network. The remaining fields of this struct are zero if the
+	// local node has not joined the network.
 	Peers  []string `json:"peers"`
 	Joined bool     `json:"joined"`
 	// Synced is true if all entries have been exchanged with some node since joining.

@@ -60,9 +60,10 @@ func (s *state) tableEvent(e message.TableEvent, from source, now time.Time) {
 	}
 }
 
-// fits reports whether the database stays within MaxBytes if an old entry is replaced with a new version. A deletion of
-// an existing entry always fits: if the new version is a tombstone that is larger than the old entry, fits replaces the
-// tombstone's value with the old entry's.
+// fits reports whether the database stays within MaxBytes if an old entry is replaced with a new version.
+//
+// Deleting an existing entry always fits. To ensure this, fits may modify the new version: a tombstone that is larger
+// than the old entry is given the old entry's value.
 func (s *state) fits(version, old *entry) bool {
 	growth := version.size()
 	if old != nil {
@@ -84,7 +85,7 @@ func (s *state) hasLeft(n *network, name string) bool {
 	return a != nil && a.leaving
 }
 
-// repairTransmissions is how many times an entry is forwarded after a digest exchange showed that this node lacked it.
+// repairTransmissions is how many times this node gossips an entry that it received through a digest exchange.
 const repairTransmissions = 3
 
 func (s *state) tableAcceptable(e message.TableEvent) bool {

@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// dialTimeout is the timeout for opening a stream, so that an unreachable node does not hold up a worker. It allows
-	// for two lost packets.
+	// dialTimeout is the timeout for opening a TCP connection to a node. It keeps an unreachable node from holding up a
+	// worker goroutine, but is long enough to survive two lost packets.
 	dialTimeout = 3 * time.Second
 	// streamTimeout is the maximum lifetime of a stream that this node opened.
 	streamTimeout = 10 * time.Second
@@ -21,7 +21,7 @@ const (
 // memberlist writes to streams without setting one.
 type meter struct {
 	memberlist.Transport
-	// dial, if not nil, opens streams instead of Transport.
+	// dial opens TCP connections to other nodes. If it is nil, the wrapped Transport opens them.
 	dial                                       func(ctx context.Context, network, address string) (net.Conn, error)
 	packets, packetBytes, streams, streamBytes atomic.Uint64
 }

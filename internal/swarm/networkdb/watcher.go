@@ -13,8 +13,9 @@ type subject struct {
 	entryID
 }
 
-// watcher holds the changes that its reader has not received yet. For each entry it keeps only the state that the
-// reader last saw and the current one, so a slow reader costs one element per changed entry.
+// watcher buffers the changes that the consumer of a watch has not received yet. For each entry it keeps only two
+// versions: the one that the consumer last saw, and the current one. The buffer of a slow consumer therefore has at
+// most one element per changed entry.
 type watcher struct {
 	// The watch's filter. An empty field matches everything.
 	network, table, key string
@@ -26,7 +27,8 @@ type watcher struct {
 	order   *list.List
 }
 
-// change holds the version of an entry that the reader last saw, and the current one. Nil means not visible.
+// change is a pending notification about one entry. It holds the version that the watch's consumer last saw, and the
+// current version. A nil version means that the entry was absent or hidden.
 type change struct {
 	subject
 	known, shown *entry

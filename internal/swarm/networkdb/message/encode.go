@@ -6,8 +6,8 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// digestField is the field number of Compound.Digest. It is high because other implementations have only field 1, and
-// may add fields from 2.
+// digestField is the protobuf field number of Compound.Digest. The number is high to avoid collisions: other
+// implementations use only field 1 today, but may add fields 2, 3 and so on.
 const digestField = 2017
 
 func appendUint(b []byte, field protowire.Number, v uint64) []byte {

@@ -101,8 +101,8 @@ type TableEvent struct {
 	Table   string
 	Key     string
 	Value   []byte
-	// Residual is the remaining lifetime of a deletion's tombstone, in seconds. Zero means the receiver's full
-	// tombstone time. Nodes running the 2017 version of libnetwork omit it.
+	// Residual is the remaining lifetime of a deletion's tombstone, in seconds. If it is zero, the receiver keeps the
+	// tombstone for its full configured lifetime. Nodes running the 2017 version of libnetwork omit this field.
 	Residual int32
 }
 
@@ -110,7 +110,7 @@ type TableEvent struct {
 type BulkSync struct {
 	// Time is the sender's Lamport clock for table events.
 	Time uint64
-	// Unsolicited is true in a request, which asks for a reply, and false in the reply.
+	// Unsolicited is true if this message starts a bulk sync and asks for a reply. It is false in the reply.
 	Unsolicited bool
 	Node        string
 	Networks    []string
@@ -121,7 +121,8 @@ type BulkSync struct {
 // Compound bundles several encoded Gossip messages.
 type Compound struct {
 	Messages [][]byte
-	// Digest is our extension. Other implementations never set it, and skip it when decoding.
+	// Digest holds a step of a checksum comparison between two nodes, or nil. The field is this library's extension of
+	// the protocol: other implementations never set it, and skip it when decoding.
 	Digest *Digest
 }
 
@@ -132,9 +133,11 @@ type Step uint64
 const (
 	// Offer carries a checksum for each network, and checksums of the member list and the attachments.
 	Offer Step = 1
-	// Owners carries one checksum for each node that owns entries, for each network whose checksum differed.
+	// Owners is the step that narrows down a mismatch in a network's checksum. For each such network, it carries one
+	// checksum per node that owns entries there.
 	Owners Step = 2
-	// Entries carries a Summary of each entry, for each owning node whose checksum differed.
+	// Entries is the step that narrows down a mismatch in the checksum of one node's entries. It carries a Summary of
+	// every entry that the node owns.
 	Entries Step = 3
 	// Want lists the entries that the sender lacks.
 	Want Step = 4
@@ -142,9 +145,9 @@ const (
 	Agreed Step = 5
 )
 
-// Digest is one step of an exchange in which two nodes compare checksums to find the entries that one of them lacks.
-// Entries that both have are never sent. The receiver replies with the next step, which covers only the parts that
-// differ, and with the events that the sender lacks.
+// Digest is one step of a digest exchange, in which two nodes compare checksums to find the entries that one of them
+// lacks. The receiver replies with the next step, which covers only the data whose checksums differ. The receiver also
+// sends any entries that it has found the sender to lack. Entries that both nodes have are never sent.
 type Digest struct {
 	Step Step
 	Node string
@@ -153,7 +156,8 @@ type Digest struct {
 	Members, Attachments uint64
 	// SendAttachments asks the receiver for a PushPull message, which lists the networks that each node has joined.
 	SendAttachments bool
-	// Confirm, in an Offer, requests an Agreed reply for the networks that match.
+	// Confirm asks the receiver to reply with an Agreed step that lists the networks whose checksums match. It is set
+	// only in the Offer step.
 	Confirm  bool
 	Networks []NetworkDigest
 }
@@ -169,7 +173,8 @@ type NetworkDigest struct {
 // OwnerDigest is the part of a NetworkDigest about the entries that one node owns.
 type OwnerDigest struct {
 	Node string
-	// Sum is the checksum of the owner's entries. It is set in the Owners step.
+	// Sum is the checksum of all entries that the node owns in the network. It is set in the Owners step of a digest
+	// exchange.
 	Sum uint64
 	// Entries summarises each of the owner's entries. It is set in the Entries step.
 	Entries []Summary
@@ -179,7 +184,7 @@ type OwnerDigest struct {
 
 // Summary identifies one version of an entry without its content.
 type Summary struct {
-	// Key is a hash of the table and the key.
+	// Key identifies the entry. It is a hash of the entry's table name and key.
 	Key uint64
 	// Time is the entry's Lamport time.
 	Time uint64
