@@ -34,14 +34,14 @@ type Answer struct {
 	// Status is the status line, such as "404 Not Found", and Code its number.
 	Status string
 	Code   int
-	// Type is the content type, and Text the body. If the body could not be read completely, Err says why.
+	// Type is the response's Content-Type, and Text is its body. Err is the error from reading the body, if any.
 	Type string
 	Text []byte
 	Err  error
 }
 
-// Error decodes an error response. The body is JSON, or plain text from older servers, in which case the kind follows
-// from the status.
+// Error decodes the body of an error response. The body is normally JSON. Older servers send plain text, and the
+// error's kind is then derived from the HTTP status code.
 func (a Answer) Error() *httpapi.Error {
 	out := &httpapi.Error{Kind: httpapi.KindOfStatus(a.Code)}
 	kind, _, _ := strings.Cut(a.Type, ";")
@@ -91,7 +91,8 @@ func (p Place) Unreachable(ctx context.Context, err error) error {
 	return &failure{out, err}
 }
 
-// reason returns the text of a connection error, without the address that the message already has.
+// reason returns the text of a connection error. For a system call error it returns only the errno text, because the
+// caller's message already includes the address.
 func reason(cause error) string {
 	var number syscall.Errno
 	if errors.As(cause, &number) {

@@ -10,8 +10,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/fileowner"
 )
 
-// socketGroup returns the name of the socket's group if its members may use the socket, or "" if they may not or the
-// group is root's.
+// socketGroup returns the name of the group that owns the socket, if the group has read and write permission. It
+// returns "" if the group lacks that permission or is the root group.
 func socketGroup(path string) string {
 	info, err := os.Stat(path)
 	if err != nil {

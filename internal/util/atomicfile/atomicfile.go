@@ -105,8 +105,8 @@ func Edit(path string, limit int, mode fs.FileMode, edit func(content []byte) ([
 	return wrap(op, errors.Join(overwrite(file, content, int64(len(old))), file.Close()))
 }
 
-// Read returns the contents of a file of at most limit bytes. path must come from Resolve. It returns NotFound for a
-// missing file, and otherwise the same errors as Edit.
+// Read returns the contents of a file. The limit is the maximum file size in bytes. The path must come from Resolve.
+// Read returns NotFound for a missing file, and otherwise the same errors as Edit.
 func Read(path string, limit int) ([]byte, error) {
 	op := fmt.Sprintf("read file %q", path)
 	folder, err := plainfile.OpenFolder(filepath.Dir(path), false)
@@ -161,7 +161,8 @@ func kindOf(err error) cnm.Kind {
 	}
 }
 
-// open opens a file and its directory, which it creates if needed. The file is nil if it does not exist.
+// open opens a file and its parent directory. It creates the directory if needed, but not the file. The returned
+// *os.File is nil if the file does not exist.
 func open(path string, flag int) (plainfile.Folder, *os.File, error) {
 	folder, err := plainfile.OpenFolder(filepath.Dir(path), true)
 	if err != nil {

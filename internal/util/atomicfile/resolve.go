@@ -34,8 +34,8 @@ func Resolve(path string) (string, error) {
 	if err != nil {
 		return "", wrap(op, err)
 	}
-	// Check that the resolved directory is really the one that was given. Magic links such as /proc/PID/root do not
-	// lead to the path that readlink shows.
+	// Check that the resolved path leads to the same directory as the original path. They can differ if the path has a
+	// magic link such as /proc/PID/root, whose real target is not the path that readlink returns.
 	given, err := os.Stat(filepath.Dir(absolute))
 	if errors.Is(err, fs.ErrNotExist) {
 		return real, nil

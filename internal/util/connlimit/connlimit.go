@@ -12,14 +12,14 @@ import (
 	"sync"
 )
 
-// Level is a node in a tree whose siblings compete for connection slots. From the top, the levels might be a process,
-// its containers and their ports. [Level.Enter] adds further levels below its receiver, for the client's subnets and
-// address. A Level is safe for concurrent use.
+// Level is a node in a tree of connection limits. Sibling nodes compete for their parent's connection slots. For
+// example, the root can stand for a process, its children for containers, and their children for ports. [Level.Enter]
+// adds further levels below its receiver, for the client's subnets and address. A Level is safe for concurrent use.
 type Level struct {
 	lock   *sync.Mutex // guards the whole tree
 	parent *Level
-	// used is the number of slots taken at this level and below. The "most" field is the limit on that number, or 0 for
-	// no limit.
+	// The used field counts the connection slots taken at this level and its descendants. The "most" field is the
+	// maximum for that count, or 0 for no limit.
 	used, most int
 	// children is a heap of the child levels that hold slots.
 	children byUse
@@ -28,35 +28,37 @@ type Level struct {
 	// named maps client networks and addresses to their child levels.
 	named map[netip.Prefix]*Level
 	name  netip.Prefix
-	// places lists the slots (*Place) of a level that stands for one client address, in eviction order.
+	// places lists one client's connection slots (*Place), in eviction order. It is used only in a leaf level, which
+	// stands for a single client address.
 	places list.List
 }
 
-// New returns the root of a tree with at most the given number of slots.
+// New returns the root of a new tree of connection limits. The argument is the maximum number of connection slots in
+// the whole tree.
 func New(most int) *Level { return &Level{lock: new(sync.Mutex), most: most} }
 
-// Below returns a new child level that may hold at most the given number of slots. With 0, only its ancestors' limits
-// apply.
+// Below returns a new child level of l. The argument is the child's maximum number of connection slots. If it is 0, the
+// child has no limit of its own, and only its ancestors' limits apply.
 func (l *Level) Below(most int) *Level { return &Level{lock: l.lock, parent: l, most: most} }
 
-// Used returns the number of slots taken at this level and below.
+// Used returns the number of connection slots in use at this level and its descendants.
 func (l *Level) Used() int {
 	l.lock.Lock()
 	defer l.lock.Unlock()
 	return l.used
 }
 
-// Order says which of a client's slots is evicted first.
+// Order is an eviction policy: it selects which of a client's connections is evicted first.
 type Order int
 
 const (
-	// NewestFirst evicts a client's newest slot first. It suits TCP connections, because they close explicitly and a
-	// long-lived one is worth more than a new one. When no slot is free, a client that already has as many as the
-	// others is refused.
+	// NewestFirst evicts a client's newest connection first. It suits TCP, where connections close explicitly and a
+	// long-lived connection is worth more than a new one. When no slot is free, a new connection is refused if its
+	// client already holds about as many slots as the busiest other client.
 	NewestFirst Order = iota
-	// SilentFirst evicts the least recently used slot first. It suits UDP flows, which may fall silent for good. A new
-	// flow is always admitted, even when no slot is free. It then evicts a slot of a busier client or, if there is
-	// none, of its own client.
+	// SilentFirst evicts the least recently used flow first. It suits UDP, where a flow can end without notice. A new
+	// flow is admitted even when no slot is free. To make room, a flow of a busier client is evicted. If no client is
+	// busier, a flow of the same client is evicted.
 	SilentFirst
 )
 
@@ -107,7 +109,7 @@ func (p *Place) Leave() {
 	}
 }
 
-// Use marks the slot as recently used, so that it is the last of its client's to be evicted.
+// Use marks the slot as recently used. This moves the slot to the end of its client's eviction order.
 func (p *Place) Use() {
 	p.client.lock.Lock()
 	defer p.client.lock.Unlock()
@@ -123,9 +125,10 @@ func (p *Place) remove() {
 	p.client.drop()
 }
 
-// networks returns the prefix lengths that clients are grouped by, from the widest to the address itself, since whoever
-// controls a subnet can connect from all of its addresses. An IPv6 site usually gets at most a /48 (RFC 6177), and each
-// of its links a /64 (RFC 4291, section 2.5.1). In IPv4, a /24 is the smallest prefix that providers route.
+// networks returns the prefix lengths by which client addresses are grouped, from the widest subnet to a single
+// address. Clients are grouped by subnet because whoever controls a subnet can connect from all of its addresses. An
+// IPv6 site usually gets at most a /48 (RFC 6177), and each of its links a /64 (RFC 4291, section 2.5.1). In IPv4, a
+// /24 is the smallest prefix that providers route.
 func networks(of netip.Addr) []int {
 	if of.Is4() {
 		return []int{24, 32}
@@ -148,7 +151,8 @@ func (l *Level) client(from netip.Addr) *Level {
 	return l
 }
 
-// full returns the lowest level, from here up, that has no free slot, or nil.
+// full searches l and then its ancestors, and returns the first level that has no free connection slot. It returns nil
+// if all of them have room.
 func (l *Level) full() *Level {
 	for ; l != nil; l = l.parent {
 		if l.most > 0 && l.used >= l.most {
@@ -158,9 +162,9 @@ func (l *Level) full() *Level {
 	return nil
 }
 
-// victim returns the slot below l to evict in favour of client, or nil if there is none. With NewestFirst, it evicts
-// only from a subtree that has at least two slots more than the client's subtree. Otherwise two clients would keep
-// evicting each other.
+// victim returns the connection slot to evict from l's subtree to make room for the given client, or nil if none may be
+// evicted. With NewestFirst, the slot must come from a branch that holds at least two more slots than the client's
+// branch. Without that margin, two clients would keep evicting each other.
 func (l *Level) victim(client *Level, order Order) *Place {
 	ahead := 1
 	if order == SilentFirst {

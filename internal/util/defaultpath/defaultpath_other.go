@@ -12,7 +12,8 @@ const (
 // PluginSockets returns the directory of plugin sockets.
 func PluginSockets() []string { return []string{"/var/run/docker/plugins"} }
 
-// PluginSpecs returns Docker's directories of .spec and .json files, and the one for software that is not part of the system.
+// PluginSpecs returns the directories that are searched for plugin .spec and .json files: Docker's standard
+// directories, and one under /usr/local for third-party software.
 func PluginSpecs() []string {
 	return []string{"/etc/docker/plugins", "/usr/lib/docker/plugins", "/usr/local/etc/docker/plugins"}
 }

@@ -6,7 +6,8 @@ import (
 	"path/filepath"
 )
 
-// Paths on Windows. The public API has them as constants, so they cannot follow %ProgramData%.
+// Default paths on Windows. They cannot be derived from %ProgramData%, because the public API exposes them as
+// constants.
 const (
 	DataDir    = `C:\ProgramData\libnetwork`
 	ExecRoot   = `C:\ProgramData\libnetwork\run`

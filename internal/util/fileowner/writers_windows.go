@@ -13,8 +13,8 @@ const (
 	// replaceRights are the rights that let an account rename or delete an object or its children, or give itself such
 	// a right.
 	replaceRights = windows.DELETE | windows.WRITE_DAC | windows.WRITE_OWNER | windows.GENERIC_ALL | fileDeleteChild
-	// writeRights are the rights that let an account change a file's content. In a directory they only allow adding
-	// entries.
+	// writeRights are the access rights that let an account change a file's content. On a directory, the same rights
+	// only allow creating files and subdirectories.
 	writeRights = windows.FILE_WRITE_DATA | windows.FILE_APPEND_DATA | windows.GENERIC_WRITE
 )
 
@@ -24,8 +24,9 @@ const trustedInstaller = "S-1-5-80-956008885-3418522649-1831038044-1853292631-22
 // everyone is the SID of all users.
 const everyone = "S-1-1-0"
 
-// OtherWriter returns the SID of an untrusted account that owns the file or directory, may replace it or, for a file,
-// may write to it. It returns "" if there is none. The system, the administrators and this process's user are trusted.
+// OtherWriter returns the SID of an untrusted account that can modify the file or directory, or "" if there is none. An
+// account can modify it if the account owns it or may replace it. For a file, write access counts too. The trusted
+// accounts are the system, the administrators and this process's user.
 func OtherWriter(path string, isDir bool) (string, error) {
 	user, err := windows.GetCurrentProcessToken().GetTokenUser()
 	if err != nil {
@@ -60,7 +61,8 @@ func OtherWriter(path string, isDir bool) (string, error) {
 	return otherGrantee(acl, replaceRights|writeRights, trusted)
 }
 
-// otherGrantee returns an untrusted SID to which the list grants one of the rights. Entries that deny them are not considered.
+// otherGrantee returns an untrusted SID to which the ACL grants any of the given rights, or "" if there is none. It
+// ignores the ACL's deny entries.
 func otherGrantee(acl *windows.ACL, rights windows.ACCESS_MASK, trusted []string) (string, error) {
 	if acl == nil { // a null DACL allows everything
 		return everyone, nil

@@ -16,12 +16,12 @@ import (
 const (
 	// burst is how long changes are collected before they are reported together.
 	burst = 100 * time.Millisecond
-	// regular is the interval at which notify is called even without an event, because mounting over the path, and
-	// other hosts' writes to a network file system, cause none.
+	// regular is the interval at which the notify callback is called even without an inotify event. Two kinds of change
+	// cause no event: mounting over the path, and another host's write to a network file system.
 	regular = 30 * time.Second
 	// blind is the polling interval if no inotify watch is available (see the limits in inotify(7)).
 	blind = 2 * time.Second
-	// mostLinks is how many symbolic links Linux follows (path_resolution(7)).
+	// mostLinks is the maximum number of symbolic links that Linux follows in one path (path_resolution(7)).
 	mostLinks = 40
 )
 
@@ -60,9 +60,9 @@ func open(path string) *watcher {
 	return w
 }
 
-// way resolves path and returns two lists. The first holds the files to watch: each directory that contains one of the
-// path's symbolic links or its last element, and the file itself if it exists. The second holds the names whose events
-// matter.
+// way resolves a path and returns what is needed to watch it with inotify. The "watched" result lists the files to add
+// watches for: each directory that contains one of the path's symbolic links or its last element, and the file itself
+// if it exists. The "paths" result is a filter: only events for these paths are relevant.
 func way(path string) (watched, paths []string) {
 	at, rest := string(filepath.Separator), split(path)
 	for links := 0; len(rest) > 0 && links < mostLinks; {
@@ -78,7 +78,7 @@ func way(path string) (watched, paths []string) {
 			return watched, paths
 		}
 		if info.Mode()&os.ModeSymlink == 0 {
-			// Watch the file too: if it is bind-mounted here, this directory gets no events for it.
+			// Watch the file itself too. If the file is a bind mount, writes to it cause no events on this directory.
 			return append(watched, next), paths
 		}
 		target, err := os.Readlink(next)

@@ -1,15 +1,16 @@
-// Package intervals holds the polling intervals of a cluster. Daemons built for tests use shorter ones.
-// Timeouts are not here: a busy machine needs them at full length.
+// Package intervals holds the polling intervals of a cluster. Daemons built for tests use shorter intervals. Timeouts
+// are deliberately left out, because tests on a busy machine need the full timeouts.
 package intervals
 
 import "time"
 
 // Intervals holds the periods of a daemon's background work.
 type Intervals struct {
-	// Heartbeat is how often a host writes a heartbeat to the cluster store, unless its liveness probes already show
-	// the other hosts that it is up.
+	// Heartbeat is how often a host writes a heartbeat to the cluster store. A host skips these writes while its
+	// liveness probes already tell the other hosts that it is up.
 	Heartbeat time.Duration
-	// Overdue is how old a host's last heartbeat may get before that host is pinged, if it answers no liveness probes.
+	// Overdue is the maximum age of another host's last heartbeat. If the heartbeat is older, and the host does not
+	// answer liveness probes, this host pings it.
 	Overdue time.Duration
 	// Probe is how often liveness probes are sent to hosts that run service backends.
 	Probe time.Duration
@@ -20,7 +21,7 @@ type Intervals struct {
 	// Members is how often the cluster store's member list is read. MembersChanging is the shorter interval used while
 	// the membership is changing.
 	Members, MembersChanging time.Duration
-	// Underlay is how often the host's address and MTU are read.
+	// Underlay is how often this host's underlay address and MTU are checked for changes.
 	Underlay time.Duration
 	// Raft is the etcd leader's heartbeat interval. Idle members spend most of their CPU time on these heartbeats. An
 	// election starts after five to ten missed ones. Members running older versions start an election after one second,

@@ -10,7 +10,7 @@ import (
 // Log is a ring buffer of numbered entries. Writers never wait for readers.
 type Log[E any] struct {
 	mu sync.Mutex
-	// ring holds the entry with number n at n modulo its length.
+	// ring is the ring buffer. The entry with sequence number n is at index n % len(ring).
 	ring []E
 	// first is the sequence number of the log's very first entry. next is the number that the next entry will get.
 	first, next uint64
@@ -37,7 +37,7 @@ func (l *Log[E]) Add(build func(number uint64) E) {
 	l.grown = make(chan struct{})
 }
 
-// Close ends all readers, after they have read the remaining entries.
+// Close closes the log. Each running Read yields the remaining entries and then stops.
 func (l *Log[E]) Close() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -82,7 +82,8 @@ func (l *Log[E]) Read(ctx context.Context, after uint64, missed func(last uint64
 	}
 }
 
-// start returns the number of the first entry to read. Zero means the oldest.
+// start returns the sequence number of the first entry to read, for a reader that resumes after the given number. A
+// result of zero means that reading starts at the oldest stored entry.
 func (l *Log[E]) start(after uint64) uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -95,9 +96,9 @@ func (l *Log[E]) start(after uint64) uint64 {
 	return after + 1
 }
 
-// from returns the stored entries that start at the given sequence number, and the sequence number of the first of
-// them. If there are none, the caller can wait on the returned channel for a new entry. The channel is nil if the log
-// is closed.
+// from returns the stored entries whose sequence number is at least the given number. It also returns the sequence
+// number of the first returned entry. If there are no such entries, the caller can wait on the returned channel for a
+// new entry. In that case the channel is nil if the log is closed.
 func (l *Log[E]) from(number uint64) (batch []E, first uint64, grown <-chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -1,4 +1,5 @@
-// Package keylock provides locks by name, for requests that span several operations on one object.
+// Package keylock provides mutexes that are identified by a string key. A request can hold one to perform several
+// operations on an object without interference from other requests.
 package keylock
 
 import (

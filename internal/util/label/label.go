@@ -1,5 +1,5 @@
-// Package label decodes option maps strictly: an unknown option is rejected, with a suggestion. Inside Docker Engine it
-// is ignored instead, as users expect there.
+// Package label decodes option maps strictly: it rejects an unknown option, and suggests a similar name. When the
+// library is built into Docker Engine, unknown options are ignored instead, as Docker users expect.
 package label
 
 import (
@@ -62,7 +62,7 @@ func (d *Decoder) fail(err error) {
 	}
 }
 
-// Err returns the first error, of kind Invalid.
+// Err returns the first error that occurred while decoding options, or nil. The error has the kind cnm.Invalid.
 func (d *Decoder) Err() error { return d.err }
 
 // Has reports whether the option was given.
@@ -79,8 +79,8 @@ func (d *Decoder) String(name string) string {
 	return d.values[name]
 }
 
-// Bool returns the option's value as a boolean. If the option was not given, it returns the default in the "otherwise"
-// parameter.
+// Bool returns the option's value as a boolean. The "otherwise" parameter is the default, which is returned if the
+// option is absent.
 func (d *Decoder) Bool(name string, otherwise bool) bool {
 	if !d.Has(name) {
 		return otherwise
@@ -93,8 +93,8 @@ func (d *Decoder) Bool(name string, otherwise bool) bool {
 	return value
 }
 
-// Int returns the option's value as an integer, which must lie within the given inclusive bounds. If the option was not
-// given, it returns the default in the "otherwise" parameter.
+// Int returns the option's value as an integer, which must lie between lowest and highest, inclusive. The "otherwise"
+// parameter is the default, which is returned if the option is absent.
 func (d *Decoder) Int(name string, lowest, highest, otherwise int) int {
 	if !d.Has(name) {
 		return otherwise

@@ -17,17 +17,18 @@ type Recorder[K comparable] struct {
 // Count holds the statistics of the operations with one name.
 type Count[K comparable] struct {
 	Name string
-	// Failures counts the failed operations by error kind, as the caller defines it.
+	// Failures counts the failed operations by kind of error. The type parameter K is the caller's type for error
+	// kinds.
 	Failures map[K]uint64
-	// Buckets is a histogram of durations: Buckets[i] counts those in the range that ends at Bounds()[i]. The last
-	// bucket counts durations above all bounds.
+	// Buckets is a histogram of the operations' durations. Bounds()[i] is the upper bound of Buckets[i]. One extra
+	// bucket at the end counts the durations above the highest bound.
 	Buckets []uint64
 	Count   uint64
 	Sum     time.Duration
 }
 
-// Bounds returns the upper bounds of the buckets. They range from an attach, which takes milliseconds, to operations
-// that wait seconds for other hosts or a plugin.
+// Bounds returns the upper bounds of the duration histogram's buckets. The lowest bounds suit attaching a container,
+// which takes milliseconds. The highest suit operations that wait seconds for other hosts or a plugin.
 func Bounds() []time.Duration {
 	const ms = time.Millisecond
 	return []time.Duration{

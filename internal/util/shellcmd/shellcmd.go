@@ -24,7 +24,7 @@ type Command struct {
 	operands, flags, program []string
 }
 
-// New returns a command that begins with start, such as "dnet network rm", and has the operands.
+// New returns a command that consists of a fixed beginning, such as "dnet network rm", followed by the operands.
 func New(start literal, operands ...string) Command {
 	return Command{start: start, operands: operands}
 }
@@ -70,14 +70,15 @@ func (c Command) String() string {
 	return line.String()
 }
 
-// Word quotes text as one word for a shell, if necessary. Use it for other programs' commands,
-// whose syntax Command does not fit.
+// Word quotes text, if necessary, so that a shell reads it as one word. Use it to build command lines for programs
+// other than dnet, whose syntax the Command type cannot express.
 func Word(text string) string {
 	switch {
 	case !utf8.ValidString(text) || strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsPrint(r) }):
 		return escaped(text)
 	case text == "" || text[0] == '=' || strings.ContainsFunc(text, special): // zsh expands =NAME
-		// Backslashes go outside the quotes, because fish takes them for escapes inside.
+		// Put backslashes outside the single quotes, because the fish shell treats a backslash inside them as an
+		// escape.
 		return "'" + strings.NewReplacer("'", `'\''`, `\`, `'\\'`).Replace(text) + "'"
 	}
 	return text
@@ -88,8 +89,8 @@ func special(r rune) bool {
 	return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("-_.,:/@+=", r)
 }
 
-// escaped quotes text in the form $'...', with octal escapes. Quotes are escaped in octal too, so
-// that a shell without this form still reads one harmless word.
+// escaped quotes text in the shell's $'...' form, with octal escapes. Single quotes in the text are also escaped in
+// octal. A shell that does not support $'...' then still reads the result as one harmless word.
 func escaped(text string) string {
 	var out strings.Builder
 	for text != "" {

@@ -19,8 +19,9 @@ const maxEdits = 3
 // shortestPart is the minimum length in bytes for a name to be matched as a substring.
 const shortestPart = 3
 
-// Near returns up to 3 known names that are closest to the given one, ignoring case. A dotted name, such as
-// bridge.name, also matches by its last parts. Dissimilar names are never returned.
+// Near returns spelling suggestions: up to 3 of the known names that are closest to the given name, ignoring case. A
+// known name with dots, such as "bridge.name", also matches by its trailing components, such as "name". Dissimilar
+// names are never returned.
 func Near(given string, known []string) []string {
 	var names []string
 	least := 0
@@ -58,9 +59,9 @@ func distance(given, known string) (int, bool) {
 	if best <= most {
 		return best, true
 	}
-	// The edit distance is too large, so try two weaker matches. The first is that the known name contains the given
-	// one. The second, weaker still, is that a dot-separated part of the known name starts with the given one minus its
-	// last byte.
+	// The edit distance is too large, so try two weaker matches. First, check whether the known name contains the given
+	// name. Failing that, drop the last byte of the given name, and check whether the rest is a prefix of any
+	// dot-separated component of the known name.
 	if len(given) >= shortestPart && strings.Contains(known, given) {
 		return most + 1, true
 	}

@@ -2,7 +2,8 @@ package subnets
 
 import "net/netip"
 
-// Bounds parses the first and last address of a range. An empty one defaults to that end of the pool.
+// Bounds parses the first and last address of an address range. An empty start defaults to the first address of the
+// pool, and an empty end to the last address of the pool.
 func Bounds(pool netip.Prefix, start, end string) (first, last netip.Addr, err error) {
 	first, last = pool.Addr(), Last(pool)
 	if start != "" {
@@ -43,7 +44,8 @@ func Covering(first, last netip.Addr, pool netip.Prefix) (netip.Prefix, bool) {
 	return netip.Prefix{}, false
 }
 
-// Inside returns the largest prefix that lies entirely within the range, or the first if there are several.
+// Inside returns the largest CIDR prefix that lies entirely within the address range from first to last. If several
+// prefixes have that size, it returns the one with the lowest address.
 func Inside(first, last netip.Addr) netip.Prefix {
 	for bits := 0; bits < first.BitLen(); bits++ {
 		p := netip.PrefixFrom(first, bits).Masked()

@@ -30,8 +30,9 @@ func unusable() []special {
 	}
 }
 
-// Check returns an Invalid error if the subnet contains addresses that no host can have. The error does not name the
-// subnet. Check accepts the zero Prefix, and a /0 prefix, which stands for a network without its own addresses.
+// Check returns an Invalid error if the subnet overlaps a special-purpose range, such as multicast, whose addresses
+// cannot be assigned to a host. The error message does not include the subnet. Check accepts the zero Prefix. It also
+// accepts a /0 prefix, which stands for a network that has no addresses of its own.
 func Check(pool netip.Prefix) error {
 	if !pool.IsValid() || pool.Bits() == 0 {
 		return nil
@@ -52,7 +53,8 @@ func Taken(pool netip.Prefix, own string, reached []netstate.Route) (by netstate
 		if !r.Destination.Overlaps(pool) || r.Link == own && !r.Gateway.IsValid() {
 			continue
 		}
-		// Prefer a route that names its link, which a multipath route does not.
+		// Keep looking while the route found so far has no link name, as is the case for a multipath route. A route
+		// with a link name is preferred.
 		if !taken || by.Link == "" {
 			by, taken = r, true
 		}
@@ -60,10 +62,12 @@ func Taken(pool netip.Prefix, own string, reached []netstate.Route) (by netstate
 	return by, taken
 }
 
-// WithoutWider returns the given host routes, minus those whose prefix is shorter than the subnet's. Such a route, for
-// example a VPN's 172.16.0.0/12, does not conflict with the subnet: it keeps working for all addresses outside the
-// subnet. There are two exceptions. Routes to the subnets of the host's own addresses are always kept. All routes are
-// kept if the subnet contains the next hop of any route.
+// WithoutWider filters the host's routes for a check of whether a subnet conflicts with them. It removes the routes
+// that have a shorter prefix than the subnet, such as a VPN's 172.16.0.0/12. Such a wider route is no conflict, because
+// it keeps working for all addresses outside the subnet.
+//
+// There are two exceptions. A route to a subnet in which the host has an address is always kept. If the subnet contains
+// the next hop of any route, no route is removed.
 func WithoutWider(pool netip.Prefix, reached []netstate.Route, host []netstate.Part) []netstate.Route {
 	if slices.ContainsFunc(reached, func(r netstate.Route) bool { return pool.Contains(r.Gateway) }) {
 		return reached
