@@ -15,7 +15,8 @@ type driver struct {
 	spaces spaces
 }
 
-// DumpDatabase lists the pools and their addresses, for package ipam.
+// DumpDatabase lists the pools and their allocated addresses. Package ipam calls it to implement
+// Allocator.DumpDatabase.
 func (d driver) DumpDatabase() string { return d.spaces.local.dump() + d.spaces.global.dump() }
 
 // spaces implements cnm.IPAM over the two address spaces.

@@ -10,7 +10,7 @@ import (
 // Deprecated: Use ipamapi.PluginEndpointType.
 const Type = remote.Type
 
-// An IPAM calls a plugin, and Needs are the plugin's capabilities.
+// IPAM is an IPAM driver that forwards requests to a plugin. Needs holds the capabilities that the plugin reports.
 //
 // Deprecated: Use Init.
 //

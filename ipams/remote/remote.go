@@ -15,7 +15,7 @@ import (
 	"github.com/docker/libnetwork/types"
 )
 
-// PluginResponse is an answer of a plugin.
+// PluginResponse is the response to a call to an IPAM plugin.
 type PluginResponse interface {
 	// IsSuccess reports whether the call succeeded.
 	IsSuccess() bool
@@ -23,9 +23,9 @@ type PluginResponse interface {
 	GetError() string
 }
 
-// Init registers a driver with ic for each IPAM plugin that ic's plugin getter finds, now or later. It does nothing if
-// ic has no plugin getter. Registration failures are logged. The store parameters l and g are ignored, because plugins
-// keep their own state.
+// Init registers each IPAM plugin as a driver with the callback ic. It finds the plugins through ic.GetPluginGetter,
+// and also registers plugins that appear later. If there is no plugin getter, Init does nothing. Registration failures
+// are logged. The store parameters l and g are ignored, because plugins keep their own state.
 func Init(ic ipamapi.Callback, l, g interface{}) error {
 	getter := ic.GetPluginGetter()
 	if getter == nil {
@@ -38,8 +38,8 @@ func Init(ic ipamapi.Callback, l, g interface{}) error {
 	}
 	getter.Handle(ipamapi.PluginEndpointType, add)
 	var found []config.Plugin
-	// Prefer Docker's list of managed plugins: GetAllByCap waits for every plugin that has a socket but does not
-	// answer.
+	// Use Docker's list of managed plugins if the getter offers it. The fallback, GetAllByCap, can be slow: it waits
+	// for every plugin that has a socket but does not answer.
 	if engine, ok := getter.(interface {
 		GetAllManagedPluginsByCap(capability string) []config.Plugin
 	}); ok {

@@ -30,9 +30,9 @@ type allocator interface {
 // IPAM is an allocator shared by several hosts. It has the methods of cnm.IPAM, plus ReleaseNode and Sweep.
 type IPAM struct{ allocator }
 
-// New returns an IPAM that keeps its allocations in the given store. It chooses subnets and addresses with the help of
-// an in-memory IPAM, which it gets by calling the replica function. That function must return a new, empty IPAM, as
-// builtin.New does.
+// New returns an IPAM that keeps its allocations in the given store. To choose subnets and addresses, it uses an
+// in-memory allocator, which it creates by calling the "replica" callback. The callback must return a new, empty
+// allocator, as builtin.New does.
 func New(store cnm.Store, replica func() (cnm.IPAM, error), options Options) (*IPAM, error) {
 	m, err := shared.New(store, replica, shared.Options{Node: options.Node, Log: options.Log})
 	if err != nil {

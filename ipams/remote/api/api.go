@@ -16,7 +16,7 @@ type Response struct {
 // IsSuccess reports whether the call succeeded.
 func (r *Response) IsSuccess() bool { return r.Error == "" }
 
-// GetError returns Error.
+// GetError returns the response's error message, which is empty if the call succeeded.
 func (r *Response) GetError() string { return r.Error }
 
 // GetCapabilityResponse is the response of GetCapabilities, whose request is empty. If a plugin lacks the method, both
@@ -39,16 +39,16 @@ func (capRes GetCapabilityResponse) ToCapability() *ipamapi.Capability {
 // GetAddressSpacesResponse answers GetDefaultAddressSpaces, whose request is empty.
 type GetAddressSpacesResponse struct {
 	Response
-	// LocalDefaultAddressSpace names the space of networks on one host.
+	// LocalDefaultAddressSpace is the name of the default address space for single-host networks.
 	LocalDefaultAddressSpace string
-	// GlobalDefaultAddressSpace names the space of networks that several hosts share.
+	// GlobalDefaultAddressSpace is the name of the default address space for multi-host networks.
 	GlobalDefaultAddressSpace string
 }
 
 // RequestPoolRequest asks for a subnet.
 type RequestPoolRequest struct {
 	AddressSpace string
-	// Pool is the subnet wanted; empty leaves the choice to the plugin, which must not choose one that is taken.
+	// Pool is the requested subnet, in CIDR form. If it is empty, the plugin must choose a free subnet.
 	Pool string
 	// SubPool is the part of Pool that addresses are to come from; empty means all of it.
 	SubPool string
@@ -63,7 +63,8 @@ type RequestPoolResponse struct {
 	// PoolID identifies the pool in later requests.
 	PoolID string
 	Pool   string
-	// Data may have the gateway, in CIDR form, under netlabel.Gateway.
+	// Data holds plugin-specific values. It may include the subnet's gateway address, in CIDR form, under the key
+	// netlabel.Gateway.
 	Data map[string]string
 }
 
@@ -78,7 +79,8 @@ type RequestAddressRequest struct {
 	PoolID string
 	// Address is the wanted address, without a prefix length. If it is empty, the plugin chooses.
 	Address string
-	// Options marks a request for the gateway's address with the key ipamapi.RequestAddressType.
+	// Options holds the request's options. In a request for the network's gateway address, the key
+	// ipamapi.RequestAddressType has the value netlabel.Gateway.
 	Options map[string]string
 }
 
