@@ -20,8 +20,9 @@ type NetworkToSplit struct {
 	Size int `json:"size"`
 }
 
-// PredefinedLocalScopeDefaultNetworks are the subnets for networks on one host: 172.17.0.0/16 to 172.31.0.0/16, then
-// 192.168.0.0/20 to 192.168.240.0/20, until ConfigLocalScopeDefaultNetworks replaces them. Do not modify them.
+// PredefinedLocalScopeDefaultNetworks lists the default subnets for single-host networks. Initially these are
+// 172.17.0.0/16 to 172.31.0.0/16, followed by 192.168.0.0/20 to 192.168.240.0/20. Do not modify the list; call
+// ConfigLocalScopeDefaultNetworks to replace it.
 var PredefinedLocalScopeDefaultNetworks = predefinedLocal
 
 var predefinedLocal = mustSplit([]*NetworkToSplit{
@@ -36,8 +37,8 @@ var PredefinedBroadNetworks = PredefinedLocalScopeDefaultNetworks
 // milliseconds and 4 MiB to every program's start.
 var predefinedGlobal = sync.OnceValue(func() []*net.IPNet { return mustSplit([]*NetworkToSplit{{"10.0.0.0/8", 24}}) })
 
-// chosenGlobal holds the configured global subnets; nil means the default. mu guards it and
-// PredefinedLocalScopeDefaultNetworks.
+// chosenGlobal holds the subnets set by ConfigGlobalScopeDefaultNetworks; nil means the built-in defaults. The mutex mu
+// guards both chosenGlobal and PredefinedLocalScopeDefaultNetworks.
 var (
 	mu           sync.RWMutex
 	chosenGlobal []*net.IPNet
