@@ -63,7 +63,8 @@ func OnReloaded(callback func()) {
 	daemon.callbacks = append(daemon.callbacks, callback)
 }
 
-// zone calls the given function with the firewalld client. It does nothing before FirewalldInit.
+// zone calls the given function with the firewalld client. It does nothing if FirewalldInit has not yet set up the
+// client.
 func zone(do func(*firewalld.Client) error) error {
 	daemon.Lock()
 	client := daemon.client

@@ -52,7 +52,8 @@ func (c *ChainInfo) natRule(action Action, chain string, rule []string) error {
 	return c.IPTable.RawCombinedOutput(append([]string{"-t", string(Nat), string(action), chain}, rule...)...)
 }
 
-// deleteJumps deletes the rules of a built-in chain that jump to c, and their copies without a target.
+// deleteJumps deletes all rules that jump to c from the given built-in chain of the nat table. It also deletes the
+// targetless copy that Prerouting or Output added for each rule.
 func (c *ChainInfo) deleteJumps(from string) error {
 	listing, err := c.IPTable.Raw("-t", string(Nat), "-S", from)
 	if err != nil {
@@ -83,8 +84,8 @@ func cutTarget(rule []string) (rest []string, target string) {
 	return rule, ""
 }
 
-// sharesCounters reports whether a rule has a "recent" or "hashlimit" match. These count packets in a table that other
-// rules share.
+// sharesCounters reports whether a rule has a "recent" or "hashlimit" match. Both matches keep their packet counts in a
+// kernel table that several rules can share.
 func sharesCounters(rule []string) bool {
 	for i := 1; i < len(rule); i++ {
 		if (rule[i-1] == "-m" || rule[i-1] == "--match") && (rule[i] == "recent" || rule[i] == "hashlimit") {

@@ -84,7 +84,7 @@ func (iptable IPTable) program() string {
 	return "iptables"
 }
 
-// LoopbackByVersion returns the addresses of the loopback, in CIDR form.
+// LoopbackByVersion returns the loopback range of the table's IP version: "127.0.0.0/8" or "::1/128".
 func (iptable IPTable) LoopbackByVersion() string {
 	if iptable.Version == IPv6 {
 		return "::1/128"
@@ -119,7 +119,7 @@ func (iptable IPTable) RawCombinedOutputNative(args ...string) error {
 	return iptable.RawCombinedOutput(args...)
 }
 
-// Exists reports whether a chain has a rule; an empty table is Filter.
+// Exists reports whether the chain contains the given rule. If table is empty, the Filter table is used.
 func (iptable IPTable) Exists(table Table, chain string, rule ...string) bool {
 	_, err := iptable.Raw(append([]string{"-t", string(orFilter(table)), "-C", chain}, rule...)...)
 	return err == nil
@@ -183,7 +183,7 @@ func RawCombinedOutput(args ...string) error { return IPTable{}.RawCombinedOutpu
 // does.
 func RawCombinedOutputNative(args ...string) error { return IPTable{}.RawCombinedOutputNative(args...) }
 
-// Exists reports whether an IPv4 chain has a rule. An empty table means Filter.
+// Exists reports whether an IPv4 chain contains the given rule. If table is empty, the Filter table is used.
 func Exists(table Table, chain string, rule ...string) bool {
 	return IPTable{}.Exists(table, chain, rule...)
 }
