@@ -19,9 +19,9 @@ import (
 const inEngine = true
 
 // firewall returns the firewall backend to use. It returns the requested backend unchanged if one is given, or if the
-// bridge driver's settings disable iptables. Otherwise it prefers iptables if that is installed, and removes the rules
-// left by a Docker Engine with the legacy library. Docker users need iptables for their rules in the DOCKER-USER chain,
-// and on hosts whose FORWARD chain drops by default.
+// bridge driver's settings disable iptables. Otherwise it selects iptables, if installed, and removes any rules left by
+// a Docker Engine that used the legacy libnetwork. Docker users need the iptables backend for two reasons: they keep
+// rules in the DOCKER-USER chain, and their hosts' FORWARD chain may drop by default.
 func firewall(ctx context.Context, asked string, bridge map[string]string) string {
 	if asked != "" || bridge["EnableIPTables"] == "false" {
 		return asked

@@ -35,7 +35,8 @@ func open(ctx context.Context, cfg *config.Config) (*controller, error) {
 	if err != nil {
 		return nil, cnm.Wrap(quote("driver", "bridge"), err)
 	}
-	// Validate has passed, so parsing the mark, the pools and the limit cannot fail.
+	// The configuration has already been validated, so parsing the firewall mark, the address pools and the limit below
+	// cannot fail.
 	mark, mask, _ := config.ParseMark(cfg.Daemon.AcceptMark)
 	pools, never, _ := cfg.Daemon.Pools()
 	given, _ := cfg.Daemon.DriverCfg[substitute.Key].(substitute.Machine)
@@ -74,7 +75,8 @@ func open(ctx context.Context, cfg *config.Config) (*controller, error) {
 	return c, nil
 }
 
-// openStores opens the local and global stores, except for a local store file, which the engine opens itself.
+// openStores opens the configured local and global datastores, and puts them in the engine's configuration. If the
+// local store is a file, it is left for the engine to open.
 func openStores(cfg *config.Config, to *engine.Config) (err error) {
 	if local := cfg.Scopes[datastore.LocalScope]; to.Store == nil && local != nil {
 		client := local.Client

@@ -24,8 +24,9 @@ type networkSpec struct {
 
 func (n *networkSpec) fail(err error) { n.errs = append(n.errs, err) }
 
-// NetworkOptionGeneric sets options by label. Driver-independent labels, such as netlabel.EnableIPv6, go at the top
-// level. Driver options go in a map under netlabel.GenericData; their values must be strings or have a plain text form.
+// NetworkOptionGeneric sets network options from a map keyed by label. Driver-independent labels, such as
+// netlabel.EnableIPv6, go at the top level. Driver options go in a nested map under netlabel.GenericData. Each driver
+// option must be a string, or a value that converts to one, such as an integer or an address.
 func NetworkOptionGeneric(generic map[string]interface{}) NetworkOption {
 	generic = maps.Clone(generic)
 	return func(n *networkSpec) { n.options(generic) }
@@ -128,8 +129,8 @@ func NetworkOptionIngress(ingress bool) NetworkOption {
 	return func(n *networkSpec) { n.record.Ingress = ingress }
 }
 
-// NetworkOptionDynamic marks the network as created by a swarm manager, which dictates its VNI, subnets and endpoint
-// addresses. An overlay network then interoperates with the swarm's Docker Engines.
+// NetworkOptionDynamic marks the network as created by a swarm manager. The manager then assigns the network's VNI,
+// subnets and endpoint addresses. An overlay network with this option interoperates with the swarm's Docker Engines.
 func NetworkOptionDynamic() NetworkOption {
 	return func(n *networkSpec) { n.record.Dynamic = true }
 }

@@ -18,7 +18,8 @@ import (
 
 const dnsPort = 53
 
-// Resolver is a standalone DNS server. A controller starts one for each sandbox by itself.
+// Resolver is a DNS server for standalone use. Users of a controller do not need one, because the controller starts a
+// DNS server for each sandbox.
 type Resolver interface {
 	// SetupFunc returns a function that opens the UDP and TCP sockets. Call that function inside the network namespace
 	// to be served; if it fails, Start returns the error. Port 0 means 53.
@@ -60,7 +61,7 @@ type dnsServer struct {
 	upstreams atomic.Value // []resolver.Upstream
 
 	mu sync.Mutex
-	// setupErr is nil while the sockets are open.
+	// setupErr says why the sockets are not open. Start then fails with this error. It is nil while they are open.
 	setupErr  error
 	udp       net.PacketConn
 	tcp       net.Listener
