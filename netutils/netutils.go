@@ -269,7 +269,8 @@ func ParseAlias(val string) (string, string, error) {
 	return container, alias, nil
 }
 
-// ValidateAlias returns val unchanged, with an error if ParseAlias rejects it.
+// ValidateAlias checks that ParseAlias accepts val, and returns ParseAlias's error if not. It always returns val
+// unchanged.
 func ValidateAlias(val string) (string, error) {
 	_, _, err := ParseAlias(val)
 	return val, err
