@@ -187,8 +187,8 @@ func (s *sandbox) Interfaces() (out []Interface) {
 	return out
 }
 
-// do calls fn with the interface's netlink.Link, inside the sandbox's namespace. It fails if the interface has been
-// removed, because another interface may have its name by now.
+// do calls fn with the interface's netlink.Link, inside the sandbox's namespace. It returns NotFound if the interface
+// has been removed from the sandbox. That check is needed because a newer interface may have taken the same name.
 func (l *link) do(operation string, fn func(netlink.Link) error) error {
 	return l.sandbox.inside(operation+" "+l.dst, func() error {
 		if !slices.Contains(l.sandbox.links, l) {

@@ -14,7 +14,8 @@ type IfaceOption func(*linkConfig)
 type IfaceOptionSetter interface {
 	// Bridge creates a bridge in the sandbox instead of moving a link there.
 	Bridge(bool) IfaceOption
-	// Master attaches the interface to the bridge that was added with this srcName.
+	// Master attaches the interface to a bridge in the sandbox. The argument is the srcName that was passed to
+	// AddInterface for that bridge.
 	Master(string) IfaceOption
 	MacAddress(net.HardwareAddr) IfaceOption
 	Address(*net.IPNet) IfaceOption
@@ -29,7 +30,8 @@ type NeighOption func(*neighborConfig)
 
 // NeighborOptionSetter creates options for AddNeighbor.
 type NeighborOptionSetter interface {
-	// LinkName is the srcName of the entry's interface. The default is the interface that routes the address.
+	// LinkName selects the interface of the neighbour entry, by the srcName that was passed to AddInterface. The
+	// default is the interface through which the neighbour's IP address is routed.
 	LinkName(string) NeighOption
 	// Family is AF_BRIDGE for an FDB entry. The default is the family of the address.
 	Family(int) NeighOption

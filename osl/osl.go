@@ -1,7 +1,8 @@
 // Package osl creates network namespaces and configures their interfaces, routes and neighbours, with the API of
 // moby/libnetwork. It needs Linux, CAP_NET_ADMIN and CAP_SYS_ADMIN.
 //
-// The host is the namespace of package ns. A controller does not know the sandboxes created here.
+// In this package, "the host" means the initial network namespace that package ns records. A libnetwork controller is
+// unaware of the sandboxes created here.
 package osl
 
 import (
@@ -14,7 +15,7 @@ import (
 // SandboxType selects the sysctls that ApplyOSTweaks sets.
 type SandboxType int
 
-// Types of sandbox that balance load with IPVS.
+// Sandbox types. For either type, ApplyOSTweaks sets the sysctls that IPVS load balancing needs.
 const (
 	SandboxTypeIngress = iota
 	SandboxTypeLoadBalancer
@@ -38,7 +39,8 @@ type Sandbox interface {
 	AddAliasIP(ifName string, ip *net.IPNet) error
 	// RemoveAliasIP removes an address from an interface, given by its name inside the sandbox.
 	RemoveAliasIP(ifName string, ip *net.IPNet) error
-	// DisableARPForVIP stops an interface from answering or announcing addresses of other interfaces.
+	// DisableARPForVIP stops an interface from using ARP for addresses that belong to other interfaces, such as a
+	// virtual IP. The interface neither answers requests for those addresses nor announces them.
 	DisableARPForVIP(srcName string) error
 	AddStaticRoute(*types.StaticRoute) error
 	RemoveStaticRoute(*types.StaticRoute) error
@@ -54,8 +56,8 @@ type Sandbox interface {
 	Info() Info
 	// Destroy unmounts the namespace.
 	Destroy() error
-	// Restore records a reopened sandbox's existing interfaces, routes and gateways, without changing the kernel. The
-	// map keys are "srcName+dstPrefix".
+	// Restore tells a reopened sandbox which interfaces, routes and gateways it already has. It does not change the
+	// kernel. Each key of the interfaces map is an interface's srcName and dstPrefix, joined by "+".
 	Restore(interfaces map[string][]IfaceOption, routes []*types.StaticRoute, gw, gw6 net.IP) error
 	// ApplyOSTweaks sets sysctls in the namespace, and logs failures.
 	ApplyOSTweaks([]SandboxType)

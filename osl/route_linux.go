@@ -12,7 +12,7 @@ import (
 	"github.com/docker/libnetwork/types"
 )
 
-// linkTo returns the index of the link that routes an address.
+// linkTo returns the index of the link through which the kernel routes packets to ip.
 func linkTo(ip net.IP) (int, error) {
 	routes, err := netlink.RouteGet(ip)
 	if err == nil && len(routes) == 0 {

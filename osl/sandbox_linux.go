@@ -19,7 +19,8 @@ import (
 
 type sandbox struct {
 	key string
-	// host is true if this is the host's namespace, whose links keep their names.
+	// host is true if the sandbox uses the host's network namespace. Links that are added to such a sandbox are not
+	// renamed.
 	host bool
 
 	mu                 sync.Mutex
@@ -128,7 +129,8 @@ func (s *sandbox) ApplyOSTweaks(kinds []SandboxType) {
 	if !slices.Contains(kinds, SandboxTypeIngress) && !slices.Contains(kinds, SandboxTypeLoadBalancer) {
 		return
 	}
-	// IPVS must reuse ports without delay, and drop connections to backends that are gone.
+	// Make IPVS accept a new connection from a reused client port without delay, and drop connections to backends that
+	// have been removed.
 	sysctls := map[string]*kernel.OSValue{
 		"net.ipv4.vs.conn_reuse_mode": {Value: "0"}, "net.ipv4.vs.expire_nodest_conn": {Value: "1"}, "net.ipv4.vs.expire_quiescent_template": {Value: "1"},
 	}
