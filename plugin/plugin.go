@@ -5,14 +5,15 @@ package plugin
 
 import "github.com/docker/libnetwork/internal/plugin"
 
-// Defaults of Options, and the error for a method that a plugin lacks.
+// DefaultCallTimeout and DefaultRetryFor are the default values of fields in Options. NotImplemented is the error for a
+// call to a method that the plugin does not implement.
 const (
 	DefaultCallTimeout = plugin.DefaultCallTimeout
 	DefaultRetryFor    = plugin.DefaultRetryFor
 	NotImplemented     = plugin.NotImplemented
 )
 
-// A Registry returns each Plugin by name.
+// These aliases are the types for finding and calling plugins. A Registry looks up a Plugin by its name.
 //
 //nolint:revive // each type is documented where it is defined
 type (
@@ -26,7 +27,7 @@ type (
 // New returns a registry, which the caller must close.
 func New(options Options) *Registry { return plugin.New(options) }
 
-// ValidName reports whether a plugin can have the name.
+// ValidName reports whether name is a valid plugin name.
 func ValidName(name string) bool { return plugin.ValidName(name) }
 
 // MayHaveHappened reports whether the plugin may have carried out a call that failed.

@@ -12,13 +12,14 @@ import (
 )
 
 const (
-	// ReplayTime is how long the container engine may repeat a request that went unanswered because the plugin crashed.
+	// ReplayTime is the period during which the container engine may retry a request whose reply was lost in a plugin
+	// crash.
 	ReplayTime = lease.ReplayTime
-	// OptionSerial asks for addresses in sequence.
+	// OptionSerial is an option of a pool request. If it is "true", the pool allocates its addresses in sequence.
 	OptionSerial = lease.OptionSerial
 )
 
-// Options configure Open. A Pool lists each Address that is in use.
+// Options holds the settings for Open. Pool describes an allocated subnet, and Address an address allocated in it.
 //
 //nolint:revive // each type is documented where it is defined
 type (

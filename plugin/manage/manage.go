@@ -9,7 +9,7 @@ import (
 	"github.com/docker/libnetwork/internal/runtimes/docker/manage"
 )
 
-// The methods for Ask, and the directory of plugin sockets.
+// List and Prune are the method names to pass to Ask. Folder is the directory that holds plugin sockets.
 const (
 	List   = manage.List
 	Prune  = manage.Prune
@@ -38,5 +38,5 @@ func Ask(ctx context.Context, socket, method string, request, reply any) error {
 // SocketPath returns where Docker looks for a plugin's socket.
 func SocketPath(name string) string { return manage.SocketPath(name) }
 
-// CheckName returns an error if a plugin cannot have the name.
+// CheckName returns an error if name is not a valid plugin name.
 func CheckName(name string) error { return manage.CheckName(name) }

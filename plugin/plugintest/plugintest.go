@@ -9,7 +9,7 @@ import (
 	"github.com/docker/libnetwork/internal/plugin/plugintest"
 )
 
-// A Plugin records each Call and passes it to a Handler.
+// Plugin is a fake plugin for tests. It records each request as a Call, and passes the Call to a Handler.
 //
 //nolint:revive // each type is documented where it is defined
 type (

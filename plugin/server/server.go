@@ -31,7 +31,8 @@ const (
 type Options struct {
 	// Name is the driver's name in the container engine. It is required.
 	Name string
-	// Controller or Inspector must come from libnetwork.New.
+	// Controller and Inspector are two ways to pass the controller whose networks are served. Set one of them to a
+	// value that libnetwork.New returned.
 	Controller libnetwork.NetworkController
 	Inspector  libnetwork.Inspector
 	// Leases stores the plugin's IPAM allocations. If it is nil, the plugin is not an IPAM driver.
