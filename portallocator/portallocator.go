@@ -14,7 +14,8 @@ import (
 // The default allocation range, used if the host's ephemeral port range is unknown: IANA's dynamic ports (RFC 6335
 // section 6).
 const (
-	// DefaultPortRangeStart is the first port of the default range. Port 49152 has always been excluded.
+	// DefaultPortRangeStart is the first port of the default range. IANA's dynamic range starts at 49152, but this
+	// package has always excluded that port.
 	DefaultPortRangeStart = 49153
 	// DefaultPortRangeEnd is the last port of the default range.
 	DefaultPortRangeEnd = 65535
@@ -87,14 +88,16 @@ func newAllocator(read func(string) ([]byte, error)) *PortAllocator {
 	return p
 }
 
-// RequestPort allocates a port, or one of the allocator's range if port is 0. See RequestPortInRange.
+// RequestPort allocates the given port. If port is 0, it allocates any free port from the allocator's range. See
+// RequestPortInRange.
 func (p *PortAllocator) RequestPort(ip net.IP, proto string, port int) (int, error) {
 	return p.RequestPortInRange(ip, proto, port, port)
 }
 
 // RequestPortInRange allocates and returns a port between portStart and portEnd, or from the allocator's range if both
 // are 0. A nil ip means 0.0.0.0. If nothing is free, it returns ErrPortAlreadyAllocated for a single port and
-// ErrAllPortsAllocated for a range. Released ports are reused last, so that old clients do not reach another program.
+// ErrAllPortsAllocated for a range. Released ports are reused last, so that clients of a port's previous user do not
+// reach an unrelated program.
 func (p *PortAllocator) RequestPortInRange(ip net.IP, proto string, portStart, portEnd int) (int, error) {
 	at, err := spaceOf(ip, proto)
 	if err != nil {
