@@ -71,7 +71,7 @@ type mapping struct {
 
 // PortMapper manages published ports. It is safe for concurrent use. Create one with New.
 type PortMapper struct {
-	// Allocator chooses the ports of the host.
+	// Allocator allocates the host ports for new mappings.
 	Allocator *portallocator.PortAllocator
 
 	mu       sync.Mutex // guards what follows
@@ -90,8 +90,8 @@ func NewWithPortAllocator(allocator *portallocator.PortAllocator, proxyPath stri
 	return &PortMapper{Allocator: allocator, mappings: make(map[string]mapping)}
 }
 
-// SetIptablesChain sets the chain that receives the rules, and the containers' bridge. Without a chain, no rules are
-// added.
+// SetIptablesChain sets the iptables chain to which port forwarding rules are added, and the name of the bridge that
+// the containers are attached to. Until a chain is set, the mapper adds no rules.
 func (pm *PortMapper) SetIptablesChain(c *iptables.ChainInfo, bridgeName string) {
 	pm.mu.Lock()
 	defer pm.mu.Unlock()
