@@ -23,7 +23,8 @@ import (
 
 const (
 	defaultPath = "/etc/resolv.conf"
-	// alternatePath lists the upstream servers of systemd-resolved(8), whose stub listens on stubAddress.
+	// alternatePath is the path of the resolv.conf that lists the upstream servers of systemd-resolved(8). The local
+	// stub resolver of systemd-resolved listens on stubAddress.
 	alternatePath = resolvconf.ResolvedPath
 	stubAddress   = "127.0.0.53"
 )
@@ -34,8 +35,8 @@ type File struct {
 	// Hash is the SHA-256 of Content, in the form "sha256:HEX".
 	Hash string
 
-	// Servers and the two fields below are parsed from Content. File's methods edit these three fields, and Render
-	// formats them as a file. Content and Hash always keep their original values.
+	// Servers, Search and Options are parsed from Content. File's methods edit these three fields, and Render formats
+	// them as a file. Content and Hash always keep their original values.
 	Servers []netip.Addr `json:"-"`
 	Search  []string     `json:"-"`
 	Options []string     `json:"-"`
@@ -137,8 +138,8 @@ func here(server netip.Addr) bool {
 	return server.IsLoopback() || dns.IsLocalhost(server.Unmap().String())
 }
 
-// values returns the words that follow keyword on a line, without any comment, or nil if the line starts with another
-// keyword.
+// values returns the words that follow the keyword on a resolv.conf line, ignoring a trailing comment. It returns nil
+// if the line does not start with the keyword.
 func values(line, keyword string) []string {
 	if i := strings.IndexAny(line, "#;"); i >= 0 {
 		line = line[:i]
@@ -187,7 +188,7 @@ func GetNameserversAsCIDR(resolvConf []byte) []string {
 	return out
 }
 
-// GetSearchDomains returns the domains that short names are tried in: those of the last search line.
+// GetSearchDomains returns the DNS search domains from the last "search" line of a resolv.conf.
 func GetSearchDomains(resolvConf []byte) []string { return last(resolvConf, "search") }
 
 // GetOptions returns the words of the last options line.
