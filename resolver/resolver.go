@@ -35,13 +35,15 @@ type Upstream struct {
 	Address netip.AddrPort
 	// Dial connects to Address. Nil means a net.Dialer.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
-	// Key names the namespace that Dial connects from. Upstreams with the same Key and Address share cached answers.
+	// Key identifies the network namespace from which Dial connects. Upstreams with the same Key and Address share
+	// cached answers.
 	Key string
 }
 
 // ForwarderOptions configure a Forwarder. Zero values select the defaults.
 type ForwarderOptions struct {
-	// CacheSize and CacheBytes limit the cache. A negative CacheSize disables it.
+	// CacheSize is the maximum number of cached answers; a negative value disables the cache. CacheBytes is the maximum
+	// memory use of the cache, in bytes.
 	CacheSize, CacheBytes int
 	// MaxTTL limits how long an answer is cached.
 	MaxTTL time.Duration
@@ -51,7 +53,8 @@ type ForwarderOptions struct {
 	Attempts int
 	// Deadline limits the total time of a query.
 	Deadline time.Duration
-	// MaxInFlight limits concurrent queries, and MaxSockets the sockets to all upstreams.
+	// MaxInFlight is the maximum number of concurrent queries. MaxSockets is the maximum total number of sockets to
+	// upstream servers.
 	MaxInFlight, MaxSockets int
 	Log                     *slog.Logger
 }
@@ -66,7 +69,8 @@ type Options struct {
 	// unknown names get SERVFAIL.
 	Upstreams func() []Upstream
 	Forwarder *Forwarder
-	// MaxConcurrent limits the queries that wait for upstreams, and MaxConnections the TCP connections.
+	// MaxConcurrent is the maximum number of queries that may wait for upstream servers at once. MaxConnections is the
+	// maximum number of concurrent TCP connections.
 	MaxConcurrent, MaxConnections int
 	Log                           *slog.Logger
 }
@@ -89,7 +93,8 @@ func NewForwarder(o ForwarderOptions) *Forwarder {
 	})
 }
 
-// Serve answers queries until Close, which closes both sockets. Either may be nil.
+// Serve starts a DNS server on the given UDP and TCP sockets, either of which may be nil. The server runs until its
+// Close method is called, which also closes the sockets.
 func Serve(udp net.PacketConn, tcp net.Listener, o Options) *Server {
 	options := resolver.Options{
 		View: o.View, TTL: o.TTL, Forwarder: o.Forwarder, MaxConcurrent: o.MaxConcurrent, MaxConnections: o.MaxConnections, Log: o.Log,
