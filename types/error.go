@@ -56,7 +56,7 @@ type NotImplementedError interface {
 	NotImplemented()
 }
 
-// InternalError marks an error that the caller is not to blame for.
+// InternalError marks an internal failure that was not caused by the caller's request.
 type InternalError interface {
 	// Internal is a marker method; it does nothing.
 	Internal()
@@ -73,14 +73,14 @@ func NotFoundErrorf(format string, params ...interface{}) error {
 	return notFound{classify(fmt.Errorf(format, params...), cnm.NotFound)}
 }
 
-// ForbiddenErrorf returns a ForbiddenError. With errors.Is it matches cnm.Exists if it wraps such an error, and
-// cnm.Forbidden otherwise.
+// ForbiddenErrorf returns a ForbiddenError. By default, the result matches cnm.Forbidden with errors.Is. If the format
+// wraps a cnm.Exists error with %w, the result matches cnm.Exists instead.
 func ForbiddenErrorf(format string, params ...interface{}) error {
 	return forbidden{classify(fmt.Errorf(format, params...), cnm.Forbidden, cnm.Exists)}
 }
 
-// NoServiceErrorf returns a NoServiceError. With errors.Is it matches cnm.Exhausted if it wraps such an error, and
-// cnm.Unavailable otherwise.
+// NoServiceErrorf returns a NoServiceError. By default, the result matches cnm.Unavailable with errors.Is. If the
+// format wraps a cnm.Exhausted error with %w, the result matches cnm.Exhausted instead.
 func NoServiceErrorf(format string, params ...interface{}) error {
 	return noService{classify(fmt.Errorf(format, params...), cnm.Unavailable, cnm.Exhausted)}
 }

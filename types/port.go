@@ -12,7 +12,7 @@ type TransportPort struct {
 	Port  uint16
 }
 
-// Equal reports whether both are the same port. Nil equals only nil.
+// Equal reports whether t and o have the same protocol and port number. A nil pointer equals only nil.
 func (t *TransportPort) Equal(o *TransportPort) bool {
 	if t == nil || o == nil {
 		return t == o

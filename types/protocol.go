@@ -21,7 +21,7 @@ const (
 // Protocol is an IP protocol by its IANA number. Zero stands for none.
 type Protocol uint8
 
-// String returns "icmp", "tcp", "udp" or "sctp", and the number of any other.
+// String returns "icmp", "tcp", "udp" or "sctp". For any other protocol, it returns the protocol number in decimal.
 func (p Protocol) String() string {
 	switch p {
 	case ICMP:

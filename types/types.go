@@ -8,13 +8,13 @@ import (
 // UUID is a unique identifier in text form.
 type UUID string
 
-// QosPolicy limits what an endpoint may use of the network.
+// QosPolicy holds an endpoint's bandwidth limit.
 type QosPolicy struct {
-	// MaxEgressBandwidth is in bits a second; 0 means no limit.
+	// MaxEgressBandwidth is the maximum outgoing bandwidth in bits per second. Zero means no limit.
 	MaxEgressBandwidth uint64
 }
 
-// Route types, with the values of the legacy API and the plugin protocol.
+// Values of StaticRoute.RouteType. The numbers are fixed by the legacy API and the plugin protocol.
 const (
 	// NEXTHOP means that the route goes through a next hop.
 	NEXTHOP = iota
@@ -43,7 +43,7 @@ func (r *StaticRoute) GetCopy() *StaticRoute {
 	}
 }
 
-// InterfaceStatistics holds the counters of an interface, since it was made.
+// InterfaceStatistics holds an interface's traffic counters, accumulated since the interface was created.
 type InterfaceStatistics struct {
 	RxBytes   uint64
 	RxPackets uint64
@@ -55,7 +55,7 @@ type InterfaceStatistics struct {
 	TxDropped uint64
 }
 
-// String returns all counters on one line, receiving first.
+// String formats all counters on one line: the receive counters, and then the transmit counters.
 func (is *InterfaceStatistics) String() string {
 	if is == nil {
 		return "<nil>"
