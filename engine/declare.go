@@ -51,9 +51,9 @@ func (e Inside) Declare(ctx context.Context, d Declared, dryRun bool) (_ []Decla
 	return e.core.Declare(ctx, &d)
 }
 
-// takeServices handles the declared services whose records belong to other hosts. This is needed because a host can
-// modify only its own records. If the change modifies or deletes such a service, its record is first moved to this
-// host. The services that stay on other hosts are removed from d.
+// takeServices prepares to apply a declaration that includes services owned by other hosts. A host can modify only the
+// records that it owns. So takeServices moves to this host every service that the planned change modifies or deletes. It
+// then removes from d the services that other hosts still own.
 func (e Inside) takeServices(ctx context.Context, d *Declared, v *cnm.View, change *cnm.Change) error {
 	for _, p := range change.Endpoints {
 		if p.Was != nil && p.Was.Balanced {

@@ -32,9 +32,9 @@ func originFile(execRoot, id string) string {
 	return strings.TrimSuffix(setkey.Socket(execRoot, id), ".sock") + originSuffix
 }
 
-// noteOrigin writes the path of this engine's store to an origin file next to the engine's socket. It returns the IDs
-// of stopped controllers whose origin files name the same path. Those controllers have lost their records, because this
-// engine's store has replaced theirs.
+// noteOrigin records the path of this engine's store in an "origin file" next to the engine's socket. It also reads the
+// origin files of other controllers, and returns the IDs of the stopped controllers that used the same store path. Their
+// records are lost, because this engine's store has replaced their stores.
 func (e lost) noteOrigin() (lost []string, err error) {
 	own := originFile(e.config.ExecRoot, e.id)
 	files, err := filepath.Glob(filepath.Join(filepath.Dir(own), "*"+originSuffix))
@@ -96,8 +96,8 @@ func (e lost) closePorts(ctx context.Context, id string) error {
 	return other.host.Apply(ctx, netstate.Diff(published, nil))
 }
 
-// openLost opens a transient engine with a lost controller's ID and an empty store, so that all kernel objects of that
-// controller count as stale.
+// openLost opens a temporary engine for cleaning up after a controller whose records are lost. The engine has that
+// controller's ID but an empty store, so it treats all of the controller's kernel objects as stale.
 func (e lost) openLost(ctx context.Context, id string) (*Engine, error) {
 	return Open(ctx, Config{
 		ID: id, Store: memory.New(), ExecRoot: e.config.ExecRoot, HostNamespace: e.config.HostNamespace,

@@ -107,8 +107,8 @@ func (e opening) open(ctx context.Context, settings bridge.Config) (err error) {
 	return nil
 }
 
-// assemble creates the core, which commits every change to networks, endpoints and sandboxes, and the components that
-// it calls, such as drivers and DNS. It then loads the records from the store.
+// assemble creates the engine's components and loads the records from the store. The components are the core.Core, which
+// commits every change, and the drivers and features that it calls, such as DNS.
 func (e opening) assemble(ctx context.Context) error {
 	e.paths = newPaths(e.config.ExecRoot, e.id)
 	e.paths.NoNamespaces = e.portable()

@@ -12,8 +12,9 @@ import (
 	"github.com/docker/libnetwork/internal/cluster/nat/relay"
 )
 
-// hub forwards frames between the TURN allocations of hosts. The allocations are in-memory queues rather than sockets,
-// so the server needs no extra ports and can forward only to its own clients. It implements turn.RelayAddressGenerator.
+// hub relays datagrams between the cluster hosts that are clients of this TURN server. Each host's TURN allocation is an
+// in-memory queue instead of a socket. The server therefore needs no extra ports, and can relay only to its own clients.
+// hub implements turn.RelayAddressGenerator.
 type hub struct {
 	mu        sync.RWMutex // guards what follows
 	passwords map[string]string

@@ -31,7 +31,7 @@ type gate struct {
 	member atomic.Pointer[etcdserver.EtcdServer]
 }
 
-// options returns the gRPC options that install the gate in etcd's server.
+// options returns the gRPC server options that make etcd authorize every request and stream through g.
 func (g *gate) options() []grpc.ServerOption {
 	return []grpc.ServerOption{
 		grpc.ChainUnaryInterceptor(func(ctx context.Context, request any, call *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {

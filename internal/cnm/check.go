@@ -123,8 +123,8 @@ func checkServers(servers []string) error {
 	return nil
 }
 
-// checkHost validates the name and IP address of a hosts file entry. The word parameter is a keyword, such as
-// HostGateway, that is accepted in place of an address.
+// checkHost validates the name and IP address of a hosts file entry. It also accepts an ip that equals the "word"
+// parameter, which is a keyword such as HostGateway.
 func checkHost(name, ip, word string) error {
 	if err := CheckHostName(name); err != nil {
 		return err
@@ -251,7 +251,8 @@ func checkIngressRanges(ranges []PortBinding) error {
 	return nil
 }
 
-// checkIngressAddress refuses host addresses at which a service cannot answer.
+// checkIngressAddress returns an error if a service's port cannot be published on b.HostIP. The address must be unset,
+// 127.0.0.1, or a unicast address that is not link-local.
 func (b PortBinding) checkIngressAddress() error {
 	switch a := b.HostIP; {
 	case !a.IsValid():

@@ -33,12 +33,13 @@ type Driver interface {
 }
 
 // Feature is a stage of the commit pipeline that implements one aspect of container networking, such as addresses or
-// published ports. Every Change passes through all features in order. Records that a feature adds to the change are
-// also passed to the features before it.
+// published ports. Every Change passes through all features in order. If a feature adds records to the Change, the
+// earlier features are called for those records too.
 type Feature interface {
-	// Reserve allocates resources for the new records, fills them in, and pushes undo steps onto the stack. Resources
-	// that a record already holds, as after a restart, are reserved again unchanged; a second call for the same record
-	// is a no-op. The view shows the state before the change.
+	// Reserve allocates resources for the change's new records, and writes the results into the records. It pushes a step
+	// that undoes each allocation onto the stack. If a record already names a resource, as after a restart, the same
+	// resource is reserved again. A second call for the same record is a no-op. The view shows the state before the
+	// change.
 	Reserve(context.Context, *undo.Stack, *View, *Change) error
 	// Parts returns the desired kernel state of the networks and sandboxes affected by the change. It is a pure
 	// function of the records in the view.
@@ -49,8 +50,8 @@ type Feature interface {
 	Follow(context.Context, *View, *Change)
 }
 
-// IPAM allocates address pools and addresses. Its state is rebuilt from the records: after a restart, each request is
-// replayed with the previously allocated value filled in.
+// IPAM allocates address pools and addresses. After a restart, the caller rebuilds the driver's state by requesting
+// again each pool and address that the stored networks and endpoints hold.
 type IPAM interface {
 	// AddressSpaces returns the names of the default address spaces for local-scope and global-scope networks.
 	AddressSpaces(context.Context) (local, global string, err error)
@@ -77,8 +78,8 @@ type PoolRequest struct {
 	Avoid []netip.Prefix
 	// Holder names the requester, for error messages: `network "web"`.
 	Holder string
-	// Creating is true if the requesting network is being created. A new network never reuses a pool that another host has
-	// allocated under the same Holder name, because that pool must belong to a different network.
+	// Creating is true if the requesting network is being created. If another host already has a pool with the same
+	// Holder, that pool belongs to a different network of the same name, and is not reused.
 	Creating bool
 	// Segment is the LAN segment that the network's endpoints will be attached to.
 	Segment Segment
@@ -120,8 +121,8 @@ type AddressRequest struct {
 	Serial  bool
 	MAC     netstate.MAC
 	Options map[string]string
-	// Endpoint is the ID of the endpoint that the address is for, if any. Rights is a hash of the names and labels that
-	// determine what policies allow that endpoint; see [RightsOf].
+	// Endpoint is the ID of the endpoint that the address is for, if any. Rights is a hash of the endpoint's names and
+	// labels, which determine the access that policies grant to the endpoint; see [RightsOf].
 	Endpoint, Rights string
 }
 
@@ -182,8 +183,9 @@ func CheckWrite(key string, writable bool) error {
 // SocketStore keeps the sockets of containers' DNS servers open across a daemon restart, so that queries queue up
 // instead of being refused. Sockets are keyed by sandbox ID.
 type SocketStore interface {
-	// Take returns the sockets that an earlier process stored, or nil if there are none. It returns them only once. The
-	// caller owns them, and the store keeps its copies.
+	// Take returns the sandbox's DNS sockets that an earlier daemon process stored, or nil if there are none. A second
+	// call for the same sandbox returns nil. The caller owns the returned sockets, and the SocketStore keeps duplicates
+	// open.
 	Take(sandboxID string) (net.PacketConn, net.Listener)
 	// Keep stores the sockets until Remove is called. Stored sockets keep their network namespace alive. The caller
 	// still owns its copies.
@@ -206,8 +208,8 @@ type IPAMPlugin interface {
 	IPAM
 	// RequiresMAC reports whether the plugin needs the endpoint's MAC address in address requests.
 	RequiresMAC(context.Context) (bool, error)
-	// RequiresReplay reports whether the plugin forgets its allocations when it or this process restarts, so that they
-	// must be requested again.
+	// RequiresReplay reports whether all allocations must be requested again after the plugin or this process restarts.
+	// That is the case for a plugin that does not remember its allocations.
 	RequiresReplay(context.Context) (bool, error)
 	// Restore registers a pool that the plugin allocated before this process started.
 	Restore(Pool)

@@ -6,9 +6,11 @@ import (
 	"time"
 )
 
-// Message is an outbox entry that tells a plugin or the cluster store to release something it created or allocated for
-// this host. It is stored before the call that creates the resource, or with the change that deletes it, and is removed
-// once delivered.
+// Message is an entry in the outbox, the persistent retry queue. A message tells a plugin or the cluster store to
+// release a resource that was created or allocated for this host.
+//
+// A message is stored either before the call that creates the resource, or together with the change that deletes the
+// resource. The message is removed once it has been delivered.
 type Message struct {
 	Schema int `json:"schema"`
 	// Driver is the name of the network plugin that created the message's Network and Endpoint. It is empty in messages to
@@ -22,8 +24,8 @@ type Message struct {
 	// Network.
 	Ended bool `json:"ended,omitempty"`
 
-	// Claim is set in messages to the cluster store, and names an operation on Network that may have been interrupted.
-	// Such an operation may have updated only the cluster store, or only this host's records.
+	// Claim names an operation on Network that may have been interrupted, leaving the cluster store and this host's
+	// records inconsistent. Claim is set only in messages to the cluster store.
 	Claim Claim `json:"claim,omitempty"`
 	// NotBefore is the earliest time at which an unfinished move of an endpoint to another host (ClaimMove) is rolled
 	// back.
@@ -48,8 +50,8 @@ const (
 	ClaimPolicies Claim = "policies"
 )
 
-// ClaimMove marks a move of the message's Endpoint: this host deleted the endpoint so that another host could create it.
-// If no host ends up with the endpoint, this host creates it again.
+// ClaimMove means that the message's Endpoint is being moved to another host. This host has deleted the endpoint so that
+// the other host can create it. If no host creates the endpoint, this host restores it.
 const ClaimMove Claim = "move"
 
 // Key returns the message's outbox key; a newer message replaces an older one with the same key. In key order,

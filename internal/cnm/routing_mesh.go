@@ -10,8 +10,8 @@ type RoutingMesh struct {
 	Ports map[string][]TaskPort
 }
 
-// RoutingMeshOf returns the routing mesh of an ingress network, or nil until this process has configured its load
-// balancer.
+// RoutingMeshOf returns the routing mesh of an ingress network. It returns nil until this process has configured the
+// network's load balancer.
 func RoutingMeshOf(v *View, networkID string) *RoutingMesh {
 	v.records.mu.RLock()
 	defer v.records.mu.RUnlock()

@@ -25,8 +25,9 @@ type Declared struct {
 	Containers map[string]DeclaredContainer
 	// Source is the absolute path of the declaration's file; empty if there is none.
 	Source string
-	// DefaultOwner is true if the user did not specify Owner and a default was used. Unrelated files may get the same
-	// default, so the declaration then deletes only objects that came from its own file (Source).
+	// DefaultOwner is true if Owner is a default value that the user did not choose. Unrelated files may have the same
+	// default owner. If DefaultOwner is true, an object is therefore deleted only if it came from this declaration's file
+	// (Source).
 	DefaultOwner bool
 	// Keep lists objects that must not be deleted although the declaration omits them, in the form "networks/web",
 	// "networks/web/policies/db", "services/db" or "containers/www".
@@ -71,7 +72,7 @@ const (
 	Delete Verb = "delete"
 )
 
-// Step is the action that a declaration takes on one object.
+// Step describes what applying a declaration does to one network, service or container.
 type Step struct {
 	Verb Verb
 	// Kind is "network", "service" or "container". For a service or container, Network names its network.
@@ -129,7 +130,7 @@ func (c *Core) Declare(ctx context.Context, d *Declared) ([]Step, error) {
 func Unchanged(c *cnm.Change) bool { return len(c.Networks)+len(c.Endpoints)+len(c.Sandboxes) == 0 }
 
 // locksOf returns the locks of all records in a change. New records are locked too, because other operations can learn
-// of them early, for example through the cluster store.
+// of them before the commit ends, for example through the cluster store.
 func locksOf(v *cnm.View, change *cnm.Change) (out []Lock) {
 	for _, p := range change.Networks {
 		out = append(out, OfNetwork(cmp.Or(p.Is, p.Was)))
@@ -216,7 +217,8 @@ func (p *planner) note(verb Verb, step Step, details ...string) {
 	p.steps = append(p.steps, step)
 }
 
-// subject sets the prefix of error messages about the record id.
+// subject sets the prefix of error messages about the record with the given ID. The prefix is the object's description
+// (subject), preceded by its source position (where) if that is known.
 func (p *planner) subject(id, where, subject string) {
 	if where != "" {
 		subject = where + ": " + subject
@@ -300,7 +302,8 @@ func (p *planner) refuseOthers(where string, step Step, labels map[string]string
 	p.refuse(where, cnm.Exists, step, "%s and is different, so it stays as it is (%s); declare it as it is, or choose another name", whose, list(differences))
 }
 
-// foundEndpoint is a declared endpoint together with its existing records.
+// foundEndpoint is a declared endpoint, together with the existing network, sandbox and endpoint records that it refers
+// to.
 type foundEndpoint struct {
 	*DeclaredEndpoint
 	step    Step

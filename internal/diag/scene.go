@@ -72,9 +72,9 @@ func (s *scene) byGatewayRank(a, b *cnm.Endpoint) int {
 	)
 }
 
-// named returns the endpoints to use when the user gives a container's name as an address. It omits the container's
-// endpoint on the default gateway network, and endpoints without an address. If that would leave none, it returns all
-// the container's endpoints.
+// named returns the endpoints to diagnose when the user specifies a container by name instead of by IP address. It omits
+// the container's endpoint on the default gateway network, and endpoints without an address. If that would leave none,
+// it returns all the container's endpoints.
 func (s *scene) named(sb *cnm.Sandbox) []*cnm.Endpoint {
 	own := slices.DeleteFunc(slices.Clone(s.members[sb.ID]), func(ep *cnm.Endpoint) bool {
 		n := s.networks[ep.NetworkID]
@@ -170,7 +170,7 @@ func (s *scene) containers(name string) []*cnm.Sandbox {
 	return nil
 }
 
-// intent returns the first of our firewall rules for which fits returns true, and whether there is one.
+// intent returns the first of our firewall rules that satisfies the predicate, and reports whether there is one.
 func (s *scene) intent(fits func(netstate.Intent) bool) (netstate.Intent, bool) {
 	i := slices.IndexFunc(s.intents, fits)
 	if i < 0 {

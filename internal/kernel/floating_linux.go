@@ -23,9 +23,9 @@ type floating struct {
 
 func (f *firewall) floatingTable() string { return f.table() + "-floating" }
 
-// isFloating reports whether an address is one of this instance's floating addresses. We tag these addresses with a
-// particular metric, which has no effect on their routing. Other tags would not work: kernels before 5.18 store no
-// protocol for addresses, and labels are for IPv4 only.
+// isFloating reports whether an address is a floating address that this engine added. We recognize these addresses by
+// their metric, which has no effect on their routing. The address's protocol field cannot serve as the marker, because
+// kernels before 5.18 do not store it. Nor can its label, because only IPv4 addresses have labels.
 func (h *host) isFloating(a rtnl.Addr) bool { return a.Metric == h.group && a.Prefix.IsSingleIP() }
 
 // Segments implements Ports. It returns the host's global unicast addresses on Ethernet links that we did not create.

@@ -49,7 +49,8 @@ func (c container) DialBehind(ctx context.Context, namespace, network, address s
 	return c.dial(ctx, namespace, network, address, nft.CheckedPriority)
 }
 
-// intercept converts a redirect to its nftables form. Like VIP rules, it uses nftables with every firewall backend.
+// intercept converts a DNS redirect to its nftables form. These rules always use nftables, even if the firewall backend
+// is iptables. The same is true of the rules for service VIPs.
 func intercept(r netstate.Redirect) nft.Intercept {
 	return nft.Intercept{Mode: r.Mode, Redirect: nft.Redirect{Table: redirectTable, Address: r.Address.Addr(), Port: r.Address.Port(), UDP: r.UDP, TCP: r.TCP}}
 }

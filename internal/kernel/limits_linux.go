@@ -57,7 +57,8 @@ func notThere(err error) bool { return gone(err) || errors.Is(err, unix.EINVAL) 
 // bucketKind is the qdisc of a link that has a bandwidth limit.
 const bucketKind = "tbf"
 
-// addLimits adds our bandwidth limits to p. It skips the query if no link has a token bucket.
+// addLimits reads our bandwidth limits from the kernel and adds them to the snapshot p. It does nothing if no link has a
+// token bucket qdisc.
 func (p *picture) addLimits(ctx context.Context, conn *rtnl.Conn) error {
 	limited := false
 	for _, link := range p.links {

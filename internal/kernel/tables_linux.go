@@ -108,8 +108,8 @@ func (h *host) Compare(ctx context.Context, wanted []netstate.Part, deep bool) (
 	return out, nil
 }
 
-// holds reports whether the kernel already has the netstate.Table that the change c would add. It may describe a
-// difference in c.Cause.
+// holds reports whether the kernel already has the netstate.Table that the change c would add. If the kernel's table
+// differs, holds may store a description of the difference in c.Cause.
 func (h *host) holds(ctx context.Context, c *netstate.Change, deep bool) (same bool, err error) {
 	inside := container{h}
 	read := func(do func() (bool, error)) (same bool, err error) {
@@ -146,8 +146,8 @@ func (h *host) holds(ctx context.Context, c *netstate.Change, deep bool) (same b
 		}
 		return read(nft.Redirect{Table: redirectTable, UDP: table.UDP, TCP: table.TCP}.Present)
 	case netstate.Gateway:
-		// Also check that the gateway's link to its client still exists. The link may lie entirely inside this
-		// namespace, where no watcher would notice its deletion.
+		// A gateway namespace connects one client to container networks. Check that its link to the client still exists.
+		// The link may lie entirely inside the namespace, where no watcher would notice its deletion.
 		if links, err := inside.Statistics(ctx, c.Namespace, []string{table.Link}); len(links) == 0 {
 			return false, err
 		}

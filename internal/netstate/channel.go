@@ -7,9 +7,11 @@ import (
 	"strings"
 )
 
-// ChannelOwner is the Part.Owner shared by all IPsec channels. They cannot belong to one network, because networks
-// share them and the kernel cannot store an owner with an SA. The value cannot collide with "parent/<link>", the owner
-// of a shared parent link, because link names cannot contain a colon.
+// ChannelOwner is the Part.Owner of all IPsec channels. A channel has no network as its owner, because several networks
+// share the channel and the kernel cannot store an owner with an SA.
+//
+// Shared parent links have owners of the form "parent/<link>". ChannelOwner cannot collide with those, because link
+// names cannot contain a colon.
 const ChannelOwner = "parent/:channels"
 
 // Channel is the IPsec state that encrypts VXLAN traffic between this host and another: ESP in transport mode (RFC

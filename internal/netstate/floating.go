@@ -20,7 +20,7 @@ type FloatingAddr struct {
 func (Floating) object() {}
 func (Floating) table()  {}
 
-// String returns the table's name, which identifies it in its namespace.
+// String returns a short description of the table, for messages. The text also identifies the table in its namespace.
 func (Floating) String() string { return "the floating addresses" }
 
 // Segment describes an address of the host on an Ethernet link that this library did not create.

@@ -21,8 +21,8 @@ const (
 	ShimPrefix           = "ms-"
 )
 
-// ProbeAddress returns the target address of liveness probes, which every host has on its end of the ingress tunnels.
-// It never appears in an IP packet.
+// ProbeAddress returns the IP address that liveness probes ask for. Every host has this address on its end of the
+// ingress tunnels. The address never appears in an IP packet.
 func ProbeAddress() netip.Addr { return netip.AddrFrom4([4]byte{247, 90, 0, 1}) }
 
 // TunnelPriority is the packet priority that lets the host's own traffic enter a tunnel. That traffic consists of
@@ -87,8 +87,9 @@ func (p LinkPatterns) Match(link string) bool {
 	})
 }
 
-// NFTRules returns nft rules that accept traffic on the links in p. Each key is "iifname" or "oifname", and yields one
-// rule per link. The links are not combined in a set, because older versions of nft allow no wildcards in sets.
+// NFTRules returns nft rules that accept traffic on the links in p. The keys parameter lists the nft selectors to match,
+// "iifname" or "oifname". There is one rule per link and selector. The links are not combined in a set, because older
+// versions of nft allow no wildcards in sets.
 func (p LinkPatterns) NFTRules(keys ...string) (rules []string) {
 	for _, link := range p {
 		if strings.Contains(link, `"`) {

@@ -9,18 +9,21 @@ import (
 )
 
 // Table is a rule set or configuration of a namespace that is written and compared as a whole: [Balancers], [Redirect],
-// [Mesh], [Gateway], [Ingress], [Floating] or [Encryption]. Its String method returns a name that identifies it within
-// the namespace. Diff never removes a table: it disappears with its namespace or link, or is overwritten with an empty
-// one.
+// [Mesh], [Gateway], [Ingress], [Floating] or [Encryption]. A table's String method returns a description that is unique
+// within the namespace.
+//
+// Diff never removes a table. A table disappears together with its namespace or link, or is overwritten with an empty
+// table.
 type Table interface {
 	Object
 	table()
 }
 
-// Balancers is the table that load-balances a namespace's own and forwarded connections from VIPs to backends.
+// Balancers is the firewall table that distributes connections to service VIPs among the backends. It applies to the
+// connections that a namespace opens or forwards.
 type Balancers struct {
-	// Groups holds the services, divided into groups. A group is never modified, so comparing pointers quickly finds
-	// the one changed service among thousands.
+	// Groups holds the services, divided into immutable groups. Changing a service replaces its group. Comparing the
+	// group pointers of two tables therefore quickly finds one changed service among thousands.
 	Groups []*BalancerGroup
 }
 
@@ -63,7 +66,8 @@ type Redirect struct {
 	// Address is the IPv4 loopback address and port that clients send queries to.
 	Address  netip.AddrPort
 	UDP, TCP uint16
-	// Mode is zero unless a container engine has its own DNS server at Address.
+	// Mode says how our DNS server shares Address with a container engine's own DNS server. It is zero if the engine has
+	// no server there.
 	Mode RedirectMode
 }
 
@@ -72,8 +76,8 @@ type RedirectMode int
 
 // Modes of a Redirect.
 const (
-	// RedirectAhead sends DNS queries to our server while its sockets are open. At other times, the queries go to the
-	// container engine's DNS server.
+	// RedirectAhead sends DNS queries to our DNS server whenever that server is listening. At other times, the queries go
+	// to the container engine's DNS server.
 	RedirectAhead RedirectMode = iota + 1
 	// RedirectExclusive sends DNS queries only to our server, and makes the container engine's DNS server unreachable.
 	RedirectExclusive
@@ -105,29 +109,30 @@ func (Gateway) table()    {}
 func (Ingress) table()    {}
 func (Encryption) table() {}
 
-// String returns the table's name, which identifies it in its namespace.
+// String returns a short description of the table, for messages. The text also identifies the table in its namespace.
 func (Balancers) String() string { return "the rules for VIPs" }
 
-// String returns the table's name, which identifies it in its namespace.
+// String returns a short description of the table, for messages. The text also identifies the table in its namespace.
 func (Redirect) String() string { return "the redirect to the DNS server" }
 
-// String returns the table's name, which identifies it in its namespace.
+// String returns a short description of the table, for messages. The text also identifies the table in its namespace.
 func (Mesh) String() string { return "the rules for the swarm's routing mesh" }
 
-// String returns the table's name, which identifies it in its namespace.
+// String returns a short description of the table, for messages. The text also identifies the table in its namespace.
 func (Gateway) String() string { return "the gateway for its client" }
 
-// String returns the table's name, which identifies it in its namespace.
+// String returns a short description of the table, for messages. The text also identifies the table in its namespace.
 func (Ingress) String() string { return "the rules for published services" }
 
-// String returns the table's name, which identifies it in its namespace.
+// String returns a short description of the WireGuard configuration, for messages. The text also identifies the
+// configuration in its namespace.
 func (e Encryption) String() string { return "WireGuard peers of " + e.Link }
 
 type tableKey struct{ namespace, name string }
 
-// changeTables emits an Add change for each Table that differs from the previous state. It runs after the links that
-// the tables refer to exist. A WireGuard configuration (Encryption) is always emitted, because WireGuard updates peers
-// by itself and only package kernel can compare them.
+// changeTables emits an Add change for each Table that differs from the previous state. It must run after the changes
+// that create links, because tables refer to links. It always emits a change for a WireGuard configuration (Encryption):
+// WireGuard updates its peers by itself, so only package kernel can tell whether they differ.
 func (d *differ) changeTables() {
 	for _, key := range d.to.tables.keys {
 		row, have := d.to.tables.rows[key], d.from.tables.rows[key]

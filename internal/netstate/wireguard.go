@@ -65,15 +65,15 @@ type Encryption struct {
 // WireGuardPeer is a peer entry of a WireGuard link: another host or a client. A host has two entries while it rotates
 // its key.
 type WireGuardPeer struct {
-	// Name identifies the peer in messages.
+	// Name identifies the peer in logs and error messages.
 	Name string
 	Key  PublicKey
 	// Endpoint is the peer's UDP address. It is zero for a client, which initiates the handshake.
 	Endpoint netip.AddrPort
 	// Sources are the addresses that the peer may send from (its allowed IPs).
 	Sources []netip.Addr
-	// Greet sends the peer immediate and frequent keepalives, so that a new key is confirmed before traffic depends on
-	// it.
+	// Greet is true if keepalives are to be sent to the peer at once and then frequently. The keepalives confirm a new
+	// key before traffic depends on it.
 	Greet bool
 	// Steered is true if Endpoint is only an initial guess, which NAT traversal later replaces (see [Course]).
 	Steered bool
@@ -88,12 +88,13 @@ type Session struct {
 	Met bool
 }
 
-// Course is an update to a WireGuard peer from NAT traversal. The zero Course changes nothing.
+// Course holds the changes that NAT traversal requests for one WireGuard peer. The zero Course changes nothing.
 type Course struct {
 	Endpoint netip.AddrPort
-	// Restart begins a new handshake at once. Without it, WireGuard would wait 5 s before it retries a handshake that
-	// went to a wrong endpoint.
+	// Restart is true if a new handshake must start at once. Otherwise WireGuard would wait 5 s before retrying a
+	// handshake that was sent to a wrong endpoint.
 	Restart bool
-	// Keepalive holds the peer's NAT mappings open, once there has been a handshake.
+	// Keepalive is true if keepalives are to be sent to the peer, to hold NAT mappings open. They start after the first
+	// handshake.
 	Keepalive bool
 }

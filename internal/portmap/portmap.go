@@ -41,8 +41,8 @@ type Sockets interface {
 	Ephemeral(ctx context.Context) (first, last uint16, reserved []netstate.PortRange, err error)
 	// Dial connects from the host to an address.
 	Dial(ctx context.Context, network, address string) (net.Conn, error)
-	// DialChecked connects from the host to an address, on behalf of a proxy client that has already passed the policy
-	// check, so that the firewall does not check the connection again.
+	// DialChecked connects from the host to an address, bypassing the firewall's policy check. The proxy uses it for a
+	// client that has already passed that check.
 	DialChecked(ctx context.Context, network, address string) (net.Conn, error)
 }
 
@@ -59,7 +59,7 @@ type Holder struct {
 type Mapper struct {
 	sockets Sockets
 	log     *slog.Logger
-	// budget limits the clients of all proxies together.
+	// budget limits the total number of TCP connections and UDP flows across all userland proxies.
 	budget  *proxy.Budget
 	standby *Standby
 
@@ -69,7 +69,7 @@ type Mapper struct {
 	next uint16
 	// closed records when the socket on each port was last closed.
 	closed map[slot]time.Time
-	// pruned is when old entries were last deleted from closed.
+	// pruned is the time at which old entries were last deleted from the "closed" map.
 	pruned time.Time
 }
 
@@ -171,7 +171,8 @@ func (m *Mapper) named(ctx context.Context, err error) error {
 		return err
 	}
 	port := taken.address.Port()
-	// If the lookup fails, the error is returned unchanged.
+	// Look up the process that holds the port. If the lookup fails, the original error is returned without the process's
+	// name.
 	used, _ := m.sockets.InUse(ctx, taken.protocol, netstate.PortRange{First: port, Last: port})
 	for _, u := range used {
 		if overlap(taken.address.Addr(), u.Address.Addr()) {
@@ -182,7 +183,8 @@ func (m *Mapper) named(ctx context.Context, err error) error {
 	return err
 }
 
-// reserveGroup reserves ports for one group, and returns its bindings with those ports.
+// reserveGroup reserves host ports for a group of bindings that must share the same host ports. It returns the bindings
+// with the reserved ports filled in.
 func (m *Mapper) reserveGroup(ctx context.Context, r *Reservation, group []cnm.PortBinding) (reserved []cnm.PortBinding, err error) {
 	candidates, err := m.candidates(ctx, group)
 	if err != nil {
@@ -270,8 +272,8 @@ func (m *Mapper) claim(ctx context.Context, wanted claim, assumed bool) (*claim,
 // much, since each socket takes a descriptor and about 1 KiB of kernel memory.
 const widest = 256
 
-// bind binds a socket to each port in c. It binds none if the kernel lacks the protocol, because other programs then
-// cannot bind the ports either.
+// bind binds a socket to each host port in the claim. If the kernel lacks the claim's protocol, bind binds nothing,
+// because other programs then cannot take the ports either.
 func (m *Mapper) bind(ctx context.Context, c *claim) error {
 	if c.wide() {
 		return m.checkFree(ctx, c)
@@ -283,8 +285,9 @@ func (m *Mapper) bind(ctx context.Context, c *claim) error {
 			continue
 		}
 		socket, err := m.bindOne(ctx, c, address)
-		// If the kernel cannot create such a socket, a port without a proxy does not need one. Neither does a proxy on
-		// the IPv6 wildcard address, which no client can reach on a host without IPv6.
+		// Unsupported means that the kernel lacks the protocol or address family. Ignore that error if the port has no
+		// proxy, since nothing would use the socket. Also ignore it for a proxy on the IPv6 wildcard address, which no
+		// client can reach on a host without IPv6.
 		if errors.Is(err, cnm.Unsupported) && (!c.proxied || c.address == netip.IPv6Unspecified()) {
 			return nil
 		}

@@ -18,8 +18,8 @@ import (
 // OpenStore opens a remote store without contacting its servers.
 type OpenStore func(address string, options remotestore.Options) (cnm.Store, error)
 
-// OpenGossip returns a gossip node that has not joined a cluster yet. mtu is the maximum packet size, including
-// headers; zero suits a path MTU of 1500.
+// OpenGossip returns a gossip node that has not joined a cluster yet. mtu is the maximum packet size, including headers.
+// Zero selects a default for a path MTU of 1500.
 type OpenGossip func(host *local.Host, mtu int, sockets cluster.Sockets, log *slog.Logger) cluster.Member
 
 var (

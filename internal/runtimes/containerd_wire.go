@@ -35,7 +35,8 @@ func inNamespace(ctx context.Context, namespace string) context.Context {
 	return metadata.AppendToOutgoingContext(ctx, "containerd-namespace", namespace)
 }
 
-// getObject calls a Get method, and returns field 1 of its reply.
+// getObject calls one of containerd's gRPC Get methods with an ID or name. It returns the requested object, such as a
+// container or image, which is protobuf field 1 of the reply.
 func getObject(ctx context.Context, conn *grpc.ClientConn, method, key string) (message, error) {
 	var reply wrapperspb.BytesValue
 	if err := conn.Invoke(ctx, method, wrapperspb.String(key), &reply); err != nil {

@@ -116,12 +116,13 @@ func parseService(labels map[string]string, fromImage []string) (service, error)
 	return out, nil
 }
 
-// backends returns the service's name without any network suffix, and the container's endpoints that should be its
-// backends, in join order.
+// backends selects which of a container's endpoints become backends of the service, and returns them in join order. It
+// also returns the service's name without any ".NETWORK" suffix.
 func (s service) backends(v *cnm.View, members []*cnm.Endpoint) (name string, out []*cnm.Endpoint) {
 	name, out = s.name, slices.SortedFunc(slices.Values(members), func(a, b *cnm.Endpoint) int { return cmp.Compare(a.Order, b.Order) })
 	// Leave out the automatic endpoint on the default gateway network. Containers of unrelated networks share that
-	// network, and a service there would shadow their own services of the same name.
+	// network. For those containers, a service on the gateway network would shadow a service of the same name on their
+	// own network.
 	out = slices.DeleteFunc(out, func(ep *cnm.Endpoint) bool {
 		n := v.Network(ep.NetworkID)
 		return !mayServe(ep) || ep.Anonymous && n != nil && n.IsGateway()

@@ -64,8 +64,8 @@ func register(ic ipamapi.Callback, name string, client caller) error {
 	m := &manager{name, client}
 	var answer api.GetCapabilityResponse
 	if err := m.call("GetCapabilities", nil, &answer); err != nil {
-		// Register the plugin without capabilities. GetCapabilities is optional, and the plugin client cannot tell a
-		// missing method from other errors.
+		// GetCapabilities failed, so assume that the plugin has no special requirements. The method is optional, and the
+		// plugin client cannot tell a missing method from other errors.
 		slog.Info("the plugin does not say what it needs, so nothing is assumed", "plugin", name, "error", err)
 		return ic.RegisterIpamDriver(name, m)
 	}

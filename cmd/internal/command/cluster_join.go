@@ -28,7 +28,8 @@ func parseOwnAddress(text string) (address netip.Addr, name string, err error) {
 	return address, text, nil
 }
 
-// invite prints the join command. It is the only text on stdout, so that scripts can capture it.
+// invite prints the "dnet cluster join" command that other hosts must run. Only the command goes to stdout, so that
+// scripts can capture it.
 func (a *app) invite(i httpapi.ClusterInvitation) {
 	a.notef("On each other host, until %s:\n\n", i.Expires.Local().Format("Jan 2 15:04"))
 	a.printf("dnet cluster join %s %s\n", i.Host, i.Token)

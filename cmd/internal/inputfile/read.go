@@ -1,4 +1,5 @@
-// Package inputfile reads the text files that users name on the command line, within limits of size, nesting and alias expansion.
+// Package inputfile reads the text files that users name on the command line. It limits a file's size, its nesting
+// depth, and the expansion of YAML aliases.
 package inputfile
 
 import (

@@ -10,15 +10,16 @@ import (
 // This file is the only place where other hosts' state, from the cluster store, gossip and liveness probes, is copied
 // into this host's in-memory records.
 
-// learnQueued is the queue handler for local.KindLearn. It copies the remote endpoints of the networks with the given
-// IDs into this host's in-memory records. An empty ID also refreshes the list of hosts. The handler blocks only on
-// concurrent calls of Agent.learn.
+// learnQueued handles queued work of the kind local.KindLearn. For each network ID in ids, it copies the other hosts'
+// endpoints into this host's in-memory records. If ids contains "", it also refreshes the list of hosts. It waits for
+// nothing except a concurrent call of Agent.learn.
 func (a *Agent) learnQueued(_ context.Context, ids []string) map[string]error {
 	hosts, v := slices.Contains(ids, ""), a.core.View()
 	var networks []*cnm.Network
 	for _, id := range ids {
-		// Another host's endpoints may arrive before their network does. learnHosts, called below, skips networks that
-		// this host does not know as cluster networks, so list those networks explicitly.
+		// learnHosts, called below, already covers every known cluster network. List a network explicitly if learnHosts
+		// will not run, or if the network is still unknown here: another host's endpoints may arrive before their network
+		// does.
 		if id != "" && (!hosts || !isGlobal(v.Network(id))) {
 			networks = append(networks, &cnm.Network{ID: id})
 		}
@@ -85,9 +86,9 @@ func (a *Agent) remote(id string, n *cnm.Network) *cnm.Elsewhere {
 	return out
 }
 
-// Places returns the other hosts' endpoints in a network, read directly from the copies of the cluster store and of the
-// gossip state. It includes records that only reserve a name, and returns nil until the endpoints are known. If both
-// sources have an endpoint, the one from the cluster store is returned.
+// Places returns the other hosts' endpoints in a network, including placeholder records that only reserve a name. It
+// returns nil until the endpoints are known. It reads this host's caches of the cluster store and of the gossip state.
+// If both caches have an endpoint, the record from the cluster store wins.
 func (a *Agent) Places(networkID string) (all map[string]*cnm.Remote) {
 	for _, table := range a.tables {
 		there := table.Places(networkID)

@@ -40,7 +40,8 @@ func (k *Keeper) askToYield(ctx context.Context, c shared.Claim) (answered, must
 	return true, !answer.Handled
 }
 
-// yield handles a yieldRequest. It frees the address if it is still one of this host's spares.
+// yield handles another host's request to free an address. It frees the address only if this host still holds it as a
+// spare, that is, claimed but unused.
 func (k *Keeper) yield(ctx context.Context, from string, at key) yieldAnswer {
 	k.mu.Lock()
 	isSpare := k.claims[at] != nil && k.claims[at].state == spare

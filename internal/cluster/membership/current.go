@@ -61,8 +61,8 @@ func (c *Current) Members() (out []netip.Addr) {
 	return out
 }
 
-// Toward returns the address of another cluster host, if one is known. The engine uses the source address of the route
-// to that host as this host's own address.
+// Toward returns the IP address of another cluster host, if one is known. The engine looks up the route to that host,
+// and uses the route's source IP as this host's address.
 func (c *Current) Toward() netip.Addr {
 	host := c.Host()
 	if host == nil {

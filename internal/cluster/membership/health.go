@@ -5,14 +5,15 @@ import (
 	"time"
 )
 
-// Health is the state of the etcd members and of this host's identity, as seen from this host.
+// Health is the state of the etcd members and of this host's certificates, as seen from this host.
 type Health struct {
-	// Held is the reason why this host is kept out of the cluster, such as being a possible clone. It is nil otherwise.
+	// Held is non-nil while this host is kept out of the cluster. It gives the reason, for example that this host may be
+	// a clone of another host.
 	Held error
 	// This host's certificate is valid from Starts to Expires. The CA certificate is valid from CAStarts to CAExpires.
 	// The times of a certificate that cannot be read are zero.
 	Starts, Expires, CAStarts, CAExpires time.Time
-	// Members are the voting etcd members. It is empty while Held is set.
+	// Members lists the voting etcd members. The list is empty while this host is kept out of the cluster (see Held).
 	Members []MemberHealth
 }
 

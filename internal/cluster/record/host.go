@@ -15,7 +15,8 @@ const (
 	// mostKeys is the maximum number of WireGuard keys in a host record. Each key becomes a WireGuard peer on all other
 	// hosts. A host needs two keys during a rotation.
 	mostKeys = 4
-	// rolesVersion is the Host.Reads value of the first release that supports workers.
+	// rolesVersion is the first version of the shared record format that supports the worker role. Each host advertises
+	// the highest version that it can read in Host.Reads.
 	rolesVersion = 4
 )
 

@@ -13,22 +13,24 @@ import (
 )
 
 const (
-	// keyKnown is the key prefix of acknowledgement records, followed by a network ID and a host ID. In its record, a host
-	// acknowledges the network's policies that it has applied. Until all hosts support receipts (see keyReceipt), the host
-	// also acknowledges other hosts' endpoints in this record.
+	// keyKnown is the store key prefix of acknowledgement records. A full key adds a network ID and a host ID. The record
+	// says which revision of the network's policies the host has applied.
+	//
+	// The record also says which remote endpoints the host has applied, but only while some host is too old to support
+	// the separate records under keyReceipt.
 	keyKnown = "global/known/"
 	// knownVersion is the map key that holds the format version of an acknowledgement record (see keyKnown). Records of
 	// the initial format, version 0, omit this key.
 	knownVersion = "version"
 )
 
-// known holds the acknowledgements that one host makes in one network. Each key is the ID of another host. The value is
-// the sequence number (cluster.Place.Published) of the latest endpoint record applied from that other host.
+// known records how many of the other hosts' endpoints one host has applied in one network. It maps each other host's ID
+// to the sequence number (cluster.Place.Published) of the newest endpoint record applied.
 type known map[string]int64
 
-// advances reports whether k acknowledges anything that the earlier acknowledgements (the "before" parameter) do not. An
-// address release counter or a policy revision counts as new even if it has decreased, which can happen when the store
-// is restored from a backup.
+// advances reports whether k acknowledges anything new compared with the "before" parameter. An endpoint sequence number
+// is new if it has increased. A count of address releases or a policy revision is new if it has changed at all, because
+// restoring the store from a backup can lower these values.
 func (k known) advances(before known) bool {
 	for key, value := range k {
 		if value > before[key] || value != before[key] && strings.Contains(key, "/") {
@@ -42,8 +44,8 @@ func (k known) advances(before known) bool {
 // policies they have applied to their kernels.
 type Acks struct {
 	table *Table
-	// applied has the acknowledgements for the state that this host has applied to its kernel, by network ID. The
-	// table's lock guards it.
+	// applied holds the acknowledgements for the state that this host has applied to its kernel, by network ID. Table.mu
+	// guards the map.
 	applied map[string]known
 	// silent holds the hosts that failed to acknowledge a new endpoint in time. It maps each host's ID to the last
 	// sequence number that the host did acknowledge. Table.mu guards the map.
@@ -54,7 +56,7 @@ type Acks struct {
 	// receipts holds the acknowledgements that this host has written as one record per pair of hosts, by store key. A
 	// zero value means that the write may or may not have succeeded. Only Table.Run uses it.
 	receipts map[string]receipt
-	// reread makes the next pass reload this host's own acknowledgements from the cluster store.
+	// reread is set if this host's acknowledgements must be reloaded from the cluster store before any more are written.
 	reread atomic.Bool
 }
 
@@ -62,9 +64,11 @@ func newAcks(t *Table) *Acks {
 	return &Acks{table: t, applied: make(map[string]known), silent: make(known), receipts: make(map[string]receipt)}
 }
 
-// Cursor returns a marker of how far this host's copy of the cluster store has followed a network's changes. The marker
-// has two values per other host: the sequence number of its latest endpoint record, and its counter of address releases.
-// Pass the marker to Applied once the kernel reflects those changes. Cursor returns nil until the store has been read.
+// Cursor returns a marker of the latest changes to a network that this host has read from the cluster store. Pass the
+// marker to Applied once the kernel reflects those changes. Cursor returns nil until the store has been read.
+//
+// For each other host, the marker holds the sequence number of that host's latest endpoint record, and that host's count
+// of address releases.
 func (a *Acks) Cursor(networkID string) map[string]int64 {
 	a.table.mu.Lock()
 	defer a.table.mu.Unlock()
@@ -85,8 +89,9 @@ func (a *Acks) Cursor(networkID string) map[string]int64 {
 	return newest
 }
 
-// Applied records that this host's kernel has a network's remote endpoints up to cursor, and its policies at
-// policyRevision. Table.Run then writes the acknowledgement.
+// Applied records which of a network's changes this host has applied to its kernel. The cursor parameter, a result of
+// [Acks.Cursor], identifies the applied remote endpoints. policyRevision is the applied revision of the network's
+// policies. Table.Run later writes the acknowledgement to the cluster store.
 func (a *Acks) Applied(networkID string, cursor map[string]int64, policyRevision int) {
 	if cursor == nil {
 		return
@@ -157,9 +162,9 @@ func (a *Acks) acknowledge(ctx context.Context) error {
 		}
 	}
 	for id, newest := range wanted {
-		// If endpoints are acknowledged in receipts (one record per pair of hosts), this network's combined record may still
-		// have per-host entries from before. Rewrite the record without them: they are no longer updated, and would be wrong
-		// after a host leaves and rejoins.
+		// Once hosts acknowledge endpoints in receipts (one record per pair of hosts), the endpoint entries in the older
+		// per-network record are no longer updated. Rewrite that record without the entries, which would be wrong after a
+		// host leaves and rejoins.
 		outdated := receipts && newest != nil && len(a.acknowledged[id]) > len(newest)
 		if outdated || newest.advances(a.acknowledged[id]) {
 			changes[id] = newest

@@ -11,8 +11,8 @@ const (
 	// records be deleted on a full disk: even a deletion needs space, because bbolt copies each page that it changes.
 	// The file is extended in steps of reserveStep bytes.
 	reserveSize, reserveStep = 128 << 10, 32 << 10
-	// reserveFill is the byte that fills the reserve. It is nonzero to distinguish allocated space from a hole in the
-	// sparse file.
+	// reserveFill is the byte value written to the spare space at the end of the database file. It is nonzero so that
+	// allocated space can be told from a hole in the sparse file.
 	reserveFill = 0xff
 )
 
@@ -39,7 +39,7 @@ func (r *reserve) extend(used int64) error {
 		return nil
 	}
 	var last [1]byte
-	// If the last byte is already filled, an earlier process has allocated the space.
+	// If the last byte of the spare space already equals reserveFill, an earlier process has allocated the space.
 	if _, err := r.file.ReadAt(last[:], end-1); err != nil || last[0] != reserveFill {
 		from := max(used, r.end)
 		if _, err := r.file.WriteAt(bytes.Repeat([]byte{reserveFill}, int(end-from)), from); err != nil {

@@ -30,7 +30,7 @@ const (
 	ownOperations   = 2
 	mostComparisons = 100
 	mostOperations  = 60
-	// mostWrites is the number of writes that fit when transactions are nested two deep.
+	// mostWrites is the maximum number of writes in one commit, with etcd transactions nested two deep.
 	mostWrites = mostOperations * mostOperations
 )
 
@@ -45,12 +45,12 @@ type slot struct {
 	revision int64 // revision of the key's last change; 0 if the key is missing
 }
 
-// slotAge is the age at which another process's slot, the key that records its last commit's ID, is considered
-// abandoned and is deleted.
+// slotAge is the age after which a slot is considered abandoned and is deleted. A slot is an etcd key in which a process
+// records the ID of its last commit.
 const slotAge = 30 * 24 * time.Hour
 
-// mostCommits limits the concurrent commits of a Store. Each needs its own etcd key to record its ID (see slot), and
-// these keys stay until the store is closed.
+// mostCommits is the maximum number of concurrent commits per Store. Every concurrent commit needs a separate etcd key
+// for its ID (see slot), and these keys stay in etcd until the Store is closed.
 const mostCommits = 64
 
 // enter blocks until fewer than mostCommits commits are running, and acquires the s.committing semaphore.
@@ -155,7 +155,8 @@ func (s *Store) commitIf(ctx context.Context, t transaction) (*clientv3.TxnRespo
 // errUnsure means that the response to a commit was lost, so its outcome is unknown. Do not modify it.
 var errUnsure = errors.New("the answer was lost")
 
-// send sends a commit once. The commit also writes id to the slot's key, so that its outcome can be read later.
+// send makes one attempt to commit a transaction to etcd. The transaction also writes the commit's ID to the key sl.key.
+// If the response is lost, that key shows whether the commit succeeded.
 func (s *Store) send(ctx context.Context, sl *slot, id string, t transaction) (*clientv3.TxnResponse, error) {
 	short, cancel := context.WithTimeout(ctx, s.options.AttemptTimeout())
 	defer cancel()

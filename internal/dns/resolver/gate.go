@@ -40,17 +40,19 @@ type Verdict struct {
 	// Refused makes the query fail with NXDOMAIN. That code is used instead of REFUSED because it makes libc go on to
 	// its next search domain.
 	Refused bool
-	// Trusted sends the query to Options.TrustedUpstreams, whose answers the client cannot forge.
+	// Trusted is true if the query must go to Options.TrustedUpstreams, whose answers the client cannot forge.
 	Trusted bool
-	// PreferTrusted sends the query to Options.TrustedUpstreams if all of the query's normal upstream servers may be
-	// queried from the host's namespace. Otherwise it has no effect.
+	// PreferTrusted is like Trusted, but conditional. It has no effect if any of the query's usual upstream servers can
+	// be reached only from the client's network namespace.
 	PreferTrusted bool
-	// Bare strips the query of all extra records and EDNS options, which could smuggle data out.
+	// Bare is true if the query must be forwarded without extra records and EDNS options, which a client could use to
+	// smuggle data out.
 	Bare bool
-	// Undecided, if not nil, makes the query wait until the channel is closed. The gate is then asked again.
+	// Undecided is non-nil if the Gate cannot decide yet. The server then holds the query until the channel is closed,
+	// and calls Gate.Ask again.
 	Undecided <-chan struct{}
-	// Lenient forwards the query if the verdict is still undecided after lenientWait. If Lenient is false, such a query
-	// fails when the client's timeout expires.
+	// Lenient says what happens to a query that the Gate is slow to decide on. If Lenient is true, the query is forwarded
+	// after lenientWait. Otherwise the query fails when the client's timeout expires.
 	Lenient bool
 }
 
@@ -65,7 +67,7 @@ type Resolved struct {
 	TTL     time.Duration
 }
 
-// longestChain bounds the CNAME records that are followed.
+// longestChain is the maximum number of CNAME records that are followed in one answer.
 const longestChain = 16
 
 // probeName is the name that Probe queries, which cannot exist (RFC 6761 section 6.4). A Server refuses this name to

@@ -272,9 +272,9 @@ func (p *peer) succeeded() {
 	p.failures, p.heard = 0, time.Now()
 }
 
-// failed counts a failed query against the upstream. The "since" parameter is the time at which the query was sent, or
-// zero. If it is set and the upstream has answered any query after that time, the failure is not counted. The result is
-// true if this failure has changed the upstream's state to down.
+// failed records that a query to the upstream has failed, and reports whether the upstream has just been marked down as
+// a result. The "since" parameter is the time at which the query was sent. The failure is ignored if the upstream has
+// answered another query after that time. With a zero time, the failure always counts.
 func (p *peer) failed(since time.Time) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

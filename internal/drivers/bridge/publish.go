@@ -136,8 +136,8 @@ func (p *publisher) proxied(host netip.Addr) bool {
 	return p.d.config.UserlandProxy || p.d.config.Rootless || !byKernel && p.asked.Count() <= proxiedRow
 }
 
-// crosses reports whether the port is published only on the container's IPv4 address, so that IPv6 clients need the
-// proxy to translate between the IP families.
+// crosses reports whether the port forwards only to the container's IPv4 address. IPv6 clients can reach such a port
+// only through the userland proxy.
 func (p *publisher) crosses() bool { return !p.endpoint.IPv6.IsValid() || p.asked.IP.Is4() }
 
 // unreachable returns the error that explains why no host address can reach the container.

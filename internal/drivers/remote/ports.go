@@ -10,8 +10,8 @@ import (
 	"github.com/docker/libnetwork/internal/plugin/protocol"
 )
 
-// mostPorts limits the published ports of a plugin's endpoint. The protocol has no ranges, so each port is a separate
-// entry.
+// mostPorts is the maximum number of published ports for an endpoint on a plugin's network. The plugin protocol has no
+// port ranges, so each port is sent as a separate entry.
 const mostPorts = 10_000
 
 // ProgramExternalConnectivity tells the plugin that the endpoint provides its sandbox's default route, and passes the

@@ -19,7 +19,8 @@ const (
 	// mostIdle is the maximum interval between two checks for DHCP leases that need renewal. Timers stop while the host
 	// is suspended, so a longer timer could fire far too late.
 	mostIdle = time.Minute
-	// A failed renewal is retried after half of the remaining lease time (RFC 2131 section 4.4.5), within these bounds.
+	// leastRetry and mostRetry are the minimum and maximum delay before a failed DHCP renewal is retried. Within these
+	// bounds, the delay is half of the remaining lease time (RFC 2131 section 4.4.5).
 	leastRetry, mostRetry = 5 * time.Second, 10 * time.Minute
 	// endedRetry is the interval between renewal attempts after a lease has expired.
 	endedRetry = 30 * time.Second
@@ -71,9 +72,9 @@ func (l *leases) linger(lease cnm.Lease, now time.Time) {
 	l.gone[lease.ClientID] = gone{lease, now}
 }
 
-// again reuses the DHCP lease of a recently deleted endpoint. It looks up the old lease by wanted.ClientID, renews it,
-// and returns it. The error is NotFound if there is no old lease, or if the old lease differs from wanted in MAC
-// address, LAN segment or requested IP address.
+// again renews and returns the DHCP lease of a recently deleted endpoint that had the same client ID as the requested
+// lease. It returns NotFound if there is no such old lease. It also returns NotFound if the old and requested leases
+// differ in MAC address, LAN segment or requested IP address.
 func (l *leases) again(ctx context.Context, lender cnm.Lender, wanted cnm.Lease) (cnm.Lease, error) {
 	l.mu.Lock()
 	had, is := l.gone[wanted.ClientID]

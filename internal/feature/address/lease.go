@@ -67,9 +67,9 @@ func (f *Feature) leaseAddress(ctx context.Context, u *undo.Stack, v *cnm.View, 
 	return nil
 }
 
-// accept writes a DHCP lease into an endpoint's record. It takes the address from the lease, but keeps the network's
-// subnet and gateway. It returns an error if the address does not fit that subnet, or another container on this host has
-// it.
+// accept writes a DHCP lease into an endpoint's record. The endpoint gets the leased address, but keeps the network's
+// subnet and gateway. accept returns an error if the address is not usable in that subnet, or if another container on
+// this host already has the address.
 func accept(v *cnm.View, n *cnm.Network, ep *cnm.Endpoint, lease *cnm.Lease) error {
 	subnet, address := n.Subnets4[0], lease.Address.Addr()
 	for _, other := range v.Endpoints() {

@@ -8,8 +8,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// lowerMTU lowers the MTU of an endpoint's interface in parts to the MTU that the DHCP server specified. If the
-// interface already has a lower MTU, it is left unchanged.
+// lowerMTU applies the MTU from an endpoint's DHCP lease to the endpoint's interface, unless the interface already has a
+// lower MTU. It edits the desired kernel state (the "parts" parameter) in place.
 func lowerMTU(parts []netstate.Part, ep *cnm.Endpoint, namespace string) {
 	if ep.Lease == nil || ep.Lease.MTU == 0 {
 		return

@@ -39,9 +39,9 @@ func (f *Feature) hostUpstreams() []resolver.Upstream {
 	return fresh.servers
 }
 
-// servesHost reports whether the address is one of the DNS servers that we run for the host's own processes. Containers
-// must skip such a server, because it knows the names in networks that they are not on. Skipping it loses nothing,
-// because it only forwards all other queries to the host's remaining servers.
+// servesHost reports whether the address belongs to a DNS server that we run for the host's own processes. Containers
+// must not use such a server as an upstream, because it would reveal names in networks that they are not on. Containers
+// lose nothing by skipping it: for all other names, it only forwards to the host's remaining DNS servers.
 func (f *Feature) servesHost(server netip.Addr) bool {
 	gateway, _ := netstate.HostGateway()
 	return server.Unmap() == gateway.Addr() || server.Unmap() == f.Outside.Unmap()
@@ -64,9 +64,9 @@ func (f *Feature) readHostDomains() {
 	f.hostDomains.Store(&domains)
 }
 
-// splitDomains returns the domains that the sandbox's DNS server must not forward to systemd-resolved: the names of the
-// networks with host access. systemd-resolved would pass such a query back to our DNS server for the host, which answers
-// even if the container is not on that network.
+// splitDomains returns the domains that the sandbox's DNS server must not forward to systemd-resolved. These domains are
+// the names of the networks that have host access enabled. systemd-resolved sends queries for them to the DNS server
+// that we run for the host. That server would answer even a container that is not on the network.
 func (b *sandboxDNS) splitDomains() []string {
 	if domains := b.f.hostDomains.Load(); domains != nil && b.asksResolved.Load() {
 		return *domains

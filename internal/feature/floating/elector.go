@@ -19,7 +19,8 @@ const (
 	// locatePause is the interval at which a host on the floating address's LAN segment checks its link to that
 	// segment. awayPause is the interval at which a host outside the segment checks whether it has gained such a link.
 	locatePause, awayPause = time.Second, 5 * time.Second
-	// failurePause is how long a host waits after failing to configure the address, so that another host can take it.
+	// failurePause is how long this host waits after failing to configure the floating address. The pause gives another
+	// host the chance to take the address.
 	failurePause = 5 * time.Second
 	// releaseTime is the timeout for removing an address from the kernel.
 	releaseTime = 10 * time.Second
@@ -41,7 +42,7 @@ type status struct {
 }
 
 // elector runs this host's side of the election for one floating address, and applies the result to the kernel. The
-// fields after status are used only by its goroutine.
+// fields declared below the status field may be used only by the elector's own goroutine.
 type elector struct {
 	feature *Feature
 	address netip.Addr
@@ -207,8 +208,9 @@ func (e *elector) release(ctx context.Context, reason string) {
 	e.election = election{term: e.term, cutOff: e.cutOff, next: time.Now().Add(watchPause)}
 }
 
-// finish cleans up when the election ends. If the daemon is merely stopping, the address stays configured, and the
-// standby hosts are notified, so that they probe faster in case the host is shutting down.
+// finish cleans up when this host stops taking part in the election for a floating address. If the host holds the
+// address but is no longer a candidate, finish releases the address. If the daemon is merely stopping, the address stays
+// configured. finish then tells the standby hosts to probe faster, in case the whole host is shutting down.
 func (e *elector) finish(ctx context.Context) {
 	if e.held && errors.Is(context.Cause(ctx), errWithdrawn) {
 		e.release(ctx, errWithdrawn.Error())
@@ -228,8 +230,8 @@ func (e *elector) announce() {
 	_ = e.socket.Announce(e.segment.MAC) // it is repeated, and a neighbour that misses all asks again
 }
 
-// report updates the status snapshot. If the change matters to other hosts, it queues an update of this host's record in
-// the cluster store.
+// report updates the snapshot in e.status. If the status has changed in a way that matters to other hosts, report queues
+// an update of this host's record in the cluster store.
 func (e *elector) report() {
 	is := status{Candidacy: cnm.Candidacy{Address: e.address, MAC: e.segment.MAC, Held: e.held, Problem: e.problem}, onSegment: e.segment.Link != ""}
 	if e.socket != nil && !e.held {

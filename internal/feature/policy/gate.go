@@ -24,8 +24,8 @@ type gates struct {
 // the lock, with weight 1.
 const whole = math.MaxInt64
 
-// enter locks the networks whose IDs are the keys of the map. A network's value is true if its policies are changing.
-// Its lock is then exclusive, and otherwise shared.
+// enter locks several networks. The map's keys are the network IDs, and a value is true if the network's policies are
+// changing. enter takes an exclusive lock on those networks, and a shared lock on the others.
 func (g *gates) enter(ctx context.Context, networks map[string]bool) (release func(), err error) {
 	var taken []func()
 	release = sync.OnceFunc(func() {

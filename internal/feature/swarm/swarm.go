@@ -1,6 +1,8 @@
-// Package swarm is the feature that lets a host serve Docker Swarm services the way Docker Engines expect. Local tasks
-// accept connections from other hosts' load balancers, the host runs its own load balancer for published ports, and
-// containers that name a swarm service become its tasks.
+// Package swarm lets a host serve Docker Swarm services alongside Docker Engines. It has three jobs:
+//
+//   - It lets local tasks accept connections from other hosts' load balancers.
+//   - It runs this host's load balancer for published ports.
+//   - It registers a local container as a task of the swarm service that the container's endpoint names.
 package swarm
 
 import (
@@ -46,8 +48,9 @@ func New(options Options) *Feature {
 	return &Feature{Options: options, balancers: make(map[string]balancer)}
 }
 
-// Reserve rejects endpoints on the ingress network that are not swarm tasks. It also installs a task's routing mesh
-// firewall rules as part of its join; without them, all its ports would be open to the tasks of other services.
+// Reserve rejects endpoints on the ingress network that are not swarm tasks. When a task joins a network, Reserve also
+// installs the task's firewall rules for the routing mesh. Without these rules, all of the task's ports would be open to
+// the tasks of other services.
 func (f *Feature) Reserve(_ context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change) error {
 	after := v.With(c)
 	for _, p := range c.Endpoints {
@@ -81,7 +84,7 @@ func (f *Feature) Reserve(_ context.Context, u *undo.Stack, v *cnm.View, c *cnm.
 	return nil
 }
 
-// keep applies and maintains a sandbox's routing mesh rules, as a task or as a load balancer.
+// keep installs and maintains the routing mesh rules in a sandbox. The sandbox is a swarm task or a load balancer.
 func (f *Feature) keep(ctx context.Context, sb *cnm.Sandbox, rules netstate.Mesh) error {
 	return f.Core.Keep(ctx, core.Scope{Kind: kindRules, ID: sb.ID}, func(*cnm.View) (core.Kept, error) { return core.InSandbox(sb, rules), nil })
 }
@@ -145,15 +148,15 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	}
 }
 
-// Values of core.Scope.Kind. The constant kind is for the queued work that reconciles a swarm network, and is used with
-// a network ID. The constant kindRules identifies a sandbox's routing mesh rules, and is used with a sandbox ID.
+// These constants are values of core.Scope.Kind. A scope with "kind" and a network ID stands for the reconciliation of
+// one swarm network. A scope with "kindRules" and a sandbox ID stands for one sandbox's routing mesh rules.
 const (
 	kind      = "the swarm's services"
 	kindRules = "the routing mesh of a container"
 )
 
-// Start registers the queue handler that follows the swarm's tasks. Networks are handled concurrently, because a
-// container can stall changes to its own firewall.
+// Start registers the queue handler that reconciles each swarm network with the swarm's tasks. Networks are reconciled
+// concurrently, because one container can stall an update of the firewall in its namespace.
 func (f *Feature) Start() { f.Core.Queue.Handle(kind, f.reconcile) }
 
 // changed queues a reconciliation of a swarm network's tasks. It does not wait.
@@ -174,9 +177,9 @@ func (f *Feature) reconcile(ctx context.Context, networkID string) error {
 	return f.syncTasks(ctx, n, places)
 }
 
-// syncTasks registers a local container as a task of a swarm service if the container's endpoint names that service.
-// Once the swarm runs no tasks of its own for the service, such containers become plain backends again, because the
-// swarm managers may then reassign the service's VIP.
+// syncTasks registers a local container as a task of a swarm service if the container's endpoint names that service. It
+// unregisters the container when the swarm itself no longer runs any task of the service, because the swarm managers may
+// then reassign the service's VIP. The container remains an ordinary, non-swarm backend.
 func (f *Feature) syncTasks(ctx context.Context, n *cnm.Network, places map[string]*cnm.Remote) error {
 	services := make(map[string]*cnm.Task)
 	for _, p := range places {

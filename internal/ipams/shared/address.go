@@ -45,8 +45,9 @@ func (m *IPAM) pool(ctx context.Context, poolID string) (*pool, error) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	// If another goroutine has loaded the pool meanwhile, use its copy and discard ours. Our copy may include claims
-	// that this process has made since, and would mistake them for claims from before the restart.
+	// If another goroutine has loaded the pool meanwhile, use its copy and discard ours. This process may already have
+	// claimed addresses through the other copy. Our copy would mistake those for claims made before the process
+	// restarted.
 	if first := m.pools[poolID]; first != nil {
 		return first, nil
 	}
@@ -93,8 +94,8 @@ func (m *IPAM) load(ctx context.Context, poolID string) (*pool, error) {
 			m.log.Debug("ignoring a claim of no address in its pool", "key", e.Key, "error", err)
 			continue
 		}
-		// The address is now marked as taken, even if its record cannot be decoded. If this node claimed the address
-		// before restarting, add it to p.earlier, which lets this node request it again.
+		// The address has been marked as taken above, whether or not its record can be decoded. If this node claimed the
+		// address before restarting, remember that in p.earlier, so that this node may request the address again.
 		if claimed, err := decodeAddress(e.Key, e.Value); err == nil && m.replays && claimed.Node == m.node && !claimed.Gateway {
 			p.earlier[address] = true
 		}
@@ -141,8 +142,9 @@ const (
 	scatterTries = 4
 )
 
-// suggest picks an address to claim and marks it as taken in the in-memory replica. It picks at random if recent claims
-// often collided with other hosts', and otherwise lets the replica choose.
+// suggest picks an address to claim, and marks it as taken in this host's in-memory copy of the pool. If other hosts
+// have recently often claimed the same addresses as this host, suggest picks at random. Otherwise it uses the normal
+// allocation order.
 func (p *pool) suggest(ctx context.Context, r cnm.AddressRequest) (cnm.Address, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -339,8 +341,8 @@ func (m *IPAM) ReleaseAddress(ctx context.Context, poolID string, address netip.
 }
 
 func (m *IPAM) release(ctx context.Context, p *pool, address netip.Addr) error {
-	// Free the address in the in-memory replica first, which checks that it is in the pool. If the store update then
-	// fails, the only harm is that a later claim collides and is retried.
+	// Free the address in the in-memory copy of the pool first, because that call checks that the address is in the pool.
+	// If the store update then fails, the only harm is that a later claim collides and is retried.
 	if err := p.untake(ctx, address); err != nil {
 		return err
 	}

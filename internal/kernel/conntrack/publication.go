@@ -6,6 +6,11 @@
 // was published never reaches the new one. Once the entry is deleted, the next packet is evaluated as a first packet.
 //
 // # Cost
+// The kernel can look up a connection only by all its addresses and ports, and we do not know the client's address and
+// port. So the kernel must scan the conntrack table, which all network namespaces share. There are two kinds of scan. A
+// filtered deletion visits the non-empty buckets one by one. A dump locks each bucket, and the CPU handles no packets
+// while it fills a reply of 32 KiB. These are the times for 262,144 buckets, the number on a machine with more than 4
+// GiB (BenchmarkForget; Linux 6.18, 2026):
 //
 // The kernel looks up a connection by all its addresses and ports, and the client's are unknown. So it must scan its
 // table, which all network namespaces share, in one of two ways. A filtered deletion visits the non-empty buckets one
@@ -87,8 +92,8 @@ func (p Publication) normal() (Publication, netip.Addr, error) {
 	return p, p.Target, nil
 }
 
-// normalAddress validates a container address, and returns its canonical form as both results. The function byFamily
-// uses the first result as the item to group, and the second to determine the IP family.
+// normalAddress validates a container address and returns its canonical form. The address is returned twice to fit the
+// callback type of byFamily, which expects an item and the address that gives the item's IP family.
 func normalAddress(a netip.Addr) (netip.Addr, netip.Addr, error) {
 	a = plain(a)
 	if !a.IsValid() || a.IsUnspecified() {

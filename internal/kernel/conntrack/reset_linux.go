@@ -13,7 +13,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// From nfnetlink_conntrack.h in include/uapi/linux/netfilter.
+// Netlink attribute types for conntrack entries, from include/uapi/linux/netfilter/nfnetlink_conntrack.h.
 const (
 	attributeDNAT    = 13 // CTA_NAT_DST
 	natIPv4, natIPv6 = 1, 4
@@ -30,16 +30,19 @@ type Tracked struct {
 	Mark    uint32
 }
 
-// Selector reports whether a connection should be reset. It may also change the connection's Mark field. The new value
-// is then the connection's conntrack mark until the reset.
+// Selector reports whether a connection should be reset. It may also change the connection's Mark field. [Conn.Reset]
+// writes that mark into the conntrack entry that later causes the RST.
 type Selector func(*Tracked) bool
 
 // Reset makes the namespace answer the next segment of the selected TCP connections with RST, however late that segment
-// comes. Each entry is replaced by one with DNAT to port 0 of one of the namespace's own addresses, where no socket can
-// listen. The entry is established, so stateful firewalls pass the segment and the RST. Entries of unfinished
-// handshakes are deleted, so that the next SYN goes through DNAT again.
+// comes.
 //
-// The "own" parameter lists the namespace's addresses. Only their IP families are searched.
+// Reset replaces each connection's conntrack entry. The new entry DNATs to port 0 of one of the namespace's own
+// addresses, where no socket can listen. The new entry is in the established state, so stateful firewalls pass the
+// segment and the RST. If a connection's handshake is unfinished, Reset just deletes the entry, so that the next SYN
+// goes through DNAT again.
+//
+// The "own" parameter lists the namespace's addresses. Only connections of their IP families are considered.
 func (c *Conn) Reset(ctx context.Context, own []netip.Addr, selected Selector) error {
 	const op = "conntrack: reset connections"
 	all, err := byFamily(own, normalAddress)

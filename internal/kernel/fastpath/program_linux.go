@@ -172,8 +172,9 @@ func lookUp(table int, key int32) code {
 	return slices.Concat(code{asm.LoadMapPtr(asm.R1, table)}, stackAddress(asm.R2, key), code{asm.FnMapLookupElem.Call()})
 }
 
-// lookUpPart emits a lookup in the BPF map of fast path members. It uses only part of the key: the link index, and the
-// field given by offset and length. If there is no such entry, the emitted code leaves the frame to the bridge.
+// lookUpPart emits a lookup in the BPF map of fast path members, with a partial key. The "key" parameter is the stack
+// offset of a full key. The partial key keeps only the link index and the field at the given offset and length. If the
+// lookup finds nothing, the emitted code leaves the frame to the bridge.
 func lookUpPart(members int, key, offset, length int16) code {
 	return slices.Concat(zero(atScratch, keySize), move(asm.RFP, atScratch, asm.RFP, key, 4, asm.Word),
 		move(asm.RFP, atScratch+offset, asm.RFP, key+offset, length, asm.Half),
@@ -183,7 +184,8 @@ func lookUpPart(members int, key, offset, length int16) code {
 // fullPath ends a program with TC_ACT_UNSPEC, which leaves the frame to further filters.
 func fullPath() code { return code{asm.Mov.Imm(asm.R0, -1).WithSymbol(toBridge), asm.Return()} }
 
-// forwarder returns the program for the tc ingress of ports.
+// forwarder returns the eBPF program that forwards frames directly between bridge ports. It runs at each port's tc
+// ingress hook.
 func forwarder(members, flows int) code {
 	return slices.Concat(
 		code{asm.Mov.Reg(skb, asm.R1)}, parse(),
@@ -239,8 +241,8 @@ func forwarder(members, flows int) code {
 		}, fullPath())
 }
 
-// learner returns the eBPF program that runs at the tc egress of bridge ports and records UDP flows. The program holds
-// a reference to the members map only so that a restarted daemon can find the map through it.
+// learner returns the eBPF program that runs at the tc egress of bridge ports and records UDP flows. The program
+// references the BPF map "members" without using it. The reference lets a restarted daemon find that map.
 func learner(members, flows int) code {
 	return slices.Concat(
 		code{

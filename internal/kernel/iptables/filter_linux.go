@@ -35,13 +35,15 @@ type Filter struct {
 	states []*state
 	// wanted holds each IP family's desired rules, as applied or observed so far.
 	wanted []map[entry]bool
-	// seal detects changes by other programs. It is nil until needed.
+	// seal detects when another program changes the iptables rules. It is nil until first needed.
 	seal changeDetector
-	// seen is the number of other programs' changes that f.seal had counted when the f.states cache was last valid.
+	// seen is the value of the change detector's (f.seal) counter when the rule cache (f.states) was last known to be
+	// valid. The counter counts other programs' changes to iptables.
 	seen int
 	// own counts the changes that this Filter has made to the tables.
 	own int
-	// leadDue is set when our jumps ahead of Docker's rules in FORWARD need an update; see KeepLead.
+	// leadDue is true if the jumps that we insert above Docker's rules in the FORWARD chain are out of date. KeepLead
+	// updates them.
 	leadDue bool
 }
 
@@ -114,11 +116,15 @@ func (f *Filter) Close() error {
 	return errno.Wrap("close iptables", err)
 }
 
-// Apply adds and removes firewall rules ([netstate.Intent]). A change that has no effect is not an error. The changes
-// to one table are atomic. An IP family's chains are created with its first rule and deleted with its last. In each
-// family that it changes, Apply also restores the rules that another program has deleted since they were added or last
-// observed. Publishing a port twice returns Exists, and a rule for a family without iptables commands returns
-// Unsupported.
+// Apply adds and removes firewall rules ([netstate.Intent]). The changes to one table are atomic. A change that has no
+// effect is not an error.
+//
+// Apply creates an IP family's chains with the family's first rule, and deletes them with the last. In each family that
+// it changes, Apply also restores any of our rules that another program has deleted since they were added or last
+// observed.
+//
+// Apply returns Exists if a port would be published twice, and Unsupported if a rule's IP family has no iptables
+// commands.
 func (f *Filter) Apply(ctx context.Context, changes netstate.Changes) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -136,7 +142,8 @@ const (
 	firstPause, lastPause = 5 * time.Millisecond, 160 * time.Millisecond
 )
 
-// persist calls try, and retries if the cached state may have been stale or another program was changing the tables.
+// persist calls the given function, and retries it after two kinds of failure: our cache of the installed rules may have
+// been stale, or another program was changing the iptables rules at the same time.
 func (f *Filter) persist(ctx context.Context, try func(context.Context) error) error {
 	retry := backoff.Backoff{First: firstPause, Max: lastPause}
 	for n := 1; ; n++ {
@@ -261,8 +268,8 @@ func (f *Filter) prepare(ctx context.Context, i int, wants []want) ([]want, erro
 	return here, f.states[i].conflict(here)
 }
 
-// conflict returns an error if a rule being added needs the same exclusive resource, such as a host port, as a rule
-// that stays or another new one.
+// conflict returns an error if, after the requested changes, two firewall rules would need the same exclusive resource,
+// such as a host port.
 func (s *state) conflict(wants []want) error {
 	going := make(map[entry]bool)
 	leaving := make(map[netstate.Intent]int)

@@ -9,16 +9,16 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Docker inserts rules at the top of FORWARD that accept all traffic from Docker's bridges, even traffic to our
-// bridges. If those rules precede the jump to our forward chain, we insert extra "leading jumps" above them. The
-// leading jumps let our inbound policies see the traffic first. The jump to our forward chain stays below Docker's
-// rules, because that chain accepts packets that Docker 28 would drop.
+// This file keeps our inbound policies effective next to Docker. Docker inserts rules at the top of FORWARD that accept
+// all traffic from Docker's bridges, even traffic to our bridges. If those rules precede the jump to our forward chain,
+// we insert extra jumps above them, so that our inbound policies see the traffic first. We cannot move the jump to our
+// forward chain up instead, because that chain accepts packets that Docker 28 would drop.
 
 // Docker's chains. Since version 28, DOCKER-BRIDGE holds the jumps to DOCKER.
 const chainDocker, chainDockerBridge = "DOCKER", "DOCKER-BRIDGE"
 
-// leadComment returns the iptables comment for the jumps that we insert ahead of Docker's rules in FORWARD. The comment
-// starts with the same prefix (staticMark) as on our other jumps, so that all our jumps are deleted together.
+// leadComment returns the iptables comment for the jumps that we insert above Docker's rules in FORWARD. The comments on
+// all our jumps share the prefix staticMark, so that the jumps can be found and deleted together.
 func (o Options) leadComment() string { return o.staticMark() + "lead" }
 
 // linkAfter returns the link name that follows an option such as -o, or "" if the rule lacks or negates that option.

@@ -15,9 +15,9 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/process"
 )
 
-// Present reports whether the kernel has any of this instance's chains. It checks the variant in options or, if that is
-// empty, both variants. It starts no process and changes nothing. It must be called on a thread in the host's
-// namespace.
+// Present reports whether the kernel has any iptables chain with our name prefix. It checks the iptables variant (nft or
+// legacy) that options.Variant names, or both variants if that field is empty. Present starts no process and changes
+// nothing. It must be called on a thread in the host's namespace.
 func Present(options Options) (bool, error) {
 	const op = "look for chains of iptables"
 	if err := options.check(); err != nil {
@@ -63,7 +63,7 @@ func presentLegacy(prefix string) (bool, error) {
 		if six {
 			list = "/proc/thread-self/net/ip6_tables_names"
 		}
-		// Read only the tables in use, since querying another would create it.
+		// First list the tables that exist, because querying a missing table would make the kernel create it.
 		names, err := os.ReadFile(list)
 		if errors.Is(err, os.ErrNotExist) || errors.Is(err, os.ErrPermission) && process.InUserNamespace() {
 			continue // a user namespace may hide the list; it has no tables unless the user creates some

@@ -20,8 +20,9 @@ type script struct {
 	// prefix is the prefix of our chain names, and static is the comment on our static rules.
 	prefix, static string
 	tables         map[string]*strings.Builder
-	// opens is set if the script adds rules. Such a script writes the tables that drop packets first, and then the nat
-	// table, which publishes ports. Any other script uses the reverse order.
+	// opens is true if the script adds rules, which decides the order of its tables. A script that adds rules writes the
+	// tables that drop packets before the nat table, which publishes ports. A script that only removes rules writes the
+	// nat table first.
 	opens bool
 }
 
@@ -63,15 +64,15 @@ func (s *script) put(r rule, comment string) {
 // empty creates a chain, or flushes it if it exists.
 func (s *script) empty(p chainID) { s.add(p.table, ":"+p.chain, "- [0:0]") }
 
-// want is a request to add or remove one entry.
+// want is a request to add or remove one high-level firewall rule (an intent and its owner).
 type want struct {
 	entry
 	verb netstate.Verb
 }
 
-// plan writes the commands that apply the additions and removals in wants, and updates the cached state st. It deletes
-// the remaining iptables rules of every entry that is only partly installed. If such an entry is among the additions,
-// all its rules are then written again.
+// plan writes the iptables commands for the requested additions and removals of firewall intents, and updates the cached
+// state st. If an intent is only partly installed, plan deletes its leftover iptables rules. If that intent is also
+// being added, plan then writes all its rules again.
 func (s *script) plan(st *state, wants []want) {
 	gone, come := slices.SortedFunc(maps.Keys(st.broken), entry.compare), []entry(nil)
 	for _, w := range wants {
@@ -152,8 +153,8 @@ func (s *script) build(st *state) {
 	}
 }
 
-// remove writes the commands that delete the entries' rules. For a complete entry it generates the rules' text again,
-// and for an incomplete one it uses the text that iptables-save printed.
+// remove writes the commands that delete the iptables rules of the given firewall intents. For a fully installed intent,
+// remove regenerates the text of the rules. For a partly installed intent, it uses the text that iptables-save printed.
 func (s *script) remove(st *state, gone []entry) {
 	var order []chainID
 	specs := make(map[chainID][]string)
@@ -184,7 +185,8 @@ func (s *script) remove(st *state, gone []entry) {
 	}
 }
 
-// rewrite flushes a chain, and adds back its static rules and the rules of the entries that remain.
+// rewrite writes the commands that flush a chain and refill it, with the static rules and the rules of every firewall
+// intent that is still installed.
 func (s *script) rewrite(p chainID, st *state) {
 	s.empty(p)
 	put := func(r rule, comment string) {

@@ -12,12 +12,12 @@ import (
 type state struct {
 	// whole is set if all our chains and static rules exist. Without them, none of our other rules has any effect.
 	whole bool
-	// present holds the entries whose iptables rules in this IP family all exist.
+	// present is the set of firewall intents that are fully installed, with all their iptables rules for this IP family.
 	present map[entry]bool
-	// claims tracks the resources that only one intent may use, such as host ports. Each value holds the intent that
-	// uses the resource, and how many installed entries have that intent.
+	// claims tracks exclusive resources, such as host ports. It maps each resource to the firewall intent that uses it,
+	// and to the number of networks or endpoints that have installed that intent.
 	claims map[netstate.Intent]claimed
-	// broken maps each partly installed entry to the iptables rules that are left of it. Those rules must be deleted.
+	// broken maps each partly installed firewall intent to its leftover iptables rules, which must be deleted.
 	broken map[entry][]line
 	// jumps are the rules in other chains that jump to ours.
 	jumps []line
@@ -39,7 +39,7 @@ func newState() *state {
 	}
 }
 
-// put records that an entry's rules are installed.
+// put records that all iptables rules of a firewall intent are installed.
 func (s *state) put(e entry) {
 	if s.present[e] {
 		return
@@ -68,9 +68,9 @@ func (s *state) drop(e entry) {
 	}
 }
 
-// confirm finds the entries that need rules in both IP families but have them only in this one. It moves those entries
-// to s.broken, so that their rules get deleted. The inForce argument holds the entries that are installed in every
-// family that they apply to.
+// confirm finds the firewall intents that need rules in both IP families, but are installed only in the family f. It
+// moves those intents to s.broken, so that their rules get deleted. The inForce parameter is the set of intents that are
+// installed in every family that they need.
 func (s *state) confirm(inForce map[entry]bool, f family, prefix string) {
 	for _, e := range slices.Collect(maps.Keys(s.present)) {
 		if !inForce[e] {
@@ -80,7 +80,7 @@ func (s *state) confirm(inForce map[entry]bool, f family, prefix string) {
 	}
 }
 
-// lines returns an entry's iptables rules in the form needed to delete them.
+// lines returns the iptables rules that implement a firewall intent, in the form needed to delete them.
 func (f family) lines(e entry, prefix string) []line {
 	var out []line
 	for _, r := range f.rules(e.intent) {
@@ -157,7 +157,8 @@ func (o Options) whole(f family, s *state, fixed map[chainID][]string) bool {
 	return true
 }
 
-// complete reports whether the given lines are exactly the entry's rules, compared by table, chain and target.
+// complete reports whether the given iptables-save lines are exactly the rules that implement the firewall intent e.
+// Rules are compared by table, chain and target.
 func (f family) complete(e entry, lines []line, prefix string) bool {
 	if !f.concerns(e.intent) {
 		return false

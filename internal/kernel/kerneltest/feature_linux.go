@@ -44,7 +44,7 @@ func HasFeature(f Feature) (bool, error) {
 	}
 	result := make(chan error, 1)
 	go func() {
-		// Never unlocked: the thread ends with the goroutine, and the namespace with it.
+		// The thread is never unlocked, so it exits with the goroutine. That also destroys the thread's network namespace.
 		runtime.LockOSThread()
 		result <- inNewNamespace(probe)
 	}()
@@ -161,7 +161,7 @@ func probeESP(h *netlink.Handle, _ netlink.LinkAttrs) error {
 	return h.XfrmStateAdd(&netlink.XfrmState{
 		Src: net.IPv4(192, 0, 2, 1), Dst: net.IPv4(192, 0, 2, 2),
 		Proto: netlink.XFRM_PROTO_ESP, Mode: netlink.XFRM_MODE_TRANSPORT, Spi: 1,
-		// A 128-bit key followed by a 32-bit salt (RFC 4106), and a 64-bit ICV.
+		// The 20 bytes are a 128-bit key followed by a 32-bit salt (RFC 4106). ICVLen is in bits.
 		Aead: &netlink.XfrmStateAlgo{Name: "rfc4106(gcm(aes))", Key: bytes.Repeat([]byte{1}, 20), ICVLen: 64},
 	})
 }

@@ -14,8 +14,9 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Balance load-balances connections to service VIPs that a namespace opens or forwards, by DNAT to the backends.
-// Conntrack keeps each connection on its first backend.
+// Balance describes the nftables table that load-balances connections to service VIPs, by DNAT to the backends. It
+// handles both the connections that a namespace opens and those that it forwards. Conntrack keeps each connection on its
+// first backend.
 type Balance struct {
 	// Table is the table's name, in family inet.
 	Table string
@@ -188,7 +189,8 @@ func (b Balance) make(conn *nftables.Conn, table *nftables.Table, maps []slotted
 	return conn.Flush()
 }
 
-// addBalanceChain queues the creation of the output or the forwarded chain, or the replacement of its rules.
+// addBalanceChain adds a load-balancing chain to conn's batch, replacing the chain's rules if it already exists. The
+// name selects the chain: chainBalance for locally generated packets, or chainBalanceForwarded for forwarded packets.
 func addBalanceChain(conn *nftables.Conn, table *nftables.Table, maps []slotted, name string) {
 	hook, rules := nftables.ChainHookOutput, []rule(nil)
 	if name == chainBalanceForwarded {
@@ -261,8 +263,8 @@ func (m slotted) elements(targets map[netip.Addr][]netip.Addr) elements {
 }
 
 // fill updates one nftables map of backends to match b.Targets. If the "fresh" parameter is true, the map was just
-// created, and fill does not read it. Otherwise fill also deletes each VIP that it finds in the map from the "unknown"
-// set. The VIPs that remain in that set are new.
+// created and is assumed to be empty. Otherwise fill reads the map first. Each VIP found there is deleted from the
+// "unknown" set, which leaves the caller with the set of new VIPs.
 func (b Balance) fill(conn *nftables.Conn, m slotted, fresh bool, unknown map[netip.Addr]bool) error {
 	there := make(elements)
 	if !fresh {

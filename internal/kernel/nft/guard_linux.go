@@ -20,13 +20,14 @@ const (
 	setAdmit      = "admit"      // a host allowed to send through a tunnel, and the VNI
 	setEncrypting = "encrypting" // WireGuard links
 	setRelay      = "relay"      // ports that may get their own frames back, as input and output link
-	// setIsolate holds the bridge ports that may reach each other only through the host. Earlier releases call this set
-	// "isolate". The new name makes a downgrade safe. An old program that runs without a daemon could otherwise add
-	// ports to the set, unaware that the rule that enforces the isolation may be missing.
+	// setIsolate holds the bridge ports that may reach each other only through the host. The set was renamed from
+	// "isolate" to make downgrades safe. The rule that enforces the isolation may be missing, and an older release does
+	// not expect that. When running without a daemon, that release would add ports to the set and assume that they are
+	// isolated.
 	setIsolate = "isolated"
 )
 
-// Chains that others jump to.
+// Names of the regular (non-base) chains in the anti-spoofing tables.
 const (
 	chainBound   = "bound"
 	chainIPv4    = "checked4"
@@ -35,7 +36,8 @@ const (
 	chainSpoofed = "spoofed"
 )
 
-// UDP ports and ICMP types of the messages with which one container could change another's network configuration.
+// These UDP ports and ICMP types identify DHCP, redirect and neighbour discovery messages. A container could use such
+// messages to change another container's network configuration.
 const (
 	portDHCPServer   = 67  // RFC 2131 section 4.1
 	portDHCPv6Server = 547 // RFC 8415 section 7.2
@@ -46,9 +48,9 @@ const (
 	icmp6Redirect    = 137
 )
 
-// replies returns the layout of the anti-spoofing (guard) table of family inet, which checks packets that pass from a
-// bridge to the host. All of the host's traffic traverses its base chains, so they do at most one lookup for an
-// unrelated packet.
+// replies returns the layout of the anti-spoofing (guard) table of family inet. The table checks packets that pass from
+// a bridge to the host. Its base chains see all of the host's traffic, so they are designed to cost an unrelated packet
+// at most one lookup.
 func (o Options) replies() layout {
 	name, verdict := types(nftables.TypeIFName), types(nftables.TypeVerdict)
 	l := layout{
@@ -80,16 +82,20 @@ func (o Options) replies() layout {
 	return l
 }
 
-// byLink returns the rule that picks a verdict by the packet's input link. Packets from a bridge have their source
-// checked. Packets that a bridge hands back to their input port are dropped, because they bypass all bridge rules.
-// Packets from a WireGuard link are dropped too; an earlier rule has accepted those of our VXLAN tunnels.
+// byLink returns the rule that picks a verdict by the packet's input link:
+//
+//   - A packet from a bridge has its source address checked.
+//   - A packet that a bridge hands back to its input port is dropped, because it bypasses all bridge rules.
+//   - A packet from a WireGuard link is dropped. An earlier rule has already accepted our VXLAN traffic on that link.
 func byLink() rule {
 	return static("check packets from bridges, bridge ports and WireGuard links", meta(expr.MetaKeyIIFNAME, register1), verdictMap(setLinks))
 }
 
 // notHandedOver matches all packets except the IPv4 packets that an ingress tunnel is about to carry to another host.
-// Those packets are recognised by their temporary destination in 240.0.0.0/4. Their source must not be rewritten to the
-// connection's original destination. That address belongs to another host, and may fail the reverse path check.
+// The excluded packets have a temporary destination in 240.0.0.0/4.
+//
+// The caller rewrites the source of matching packets to the connection's original destination. For an excluded packet,
+// the new source would be another host's address, which may fail the reverse path check.
 func (f family) notHandedOver() match {
 	if f.suffix == ipv6 {
 		return nil
@@ -140,9 +146,9 @@ func isolated() rule {
 		meta(expr.MetaKeyPKTTYPE, register1), match{&expr.Cmp{Op: expr.CmpOpNeq, Register: register1, Data: []byte{unix.PACKET_HOST}}}, drop())
 }
 
-// relayedHops is the TTL that a host writes into a packet when it relays the packet to another host. Only packets with
-// a higher TTL are relayed, so none is relayed twice. Other packets do have a higher TTL: senders start at 64 or more
-// (RFC 1340), and there are few routers between containers.
+// relayedHops is the TTL that a host writes into a packet when it relays the packet to another host. Only packets with a
+// higher TTL are relayed, so none is relayed twice. A packet that has not been relayed yet has a higher TTL, because
+// senders start at 64 or more (RFC 1340) and there are few routers between containers.
 const relayedHops = 31
 
 // relayed returns the rules for frames that a bridge sends back out of their input port. The rules accept a unicast IP
@@ -185,8 +191,8 @@ func lowerTTL(field expr.Payload) match {
 }
 
 // bound returns the chain that accepts an IP or ARP frame only if its source addresses are assigned to the input bridge
-// port. It drops all other protocols. They are of no use between containers, and could fill the bridge's forwarding
-// database.
+// port. The chain drops frames of all other protocols. Such frames are of no use between containers, and could fill the
+// bridge's forwarding database.
 func bound() chain {
 	v4, v6 := families()[0], families()[1]
 	return chain{name: chainBound, rules: []rule{
@@ -216,7 +222,8 @@ func checkedIPv6() chain {
 	}}
 }
 
-// Registers of a sender key. The port name takes 16 bytes, and the MAC address 6, padded to 8.
+// These nftables registers hold the parts of a set key that identifies a frame's sender. The key is the bridge port's
+// name (16 bytes), then the MAC address (6 bytes, padded to 8), then the IP address.
 const (
 	afterName  = unix.NFT_REG32_04
 	afterEther = unix.NFT_REG32_06
@@ -229,7 +236,8 @@ var (
 	arpEther    = expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: 8, Len: 6, DestRegister: afterName}
 )
 
-// sender loads a set key of the input port's name, a MAC address and an IP address.
+// sender returns the expressions that build a set lookup key from the input port's name, a MAC address and an IP
+// address.
 func sender(ether expr.Payload, address match) match {
 	return all(meta(expr.MetaKeyIIFNAME, register1), match{&ether}, address)
 }
@@ -239,8 +247,8 @@ func arpAddress() match {
 }
 
 // ndTarget loads the target address of a neighbour solicitation or advertisement (RFC 4861 sections 4.3 and 4.4). It
-// loads the address as two 64-bit halves, which every version of the nft program treats as integers. The type of the
-// whole field differs between versions.
+// loads two 64-bit halves, because every version of the nft program treats these as integers. Different versions would
+// assign different types to a single 128-bit load.
 func ndTarget() match {
 	return match{
 		&expr.Payload{Base: expr.PayloadBaseTransportHeader, Offset: 8, Len: 8, DestRegister: afterEther},
@@ -275,8 +283,8 @@ func replying() match {
 	return append(match{&expr.Ct{Key: expr.CtKeyDIRECTION, Register: register1}}, equals(1)...)
 }
 
-// originalDestination loads the connection's destination address before DNAT. In an inet table it takes 16 bytes, of
-// which an IPv4 address is the first 4.
+// originalDestination loads the connection's pre-DNAT destination address into the first register. In an inet table the
+// value is always 16 bytes long, and an IPv4 address occupies the first 4.
 func (f family) originalDestination() match {
 	return match{&expr.Ct{Key: expr.CtKeyDST, Register: register1, Direction: 0}}
 }
@@ -290,9 +298,9 @@ func (f family) write(offset uint32) match {
 	if f.suffix == ipv4 {
 		return match{write}
 	}
-	// The transport checksum needs an update. The nftables library can request that only together with an update of the
-	// header checksum, which IPv6 does not have. So let the kernel write a header checksum over the flow label, and
-	// restore the label afterwards.
+	// The transport checksum needs an update. The nftables library can only request updates of the transport and IP
+	// header checksums together, but IPv6 has no header checksum. So let the kernel write a header checksum over the flow
+	// label, and restore the label afterwards.
 	write.CsumOffset = 2
 	label := expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: 2, Len: 2}
 	load, restore := label, label

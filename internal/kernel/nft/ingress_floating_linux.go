@@ -22,13 +22,14 @@ const (
 	chainFloatingTake = "take-floating"
 	chainFloatingBack = "back-floating"
 
-	// floatingPriority is the base of the numeric tags that identify ports published on floating addresses. A tag's
-	// lower 16 bits identify the port. Rules store the tag in the packet priority; the base is chosen to match no qdisc
-	// class.
+	// floatingPriority is the upper 16 bits of the numeric tag that identifies a port published on a floating address.
+	// The tag's lower 16 bits differ for each port. Rules store the tag in the packet's priority field, so the upper bits
+	// are chosen to match no qdisc class.
 	floatingPriority = 0xfff8 << 16
 )
 
-// addFloating adds the sets and rules for ports at floating addresses, ahead of those for other ports.
+// addFloating adds the sets and rules for ports that are published on floating addresses. These rules precede the rules
+// for other published ports.
 func (l *ingressLayout) addFloating() {
 	proto, address, service, tag := nftables.TypeInetProto, nftables.TypeIPAddr, nftables.TypeInetService, nftables.TypeClassID
 	if l.suffix == ipv6 {

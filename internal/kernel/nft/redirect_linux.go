@@ -14,10 +14,12 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Redirect describes nftables rules within a namespace that send traffic for Address:Port to other ports of the same
-// address, and rewrite the replies. The fields UDP and TCP hold those ports. A server can thus answer on Port without
-// binding it, so other programs remain free to bind Port on the wildcard address. The ports are rewritten statelessly,
-// without conntrack.
+// Redirect describes nftables rules that redirect traffic within a namespace. Packets for Address:Port go instead to the
+// port in the UDP or TCP field, at the same address. Replies get Port as their source port. The rewriting is stateless
+// and does not use conntrack.
+//
+// A server can thus answer on Port without binding it, and other programs remain free to bind Port on the wildcard
+// address.
 type Redirect struct {
 	// Table is the table's name, in family ip.
 	Table   string
@@ -27,12 +29,14 @@ type Redirect struct {
 	UDP, TCP uint16
 }
 
-// Apply creates or replaces the table in the calling thread's namespace. It leaves a correct table alone, because
-// replacing one blocks all other changes for 15 ms. The returned closeSocket function may take 10 ms, so callers run it
-// in the background. It is nil if nothing was changed, or if there is an error.
+// Apply creates or replaces the table in the calling thread's namespace. If the table is already correct, Apply does
+// nothing, because replacing a table blocks all other changes for 15 ms.
 //
-// Newer kernels refuse rules that write into packets in a namespace not owned by the initial user namespace. There
-// Apply falls back to DNAT.
+// The returned closeSocket function may take 10 ms, so callers run it in the background. It is nil if nothing was
+// changed, or if there is an error.
+//
+// Newer kernels refuse rules that modify packets if the network namespace is not owned by the initial user namespace. In
+// that case Apply falls back to DNAT.
 func (r Redirect) Apply() (closeSocket func() error, err error) {
 	chain := r.chain()
 	if there, err := hasRules(unix.NFPROTO_IPV4, r.Table, chain); there || err != nil {
@@ -99,8 +103,8 @@ func (r Redirect) make(chains ...baseChain) (closeSocket func() error, err error
 	return conn.CloseLasting, nil
 }
 
-// translation returns rules that implement the redirect with DNAT. They are the fallback for kernels that refuse rules
-// that rewrite ports directly in the packet.
+// translation returns rules that implement the redirect with DNAT. They are the fallback if the kernel refuses stateless
+// port rewriting.
 func (r Redirect) translation() []rule {
 	v4 := families()[0]
 	var out []rule
@@ -125,7 +129,8 @@ const (
 	offsetChecksumTCP     = 16
 )
 
-// server holds the server's port for one protocol, and the offset of that protocol's checksum.
+// server describes the redirect's target for one transport protocol: the port that the DNS server listens on, and the
+// offset of the checksum in the protocol's header.
 type server struct {
 	protocol netstate.Protocol
 	port     uint16

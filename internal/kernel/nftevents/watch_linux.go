@@ -19,10 +19,14 @@ const (
 	watchBuffer = 16 << 20
 )
 
-// Watch calls notify, from one goroutine, after a relevant nf_tables event, or after events were lost. The "concerns"
-// callback reports whether an event is relevant. A burst is reported once. The "own" parameter is the port ID of a
-// socket whose changes are ignored, or zero. When ctx is done, Watch stops and calls done. If it returns an error, done
-// is not called. It must be called on a thread in the namespace.
+// Watch starts a goroutine that watches the nf_tables events of the calling thread's network namespace. The goroutine
+// calls notify after a relevant event, or after events were lost. A burst of events causes only one call.
+//
+// The "concerns" callback reports whether an event is relevant. The "own" parameter is the netlink port ID of a socket
+// whose changes are ignored, or zero.
+//
+// When ctx ends, the goroutine calls the "done" callback and exits. If Watch returns an error, that callback is never
+// called.
 func Watch(ctx context.Context, own uint32, concerns func(Message) bool, notify, done func()) error {
 	subscribed, err := Subscribe(watchBuffer, own)
 	if err != nil {
@@ -85,7 +89,7 @@ func next(socket *os.File, buffer []byte, concerns func(Message) bool) (concerne
 
 // Message is an nf_tables event.
 type Message struct {
-	// Kind is NFT_MSG_NEWTABLE and so on, without the subsystem.
+	// Kind is the message type, such as NFT_MSG_NEWTABLE, without the nfnetlink subsystem ID.
 	Kind uint16
 	// Sender is the netlink port ID of the socket that made the change.
 	Sender uint32

@@ -12,7 +12,7 @@ import (
 // Offsets of the fields of struct nlmsghdr after its length (include/uapi/linux/netlink.h).
 const offsetType, offsetFlags, offsetSequence, offsetSender = 4, 6, 8, 12
 
-// Message is a netlink message (RFC 3549 section 2.3). Its Body points into the datagram.
+// Message is a netlink message (RFC 3549 section 2.3). Body is not a copy: it shares memory with the receive buffer.
 type Message struct {
 	Type, Flags uint16
 	Sequence    uint32
@@ -87,7 +87,7 @@ func FirstType(datagram []byte) uint16 { return binary.NativeEndian.Uint16(datag
 type RequestError struct {
 	// Index is the position of the request in its batch.
 	Index int
-	// Errno is the kernel's error, and Text its extended acknowledgement, if any.
+	// Errno is the kernel's error number. Text is the kernel's explanation from the extended ACK, if there is one.
 	Errno unix.Errno
 	Text  string
 }

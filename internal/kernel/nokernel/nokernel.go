@@ -19,8 +19,8 @@ import (
 // Host is a kernel.Host without namespaces, links or a firewall.
 type Host struct{}
 
-// Selected reports whether an engine will run on this package's Host instead of a real Linux kernel. The argument is
-// the Host that a test supplies, or nil for the operating system's default.
+// Selected reports whether an engine will use this package's stub Host instead of a real Linux kernel. The "injected"
+// parameter is a kernel.Host supplied by a test. If it is nil, the stub is used on every system except Linux.
 func Selected(injected kernel.Host) bool {
 	_, is := injected.(Host)
 	return is || injected == nil && runtime.GOOS != "linux"
@@ -31,7 +31,7 @@ func Unsupported(subject string) error {
 	return cnm.E(subject, cnm.Unsupported, errors.New("supported only on Linux"))
 }
 
-// Apply accepts removals, which have nothing to do, and returns Unsupported for any other change.
+// Apply treats removals as successful no-ops, and returns Unsupported for any other change.
 func (Host) Apply(_ context.Context, changes netstate.Changes) error {
 	for _, c := range changes {
 		if c.Verb != netstate.Delete && c.Verb != netstate.Remove && !emptyTable(c.Object) {
@@ -53,7 +53,7 @@ func (Host) Compare(_ context.Context, wanted []netstate.Part, _ bool) (missing 
 	return missing, nil
 }
 
-// emptyTable reports whether an object is a table without content, which is how tables are removed.
+// emptyTable reports whether an object is an empty netstate.Table. Writing an empty table counts as removing the table.
 func emptyTable(object netstate.Object) bool {
 	_, is := object.(netstate.Table)
 	return is && reflect.ValueOf(object).IsZero()

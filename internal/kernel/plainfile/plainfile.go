@@ -1,10 +1,15 @@
 // Package plainfile safely opens regular files at paths that a container controls.
 //
-// A container can replace a file in its directories at any moment: with a symbolic link that leads root to a host file,
-// a hard link to a file that it may not write, a FIFO that blocks on open, or a device whose opening has side effects.
-// So a file is inspected before it is opened, through the same descriptor.
+// At any moment, a container can replace a file in its directories with one of these:
 //
-// No call blocks on another process: if one holds a lease on the file, the error is [ErrLeased].
+//   - a symbolic link that makes a root process open a host file
+//   - a hard link to a file that the container may not write
+//   - a FIFO that blocks on open
+//   - a device whose opening has side effects
+//
+// This package therefore inspects a file before opening it, and uses the same descriptor for both steps.
+//
+// No call waits for another process. If a process holds a lease on the file, the error is [ErrLeased].
 package plainfile
 
 import "syscall"

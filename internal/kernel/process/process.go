@@ -1,5 +1,6 @@
-// Package process inspects processes: the peer of a Unix socket, when a process exits, which ports it has bound, which
-// one holds a file lock, and this one's descriptor limit.
+// Package process inspects processes. It identifies the peer of a Unix socket and the holder of a file lock. It also
+// detects when a process exits, lists the ports that a process has bound, and reads the current process's file
+// descriptor limit.
 //
 // On systems other than Linux every function returns an error of kind Unsupported, or zero.
 package process
@@ -19,12 +20,12 @@ type Socket struct {
 	Address  netip.AddrPort
 }
 
-// startField is the index of the start time in /proc/PID/stat, counted from the field after the name (proc_pid_stat(5):
-// the name is the 2nd field, the start time the 22nd).
+// startField is the index of the start time among the fields of /proc/PID/stat that follow the command name. In
+// proc_pid_stat(5), the command name is field 2 and the start time is field 22.
 const startField = 22 - 3
 
-// parseStart takes the start time out of the content of /proc/PID/stat. The name, which is
-// in parentheses, may itself hold spaces and parentheses.
+// parseStart extracts a process's start time from the content of /proc/PID/stat. The command name in that file is in
+// parentheses, and may itself contain spaces and parentheses.
 func parseStart(stat string) (uint64, error) {
 	end := strings.LastIndexByte(stat, ')')
 	if end < 0 {

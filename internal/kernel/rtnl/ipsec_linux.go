@@ -32,8 +32,8 @@ func DialIPsec() (*Conn, error) { return dial(unix.NETLINK_XFRM) }
 // GroupsIPsec are the XFRM multicast groups for changes to states and policies.
 const GroupsIPsec = 1<<(nl.XFRMNLGRP_SA-1) | 1<<(nl.XFRMNLGRP_POLICY-1)
 
-// LosesIPsec reports whether a datagram of notifications shows that another program may have deleted states or policies
-// with one of our reqids.
+// LosesIPsec reports whether the XFRM notifications in a datagram suggest that another program has deleted our IPsec
+// states or policies. The "ours" parameter lists the reqids that identify our states and policies.
 func LosesIPsec(datagram []byte, ours ...uint32) (loses bool) {
 	err := nlsocket.EachMessage(datagram, func(m nlsocket.Message) {
 		deletesOurs := func(head int) bool {
@@ -77,13 +77,13 @@ type State struct {
 	Request uint32
 }
 
-// Policy is an outbound IPsec policy. It selects the State that encrypts VXLAN packets with a source port in
-// netstate.ChannelPorts.
+// Policy is an outbound IPsec policy. It matches VXLAN packets whose source port is in netstate.ChannelPorts, and names
+// the security association ([State]) that encrypts them.
 type Policy struct {
 	From, To netip.Addr
 	// Port is the UDP destination port of the VXLAN packets.
 	Port uint16
-	// SPI and Request identify the State.
+	// SPI and Request (the reqid) identify the security association that the policy uses.
 	SPI, Request uint32
 }
 

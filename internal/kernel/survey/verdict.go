@@ -19,7 +19,7 @@ type Packet struct {
 	Reply bool
 	// Port is the destination port; zero if it is not known.
 	Port uint16
-	// Local is set if the packet is for an address of the host, without NAT.
+	// Local is true if the packet's destination is one of the host's own addresses and is not translated by NAT.
 	Local bool
 
 	// The remaining fields are used only by [Chain.Trace].
@@ -110,7 +110,7 @@ func (p Packet) remoteUnicast() bool { return p.traced && !p.Local && p.Destinat
 // Bits of conntrack states (XT_CONNTRACK_STATE_ in xt_conntrack.h).
 const stateEstablished, stateNew, stateSNAT, stateDNAT = 1 << 1, 1 << 3, 1 << 6, 1 << 7
 
-// state returns the packet's bit in a mask of conntrack states, which is the same in nftables and iptables.
+// state returns the bit for the packet's conntrack state, new or established. nftables and iptables use the same bits.
 func (p Packet) state() uint32 {
 	if p.Reply {
 		return stateEstablished
@@ -118,7 +118,7 @@ func (p Packet) state() uint32 {
 	return stateNew
 }
 
-// inStates models "--ctstate" of iptables.
+// inStates returns a condition that evaluates the iptables match "--ctstate" for a packet.
 func inStates(negated bool, mask uint32) func(Packet) match {
 	return func(p Packet) match {
 		switch {
@@ -131,8 +131,8 @@ func inStates(negated bool, mask uint32) func(Packet) match {
 	}
 }
 
-// serviceMark returns netstate.ServiceMark if the packet has that bit, and zero otherwise. The other bits of the packet
-// mark are unknown, because any program may set them.
+// serviceMark returns the packet's mark, masked with netstate.ServiceMark. The mark's other bits are unknown, because
+// any program may set them.
 func (p Packet) serviceMark() uint32 {
 	if p.Service {
 		return netstate.ServiceMark
@@ -140,7 +140,7 @@ func (p Packet) serviceMark() uint32 {
 	return 0
 }
 
-// hasMark models "--mark" of iptables.
+// hasMark returns a condition that evaluates the iptables match "--mark" for a packet.
 func hasMark(negated bool, value, mask uint32) func(Packet) match {
 	return func(p Packet) match {
 		if !p.traced || mask != netstate.ServiceMark {
@@ -232,8 +232,8 @@ func (e *evaluation) chain(name string) (out Verdict) {
 	return out | returned
 }
 
-// apply returns the possible outcomes of one rule for the packet. The final result is true if no later rule sees the
-// packet.
+// apply returns the possible outcomes of one rule for the packet. It also reports whether the rule certainly ends the
+// evaluation, in which case no later rule sees the packet.
 func (e *evaluation) apply(chain string, r rule) (v Verdict, final bool) {
 	m := always
 	for _, condition := range r.conditions {
@@ -259,7 +259,7 @@ func (e *evaluation) apply(chain string, r rule) (v Verdict, final bool) {
 	return v, final && m == always
 }
 
-// Beside reports whether the table that holds c also has a chain with the given name, and that chain is in use.
+// Beside reports whether a chain with the given name is among the chains that were read from the same table as c.
 func (c Chain) Beside(name string) bool {
 	_, has := c.rules[name]
 	return has
@@ -268,8 +268,8 @@ func (c Chain) Beside(name string) bool {
 // Handle returns the nftables handle of the rule at an index.
 func (c Chain) Handle(index int) uint64 { return c.rules[c.Name][index].handle }
 
-// Blocker returns the index of the chain's first rule that may drop the packet, or that returns and so leaves the
-// packet to the chain's policy. The result is -1 if there is no such rule.
+// Blocker returns the index of the first rule in the chain that may block the packet, or -1 if there is none. Such a
+// rule either may drop the packet, or has a RETURN verdict that leaves the packet to the chain's policy.
 func (c Chain) Blocker(p Packet) int {
 	for i, r := range c.rules[c.Name] {
 		if v, _ := c.evaluation(p).apply(c.Name, r); v&Dropped != 0 || v == returned {

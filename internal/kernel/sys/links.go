@@ -5,7 +5,7 @@ import (
 	"net/netip"
 )
 
-// Links reads links that other programs have created.
+// Links provides information about network interfaces that other programs have created.
 type Links interface {
 	// Exits returns the interfaces that connect a container's namespace to the outside. It maps each name to the
 	// interface's veth peer on the host, or to "" if there is none.

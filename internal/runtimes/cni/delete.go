@@ -59,9 +59,9 @@ func joined(errs []error) error {
 	return err
 }
 
-// collect implements GC. It deletes the attachments that are not in valid, then networks without endpoints, then kernel
-// objects that libnetwork created but has no record of. It continues after errors, and leaves a daemon's other networks
-// and containers alone.
+// collect implements the CNI command GC. It first deletes the attachments that are missing from the "valid" set. Then it
+// deletes networks without endpoints, and kernel objects that libnetwork created but has no record of. It continues
+// after errors. If the plugin uses a daemon, the daemon's other networks and containers are left alone.
 func (b *backend) collect(ctx context.Context, valid map[key]bool) error {
 	found, err := b.listEndpoints(ctx, labelContainer)
 	if err != nil {
@@ -102,7 +102,8 @@ func removeInvalid(attachments []key, valid map[key]bool, remove func(key) error
 	return errs
 }
 
-// forgetDead deletes the sandboxes of this plugin's containers whose network namespace is gone. It implements keeper.
+// forgetDead implements the keeper interface. It deletes each sandbox that this plugin created and whose network
+// namespace no longer exists.
 func (b *backend) forgetDead(ctx context.Context) error {
 	all, err := b.listSandboxes(ctx, nil)
 	if err != nil {

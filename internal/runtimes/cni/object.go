@@ -13,9 +13,9 @@ import (
 	"github.com/containernetworking/cni/pkg/types"
 )
 
-// object is a JSON object whose members are consumed one by one. Any left at the end are rejected rather than ignored.
-// As in the reference plugins, which decode into Go structs, keys are case-insensitive and a null member counts as
-// absent.
+// object is a JSON object whose members are consumed one by one. A member that is never consumed is reported as an
+// error. Keys are case-insensitive, and a null member counts as absent. This matches the CNI reference plugins, which
+// decode into Go structs.
 type object struct {
 	path    string // the object's path in the configuration, ending in a dot; empty at the top
 	members map[string]json.RawMessage
@@ -124,8 +124,9 @@ func (o *object) refuse(key string, value any, why string) {
 	o.errs = append(o.errs, unsupported(o.path+key, value, why))
 }
 
-// only consumes a member for a setting that this plugin supports with just a few fixed values. If the member is present
-// and has none of the given values, it records an error. The why parameter is the explanation for that error.
+// only is the validator for a setting that this plugin supports with just the given values. It consumes the JSON member
+// with the given key, and records an error if the member has any other value. The "why" parameter is the explanation in
+// that error. A missing member is accepted.
 func (o *object) only(key string, why string, values ...any) {
 	var value any
 	if o.take(key, &value) && !slices.Contains(values, value) {

@@ -62,15 +62,16 @@ func (o *object) decodeSubnet(text json.RawMessage) []subnet {
 	return []subnet{s}
 }
 
-// check records an error if a subnet is not a valid masked prefix. The library validates the other fields.
+// check records an error unless s.Subnet is a valid CIDR prefix without host bits. The engine validates the other fields
+// of s later.
 func (o *object) check(key string, s subnet) {
 	if p, err := netip.ParsePrefix(s.Subnet); err != nil || p != p.Masked() {
 		o.errs = append(o.errs, invalid("key %q with value %q: want a subnet such as 10.20.0.0/16", o.path+key, s.Subnet))
 	}
 }
 
-// decodeIPAM reads an "ipam" block in the format of the host-local plugin. This plugin always manages addresses itself,
-// so it accepts only settings that it can honour.
+// decodeIPAM reads an "ipam" block in the format of the CNI host-local plugin. dnet-cni never calls host-local, and
+// allocates the addresses itself. So decodeIPAM rejects the settings that dnet-cni cannot honour.
 func (c *configuration) decodeIPAM(o *object) []subnet {
 	block := o.child("ipam")
 	var kind string
@@ -92,7 +93,8 @@ func (c *configuration) decodeIPAM(o *object) []subnet {
 	return out
 }
 
-// rangeSets reads host-local's range sets. Each set provides one address, so there may be at most one per family.
+// rangeSets parses address range sets in the format of the CNI host-local plugin. A container gets one address from each
+// set, so there may be at most one set per IP family.
 func (o *object) rangeSets(key string, sets [][]json.RawMessage) []subnet {
 	var out []subnet
 	families := make(map[bool]bool)

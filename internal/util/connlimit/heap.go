@@ -1,6 +1,6 @@
 package connlimit
 
-// byUse is a container/heap of levels, with the one that holds the most slots first.
+// byUse is a max-heap of [Level] values, ordered by the number of connection slots in use. It implements heap.Interface.
 type byUse []*Level
 
 // Len implements heap.Interface.

@@ -9,14 +9,14 @@ type Intervals struct {
 	// Heartbeat is how often a host writes a heartbeat to the cluster store. A host skips these writes while its
 	// liveness probes already tell the other hosts that it is up.
 	Heartbeat time.Duration
-	// Overdue is the maximum age of another host's last heartbeat. If the heartbeat is older, and the host does not
-	// answer liveness probes, this host pings it.
+	// Overdue is the age at which another host's last heartbeat counts as late. If a host's heartbeat is late and the
+	// host does not answer liveness probes, we start to ping the host.
 	Overdue time.Duration
 	// Probe is how often liveness probes are sent to hosts that run service backends.
 	Probe time.Duration
 	// Misses is the number of consecutive unanswered probes after which a host is considered down.
 	Misses int
-	// Quorum is how often the cluster store is read to check that it is available.
+	// Quorum is the interval between the reads that check whether the cluster store is available.
 	Quorum time.Duration
 	// Members is how often the cluster store's member list is read. MembersChanging is the shorter interval used while
 	// the membership is changing.

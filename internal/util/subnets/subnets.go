@@ -1,5 +1,5 @@
-// Package subnets checks whether a network can use a subnet. It cannot if the subnet contains special-purpose
-// addresses, or if the host reaches it through another link.
+// Package subnets checks whether a subnet is usable for a container network. A subnet is unusable if it contains
+// special-purpose addresses, or if the host already has a route to it through another link.
 package subnets
 
 import (

@@ -11,9 +11,8 @@ import (
 // refusalTime is the timeout for telling a client that the connection limit is reached.
 const refusalTime = 100 * time.Millisecond
 
-// clientsPart divides the process's file descriptor limit to give the maximum number of API connections. Half of all
-// descriptors are reserved for published ports. The descriptors used by neither the API nor published ports are left
-// for containers.
+// clientsPart caps the number of API connections at 1/clientsPart of the process's file descriptor limit. Half of all
+// descriptors are reserved for published ports. The rest are left for containers.
 const clientsPart = 8
 
 // mostClients returns the limit on concurrent API connections.

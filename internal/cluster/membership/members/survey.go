@@ -19,8 +19,9 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// ListMethod is the gRPC method of dnet-store that lists the etcd members. It uses the request and response types of
-// etcd's MemberList, but workers may call it. Releases that do not enforce roles do not have it.
+// ListMethod is the gRPC method of dnet-store that lists the etcd members. It has the same request and response types as
+// etcd's MemberList. Unlike MemberList, it is open to hosts with the worker role. Older releases, which do not enforce
+// roles, lack the method.
 const ListMethod = "/dnet.Store/Members"
 
 // answer is one etcd member's result in askEach.
@@ -103,8 +104,8 @@ func Enforced(ctx context.Context, stores []netip.AddrPort, access membership.Ac
 	return silent
 }
 
-// Survey returns the health of each etcd member that the host knows. It needs no quorum. A worker only learns which
-// members have quorum.
+// Survey returns the health of each etcd member that the host knows. Survey works even if etcd has lost quorum. On a
+// host with the worker role, the result says only whether each member can reach a quorum.
 func Survey(ctx context.Context, host *membership.Host, access membership.Access) (out []membership.MemberHealth) {
 	ask := func(ctx context.Context, conn *grpc.ClientConn) (*pb.StatusResponse, error) {
 		if host.Worker {

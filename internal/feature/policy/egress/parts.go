@@ -29,8 +29,8 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) (out []netstate.Part, _ erro
 	}
 	targets := c.EgressTargets(v)
 	for _, id := range targets {
-		// Add the rules that allow remote containers as destinations. Skip the networks that are in the change itself,
-		// because package overlay adds these rules for them.
+		// Add the rules that allow remote containers as destinations. Skip a network whose own record is part of this
+		// change, because package overlay adds the rules for such a network.
 		if n, forwarding := v.Network(id), v.Forwarding(id); forwarding != nil && !slices.Contains(c.NetworkIDs(), id) {
 			add(n.Owner(), Elsewhere(v, n, forwarding.Endpoints))
 		}
@@ -115,8 +115,9 @@ func inForce(c cnm.Confinement) []cnm.EgressPolicy {
 	return c.Policies[:min(len(c.Policies), netstate.MostPolicies)]
 }
 
-// sourceCheck returns anti-spoofing rules for Docker's gateway port, like those the drivers add for our own ports.
-// Without them, a container could spoof a neighbour's address and use that neighbour's open connections.
+// sourceCheck returns anti-spoofing rules for a container's port on Docker's gateway bridge. Our drivers add similar
+// rules for ports on our own bridges. Without the rules, a container could spoof a neighbour's address and use that
+// neighbour's open connections.
 func sourceCheck(uplink cnm.Uplink, members []*cnm.Endpoint) []netstate.Intent {
 	if uplink.Gateway == "" || uplink.MAC.IsZero() {
 		return nil
@@ -142,8 +143,8 @@ func (f *Feature) resolving(sb *cnm.Sandbox, p port) (out []netstate.Intent) {
 	return out
 }
 
-// ofNetwork returns the firewall rules for the mode (enforce or audit) and the allowed subnets of each egress policy in
-// a network.
+// ofNetwork returns the firewall rules for a network's egress policies. For each policy, one rule sets the mode (enforce
+// or audit), and further rules allow the policy's subnets.
 func ofNetwork(n *cnm.Network) (out []netstate.Intent) {
 	for _, p := range n.Policies {
 		if p.Egress == nil {
@@ -241,8 +242,8 @@ func (c peer) reachable(policies []cnm.EgressPolicy, addresses []netip.Addr) (ou
 	return out
 }
 
-// Elsewhere returns the firewall rules that allow a network's containers on other hosts as destinations in egress
-// policies.
+// Elsewhere returns the firewall rules that allow egress traffic to the containers of network n that run on other hosts.
+// It covers the containers that an egress policy lists as destinations.
 func Elsewhere(v *cnm.View, n *cnm.Network, places map[string]*cluster.Place) (out []netstate.Intent) {
 	policies := v.EgressPoliciesInto(n)
 	if len(policies) == 0 {
@@ -262,8 +263,8 @@ func Elsewhere(v *cnm.View, n *cnm.Network, places map[string]*cluster.Place) (o
 	return out
 }
 
-// backendNames returns the aliases and service names of a container on another host, including services that currently
-// send it no new connections.
+// backendNames returns the aliases and service names of a container on another host. A service's name is included even
+// if the container currently gets no new connections from that service.
 func backendNames(p *cluster.Place) []string {
 	names := slices.DeleteFunc(slices.Clone(p.Names), func(name string) bool { return name == p.Name || name == cnm.NameOfContainer(p.Container) })
 	return slices.AppendSeq(append(names, p.MemberOf), maps.Keys(p.Withheld))

@@ -12,7 +12,7 @@ import (
 const (
 	// repeatTime is the time window within which packets with the same addresses and ports count as one connection.
 	repeatTime = 10 * time.Second
-	// mostRepeats limits the number of connections remembered to detect repeats.
+	// mostRepeats is the maximum number of recent connections that are remembered in order to avoid counting one twice.
 	mostRepeats = 1 << 12
 )
 
@@ -61,7 +61,7 @@ func (f *Feature) deliver(packets []netstate.LoggedPacket, lost uint64) {
 	}
 }
 
-// sighting is a logged packet, together with the local container whose port or policies logged it.
+// sighting is a packet that the firewall logged, together with the local container on whose behalf it was logged.
 type sighting struct {
 	Flow
 	at attachment
@@ -70,8 +70,8 @@ type sighting struct {
 	// routed is true if the packet comes from or goes to the host's IP stack, instead of passing between two bridge
 	// ports.
 	routed bool
-	// uncounted is true if none of the kernel's per-policy counters has counted this packet, as for DNS lookups and
-	// published ports.
+	// uncounted is true if the kernel's per-policy counters do not include this packet. Examples are DNS lookups and
+	// packets for published ports.
 	uncounted bool
 }
 
@@ -114,7 +114,8 @@ func (f *Feature) count(s sighting, now time.Time) {
 	}
 }
 
-// sight identifies both ends of a logged packet, and its verdict.
+// sight converts a packet from the firewall's log to a sighting, by identifying its sender, its receiver and the
+// firewall's verdict.
 func (f *Feature) sight(p netstate.LoggedPacket) (s sighting, found bool) {
 	s.Protocol, s.Port, s.routed = p.Protocol, p.To.Port(), p.In == "" || p.Out == ""
 	switch p.Reason {
@@ -150,7 +151,7 @@ func (f *Feature) sight(p netstate.LoggedPacket) (s sighting, found bool) {
 	}
 	s.From, s.To = d.peer(s.at, from), d.peer(s.at, to)
 	s.From.Service = ""
-	// Ignore the packet unless it is addressed to this container: a bridge floods frames for an unknown MAC address to
-	// all ports.
+	// A bridge floods frames for an unknown MAC address to all ports. So ignore the packet unless its destination is the
+	// container for which it was logged (s.at).
 	return s, s.To.Container == s.at.Container || s.To.Container != nil && s.To.Container.ID == s.at.ID
 }

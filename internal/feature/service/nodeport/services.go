@@ -15,7 +15,7 @@ type service struct {
 	network *cnm.Network
 	name    string
 	ports   []cnm.PortBinding
-	// hosts names the hosts that publish the ports. Empty means all.
+	// hosts lists the names of the hosts on which the service's ports are published. Empty means all hosts.
 	hosts   []string
 	members []member
 	// withheld lists the backends that get no new connections but keep their existing ones.

@@ -14,8 +14,8 @@ const (
 	tunnelsVersion = 1
 )
 
-// LoadTunnels reads the stored ingress tunnels into this host's own record (cnm.Self). Connections through them
-// continue while the daemon is stopped.
+// LoadTunnels restores the list of ingress tunnels from the local store into this host's own record (cnm.Self). The list
+// is stored because the tunnels keep carrying connections while the daemon is stopped.
 func (f *Feature) LoadTunnels(ctx context.Context, disk cnm.Store) {
 	var tunnels []cnm.IngressTunnel
 	err := disk.View(ctx, func(tx cnm.Tx) error {
