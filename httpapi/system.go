@@ -84,7 +84,8 @@ type RepairProgress struct {
 
 // Difference is a mismatch between the kernel state and the daemon's stored records.
 type Difference struct {
-	// Subject names the affected object, such as `network "web"`, or a kernel object without a record.
+	// Subject names the affected object, such as `network "web"`. It may also name a leftover kernel object for which
+	// the daemon has no record.
 	Subject string `json:"subject"`
 	// Changes describes each kernel change that the repair needs.
 	Changes []string `json:"changes"`
@@ -145,10 +146,10 @@ const (
 	OutcomeUnheard = "unheard"
 	// OutcomeDropped means that the packet does not reach its destination.
 	OutcomeDropped = "dropped"
-	// OutcomeUnknown means that the daemon cannot predict the result. One cause is a name that only upstream DNS
-	// servers could resolve, because the trace does not query them. The other is that the packet passes through
-	// something that the daemon does not model, such as another program's NAT or proxy, or a rule that it cannot
-	// evaluate. The step whose text begins with "cannot tell" names the cause.
+	// OutcomeUnknown means that the daemon cannot predict the result. The step whose text begins with "cannot tell"
+	// gives the cause. The destination may be a name that only upstream DNS servers can resolve; the trace does not
+	// query them. Or the packet may pass through something that the daemon does not model, such as another program's
+	// NAT or proxy, or a rule that the daemon cannot evaluate.
 	OutcomeUnknown = "unknown"
 )
 

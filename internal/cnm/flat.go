@@ -5,9 +5,12 @@ package cnm
 type FlatNamespace struct {
 	// Key and Identity are Namespace.Path and Namespace.Identity.
 	Key, Identity string
-	// These flags are derived from Namespace.Kind. The flags Host and Handover are true for the kinds HostNamespace and
-	// Handover respectively. The flag Foreign is true for the kind Given. The flag External is true for the kinds
-	// Awaited and Bound. The flag Ready is true for every kind except Awaited.
+	// These flags are derived from Namespace.Kind:
+	//   - Host is true if the kind is HostNamespace.
+	//   - Handover is true if the kind is Handover.
+	//   - Foreign is true if the kind is Given.
+	//   - External is true if the kind is Awaited or Bound.
+	//   - Ready is true unless the kind is Awaited.
 	Host, Handover, Foreign, External, Ready bool
 }
 

@@ -17,8 +17,9 @@ type ImageLabels struct {
 	Distrusted bool `json:"distrusted,omitempty"`
 }
 
-// distrustedPrefix is prepended to the keys of labels that come from an untrusted image, so that such labels never make
-// a container an allowed source or destination of a policy, on any host. No runtime can report a label with this prefix.
+// distrustedPrefix is prepended to the keys of labels that come from an untrusted image. The prefix keeps such labels
+// from matching a policy's allowed sources or destinations, on any host. A container runtime cannot report a label that
+// already has this prefix.
 const distrustedPrefix = "dnet.image."
 
 // key returns the key under which policies see a label: with distrustedPrefix if the label is distrusted.
@@ -29,8 +30,8 @@ func (i ImageLabels) key(label string) string {
 	return label
 }
 
-// withImageLabels returns the labels with each untrusted image label (one with distrustedPrefix) also added under its
-// original key, unless that key is already set.
+// withImageLabels returns a container's labels as if its image were trusted. For each key that starts with
+// distrustedPrefix, the result also has that label without the prefix. An existing label is never overwritten.
 func withImageLabels(labels map[string]string) map[string]string {
 	var out map[string]string
 	for key, value := range labels {
@@ -49,9 +50,11 @@ func withImageLabels(labels map[string]string) map[string]string {
 	return out
 }
 
-// AppliesTo reports whether policy p of network n selects a container with these labels. If p matches only through a
-// label from an untrusted image, it applies only if no other policy of the same direction (ingress or egress) matches
-// the trusted labels. An image can thus restrict its container, but never give it more access.
+// AppliesTo reports whether policy p of network n selects a container with the given labels.
+//
+// Labels from an untrusted image are only a fallback. They are ignored if an enforced policy of the same direction
+// (ingress or egress) matches the container's trusted labels. An image can thus restrict its container, but never give
+// the container more access.
 func AppliesTo(n *Network, p *Policy, labels map[string]string) bool {
 	if Selected(p.To, labels) {
 		return true
@@ -61,8 +64,8 @@ func AppliesTo(n *Network, p *Policy, labels map[string]string) bool {
 	})
 }
 
-// selectsNone reports whether a policy's selector matches none of the containers, even counting the labels that come
-// from untrusted images.
+// selectsNone reports whether the label selector "to" matches none of the containers. Labels from untrusted images are
+// included in the comparison.
 func selectsNone(to map[string]string, containers []map[string]string) bool {
 	return !slices.ContainsFunc(containers, func(has map[string]string) bool { return Selected(to, withImageLabels(has)) })
 }

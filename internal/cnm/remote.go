@@ -37,7 +37,8 @@ type Remote struct {
 	// Other hosts use it to acknowledge the records that they have seen. It is zero for endpoints learned through
 	// gossip.
 	Published int64 `json:"published,omitzero"`
-	// Service is true if the endpoint is a service. Its backends are the endpoints that have its name in Names.
+	// Service is true if this record describes a service rather than a container. The service's backends are the
+	// endpoints whose Names field includes the service's name.
 	Service bool `json:"service,omitempty"`
 	// IngressPorts are the ports that all hosts publish for a service. That service is this endpoint if Service is true,
 	// and otherwise the one named by MemberOf.
@@ -54,8 +55,8 @@ type Remote struct {
 	Withheld map[string]string `json:"withheld,omitempty"`
 	// Ended is true once a drain is over and the backend's open service connections must be closed.
 	Ended bool `json:"ended,omitempty"`
-	// Backend is true if the endpoint has aliases or a service, so other hosts must detect a failure of its host
-	// quickly.
+	// Backend is true if the endpoint has aliases or belongs to a service. Other hosts must then detect quickly when
+	// the endpoint's host fails.
 	Backend bool `json:"backend,omitempty"`
 	// Rights is a hash of the names and labels by which policies and services match the endpoint; see [RightsOf].
 	Rights string `json:"rights,omitempty"`
@@ -63,8 +64,8 @@ type Remote struct {
 	Declared Declaration `json:"declared,omitzero"`
 	// HostAccess is true if the endpoint connects a host's own processes to the network. It is deleted with the network.
 	HostAccess bool `json:"hostAccess,omitempty"`
-	// HandedOver is true if another host has transferred this service to the host Node, which may not have created its
-	// local record yet.
+	// HandedOver is true if this service was transferred from another host to the host named in the Node field. The
+	// receiving host may not have created its local record of the service yet.
 	HandedOver bool `json:"handedOver,omitempty"`
 }
 

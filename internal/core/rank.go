@@ -60,7 +60,7 @@ func Gateway4(ep *cnm.Endpoint) netip.Addr { return ep.Gateway4 }
 // Gateway6 returns an endpoint's IPv6 gateway, for use with FirstWith.
 func Gateway6(ep *cnm.Endpoint) netip.Addr { return ep.Gateway6 }
 
-// FirstWith returns the first endpoint that has a gateway, or nil.
+// FirstWith returns the first endpoint for which the gateway callback returns a valid address, or nil if there is none.
 func FirstWith(ranked []*cnm.Endpoint, gateway func(*cnm.Endpoint) netip.Addr) *cnm.Endpoint {
 	for _, ep := range ranked {
 		if gateway(ep).IsValid() {

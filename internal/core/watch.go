@@ -31,8 +31,9 @@ const (
 	lastConflictPause = 100 * time.Millisecond
 )
 
-// Watch starts watching for other programs' changes to the kernel, and queues their repair until ctx is done. It returns
-// as soon as the watches are set up. The run function must start its argument in a goroutine.
+// Watch repairs the changes that other programs make to our kernel state, in the background, until ctx is done. It
+// returns as soon as the watches are set up. The "run" callback is given a function, and must start that function in a
+// new goroutine.
 func (c *Core) Watch(ctx context.Context, run func(func(context.Context))) {
 	run(c.pollKept)
 	c.Queue.Handle(KindFirewall, c.restoreFirewall)
@@ -100,9 +101,9 @@ func (c *Core) restoreLinks(ctx context.Context, owners []string, pauses map[str
 	}
 }
 
-// retryLinks requeues a link repair that could not run because another operation held the lock. The first retry, for
-// which r is nil, is queued at once. Later retries use exponential backoff. The result is the r to pass to the next
-// call.
+// retryLinks requeues a link repair that could not run because another operation held the lock. The first retry is
+// queued at once, and later retries use exponential backoff. The parameter r is the backoff state that the previous
+// call returned, or nil for the first retry.
 func (c *Core) retryLinks(owner string, r *retry) *retry {
 	if r == nil {
 		c.Queue.Add(kindLinks, owner)
@@ -128,7 +129,8 @@ func (p *pause) left() time.Duration {
 	return max(0, time.Until(p.until))
 }
 
-// next returns the backoff after another loss. There is no delay after the first loss.
+// next returns the backoff state to use after the links have disappeared again. The first disappearance is repaired
+// without delay.
 func (p *pause) next() *pause {
 	if p == nil || time.Since(p.until) > lastPause {
 		return &pause{time.Now(), backoff.Backoff{First: firstPause, Max: lastPause}}
@@ -138,8 +140,8 @@ func (p *pause) next() *pause {
 }
 
 // RestoreOwner repairs the kernel objects that have the given owner tag, such as "network/ID". It reports whether any
-// of them differed from the desired state. An empty tag selects all networks. That case exists because the kernel's
-// notification of a deleted address does not identify the address's owner.
+// of them differed from the desired state. An empty tag repairs all networks. The tag is empty after an IP address was
+// deleted, because the kernel's notification does not identify the address's owner.
 func (c *Core) RestoreOwner(ctx context.Context, owner string) (restored bool, err error) {
 	v := c.View()
 	var networks []*cnm.Network

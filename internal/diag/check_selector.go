@@ -6,7 +6,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// unmatchedSelectors describes the selectors of policies that match no container on any host.
+// unmatchedSelectors returns the warnings about all policies, such as that a label selector matches no container on any
+// host.
 func unmatchedSelectors(e *engine.Engine) (out []cnm.Warning) {
 	v := e.View()
 	for _, n := range v.Networks() {

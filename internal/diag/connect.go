@@ -32,9 +32,9 @@ type connections struct {
 	Lost int `json:"lost,omitempty"`
 }
 
-// connect opens test TCP connections to the given ports of the address "to", and returns the results by port. It skips
-// a port unless a service with ready backends is published there. It sends no data. The source parameter is the client
-// address against which policies are checked, or the zero Addr if that address is unknown.
+// connect opens test TCP connections to the given ports of the address "to", and returns the results by port. It tests
+// only ports at which a service with ready backends is published, and sends no data. The source parameter is the client
+// address against which policies are checked; it is the zero Addr if unknown.
 func connect(ctx context.Context, e engine.Inside, source, to netip.Addr, ports []uint16) []connections {
 	ctx, cancel := context.WithTimeout(ctx, connectTime)
 	defer cancel()

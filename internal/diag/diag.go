@@ -26,8 +26,8 @@ type Options struct {
 	// Settings holds the program's settings, to be included in the support bundle. It must be encodable as JSON. The
 	// bundle hides values whose names suggest a secret.
 	Settings any
-	// Bus is the address of the D-Bus on which to look for firewalld. Empty means the system bus. That default applies
-	// only if the engine manages the network namespace in which this process runs.
+	// Bus is the address of the D-Bus on which to look for firewalld. If Bus is empty, the system bus is used, but only
+	// if the engine manages the network namespace in which this process runs.
 	Bus string
 	// ResolvConf is the path of the host's resolv.conf; empty means /etc/resolv.conf.
 	ResolvConf string

@@ -67,12 +67,12 @@ func (w *walk) mayResolve(name string) bool {
 	return true
 }
 
-// refuse records that no egress policy allows the packet. It returns true if the packet passes anyway, because the
-// policies are in audit mode.
+// refuse adds a trace step for a packet that no egress policy allows. It returns true if the packet passes anyway,
+// because the policies are in audit mode.
 //
-// If the packet is dropped, refuse suggests a command that creates a policy to allow it. The command copies the network
-// and selector of an existing policy: the first for which the nameFor callback returns good, or else the first of all.
-// The callback also returns the destination to put in the command.
+// For a dropped packet, refuse suggests a command that creates a policy to allow the packet. The command copies its
+// network and selector from an existing policy. For each policy, the nameFor callback returns the destination to put in
+// the command, and whether the policy is a good one to copy. The first good policy is used, or else the first policy.
 func (w *walk) refuse(v cnm.EgressVerdict, what string, nameFor func(cnm.EgressPolicy) (destination string, good bool)) bool {
 	if len(v.Policies) == 0 {
 		w.drop(w.place(), "it connects nowhere until its runtime reports its labels", "", "if this persists, find the cause: dnet doctor")

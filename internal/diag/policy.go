@@ -46,9 +46,9 @@ func (w *walk) permitted(ep *cnm.Endpoint, from sender) bool {
 	return w.allowedBy(selecting, ep, from) && (slices.Equal(inherited, selecting) || w.allowedBy(inherited, ep, client))
 }
 
-// inherit handles a port binding b that was published for a whole container rather than for one endpoint. The policies
-// of the container's other networks also apply to such a port, so inherit stores the container's endpoints on those
-// networks in w.inherited. It does nothing for any other binding, or if b is nil.
+// inherit records which additional policies apply to a published port. A port that was published for a whole container
+// is subject to the policies of all the container's networks. For such a binding, inherit stores the container's other
+// endpoints in w.inherited. It does nothing if b is nil or was published for a single endpoint.
 func (w *walk) inherit(b *cnm.PortBinding, entry *cnm.Endpoint) {
 	if b != nil && b.Sandbox {
 		w.inherited = cnm.InheritedFrom(w.members[entry.SandboxID], entry)

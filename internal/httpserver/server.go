@@ -86,8 +86,8 @@ type Server struct {
 	connecting keylock.Locks
 	// declaring serializes the "dnet apply" requests that apply a declaration under the same name.
 	declaring keylock.Locks
-	// confirming wakes the goroutine that rolls back unconfirmed "dnet apply" requests (GoBack), when a pending
-	// confirmation has changed. The channel has a buffer of one.
+	// confirming wakes the GoBack goroutine, which rolls back "dnet apply" requests that are not confirmed in time. It
+	// is signalled whenever the pending confirmations change, and has a buffer of one.
 	confirming chan struct{}
 	// repairs is the engine's Repair method, which makes the kernel match the records.
 	repairs func(context.Context, engine.RepairOptions) ([]engine.Difference, error)
@@ -99,8 +99,8 @@ type Server struct {
 	first []string
 	// writeTime is the timeout for each write of a response.
 	writeTime time.Duration
-	// private is true if the server runs inside a program that shares its records with no other program. Network names
-	// that are reserved on command lines, such as "container:web", are then allowed.
+	// private is true if the server is embedded in a program that is the only user of the engine's records. A private
+	// server accepts network names that the command line reserves, such as "container:web".
 	private bool
 }
 
@@ -133,8 +133,8 @@ func (s *Server) Close() error {
 // handler.
 func (s *Server) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	defer func() {
-		// Log panics here as errors. net/http would log them too, but its log is set to debug level, to keep clients
-		// from flooding it.
+		// Log a handler's panic at error level. net/http would log the panic too, but we log net/http's messages at
+		// debug level, to keep clients from flooding the log.
 		if cause := recover(); cause != nil {
 			if cause != http.ErrAbortHandler { //nolint:errorlint // net/http compares it so
 				s.Log.Error("a request handler panicked; please report this bug", "path", req.URL.Path, "panic", cause, "stack", string(debug.Stack()))

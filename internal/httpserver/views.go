@@ -126,8 +126,9 @@ func (s *Server) endpointView(e *engine.Endpoint) httpapi.Endpoint {
 		out.Routes = append(out.Routes, httpapi.Route(route))
 	}
 	ports := e.Published
-	// If no ports are published yet, show the requested ports instead. The exception is an overlay endpoint that is in
-	// a sandbox: its ports are shown on the endpoint that provides the container's default route.
+	// If the endpoint has no published ports yet, show its requested ports instead. Do not do so for an overlay
+	// endpoint that is in a sandbox, because those ports are already shown on the endpoint with the container's default
+	// route.
 	if n := v.Network(e.NetworkID); ports == nil && (e.SandboxID == "" || n == nil || n.Driver != "overlay") {
 		ports = e.PortBindings
 	}

@@ -108,8 +108,9 @@ func (f electionFrames) solicitation(to netstate.MAC, destination [16]byte, tag 
 	return slices.Concat(to[:], f.mac[:], header, source[:], destination[:], icmp)
 }
 
-// announcement returns a gratuitous ARP or neighbour advertisement that maps the floating address to mac. The frame's
-// Ethernet source is always this host's own MAC address. Otherwise switches would learn mac on the wrong port.
+// announcement returns a gratuitous ARP or neighbour advertisement that maps the floating address to the given MAC
+// address. The frame's Ethernet source is always this host's own MAC address. The announced address may belong to
+// another host, and switches must not learn it on this host's port.
 func (f electionFrames) announcement(mac netstate.MAC) []byte {
 	build := neighborAdvertisement
 	if f.address.Is4() {

@@ -65,7 +65,8 @@ func noFeature(feature Feature) error {
 	return fmt.Errorf("this kernel has no %s", feature)
 }
 
-// RequireOf returns an Unsupported error for the first of the given features that list reports as absent, or nil.
+// RequireOf checks that the given features are present, according to the statuses in the "list" parameter. It returns
+// an Unsupported error for the first feature that is absent.
 func RequireOf(list []FeatureStatus, features ...Feature) error {
 	for _, wanted := range features {
 		for _, f := range list {

@@ -186,9 +186,10 @@ func channeled(c netstate.Change) bool {
 	return ok && i.Channeled && c.Verb == netstate.Add
 }
 
-// zoneFor returns the firewalld zone to update for the changes, or nil if there is none. To save time, a short-lived
-// process (options.Brief) connects to firewalld and reads the firewall only when it adds or removes a network. No other
-// change affects the zone, or creates or deletes our firewall table.
+// zoneFor returns the firewalld zone to update for the changes, or nil if there is none.
+//
+// To save time, a short-lived process (options.Brief) connects to firewalld and reads the firewall only if the changes
+// add or remove a network. Only such changes affect the zone, or create or delete our firewall table.
 func (f *firewall) zoneFor(ctx context.Context, filter filter, changes netstate.Changes) (*zone, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -303,7 +304,7 @@ func (f *firewall) close() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.filter != nil {
-		// Closing an idle socket returns no error of interest.
+		// Ignore the error: the socket is idle, so no data can be lost.
 		_ = f.filter.Close()
 	}
 	f.zone.close()

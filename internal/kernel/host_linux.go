@@ -31,7 +31,8 @@ type host struct {
 	log          *slog.Logger
 	// wireGuard configures the host's WireGuard links. It is nil in a binary built without encryption.
 	wireGuard WireGuard
-	// openWireGuard returns a WireGuard for any namespace. It is nil in a binary built without encryption.
+	// openWireGuard opens a client that configures the WireGuard links in a given network namespace. The field is nil
+	// in a binary built without encryption.
 	openWireGuard OpenWireGuard
 	// ctx is cancelled when the host is closed.
 	ctx    context.Context
@@ -101,8 +102,9 @@ func Open(options Options) (Host, error) {
 	return h, nil
 }
 
-// space returns the named namespace, which the caller must release. It opens the namespace on first use, and again if
-// the path now refers to a different one. It returns NotFound if there is none.
+// space returns the network namespace at the given path, or the host's namespace for "". The caller must release the
+// result. Open namespaces are cached, and reopened if the path now refers to a different namespace. space returns
+// NotFound if the path does not exist.
 func (h *host) space(name string) (*openNamespace, error) {
 	path := name
 	if name == "" {
@@ -167,7 +169,7 @@ func (h *host) keep(s *openNamespace) (*openNamespace, error) {
 	return s, nil
 }
 
-// forget drops the host's reference to a namespace, which is closed once it is unused.
+// forget removes a namespace from the cache of open namespaces. The namespace is closed once its last user releases it.
 func (h *host) forget(name string) {
 	h.mu.Lock()
 	s := h.open[name]

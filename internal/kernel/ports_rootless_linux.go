@@ -17,12 +17,16 @@ import (
 // socketCall is a function like socket(2), which may create the socket in another namespace.
 type socketCall func(family, kind, protocol int) (int, error)
 
-// pastaRelease is how long pasta may keep a port bound after its listener has closed. It checks only once a second.
+// pastaRelease is how long pasta, the rootless port forwarder, may keep a host port bound after the daemon has closed
+// its listener. pasta checks for closed listeners only once a second.
 const pastaRelease = 3 * time.Second
 
-// bindRootless binds a published port for a rootless daemon. A TCP port on the wildcard address is bound in the
-// daemon's own namespace, once it is known to be free on the machine: pasta then forwards it from all of the machine's
-// addresses, and keeps the client's address. All other ports are bound directly in the machine's namespace.
+// bindRootless binds a published port for a rootless daemon, which runs in a network namespace of its own. Most ports
+// are bound in the machine's real namespace.
+//
+// A TCP port on the wildcard address is the exception. After a check that the port is free in the real namespace, it is
+// bound in the daemon's namespace. pasta then forwards the port from all of the machine's addresses, and preserves the
+// client's address.
 func bindRootless(ctx context.Context, protocol netstate.Protocol, address netip.AddrPort, admit bool) (*os.File, error) {
 	if protocol == netstate.SCTP {
 		return nil, unix.EPROTONOSUPPORT
@@ -51,7 +55,8 @@ func bindRootless(ctx context.Context, protocol netstate.Protocol, address netip
 	return whenReleased(unix.Socket)
 }
 
-// isMachineResolver reports whether a rootless daemon must leave its namespace to reach a name server.
+// isMachineResolver reports whether the daemon is rootless and the given address is a DNS server on loopback. Such a
+// server is reachable only from the machine's real network namespace, not from the daemon's own.
 func isMachineResolver(to netip.AddrPort) bool {
 	return to.Port() == 53 && to.Addr().IsLoopback() && rootless.Active()
 }

@@ -136,8 +136,9 @@ type removals struct {
 }
 
 const (
-	// manyRemovals is the number of tracked deletions that triggers a purge of the expired ones. Expired deletions
-	// accumulate because the kernel sends no event when asked to delete an entry that does not exist.
+	// manyRemovals is the size at which the removals map is purged of expired entries. The map holds the neighbour and
+	// FDB deletions for which a kernel event is expected. No event arrives for an entry that was already gone, so
+	// expired entries accumulate.
 	manyRemovals = 1024
 	// removalEventTimeout is how long to expect the kernel's event for a deleted entry.
 	removalEventTimeout = 10 * time.Second
@@ -155,7 +156,8 @@ func (r *removals) add(entry rtnl.Entry) {
 	r.entries[entry] = time.Now()
 }
 
-// take reports whether this host deleted the entry itself, and stops tracking it.
+// take reports whether this process recently deleted the given neighbour or FDB entry on purpose. It also removes the
+// entry from r.
 func (r *removals) take(entry rtnl.Entry) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

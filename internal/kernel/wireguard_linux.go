@@ -129,7 +129,8 @@ func (h *host) wireGuardOf(namespace string) (WireGuard, error) {
 // WireGuard implements Host. It returns a reader for the WireGuard links of a namespace.
 func (h *host) WireGuard(namespace string) (sys.WireGuard, error) { return h.wireGuardOf(namespace) }
 
-// Steer implements Host. It updates each peer of a host WireGuard link with the result of decide.
+// Steer implements Host. It calls the "decide" callback for each peer of a WireGuard link on the host, and applies the
+// returned update, such as a new endpoint, to that peer.
 func (h *host) Steer(ctx context.Context, link string, decide func(netstate.PublicKey, netstate.Session) netstate.Course) error {
 	links, err := h.wireGuardOf("")
 	if err != nil {

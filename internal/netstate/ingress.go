@@ -6,9 +6,9 @@ import "net/netip"
 // selects the slot, and so the backend. The number is constant so that all hosts choose alike.
 const IngressSlots = 256
 
-// ServiceMark is a bit of the packet mark. It is set on forwarded packets, in both directions, if this host has DNATed
-// their connection to a backend of a published service, so that Docker's firewall can accept them. ServiceMarkText is
-// the same bit in value/mask form.
+// ServiceMark is a bit of the packet mark that lets Docker's firewall accept service traffic. The bit is set on the
+// forwarded packets, in both directions, of each connection that this host has DNATed to a backend of a published
+// service. ServiceMarkText is the same bit in value/mask form.
 const (
 	ServiceMark     = 0x8000000
 	ServiceMarkText = "0x8000000/0x8000000"
@@ -23,8 +23,9 @@ type Ingress struct {
 	// Hosts are the other hosts of the cluster.
 	Hosts []IngressHost
 	Ports []IngressPort
-	// Disconnected lists the addresses of local backends that have left their networks since the previous table was
-	// applied. A backend is listed only if the same update unpublished its TCP port or resized its port range.
+	// Disconnected lists the IP addresses of local backends that have left their networks since the previous table was
+	// applied. It covers only backends of TCP ports that this table no longer publishes, or whose port range this table
+	// resizes. Open connections to these backends through those ports are reset.
 	Disconnected []netip.Addr
 	// Filters are the FilterClients and AllowClients rules, which restrict the clients that may reach this host's
 	// backends.
@@ -41,12 +42,12 @@ type Ingress struct {
 
 // IngressHost is another host that packets are forwarded to or received from.
 type IngressHost struct {
-	// Number identifies the host in this host's connection marks, starting at 1.
+	// Number is the value that stands for the remote host in the local host's conntrack marks. Numbers start at 1.
 	Number int
 	// MAC is the address of the host's end of the tunnel.
 	MAC MAC
-	// IPv4 and IPv6 are placeholder addresses that the local host routes to this remote host. They never appear in a
-	// packet that leaves the local host.
+	// IPv4 and IPv6 are placeholder addresses for the remote host. To route a packet into the tunnel to that host, the
+	// packet's destination is temporarily set to the placeholder. A placeholder never leaves the local host.
 	IPv4, IPv6 netip.Addr
 }
 
@@ -55,8 +56,8 @@ type IngressHost struct {
 type IngressPort struct {
 	Protocol Protocol
 	Port     uint16
-	// PortEnd, if not zero, is the last port of a published range that starts at Port. A slot's target holds the
-	// backend port for the first port of the range. The following ports map to consecutive backend ports.
+	// PortEnd, if not zero, is the last port of a published range that starts at Port. For a range, IngressSlot.Target
+	// holds the backend port to which Port maps. Port+1 maps to the next backend port, and so on.
 	PortEnd uint16
 	// Floating is the floating address at which the port is published, if any. Such a port overrides a port with the
 	// same number and no floating address.
@@ -65,8 +66,8 @@ type IngressPort struct {
 	// forwarded by other hosts.
 	Closed bool
 	// Addresses lists the host addresses at which the port is published; empty means all. If the list includes
-	// 127.0.0.1, the host's own processes may connect at any host address. This exemption exists for the userland proxy
-	// that serves 127.0.0.1.
+	// 127.0.0.1, connections from the host's own processes are accepted at every host address. The userland proxy that
+	// serves 127.0.0.1 needs this exception.
 	Addresses  []netip.Addr
 	IPv4, IPv6 []IngressSlot
 	// Backends lists every backend that may keep its existing UDP flows and TCP connections, including draining and
@@ -87,7 +88,8 @@ type IngressBackend struct {
 
 // IngressSlot is the destination of the connections that hash to one slot.
 type IngressSlot struct {
-	// Host is the number of the host to forward to; zero means this host.
+	// Host identifies the cluster host to forward the connections to, by its IngressHost.Number. Zero means the local
+	// host.
 	Host int
 	// Target is the local backend for connections that are handled on this host; zero if there is none.
 	Target netip.AddrPort

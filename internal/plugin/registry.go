@@ -186,8 +186,8 @@ func (r *Registry) find(ctx context.Context, name, implements string, wait bool)
 	return r.keep(p)
 }
 
-// drop closes the connections to a plugin after a failed lookup. It does nothing if the registry already holds p from
-// an earlier lookup, because other goroutines may be using p.
+// drop closes the connections to plugin p after a failed attempt to reach it. If p is already in the registry's cache,
+// drop does nothing, because other goroutines may be using the connections.
 func (r *Registry) drop(p *Plugin) {
 	r.mu.Lock()
 	known := r.plugins[p.name] == p

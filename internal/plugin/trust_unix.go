@@ -48,5 +48,5 @@ func checkWriters(path string, info fs.FileInfo, group bool) error {
 	return nil
 }
 
-// systemGroup reports whether a group is root's or, on macOS, the group daemon, which may write to /var/run.
+// systemGroup reports whether gid is root's group or, on macOS, the "daemon" group, which may write to /var/run.
 func systemGroup(gid int) bool { return gid == 0 || gid == 1 && runtime.GOOS == "darwin" }

@@ -38,7 +38,8 @@ const (
 // Options configures Follow.
 type Options struct {
 	Engine *engine.Engine
-	// Plugin is the name under which this daemon serves as Docker's network plugin. It is empty if the daemon does not.
+	// Plugin is the name under which this daemon serves as Docker's network plugin, or empty if the plugin is not
+	// enabled.
 	Plugin string
 	// Docker and Podman are the paths of the two runtimes' API sockets. A runtime's socket is used only while this
 	// daemon has a sandbox for one of that runtime's containers.
@@ -53,7 +54,7 @@ type Options struct {
 	Log         *slog.Logger
 }
 
-// DockerSocket returns the path of Docker's API socket, as its CLI finds it.
+// DockerSocket returns the path of Docker's API socket: the unix:// path in $DOCKER_HOST, or else /var/run/docker.sock.
 func DockerSocket() string {
 	if path, is := strings.CutPrefix(os.Getenv("DOCKER_HOST"), "unix://"); is {
 		return path

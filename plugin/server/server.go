@@ -20,7 +20,8 @@ import (
 	"github.com/docker/libnetwork/plugin/lease" //nolint:staticcheck // it is deprecated together with this package
 )
 
-// Labels of the objects that are created for a container engine.
+// These labels are set on the objects that the plugin creates for Docker. LabelPlugin holds the plugin's name.
+// LabelRequest holds a digest of the create request, which lets the plugin recognise a retry.
 const (
 	LabelPlugin  = server.LabelPlugin
 	LabelRequest = server.LabelRequest

@@ -154,8 +154,8 @@ func (a *app) showFlow(form *formatter, f httpapi.Flow, count uint64) error {
 	return form.print(f)
 }
 
-// warnOfFlowHosts compares each host's status with the previous flow report. It prints a warning for a host that has a
-// new error, and for a host that has failed to record more flows because of its limits.
+// warnOfFlowHosts prints warnings about the hosts in a flow report. It warns if a host has a new error, or if a host's
+// count of missed flows has grown. The "before" parameter holds the hosts of the previous report.
 func (a *app) warnOfFlowHosts(before, hosts []httpapi.FlowHost) {
 	for _, h := range hosts {
 		var was httpapi.FlowHost

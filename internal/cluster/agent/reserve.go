@@ -93,8 +93,9 @@ func (a *Agent) heldElsewhere(ep *cnm.Endpoint) bool {
 	})
 }
 
-// checkUnencrypted returns an error if the change creates an unencrypted overlay network, or attaches a container to
-// one, and unencrypted tunnels cannot connect the hosts involved. Such tunnels cannot cross NAT or mix IP families.
+// checkUnencrypted checks a change that creates an unencrypted overlay network, or that attaches a container to one. It
+// returns an error if unencrypted tunnels cannot connect the hosts involved. Such tunnels cannot cross NAT or mix IP
+// families.
 func (a *Agent) checkUnencrypted(after *cnm.View, c *cnm.Change) (err error) {
 	unencrypted := func(n *cnm.Network) bool {
 		return isGlobal(n) && n.TunnelID != 0 && !a.options.Drivers.PlanOf(n).Encrypted
@@ -112,8 +113,8 @@ func (a *Agent) checkUnencrypted(after *cnm.View, c *cnm.Change) (err error) {
 	return err
 }
 
-// changePolicies schedules the write of a network's policies to the cluster store. The write runs at the end of the
-// commit, because later stages still assign numbers to the policies and may reject them.
+// changePolicies schedules the write of a network's policies to the cluster store. The write is deferred to the end of
+// the commit, because features that run after this one still number the policies, and may reject them.
 func (a *Agent) changePolicies(u *undo.Stack, c *cnm.Change, p cnm.Pair[cnm.Network]) {
 	m := &cnm.Message{Claim: cnm.ClaimPolicies, Network: &cnm.Network{ID: p.Is.ID, Name: p.Is.Name, PolicyRevision: p.Is.PolicyRevision}}
 	c.Messages = append(c.Messages, cnm.Pair[cnm.Message]{Is: m})

@@ -85,7 +85,8 @@ func (a *Agent) adopt(ctx context.Context, networkID, id string) error {
 	return a.Table.Flush(ctx)
 }
 
-// heir returns the ID of the host that takes over this host's services when it leaves, or "" if there is none.
+// heir returns the ID of the host that should take over this host's services when this host leaves the cluster. It
+// returns "" if no host is suitable.
 func (a *Agent) heir() string {
 	if a.Table.Away() {
 		return ""
@@ -98,7 +99,7 @@ func (a *Agent) heir() string {
 }
 
 // transferServices transfers this host's services to one other host before this host leaves the cluster. Without quorum
-// it does nothing, and the services are deleted with the other endpoints.
+// it does nothing, and the services are then deleted along with this host's container endpoints.
 func (a *Agent) transferServices(ctx context.Context) error {
 	heir := a.heir()
 	_, endpoints := a.clusterNetworks()

@@ -11,8 +11,8 @@ import (
 // Isolate blocks all other hosts' traffic in a network until the local copy of the cluster store has caught up. Call it
 // when a container starts without quorum. It does nothing if this host already has a container in the network.
 //
-// Hosts reuse addresses without waiting for a host that has no container in the network. The local copy on such a host
-// may therefore map an address to the wrong container.
+// Before an IP address is reused, only the hosts with containers in the network must acknowledge its release. Any other
+// host may have a stale copy of the store that maps the address to the wrong container.
 func (k *Keeper) Isolate(ctx context.Context, networkID string) error {
 	if k.Table.Listed(networkID) {
 		return nil
@@ -30,7 +30,7 @@ func (k *Keeper) Isolate(ctx context.Context, networkID string) error {
 // Isolated reports whether Isolate has cut off all other hosts from a network.
 func (k *Keeper) Isolated(networkID string) bool { return k.Fences(networkID, "") }
 
-// stillNeeded reports whether the fence f, which blocks other hosts from a network, must stay in place.
+// stillNeeded reports whether this host must keep blocking other hosts' traffic in a network, as the fence f describes.
 func (k *Keeper) stillNeeded(ctx context.Context, f fence) (bool, error) {
 	if f.Host == "" {
 		joined := func(ep *cnm.Endpoint) bool { return ep.SandboxID != "" }

@@ -114,7 +114,9 @@ func (c Client) dialOrTunnel(ctx context.Context, member netip.AddrPort) (net.Co
 	return nil, err
 }
 
-// joinServers returns the join servers of the other hosts that may have the CA key.
+// joinServers returns the addresses of the join servers that this host can try. They are the preferred server,
+// h.JoinServer, and the servers on the etcd members' hosts, because those hosts may have the CA key. This host's own
+// server is omitted.
 func (h *Host) joinServers() []netip.AddrPort {
 	servers := []netip.AddrPort{h.JoinServer}
 	for _, store := range h.Stores {

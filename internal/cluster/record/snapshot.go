@@ -7,8 +7,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Snapshot implements State over one revision of the store, for checking a worker's writes. Its Read function must
-// return nil for a missing key.
+// Snapshot is a view of the cluster store at one revision, against which a worker's writes are checked. It implements
+// State. The function in its Read field must return nil for a missing key.
 type Snapshot struct {
 	Read     func(key string) []byte
 	networks map[string]*cnm.Network
@@ -37,6 +37,6 @@ func (s *Snapshot) Get(key string) []byte { return s.Read(key) }
 // Worker always returns true, because a Snapshot is used only for a worker's records.
 func (*Snapshot) Worker(string) bool { return true }
 
-// Contested always returns false. The store has no index by address, so duplicate addresses are detected by the hosts
-// that read the record.
+// Contested would report whether an endpoint on another host has the same IP address, but always returns false because
+// the store has no index by address. Each host detects duplicate addresses later, when it reads the endpoint's record.
 func (*Snapshot) Contested(string, netip.Addr, string) bool { return false }

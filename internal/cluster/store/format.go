@@ -37,8 +37,8 @@ func (t *Table) AdmitsFormat(format int) error {
 	return nil
 }
 
-// requirements lists the options in use, on any network or published service, that need a minimum record format version.
-// Every host of the cluster must support those versions.
+// requirements returns the minimum record format versions that the cluster's networks and published services need,
+// because of the features they use. Every host of the cluster must support those versions.
 func (t *Table) requirements() (out []cnm.Requirement) {
 	for _, n := range t.Networks() {
 		out = append(out, n.Requirements()...)

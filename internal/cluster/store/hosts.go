@@ -31,9 +31,11 @@ const (
 // reported is the host record that this host wrote last.
 type reported struct {
 	value []byte
-	// final is true if the written host record announced the end of heartbeats and contained no pending requests.
+	// final is true if this host's last record in the store says that the host has stopped sending heartbeats, and
+	// carries no pending requests to other hosts.
 	final bool
-	// unreached has the IDs of the hosts that answered no probes when the record was written.
+	// unreached lists the IDs of the hosts that were not answering liveness probes when this host last wrote its host
+	// record.
 	unreached []string
 }
 
@@ -62,10 +64,12 @@ func (t *Table) report(ctx context.Context) error {
 	return nil
 }
 
-// quiet reports whether this host can stop writing heartbeats, which grow the store's history. Liveness probes already
-// show other hosts that this daemon is running. Heartbeats can therefore stop if every other host either answers probes
-// or is switched off. They resume when a switched-off host returns and writes its record. The unreached result lists the
-// sorted IDs of the hosts that answer no probes.
+// quiet reports whether this host can stop writing heartbeats to the cluster store. It also returns the sorted IDs of
+// the hosts that answer no liveness probes.
+//
+// Heartbeats grow the store's history, and probes already show that this daemon is running. Heartbeats therefore stop
+// while every other host either answers probes or is switched off. They resume when a switched-off host comes back and
+// writes its host record.
 func (t *Table) quiet() (quiet bool, unreached []string) {
 	quiet = t.Live() && len(t.Legacy()) == 0
 	for _, h := range t.Others() {
@@ -123,8 +127,9 @@ func (t *Table) SubnetsOfOthers() (out []netip.Prefix) {
 func (t *Table) needsHeartbeat() bool {
 	last := t.reported.Load()
 	quiet, unreached := t.quiet()
-	// Even after heartbeats have stopped, send one whenever the set of unreachable hosts changes. Otherwise two running
-	// hosts that lose contact would each assume that the other is switched off.
+	// A host stops its periodic heartbeats while liveness probes show that it is running. It must still send one
+	// whenever the set of unreachable hosts changes. Otherwise two running hosts that lose contact would each assume
+	// that the other is switched off.
 	return last == nil || !last.final || !quiet || !slices.Equal(unreached, last.unreached)
 }
 
@@ -258,9 +263,8 @@ func sameHost(a, b cluster.Host) bool {
 		slices.Equal(a.Segments, b.Segments) && slices.Equal(a.Candidacies, b.Candidacies)
 }
 
-// setHosts applies changes of host records to t.others. It also adds them to the dirty map, which holds the entries to
-// save to disk. The changed result is false if the changes were only heartbeats; each heartbeat is handled in constant
-// time. The caller holds mu.
+// setHosts applies changed host records to t.others, and adds them to the dirty map to be saved to disk. The "changed"
+// result is false if all the changes were heartbeats. Each heartbeat takes constant time. The caller holds mu.
 func (t *Table) setHosts(first bool, changes []cnm.StoreChange, dirty map[string][]byte) (read []cluster.Host, changed bool) {
 	before, now := t.others, time.Now()
 	if changed = first; first {
@@ -306,8 +310,9 @@ func (t *Table) setHosts(first bool, changes []cnm.StoreChange, dirty map[string
 	return read, changed
 }
 
-// vetHost decodes and validates a host record, and returns nil if either step fails. The bad result is true only if
-// validation failed. If decoding failed, the caller keeps the previous version of the record. The caller holds mu.
+// vetHost decodes and validates a host record. If the record cannot be decoded, vetHost returns nil and false, and the
+// caller keeps the previous version. If the record decodes but is invalid, vetHost returns nil and true. The caller
+// holds mu.
 func (t *Table) vetHost(change cnm.StoreChange) (_ *cluster.Host, bad bool) {
 	id := strings.TrimPrefix(change.Key, keyHost)
 	h, err := record.Decode[cluster.Host](change.Value)
@@ -322,9 +327,11 @@ func (t *Table) vetHost(change cnm.StoreChange) (_ *cluster.Host, bad bool) {
 	return h, false
 }
 
-// Hosts returns all hosts in the store, sorted by name, with their endpoint counts. It includes hosts whose record is
-// invalid or missing but that still have an admission record or endpoints, so that an operator can remove them. Where
-// possible, Seen is the local time at which a heartbeat arrived, because other hosts' clocks may be wrong.
+// Hosts returns all hosts in the store, sorted by name, with their endpoint counts.
+//
+// A host with an invalid or missing host record is included if it still has an admission record or endpoints, so that
+// an operator can remove it. Where possible, a host's Seen field holds the local time at which its last heartbeat
+// arrived, because other hosts' clocks may be wrong.
 func (t *Table) Hosts(ctx context.Context) ([]cluster.Host, error) {
 	var hosts, places, admitted []cnm.KeyValue
 	err := t.store.View(ctx, func(tx cnm.Tx) (err error) {
@@ -400,9 +407,9 @@ func (t *Table) complete(out []cluster.Host, places []*cluster.Place) []cluster.
 		case is:
 			h.Seen = heard
 		case t.listening.IsZero():
-		// No heartbeat from the host has arrived since we began watching (t.listening). Use that start time as its last-seen
-		// time if its own timestamp is later. Also use it shortly after the start if the host has stopped writing
-		// heartbeats, because its first liveness probes may not have arrived yet.
+		// No heartbeat from h has arrived since the watch began, at t.listening. Treat h as last seen at t.listening in
+		// two cases. The first is that h's own timestamp is later. The second is that h has stopped writing heartbeats
+		// and the watch is so new that no liveness probe from h may have arrived yet.
 		case h.Seen.After(t.listening), h.Quiet && time.Since(t.listening) < intervals.Get().Overdue:
 			h.Seen = t.listening
 		}

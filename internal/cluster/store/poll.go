@@ -66,7 +66,8 @@ func (p *polled) Watch(ctx context.Context, prefix string) iter.Seq2[[]cnm.Store
 	}
 }
 
-// read returns the entries under a prefix, and their differences from last.
+// read returns the store's entries under a prefix. It also returns how they differ from the previous read, whose
+// entries are passed in the "last" parameter.
 func (p *polled) read(ctx context.Context, prefix string, last map[string][]byte) (now map[string][]byte, changes []cnm.StoreChange, err error) {
 	var entries []cnm.KeyValue
 	err = p.View(ctx, func(tx cnm.Tx) (err error) {

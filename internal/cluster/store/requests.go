@@ -71,9 +71,10 @@ func newRequests(t *Table) *Requests {
 	}
 }
 
-// Handle registers a handler for requests that have the given top-level JSON field, and passes it that field's value.
-// The handler registered for the field "" gets all requests that match no other handler. A handler's from parameter is
-// the ID of the sending host, which must not be trusted. Handlers run concurrently.
+// Handle registers a handler for requests that have the given top-level JSON field. The handler receives that field's
+// value as its request. A handler registered for the field "" receives all requests that match no other handler.
+//
+// The handler's "from" parameter is the ID of the sending host. The sender is untrusted. Handlers run concurrently.
 func Handle[Request, Answer any](q *Requests, field string, handle func(ctx context.Context, from string, request Request) Answer) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -205,8 +206,9 @@ func (q *Requests) accept(ctx context.Context, asker string, serial int64) (aske
 	return asked && err == nil, err
 }
 
-// awaits reports whether any of the expected hosts has yet to answer, ignoring those already marked as unresponsive. If
-// the end parameter is true, the wait is over, and the hosts that have not answered are marked as unresponsive.
+// awaits reports whether any expected host has yet to answer a request. It ignores hosts that are already marked as
+// unresponsive. The caller sets the "end" parameter when it stops waiting; awaits then marks each host that has not
+// answered as unresponsive.
 func (q *Requests) awaits(serial int64, answers map[string]json.RawMessage, expected []string, end bool) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -12,9 +12,10 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Save writes the changed entries of the table to disk, so that the copy on disk is not older than the one in memory.
-// If the disk is full and other hosts are waiting for this host to acknowledge an address release, Save deletes the
-// copy from the disk instead, until there is room.
+// Save writes the changed entries of the cluster table to this host's disk.
+//
+// This host acknowledges another host's release of an address only when no outdated copy of the table is left on disk.
+// If the disk is full and such an acknowledgement is due, Save therefore deletes the on-disk copy until there is room.
 func (t *Table) Save(ctx context.Context) error {
 	t.saving.Lock()
 	defer t.saving.Unlock()
@@ -43,9 +44,11 @@ func (t *Table) Save(ctx context.Context) error {
 	return nil
 }
 
-// writeView saves the entries in the dirty map to this host's on-disk copy of the cluster store. If that copy was
-// deleted because the disk was full, the map holds all entries. writeView then retries only periodically, and does not
-// treat a full disk as an error. The caller holds t.saving.
+// writeView saves the entries in the dirty map to this host's on-disk copy of the cluster store. The caller holds
+// t.saving.
+//
+// The on-disk copy may have been deleted because the disk was full. In that case the dirty map holds all entries, the
+// write is attempted only periodically, and a disk that is still full is not an error.
 func (t *Table) writeView(ctx context.Context, dirty map[string][]byte, whole bool) error {
 	dropped := !t.dropped.IsZero()
 	if dropped {
@@ -61,8 +64,8 @@ func (t *Table) writeView(ctx context.Context, dirty map[string][]byte, whole bo
 	case errors.Is(err, cnm.Exhausted):
 		t.dropped = time.Now()
 		return nil
-	// The write succeeded, or failed for a reason other than a full disk. Either way the entries may now be on disk, so
-	// clear t.dropped, which marks the copy on disk as deleted.
+	// The disk is no longer reported as full. The entries may now be on disk even if the write failed, so stop treating
+	// the on-disk copy as deleted.
 	default:
 		if t.dropped = (time.Time{}); err == nil {
 			t.log.Info("the view of the cluster is on disk again")

@@ -13,12 +13,12 @@ import (
 // A service belongs to its network, not to a host. One host manages it and writes its record to the cluster store, and
 // any host can take it over in one commit, even if the managing host is down.
 
-// keyServices is a dummy key for checking this host's role. It never exists, and worker hosts are forbidden to delete
-// it. A transaction that deletes it is therefore rejected on a worker, and unaffected on an administrator host.
+// keyServices is a dummy key that never exists in the store. A host tests its own role by deleting the key: the delete
+// is rejected on a worker host, and succeeds as a no-op on an administrator host.
 const keyServices = "global/services"
 
-// MayDeclare returns an error if this host is not allowed to create services explicitly. A worker may only have the
-// services that are created implicitly for its containers.
+// MayDeclare returns an error if this host's role does not allow a user to create services on it. A worker host may
+// only have services that are created automatically when one of its containers becomes a backend.
 func (t *Table) MayDeclare(ctx context.Context) error {
 	return t.store.Update(ctx, func(tx cnm.Tx) error { return tx.Delete(keyServices) })
 }
@@ -34,9 +34,11 @@ func dropExecCheck(p *cluster.Place) {
 	}
 }
 
-// HandOver transfers a service to another host, which adopts the service when it sees the change. The move callback must
-// transfer the service's VIPs in the same transaction. The service's current host must run a release that supports
-// transfers. Set the "removed" parameter to skip that check if the current host is being removed from the cluster.
+// HandOver transfers a service to another host, which adopts the service when it sees the change. The move callback
+// must transfer the service's VIPs in the same transaction.
+//
+// HandOver fails if the service's current host runs a release that is too old for transfers. The "removed" parameter
+// skips this release check; set it if the current host is being removed from the cluster.
 func (t *Table) HandOver(ctx context.Context, networkID, id, to string, removed bool, move func(cnm.Tx, *cluster.Place) error) error {
 	return t.store.Update(ctx, func(tx cnm.Tx) error {
 		p, err := getPlace(tx, placeKey(networkID, id))
@@ -66,8 +68,8 @@ func (t *Table) HandOver(ctx context.Context, networkID, id, to string, removed 
 	})
 }
 
-// HandedOver returns the record of a service that was transferred to this host and that it has not adopted yet, or nil
-// if there is none.
+// HandedOver returns a service's record if the service was transferred to this host and has not been adopted yet.
+// Otherwise it returns nil.
 func (t *Table) HandedOver(ctx context.Context, networkID, id string) (out *cluster.Place, err error) {
 	err = t.store.View(ctx, func(tx cnm.Tx) error {
 		p, err := getPlace(tx, placeKey(networkID, id))
@@ -95,8 +97,9 @@ func (t *Table) ForgetTaken(ctx context.Context) error {
 		if err := t.forgetService(ctx, idOf(entry.Key)); err != nil {
 			return fmt.Errorf("service %q, which another host has taken over: %w", idOf(entry.Key), err)
 		}
-		// The takeover notice stops this host from publishing the service again. A sync with the cluster store that is
-		// already running may still hold the deleted service's record, so wait for it before deleting the notice.
+		// This store entry says that another host has taken the service over, and stops this host from publishing the
+		// service again. A running sync with the cluster store may still hold the service's old record. Wait for that
+		// sync to finish before deleting the entry.
 		unlock, err := t.lockPublishing(ctx)
 		if err != nil {
 			return err

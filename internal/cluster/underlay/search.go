@@ -21,10 +21,11 @@ type search struct {
 	// ceiling is a firm upper bound of the path MTU: this host's own MTU, or an MTU from an ICMP error. Lost pings never
 	// lower it.
 	ceiling int
-	// unconfirmed is true if search.limit must be tested again. That is the case when lost pings lowered the limit and a
-	// smaller ping was answered later, because the path MTU may have grown in between.
+	// unconfirmed is true if the upper bound in s.limit must be tested again. It is set when a smaller ping is answered
+	// after lost pings have lowered the bound, because the path MTU may have grown since those pings were lost.
 	unconfirmed bool
-	// reported is the MTU in an ICMP error; zero without one.
+	// reported is the path MTU that the kernel learned from an ICMP error during the search, or zero if no such error
+	// arrived.
 	reported int
 	// lost counts the rounds in which only the short ping was answered. silent counts the rounds in which neither ping
 	// was.
@@ -35,9 +36,11 @@ type search struct {
 
 func newSearch(ceiling int) *search { return &search{size: ceiling, limit: ceiling, ceiling: ceiling} }
 
-// advance updates the path MTU search after a round of pings, and reports whether the search has ended. Each round sends
-// two pings: a long one of the size under test, and a short one. The "long" and "short" parameters are true if the
-// respective ping was answered. The "reported" parameter is the path MTU that the kernel reports.
+// advance updates the path MTU search after a round of pings, and reports whether the search has ended.
+//
+// Each round sends one ping of the size under test and one small ping. The "long" parameter is true if the ping under
+// test was answered, and "short" is true if the small ping was answered. The "reported" parameter is the kernel's path
+// MTU.
 func (s *search) advance(long, short bool, reported int) (ended bool) {
 	switch {
 	case long && s.size > s.limit && s.size < s.ceiling: // the limit no longer holds

@@ -57,8 +57,8 @@ func (s *Store) byCode(err error) error {
 	case codes.InvalidArgument, codes.Unimplemented, codes.FailedPrecondition:
 		return cnm.E(s.name, cnm.Internal, err)
 	}
-	// Match these errors by their text, since they have no gRPC code. The first comes from the client, and the others
-	// from an etcd member that is stopping or losing its leader.
+	// Match these errors by their text, since they have no gRPC code. "no available endpoints" comes from the etcd
+	// client. The other errors come from an etcd member that is stopping or losing its leader.
 	for _, text := range []string{"no available endpoints", "unexpected HTTP status code received from server", "raft: stopped", "raft proposal dropped"} {
 		if strings.Contains(err.Error(), text) {
 			return cnm.E(s.name, cnm.Unavailable, err)

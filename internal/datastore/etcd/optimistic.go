@@ -87,9 +87,10 @@ func (g *guess) Get(key string) ([]byte, bool, error) {
 func (*guess) List(string) ([]cnm.KeyValue, error) { return nil, errNotCached }
 
 // tryCached makes the first attempt at an optimistic update. It runs fn on cached values, and commits fn's writes if
-// etcd still has those values. The returned reader is nil if the commit succeeded or etcd returned an error. Otherwise
-// the caller must run fn again with the returned reader. An error from fn is never returned, because a stale cached
-// value may have caused the error.
+// etcd still has those values.
+//
+// If the "next" result is not nil, the caller must run fn again and read through "next". If it is nil, the commit
+// succeeded or etcd returned an error. tryCached never returns fn's error, which a stale cached value may have caused.
 func (s *Store) tryCached(ctx context.Context, fn func(cnm.Tx) error) (next *reader, err error) {
 	g := &guess{cache: &s.cache, assumed: make(map[string][]byte)}
 	t := remotestore.NewTransaction(g, true)

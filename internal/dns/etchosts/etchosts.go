@@ -105,7 +105,8 @@ func linesOf(entries []Entry) ([]string, error) {
 }
 
 // WriteFile writes a hosts file. An existing file is rewritten in place, because it may be bind-mounted into a
-// container. A new one gets mode 0644. Errors have the kind Forbidden, Exhausted, Invalid (the path) or Internal.
+// container. A new one gets mode 0644. An error has the kind Invalid if the path is unusable, and otherwise Forbidden,
+// Exhausted or Internal.
 func WriteFile(path string, content []byte) error {
 	return atomicfile.Write(path, content, 0o644)
 }

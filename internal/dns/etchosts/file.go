@@ -83,7 +83,7 @@ func nextMark(text string, from int) (start, next int) {
 	return len(text), len(text)
 }
 
-// withoutMarks returns the chunks of text between its marker lines.
+// withoutMarks splits text at our begin and end marker lines, and returns the chunks without the markers.
 func withoutMarks(text string) []string {
 	var pieces []string
 	for from := 0; from < len(text); {
@@ -105,13 +105,14 @@ func (f *file) learn(line string) {
 	}
 }
 
-// mostForeign limits how many user-written lines inside our marked block are hashed to check whether they are ours. All
-// later lines count as the user's. This bounds the work that a container can cause by editing the file.
+// mostForeign is the maximum number of unrecognised lines that are hashed while looking for our own lines in the marked
+// block. Once it is reached, all remaining lines count as the user's. The limit bounds the work that a container can
+// cause by editing its hosts file.
 const mostForeign = 1 << 14
 
-// foreign extracts the user's lines from piece, a chunk of text from the marked block that we manage in the hosts file.
-// It appends those lines to pieces and returns the result. It recognizes our own lines by their hashes, and marks each
-// one as present in f.hashes.
+// foreign finds the lines that the user wrote inside our marked block of the hosts file. It scans one chunk of the
+// block, appends the user's lines to the "pieces" slice, and returns that slice. Our own lines are recognised by their
+// hashes, and are marked as present in f.hashes.
 func (f *file) foreign(pieces []string, piece string) []string {
 	from := 0
 	for at := 0; at < len(piece) && len(f.hashes) > 0 && f.others < mostForeign; {

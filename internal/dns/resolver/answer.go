@@ -55,7 +55,8 @@ func localAnswer(out []byte, q *query, v *View, ttl uint32, ra uint16, limit int
 	case services != nil:
 		b.services(v, services)
 	case rcode == dns.RcodeSuccess && q.kind == dns.TypeANY:
-		// The HINFO answer to ANY from RFC 8482, section 4.2: CPU "RFC8482" and an empty OS.
+		// Answer an ANY query with a single HINFO record whose CPU is "RFC8482" and whose OS is empty (RFC 8482,
+		// section 4.2).
 		b.record(toQuestion, dns.TypeHINFO, 1, []byte("\x07RFC8482\x00"))
 	case name != nil && q.kind == dns.TypePTR:
 		b.record(toQuestion, dns.TypePTR, 1, name)

@@ -2,8 +2,8 @@ package resolver
 
 import "github.com/miekg/dns"
 
-// Backend is a source of local DNS answers that replaces a [View] when the names cannot be listed in advance. Unlike a
-// View, it allocates memory for each query.
+// Backend answers DNS queries for local names on demand. Use a Backend instead of a [View] when the names cannot be
+// listed in advance. Unlike a View, a Backend allocates memory for each query.
 type Backend interface {
 	// Answer returns the records for the name and type in the header. If the known result is false, the query is
 	// forwarded to an upstream server.

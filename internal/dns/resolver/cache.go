@@ -40,7 +40,8 @@ type cached struct {
 	used   atomic.Bool
 }
 
-// newCache returns a cache that holds at most entries answers and size bytes.
+// newCache returns an empty cache. The "entries" parameter is the maximum number of answers, and "size" is their
+// maximum total size in bytes.
 func newCache(entries, size int) *cache {
 	number := min(max(entries/entriesPerShard, 1), mostShards)
 	c := &cache{seed: maphash.MakeSeed(), shards: make([]shard, number)}

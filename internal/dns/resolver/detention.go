@@ -6,9 +6,10 @@ type Detention int
 
 // Values of Detention.
 const (
-	// NotDetained means that the host forwards queries as usual.
+	// NotDetained means that the host forwards the sandbox's DNS queries without restriction.
 	NotDetained Detention = iota
-	// PartlyDetained means that the host skips some servers, but at least one is still queried from the sandbox.
+	// PartlyDetained means that the host refuses to forward the sandbox's queries to some upstream servers. At least
+	// one other server is still queried from inside the sandbox.
 	PartlyDetained
 	// Detained means that the host forwards none of the sandbox's queries to upstream servers. Lookups of external
 	// names then fail, unless the answer is cached.

@@ -99,7 +99,7 @@ func parse(options map[string]string, mtu int) (*Endpoint, error) {
 	return e, d.Err()
 }
 
-// Sysctls returns the endpoint's sysctls, with link as the interface's name.
+// Sysctls returns the endpoint's sysctls. The placeholder IFNAME in each key is replaced with the given link name.
 func (e *Endpoint) Sysctls(link string) []netstate.Sysctl {
 	var out []netstate.Sysctl
 	for _, s := range e.settings {

@@ -244,5 +244,6 @@ func RefusePort(n *cnm.Network, asked cnm.PortBinding) error {
 		"reach them there at their own addresses and ports, or publish through a bridge network, with the default route", n.Name, n.Driver))
 }
 
-// ErrNoGateway is the error for a gateway in a mode where all destinations are on-link.
+// ErrNoGateway is returned if the user specifies a gateway for a network whose mode uses none, because all destinations
+// are on-link.
 var ErrNoGateway = errors.New("all destinations are on-link, so no gateway is used; omit it, or reserve its address as an auxiliary address")

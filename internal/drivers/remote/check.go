@@ -37,8 +37,8 @@ func parsePrefix(what, text string, ipv4 bool) (netip.Prefix, error) {
 	return p, nil
 }
 
-// isHostAddress reports whether a is a usable unicast address. 0.0.0.0/8 and 240.0.0.0/4 are not (RFC 1122 section
-// 3.2.1.3, RFC 1112).
+// isHostAddress reports whether the address is a usable unicast address. The reserved ranges 0.0.0.0/8 and 240.0.0.0/4
+// count as unusable (RFC 1122 section 3.2.1.3, RFC 1112).
 func isHostAddress(a netip.Addr) bool {
 	if a.IsUnspecified() || a.IsLoopback() || a.IsMulticast() || a.Is4In6() || a.Zone() != "" {
 		return false

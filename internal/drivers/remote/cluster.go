@@ -53,8 +53,8 @@ func (d *Driver) FreeNetwork(ctx context.Context, n *cnm.Network) error {
 	return ignoreNotImplemented(d.repeat(ctx, "FreeNetwork", protocol.DeleteNetworkRequest{NetworkID: n.ID}, nil))
 }
 
-// DiscoverNew informs the plugin of a node that has joined the cluster. The method is
-// optional.
+// DiscoverNew informs the plugin of a node that has joined the cluster. It returns nil if the plugin does not implement
+// the call.
 func (d *Driver) DiscoverNew(ctx context.Context, node Node) error {
 	return ignoreNotImplemented(d.repeat(ctx, "DiscoverNew", protocol.DiscoveryNotification{DiscoveryType: protocol.NodeDiscovery, DiscoveryData: node}, nil))
 }

@@ -124,7 +124,8 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	}
 }
 
-// client describes the desired state of one access sandbox.
+// client describes the desired state of an access sandbox, which routes traffic into container networks for the host's
+// own processes or for a WireGuard peer.
 type client struct {
 	// name is the sandbox's container ID.
 	name     string

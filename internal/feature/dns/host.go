@@ -48,7 +48,8 @@ func (f *Feature) FollowHost(ctx context.Context, known resolvconf.File) {
 	}
 }
 
-// concerns reports whether a change of the host's resolv.conf from old to fresh affects the sandbox.
+// concerns reports whether the sandbox is affected by a change of the host's resolv.conf. The "old" and "fresh"
+// parameters are the file's contents before and after the change.
 func concerns(v *cnm.View, sb *cnm.Sandbox, old, fresh *resolvconf.File) bool {
 	if sb.OriginResolvConfPath != "" && sb.OriginResolvConfPath != hostResolvConf {
 		return false

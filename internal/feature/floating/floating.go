@@ -33,8 +33,8 @@ const (
 type Options struct {
 	Core     *core.Core
 	Segments sys.Segments
-	// Table is the local copy of the cluster store, used to detect that the store denies access to this host. It is nil
-	// outside a cluster.
+	// Table is the local copy of the cluster store, or nil outside a cluster. The feature uses it to detect that the
+	// store has started to deny this host's requests, as happens when the host is removed from the cluster.
 	Table *store.Table
 	// Mask selects the connection mark bits that published services use.
 	Mask uint32
@@ -60,7 +60,7 @@ type Feature struct {
 	electors map[netip.Addr]*elector
 	// held maps each floating address that this host currently has to the name of its link.
 	held map[netip.Addr]string
-	// unwritten is true while the kernel's addresses may differ from the held map.
+	// unwritten is true while the floating addresses configured in the kernel may differ from those in f.held.
 	unwritten bool
 }
 
@@ -170,7 +170,7 @@ func (f *Feature) refresh(ctx context.Context, _ string) error {
 	return nil
 }
 
-// load adopts the addresses that an earlier process left in the kernel.
+// load finds the floating addresses that an earlier daemon process left on this host's links, and adds them to f.held.
 func (f *Feature) load(ctx context.Context) error {
 	if f.loaded {
 		return nil
@@ -187,7 +187,8 @@ func (f *Feature) load(ctx context.Context) error {
 	return err
 }
 
-// hold adds a floating address to a link, or removes the address if link is empty. The queue retries a failure.
+// hold adds a floating address to the named link. If the link name is empty, it removes the address instead. On
+// failure, hold returns the error and queues a retry.
 func (f *Feature) hold(ctx context.Context, address netip.Addr, link string) error {
 	f.mu.Lock()
 	if f.held[address] = link; link == "" {

@@ -22,9 +22,11 @@ type Status struct {
 	Problem string
 }
 
-// Addresses returns the status of all floating addresses, sorted by address. If this host takes part in an address's
-// election, the status names the machine that answers for the address on the LAN. That needs no quorum. For other
-// addresses, the status comes from the records that the candidate hosts have published.
+// Addresses returns the status of all floating addresses, sorted by address.
+//
+// If this host takes part in an address's election, the holder is the machine that answers for the address on the LAN.
+// This information is available even without quorum. For any other address, the holder is taken from the records that
+// the candidate hosts have published.
 func (f *Feature) Addresses() (out []Status) {
 	if !f.inUse.Load() && !f.Core.Queue.Busy(kindElections, "") {
 		return nil

@@ -70,8 +70,8 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 		default:
 			err := f.add(ctx, u, after, c, id)
 			if err != nil && !slices.ContainsFunc(c.Endpoints, cnm.Joins) {
-				// Log the error instead of returning it. No endpoint is joining, so the gateway is needed only because
-				// an endpoint is leaving the sandbox. Leaving a sandbox must not fail.
+				// Log the error instead of returning it, because leaving a network must not fail. No endpoint joins in
+				// this change, so the sandbox needs a gateway only because one of its endpoints is leaving.
 				f.Log.Error("connect a container to the default gateway network", "sandbox", id, "error", err)
 				continue
 			}

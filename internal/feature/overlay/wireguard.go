@@ -46,8 +46,8 @@ func (f *Feature) connect(ctx context.Context, networkID string) error {
 		}
 	}
 	for host := range forwarding.Hosts {
-		// Do not wait for a host that was removed from the cluster. Waiting would delay the acknowledgements that this
-		// host sends to the remaining hosts.
+		// Return errUnknown if a host is not a WireGuard peer yet, unless that host was removed from the cluster.
+		// Waiting for a removed host would delay this host's acknowledgements to all the remaining hosts.
 		if !reached[host] && !isStranger(f.Core.View().Cluster(), host) {
 			return errUnknown
 		}
@@ -55,9 +55,9 @@ func (f *Feature) connect(ctx context.Context, networkID string) error {
 	return nil
 }
 
-// peers returns the WireGuard peers to configure on this host's links. It returns errUnknown if the peers in the kernel
-// must be left unchanged for now. If two hosts advertise the same key, as cloned machines do, only one peer is returned
-// for it.
+// peers returns the WireGuard peers to configure on this host's links. It returns errUnknown if the list cannot be
+// determined or safely applied yet; the caller must then leave the kernel's peers unchanged. A key that two hosts
+// advertise, as cloned machines do, yields only one peer.
 func (f *Feature) peers(v *cnm.View) (out []netstate.WireGuardPeer, _ error) {
 	hosts := v.Cluster()
 	if hosts == nil || hosts.Nodes == nil || hosts.Moved {
@@ -79,8 +79,9 @@ func (f *Feature) peers(v *cnm.View) (out []netstate.WireGuardPeer, _ error) {
 	return out, nil
 }
 
-// admitsAllKeys reports whether the firewall treats all of a host's WireGuard keys alike. Each key has its own tunnel
-// address, and every encrypted tunnel must accept frames from either all of those addresses or none.
+// admitsAllKeys reports whether the firewall is ready for all of a host's WireGuard keys. Each key has its own tunnel
+// address. The firewall is ready if each encrypted tunnel accepts frames either from all of the host's tunnel addresses
+// or from none.
 func (f *Feature) admitsAllKeys(v *cnm.View, node cnm.Node) bool {
 	sources := node.Sources()
 	allOrNone := func(admits func(netip.Addr) bool) bool {
@@ -114,8 +115,9 @@ func (f *Feature) configure(v *cnm.View, peers []netstate.WireGuardPeer) core.Ke
 	return core.OnHost(tables...)
 }
 
-// configureNewLinks arranges for a change of this host's keys to configure the WireGuard links before the new keys
-// become visible. If that fails, for example because the port is in use, the change is rolled back.
+// configureNewLinks adds a step to a commit that changes this host's WireGuard keys. The step configures the WireGuard
+// links before the new keys are published. If the step fails, for example because the port is in use, the commit is
+// rolled back.
 func (f *Feature) configureNewLinks(u *undo.Stack, v *cnm.View, c *cnm.Change) {
 	if c.Self.Is == nil || slices.Equal(c.Self.Was.WireGuard, c.Self.Is.WireGuard) {
 		return

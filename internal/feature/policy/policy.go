@@ -1,8 +1,8 @@
 // Package policy is the feature that enforces ingress policies, which restrict the sources that may reach a container.
 //
-// A policy is part of its network's record. The resulting firewall rules are divided among records, so that operations
-// do not wait for each other. The rules for allowed ports and prefixes belong to the network. Each endpoint has the
-// rules for the policies that select it, and for those that allow it as a source.
+// A policy is stored in its network's record, but not all of its firewall rules belong to the network. The network owns
+// the rules for allowed ports and prefixes. Each endpoint owns the rules for the policies that select the endpoint or
+// allow it as a source. This split lets operations on different endpoints run without waiting for each other.
 package policy
 
 import (
@@ -36,7 +36,8 @@ type Feature struct {
 // New returns the feature.
 func New(options Options) *Feature { return &Feature{Options: options} }
 
-// edited reports whether a pair changes a network's policies.
+// edited reports whether the old and new records of a network have different policies. It returns false if the network
+// is being created or deleted.
 func edited(p cnm.Pair[cnm.Network]) bool {
 	return p.Was != nil && p.Is != nil && p.Was != p.Is && !reflect.DeepEqual(p.Was.Policies, p.Is.Policies)
 }
@@ -193,8 +194,9 @@ func Changed(v *cnm.View, c *cnm.Change) (ids []string) {
 	return ids
 }
 
-// naming returns the IDs of the networks whose policies refer to the network that p creates or deletes. Those policies
-// allow that network's subnets, so their firewall rules change with it.
+// naming is given a network that is being created or deleted. It returns the IDs of the networks whose policies name
+// the given network as an allowed source. Their firewall rules contain the given network's subnets, and so must be
+// updated.
 func naming(v *cnm.View, p cnm.Pair[cnm.Network]) (ids []string) {
 	one := p.Is
 	if one == nil {
@@ -219,7 +221,8 @@ func (f *Feature) Follow(_ context.Context, _ *cnm.View, c *cnm.Change) {
 	}
 }
 
-// check returns an error if policies cannot be enforced on the port.
+// check returns an error if policies cannot be enforced on a container's bridge port. The causes are that too many
+// policies select the container, or that the container may send from any source address.
 func (p port) check(sb *cnm.Sandbox) error {
 	if len(p.by) > netstate.MostPolicies {
 		return cnm.E("", cnm.Exhausted, fmt.Errorf("container %q: %d policies select it, and the limit is %d; list several sources in one policy", sb.ContainerID, len(p.by), netstate.MostPolicies))

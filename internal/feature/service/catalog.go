@@ -15,8 +15,9 @@ import (
 type catalog struct {
 	// named holds all containers and services by endpoint ID.
 	named map[string]cnm.Named
-	// called indexes containers by their own names and by the names of their services, including services that
-	// currently send them no new connections. services indexes services by name.
+	// called maps each name to the containers that have the name, or that are backends of a service with the name.
+	// Backends that currently get no new connections are included. services maps each name to the services that have
+	// it.
 	called, services index
 	// within maps the IDs of this host's endpoints to their sandbox IDs.
 	within map[string]string
@@ -28,8 +29,8 @@ type catalog struct {
 	// groups holds the backends of each VIP. The VIPs are divided into groups so that a change copies only one group. An
 	// empty group is nil.
 	groups [groupCount]*group
-	// down counts the endpoints on unreachable hosts. Whether such an endpoint remains a backend depends on all the
-	// other endpoints. While down is nonzero, every update therefore recomputes the whole index.
+	// down counts the endpoints on unreachable hosts. While the count is nonzero, every update recomputes the whole
+	// catalog, because a change to any other endpoint can decide whether an unreachable endpoint remains a backend.
 	down int
 }
 
@@ -63,8 +64,8 @@ type update struct {
 	names map[string]bool
 	// addresses is the set of VIPs of the changed or deleted services.
 	addresses map[netip.Addr]bool
-	// left lists the addresses that endpoints have given up. bypassed lists the addresses of backends whose hosts have
-	// gone down.
+	// left lists the previous IP addresses of the changed or deleted container endpoints. bypassed lists the IP
+	// addresses of backends whose hosts have gone down.
 	left, bypassed []netip.Addr
 	// ended holds the previous state of the endpoints that can no longer serve their open connections.
 	ended []cnm.Named
@@ -92,12 +93,13 @@ func (c *catalog) place(id, sandboxID string) {
 	c.sandboxes[sandboxID]++
 }
 
-// allNames returns an endpoint's names, including the names of services that currently send it no new connections.
+// allNames returns an endpoint's DNS names. For a backend, the result includes the names of its services, even of those
+// that currently send the backend no new connections.
 func allNames(one cnm.Named) []string {
 	return slices.AppendSeq(slices.Clone(one.Names), maps.Keys(one.Withheld))
 }
 
-// put replaces an endpoint's entry. The zero Named deletes it.
+// put sets the catalog's entry for the endpoint with the given ID. Passing the zero cnm.Named deletes the entry.
 func (u *update) put(id string, is cnm.Named) {
 	was, known := u.named[id]
 	if known && was.Equal(is) || !known && is.ID == "" {
@@ -141,8 +143,9 @@ func (u *update) put(id string, is cnm.Named) {
 	}
 }
 
-// noteEnd examines the change of one endpoint, from its old state to its new one. For a service, it adds the old names
-// to u.retired. For a container that can no longer serve its open connections, it adds the old state to u.ended.
+// noteEnd records what ends when an endpoint changes from the state "was" to the state "is". If the endpoint is a
+// service, its old names are added to u.retired. If it is a container that can no longer serve its open connections,
+// its old state is added to u.ended.
 func (u *update) noteEnd(was, is cnm.Named) {
 	switch {
 	case was.Service:
@@ -268,8 +271,9 @@ type pending struct {
 	endpoints map[string]bool // ids
 }
 
-// with brings a network's index of services and backends up to date, and calls the callback with it. The callback gets
-// nil if the network has no services. Any resulting updates of containers' VIP rules run in the background.
+// with updates a network's catalog of services and backends, and then passes the catalog to the "do" callback. The
+// callback gets nil if the network has no services. If the update affects containers' VIP rules, those rules are
+// rewritten in the background.
 func (f *Feature) with(networkID string, do func(*catalog)) {
 	f.catalogMu.Lock()
 	defer f.catalogMu.Unlock()
@@ -342,7 +346,8 @@ func (f *Feature) hasServices(networkID string, has bool) {
 	}
 }
 
-// again reads the current record of one of this host's endpoints, and adds it to the batch of changes u.
+// again rereads the record of one of this host's endpoints, and adds the endpoint's current state to the given catalog
+// update.
 func (f *Feature) again(u *update, v *cnm.View, id string) {
 	var now cnm.Named
 	ep := v.Endpoint(id)

@@ -85,7 +85,8 @@ func (f *Feature) endNow(ctx context.Context, drained *cnm.Endpoint) error {
 	})
 }
 
-// Edit changes the record of an endpoint that is in a sandbox.
+// Edit calls the edit callback to modify an endpoint's record, and commits the result. It returns a Forbidden error if
+// the endpoint is not attached to a sandbox.
 func (f *Feature) Edit(ctx context.Context, ep *cnm.Endpoint, edit func(*cnm.Endpoint)) error {
 	current := f.Core.View().Endpoint(ep.ID)
 	if current == nil || current.SandboxID == "" {

@@ -95,7 +95,8 @@ func checkULA(ula netip.Prefix) error {
 	return nil
 }
 
-// bases returns the pool bases for one address space: the configured ones or the defaults, followed by the ULA prefix.
+// bases returns the address ranges from which one address space allocates its pools. These are the configured ranges,
+// or the defaults if none are configured. The IPv6 ULA prefix comes last, if it is set.
 func (c Config) bases(configured, defaults []PoolBase) []PoolBase {
 	out := slices.Clone(configured)
 	if len(out) == 0 {

@@ -72,7 +72,8 @@ func (m *IPAM) RequestPool(ctx context.Context, r cnm.PoolRequest) (cnm.Pool, er
 	return out, nil
 }
 
-// advise adds advice to an error from learning the subnet by DHCP.
+// advise wraps the error from a failed attempt to learn the subnet by DHCP. The new message tells the user to specify
+// the subnet and gateway instead.
 func advise(err error) error {
 	return cnm.E(`IPAM driver "dhcp"`, cnm.KindOf(err), fmt.Errorf("learn the subnet: %w; or name it, with its gateway", err))
 }

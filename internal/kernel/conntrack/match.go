@@ -33,8 +33,8 @@ type entry struct {
 }
 
 // fromOtherHost reports whether another cluster host may have forwarded this flow to the local host. Such a flow
-// normally has a bit of markMask in its conntrack mark. If it arrived while our rules were missing it has none, and is
-// recognised by having a remote source, no NAT and no reply.
+// normally has one of markMask's bits set in its conntrack mark. A flow that arrived while our rules were missing is
+// unmarked. An unmarked flow counts as forwarded if it has a remote source, no NAT and no reply.
 func (e *entry) fromOtherHost(markMask uint32, isLocal func(netip.Addr) bool) bool {
 	untranslated := e.reply.source == e.original.destination && e.reply.destination == e.original.source
 	return e.mark&markMask != 0 || markMask != 0 && untranslated && !e.replied && !isLocal(e.original.source.Addr())
@@ -106,8 +106,9 @@ func removedMatcher(publications []Publication) func(*entry) bool {
 	}
 }
 
-// addedMatcher returns a function that reports whether a connection to a published port goes somewhere other than its
-// target. As in the firewall, publications with a host address take precedence.
+// addedMatcher returns a function that matches stale conntrack entries for newly published ports. An entry is stale if
+// it is addressed to a published port but is not DNATed to that port's container. As in the firewall, a port published
+// on a specific host address takes precedence over one published on all addresses.
 func addedMatcher(publications []Publication, isLocal func(netip.Addr) bool) func(*entry) bool {
 	x := newIndex(publications, func(p Publication) netip.Addr { return p.HostAddr })
 	return func(e *entry) bool {

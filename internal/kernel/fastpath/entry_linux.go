@@ -7,8 +7,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Layout of the keys and values in the BPF map of fast path members: byte offsets, sizes, and the constants stored in
-// the fields. Each key and each value begins with a link index.
+// These constants describe the keys and values of the BPF map that lists the links and addresses allowed to use the
+// fast path. They give byte offsets, sizes and field values. Each key and each value begins with a link index.
 const (
 	keyMAC     = 4
 	keyFamily  = 10
@@ -25,9 +25,9 @@ const (
 	flagDirect   = 4
 )
 
-// Entry is a row of the member table, the BPF map of links and addresses that may use the fast path. A container's
-// address has two rows: one keyed by its port, for frames that it sends, and one keyed by the bridge, for frames that
-// it receives.
+// Entry is a row of the BPF map that lists the links and addresses allowed to use the fast path. Each container address
+// has two rows. The row for frames from the container is keyed by the container's bridge port. The row for frames to
+// the container is keyed by the bridge.
 type Entry struct {
 	// Link is the interface index of the port or bridge that the entry describes.
 	// Bridge is the interface index of the bridge that Link is a port of. It is zero if Link is itself a bridge.
@@ -41,8 +41,8 @@ type Entry struct {
 	Direct bool
 }
 
-// Entries returns the rows of the fast path's BPF map for a link. A tunnel link also needs one [Remote] row for each
-// remote MAC address that it leads to.
+// Entries returns the rows that a link needs in the fast path's BPF map. For a tunnel link, the caller must also add
+// one [Remote] row for each MAC address at the far end of the tunnel.
 func Entries(f netstate.FastPath, link, bridge int) (out []Entry) {
 	if len(f.Addresses) == 0 {
 		return []Entry{{Link: link, Bridge: bridge}}

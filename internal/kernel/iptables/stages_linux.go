@@ -20,7 +20,7 @@ func policies() []netstate.Policy {
 	return []netstate.Policy{netstate.Published, netstate.Opened, netstate.Everything, netstate.Nothing}
 }
 
-// policyChain returns the chain that filters packets to bridges with that inbound policy.
+// policyChain returns the name of the chain that enforces the given inbound policy on packets that enter a bridge.
 func policyChain(policy netstate.Policy) string {
 	switch policy {
 	case netstate.Published:
@@ -48,8 +48,9 @@ func (o Options) filtering(f family) []rule {
 		// bridges does not get this far: the preceding jumps have accepted or dropped it.
 		does(tableFilter, chainForward, matchService(), "ACCEPT"),
 		does(tableFilter, chainConfined, "", "DROP"),
-		// Keep the host from resetting containers' connections. An out-of-window segment gets no NAT and so reaches the
-		// host, which has no such connection and would answer with an RST. Conntrack finds that RST invalid.
+		// Drop RSTs that conntrack finds invalid, to keep the host from resetting containers' connections. The host
+		// sends such an RST when an out-of-window segment for a container skips NAT and reaches the host's own TCP
+		// stack.
 		does(tableFilter, chainReset, "-p tcp -m tcp --tcp-flags RST RST "+matchInvalid, "DROP"),
 	}
 	for _, p := range policies() {

@@ -19,7 +19,8 @@ import (
 // Namespaces returns the operations on the fake's in-memory namespaces.
 func (f *Fake) Namespaces() kernel.Namespaces { return fakeNamespaces{f} }
 
-// Container returns the operations inside the fake's namespaces, which carry no traffic.
+// Container returns a fake kernel.Container, which operates on the fake's in-memory namespaces. No real traffic passes
+// through those namespaces.
 func (f *Fake) Container() kernel.Container { return fakeContainer{f} }
 
 type fakeNamespaces struct{ f *Fake }
@@ -179,7 +180,8 @@ func (c fakeContainer) Listen(_ context.Context, namespace string, address netip
 	return packets, streams, nil
 }
 
-// Resume accepts any sockets, since those from Listen belong to no fake namespace.
+// Resume redirects the address to the given sockets in the fake namespace. It does not check which namespace the
+// sockets belong to, because the fake's Listen opens its sockets on the real machine.
 func (c fakeContainer) Resume(ctx context.Context, namespace string, address netip.AddrPort, packets net.PacketConn, streams net.Listener) error {
 	return c.f.Apply(ctx, netstate.Changes{{Verb: netstate.Add, Namespace: namespace, Object: netstate.RedirectTo(address, packets.LocalAddr(), streams.Addr())}})
 }

@@ -10,14 +10,15 @@ import (
 const (
 	// GuestMark is on the kernel command line of the virtual machines that test/guest starts.
 	GuestMark = "libnetwork.guest"
-	// NeedsGuest is the reason with which NeedGuest skips a test.
+	// NeedsGuest is the message that NeedGuest passes to t.Skip.
 	NeedsGuest = "changes the whole kernel: make long runs it in virtual machines"
-	// NeedsEveryKernel is the reason with which NeedEveryKernel skips a test.
+	// NeedsEveryKernel is the message that NeedEveryKernel passes to t.Skip.
 	NeedsEveryKernel = NeedsGuest + ", also on Linux 5.10"
 )
 
-// NeedGuest skips the test unless it runs in a virtual machine of test/guest. That runner reruns the skipped test on
-// Linux 6.12 and 6.1. NeedGuest is for tests that change what no namespace isolates, such as the loaded modules.
+// NeedGuest skips the test unless it runs in a virtual machine started by the test/guest runner. The runner reruns such
+// skipped tests on Linux 6.12 and 6.1. Use NeedGuest in tests that change kernel-wide state, such as the loaded
+// modules.
 func NeedGuest(t testing.TB) {
 	t.Helper()
 	RequireRoot(t)
@@ -26,8 +27,7 @@ func NeedGuest(t testing.TB) {
 	}
 }
 
-// NeedEveryKernel skips the test unless it runs in a virtual machine of test/guest. That runner reruns the skipped test
-// on Linux 5.10 and on the kernels of [NeedGuest].
+// NeedEveryKernel is like [NeedGuest], but the test/guest runner also reruns the skipped test on Linux 5.10.
 func NeedEveryKernel(t testing.TB) {
 	t.Helper()
 	RequireRoot(t)

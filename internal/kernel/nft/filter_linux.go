@@ -39,8 +39,8 @@ type Filter struct {
 	present map[entry]bool
 	// filled counts the entries in each optional table (one that exists only while it has entries).
 	filled map[*nftables.Table]int
-	// remnant is set if the kernel may still have an optional table, such as a policy table, that another version of
-	// this library left behind. The f.filled counts do not reflect such a table.
+	// remnant is set if another version of this library may have left an optional table, such as a policy table, in the
+	// kernel. Such a table can exist even though f.filled counts no entries for it.
 	remnant bool
 	// broken holds the names of the tables that are missing or damaged. The next batch must create them. For example,
 	// the main table is missing after the host switches to nftables from another firewall backend.
@@ -117,7 +117,8 @@ func (f *Filter) apply(ctx context.Context, changes netstate.Changes) error {
 		adds := slices.ContainsFunc(changes, func(c netstate.Change) bool { return c.Verb == netstate.Add })
 		switch {
 		case adds && errors.Is(err, unix.ENOENT):
-			// Do not create the table here: it would hold only these changes, and lack all earlier rules.
+			// The table is missing. Do not re-create it here: the new table would hold only the rules being added now,
+			// and lack all earlier rules.
 			return cnm.E("nftables", cnm.NotFound, fmt.Errorf("table %q: is not as it was made; repair it", f.options.Table))
 		case err == nil || !retryable(err) && !errors.Is(err, unix.EMSGSIZE):
 			return errno.Wrap("nftables", err)
@@ -230,7 +231,8 @@ func (f *Filter) filledAfter(gone, come []entry) map[*nftables.Table]int {
 	return out
 }
 
-// count returns how many of the given firewall rules belong in this table. The layout's "only" function must be set.
+// count returns how many of the given firewall rules belong in this table. l.only, which selects the table's rules,
+// must not be nil.
 func (l layout) count(entries []entry) (count int) {
 	for _, e := range entries {
 		if l.only(e.intent) {
@@ -241,8 +243,8 @@ func (l layout) count(entries []entry) (count int) {
 }
 
 // send builds and sends one batch of firewall changes. The "gone" parameter lists the rules to remove, and "come" the
-// rules to add. The batch also installs the optional rules that the conditions n require. The "empty" parameter means
-// that no rule remains, in which case the tables are deleted.
+// rules to add. The bit set n selects which optional static rules to install. If "empty" is true, no rule remains after
+// the change, and send deletes the tables.
 func (f *Filter) send(empty bool, gone, come []entry, n needs) error {
 	left := f.filledAfter(gone, come)
 	for _, l := range f.layouts {

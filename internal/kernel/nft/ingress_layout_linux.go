@@ -65,9 +65,9 @@ func newIngressLayout(f family, name string, want *netstate.Ingress) ingressLayo
 	return l
 }
 
-// noting returns two chains for each cluster host number. One chain records in the conntrack mark that a connection
-// comes from that host, and the other that it goes to that host. Chains are created for all numbers up to the next
-// power of two, so that adding a host rarely changes the table's layout.
+// noting returns the chains that record a remote host's number (IngressHost.Number) in the conntrack mark. Each number
+// has two chains: one for connections from that host, and one for connections to it. Chains are created for all numbers
+// up to the next power of two, so that adding a host rarely changes the table's layout.
 func (l ingressLayout) noting(hosts []netstate.IngressHost) []chain {
 	last := 7
 	for _, h := range hosts {
@@ -92,9 +92,9 @@ func (l ingressLayout) came() chain {
 	)}
 }
 
-// sparingTooBig returns a rule that exempts a router's ICMPv6 Packet Too Big messages from the temporary rewriting of
-// source addresses. The router's address could not be restored afterwards, which would break the ICMPv6 checksum. For
-// IPv4 it returns nil.
+// sparingTooBig returns a rule that preserves the source address of ICMPv6 Packet Too Big messages. Other packets from
+// an ingress tunnel have their source address rewritten temporarily. A router's address could not be restored after
+// such a rewrite, and the ICMPv6 checksum would then be wrong. For IPv4, sparingTooBig returns nil.
 func (l ingressLayout) sparingTooBig() []rule {
 	if l.suffix != ipv6 {
 		return nil
@@ -114,8 +114,9 @@ func (l ingressLayout) back() chain {
 // is arbitrary.
 const returningZone = 0x6c6e
 
-// returning returns the chain that tracks this host's own connections in a separate conntrack zone when another host
-// forwards them back. Conntrack would otherwise match them to the outgoing connection, and apply no DNAT.
+// returning returns the chain for connections that this host opened and that another host forwards back to it through a
+// tunnel. The chain puts the returning packets in a separate conntrack zone. Conntrack would otherwise treat them as
+// part of the outgoing connection, and apply no DNAT.
 func (l ingressLayout) returning() chain {
 	rules := []rule{
 		static("skip packets that come from no tunnel", l.notOver(expr.MetaKeyIIFNAME), accept()),
@@ -125,9 +126,9 @@ func (l ingressLayout) returning() chain {
 			l.nextHeader(), destinationPort(behindOne), inSet(setRanges), isLocal(&expr.Fib{FlagSADDR: true}), setOriginalZone(returningZone)),
 	}
 	if l.suffix == ipv6 {
-		// An ICMPv6 error concerns a local client if the packet quoted in the error has a local destination. The fib
-		// expression could test that, but it reads only the outer header. So copy the quoted destination into the outer
-		// destination for the lookup. Afterwards, restore the outer destination from the quoted packet's source.
+		// Test whether the packet quoted in an ICMPv6 error has a local destination, which means that the error
+		// concerns a local client. The fib expression reads only the outer header, so first copy the quoted destination
+		// there. After the lookup, restore the outer destination, which equals the quoted packet's source.
 		quoted := func(offset uint32) match {
 			const icmpHeader = 8
 			return match{&expr.Payload{Base: expr.PayloadBaseTransportHeader, Offset: icmpHeader + offset, Len: l.bytes, DestRegister: register1}}
@@ -176,9 +177,9 @@ func (l ingressLayout) deciding() []chain {
 	}
 }
 
-// routing returns the chains that steer service packets to other cluster hosts. They temporarily replace a packet's
-// destination with an address that is routed to the right host. Other traffic lacks our conntrack mark, and passes only
-// through the base chains.
+// routing returns the chains that steer service packets to other cluster hosts. The chains temporarily replace a
+// packet's destination with an address that is routed to the chosen host. A base chain jumps to these rewrite rules
+// only for packets that have our conntrack mark.
 func (l ingressLayout) routing() []chain {
 	const in, out = "marked-in", "marked-out"
 	to := static("route to the host that the connection mark names",
@@ -260,8 +261,8 @@ func (l ingressLayout) over(link expr.MetaKey) match { return l.compareLink(link
 
 func (l ingressLayout) notOver(link expr.MetaKey) match { return l.compareLink(link, expr.CmpOpNeq) }
 
-// compareLink compares a link's name with the names of the ingress tunnels. One tunnel's name is a prefix of the
-// other's, so one comparison suffices. That avoids a set lookup that all of the host's traffic would pay for.
+// compareLink tests whether a packet's link is an ingress tunnel. All ingress tunnels have names that start with
+// netstate.IngressLink, so one prefix comparison suffices. A set lookup instead would slow all of the host's traffic.
 func (l ingressLayout) compareLink(link expr.MetaKey, op expr.CmpOp) match {
 	name := []byte(netstate.IngressLink)
 	if len(l.links) == 1 {
@@ -288,8 +289,8 @@ func (l ingressLayout) slotBy(second match) match {
 	})
 }
 
-// sourceMAC loads the frame's source MAC address. It first tests for an Ethernet link (ARPHRD_ETHER in
-// include/uapi/linux/if_arp.h), without which the nft program cannot list the rule.
+// sourceMAC loads the frame's source MAC address. It first tests that the link is Ethernet (ARPHRD_ETHER in
+// include/uapi/linux/if_arp.h), because the nft program cannot list the rule without that test.
 func sourceMAC() match {
 	ethernet := all(meta(expr.MetaKeyIIFTYPE, register1), equals(binary.NativeEndian.AppendUint16(nil, unix.ARPHRD_ETHER)...))
 	return append(ethernet, match{&expr.Payload{Base: expr.PayloadBaseLLHeader, Offset: etherSource.Offset, Len: etherSource.Len, DestRegister: register1}}...)

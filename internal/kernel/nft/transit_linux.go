@@ -31,10 +31,11 @@ type Transit struct {
 	Instance string
 }
 
-// layout returns the table that drops transit traffic: forwarded packets that involve no container network. The table
-// flags those packets in the forward hook, but drops them only after source NAT. It spares packets that another program
-// has translated, because that program evidently wants them forwarded. Its traffic thus keeps flowing even if no daemon
-// is running to remove the table.
+// layout returns the table that drops transit traffic: forwarded packets that involve no container network.
+//
+// The table flags those packets in the forward hook, but drops them only after source NAT. Packets that another program
+// has translated are accepted, because that program evidently wants them forwarded. That program therefore keeps
+// working even if our daemon is not running and the table stays in place.
 func (t Transit) layout() layout {
 	table := &nftables.Table{Name: TransitTable, Family: nftables.TableFamilyIPv4}
 	if t.IPv6 {
@@ -69,8 +70,8 @@ func (t Transit) Present() (bool, error) {
 }
 
 // Apply replaces this instance's list of container links in the table, and returns the total number of links of all
-// instances. Unless the total is zero, Apply also re-creates a missing or damaged table. It then calls the "routed"
-// callback, which lists the links from which any packet may be forwarded.
+// instances. If that total is not zero and the table is missing or damaged, Apply re-creates the table. Only in that
+// case does it call the "routed" callback, to get the links from which any packet may be forwarded.
 func (t Transit) Apply(links []string, routed func() ([]string, error)) (total int, err error) {
 	const op = "nftables: limit forwarding to containers"
 	opened, err := dial(Options{})
@@ -112,8 +113,8 @@ func (t Transit) Apply(links []string, routed func() ([]string, error)) (total i
 	return len(after), opened.conn.Flush()
 }
 
-// create queues the creation of the table. It fills only the set of links from which any packet may be forwarded, which
-// the "routed" callback lists. The caller adds the container links.
+// create queues the creation of the table. The "routed" callback lists the links from which any packet may be
+// forwarded, and create adds those links to the table. The caller must add the container links.
 func (t Transit) create(conn *nftables.Conn, sets map[string]*nftables.Set, routed func() ([]string, error)) error {
 	links, err := routed()
 	if err != nil {
@@ -160,7 +161,8 @@ func (t Transit) Delete() error {
 	return errno.Wrap(op, errors.Join(opened.conn.Flush(), opened.conn.CloseLasting()))
 }
 
-// ignoreAbsent returns nil for the errors of a kernel without nftables, which holds no table.
+// ignoreAbsent returns nil if err means that the kernel lacks nftables, and err otherwise. Such a kernel cannot have
+// our table.
 func ignoreAbsent(err error) error {
 	if errors.Is(err, unix.EPROTONOSUPPORT) || errors.Is(err, unix.EINVAL) || errors.Is(err, unix.EAFNOSUPPORT) {
 		return nil

@@ -8,9 +8,9 @@ import (
 	"github.com/google/nftables"
 )
 
-// upgrade rebuilds tables that were created by another version, with other options, or from a saved ruleset. It carries
-// their entries over in the same batch. A repair would add them one network or endpoint at a time, and leave containers
-// unfiltered meanwhile.
+// upgrade rebuilds tables that were created by another version, with other options, or from a saved ruleset. The same
+// batch copies the old entries into the new tables. Leaving the entries to a later repair would leave containers
+// unfiltered, because a repair restores one network or endpoint at a time.
 func (f *Filter) upgrade() error {
 	tables, outdated, err := f.existing()
 	if err != nil || !outdated {
@@ -41,7 +41,8 @@ func (f *Filter) upgrade() error {
 	return f.keepingGrants(func() error { return f.commit(nil, slices.Collect(maps.Keys(found))) })
 }
 
-// existing returns the Filter's tables that exist in the kernel, and whether any has another layout or was reloaded.
+// existing returns those of the Filter's tables that exist in the kernel. The "outdated" result is true if any of them
+// has an unexpected layout, or was loaded from a saved ruleset.
 func (f *Filter) existing() (tables []*nftables.Table, outdated bool, err error) {
 	chains, err := f.conn.ListChains()
 	for _, l := range f.layouts {

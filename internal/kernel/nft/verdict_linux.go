@@ -57,8 +57,8 @@ type verdictLog struct {
 	link  expr.MetaKey
 	group uint16
 	rate  uint32
-	// suffix is appended to the set and chain names, to tell them from those of another table that logs the same
-	// reason.
+	// suffix is appended to the names of this log's sets and chain. It keeps the names unique when two tables log
+	// packets for the same netstate.LogReason.
 	suffix string
 }
 
@@ -85,9 +85,9 @@ func (v verdictLog) addTo(l *layout) {
 	}}}, l.chains...)
 }
 
-// count returns an expression that increments a policy's packet counter. The policy's number must already be in the
-// packet's priority. If the set of counters is full, the kernel skips the rest of the rule, so the verdict must be in a
-// separate rule.
+// count returns an expression that increments a policy's packet counter. An earlier expression must have stored the
+// number that identifies the policy in the packet's "meta priority" field. Put the verdict in a separate rule, because
+// the kernel skips the rest of this rule if the set of counters is full.
 func (v verdictLog) count() match {
 	return all(meta(expr.MetaKeyPRIORITY, register1), updateSet(setCounted+string(v.reason)+v.suffix, counterLife, &expr.Counter{}))
 }
@@ -124,8 +124,8 @@ func (s socket) readCounters(sets iter.Seq[*nftables.Set]) (netstate.VerdictCoun
 		if !byPolicy && !strings.HasPrefix(name, setUnlogged) {
 			continue
 		}
-		// Look up the set first: the library's error for elements does not distinguish a missing table from other
-		// failures.
+		// Check that the set exists before reading its elements. The error from GetSetElements does not distinguish a
+		// missing table from other failures.
 		if _, err := s.conn.GetSetByName(set.Table, name); errors.Is(err, unix.ENOENT) {
 			continue
 		}

@@ -56,5 +56,6 @@ func OpenFolder(path string, missing bool) (Folder, error) {
 	return Folder{root}, err
 }
 
-// Straight always returns false on systems other than Linux, where it cannot rule out symbolic links.
+// Straight reports whether a path is known to be free of symbolic links. It always returns false on systems other than
+// Linux.
 func Straight(string) bool { return false }

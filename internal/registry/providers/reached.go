@@ -8,9 +8,9 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Reached returns the container's IPv4 and IPv6 addresses to which the host forwards a sandbox's published ports. A
-// result is the zero Addr if the host cannot forward in that family. If the container's runtime gave it an interface
-// for its default route, Reached returns that interface's addresses, because replies leave through it.
+// Reached returns the container addresses to which the host forwards a sandbox's published ports. Each result is the
+// zero Addr if the host cannot forward in that IP family. If the container runtime created the interface with the
+// default route, Reached returns the addresses of that interface, because replies leave through it.
 func (p *Set) Reached(v *cnm.View, sandboxID string) (four, six netip.Addr) {
 	if sb := v.Sandbox(sandboxID); sb != nil && len(sb.Runtime.Uplink.Addresses()) > 0 {
 		return sb.Runtime.Uplink.IPv4, sb.Runtime.Uplink.IPv6

@@ -59,7 +59,8 @@ func (p Process) checkKernel(ctx context.Context, c *configuration) error {
 	return nil
 }
 
-// unavailable converts an error to one of the two codes that STATUS may return.
+// unavailable converts err to a CNI error that the STATUS command may return. The code is ErrLimitedConnectivity if err
+// already has that code, and ErrPluginNotAvailable otherwise.
 func unavailable(err error) error {
 	out := coded(err)
 	if out.Code != types.ErrLimitedConnectivity {

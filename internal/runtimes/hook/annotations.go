@@ -28,7 +28,8 @@ const (
 const (
 	// filesNone means that the hook provides no resolv.conf or hosts file. The runtime or the bundle must provide them.
 	filesNone = "none"
-	// filesBundle has the daemon maintain resolv.conf and hosts in the bundle, whose configuration mounts them.
+	// filesBundle means that the daemon keeps resolv.conf and hosts up to date in the OCI bundle directory. The
+	// bundle's configuration mounts the two files into the container.
 	filesBundle = "bundle"
 	// filesRootfs copies the files into the container's root file system.
 	filesRootfs = "rootfs"

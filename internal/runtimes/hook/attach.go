@@ -21,7 +21,7 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// Labels on the sandboxes that attach creates.
+// These labels are set on the sandboxes that the "attach" command creates.
 const (
 	// labelAttempt holds a random value that identifies the run of the attach command that created the sandbox.
 	labelAttempt = "oci.attempt"
@@ -248,8 +248,9 @@ func attached(sb httpapi.Sandbox) bool {
 	return ours
 }
 
-// rollBack deletes the sandbox after a failed attach. If id is empty because the daemon's reply was lost, it looks the
-// sandbox up by container ID. It returns the original error, cause, combined with any error from the deletion.
+// rollBack deletes the sandbox after the "attach" command has failed with the error in the "cause" parameter. It
+// returns that error, combined with any error from the deletion. The id is empty if the daemon's reply was lost;
+// rollBack then finds the sandbox by its container ID.
 func (a *attachment) rollBack(ctx context.Context, id string, cause error) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), takeBackTime)
 	defer cancel()
@@ -270,9 +271,10 @@ func (a *attachment) rollBack(ctx context.Context, id string, cause error) error
 	return cause
 }
 
-// detach deletes the sandbox that attach created for a container, if there is one. It keeps a sandbox that has the same
-// container ID but another bundle path, because that sandbox belongs to a different container. This case occurs when
-// attach has failed because the ID was in use, and the runtime calls detach anyway.
+// detach deletes the sandbox that the "attach" command created for a container, if there is one.
+//
+// A sandbox with the same container ID but another bundle path belongs to a different container, and is kept. detach
+// sees such a sandbox when "attach" failed because the ID was in use, and the runtime runs "detach" anyway.
 func detach(ctx context.Context, daemon *client.Client, state specs.State) error {
 	all, err := daemon.Sandboxes(ctx, client.SandboxFilter{ContainerID: state.ID})
 	if err != nil {

@@ -19,7 +19,7 @@ const bulkBytes = 4 << 20
 var errNested = errors.New("messages are nested too deeply")
 
 // bulkMessages encodes all entries of the given networks as bulk sync messages. The "unsolicited" parameter is true to
-// start a sync, and false to answer one. When a sync is started, its last message requests a reply.
+// start a sync, and false to answer one. If it is true, the last of the returned messages requests a reply.
 func (s *state) bulkMessages(networks []string, unsolicited bool, now time.Time) [][]byte {
 	var out, events [][]byte
 	size := 0
@@ -216,9 +216,9 @@ func (d *NetworkDB) bulkSync(ctx context.Context) {
 	}
 }
 
-// toSync returns the nodes to bulk sync with: a random peer for each network that has never been synced, and any node
-// whose entries may have been missed. If the all parameter is true, each network that was synced before also gets a
-// random peer that does not support digests.
+// toSync returns the nodes to bulk sync with. It includes each node whose entries this node may have missed, and one
+// random peer for each network that has never been synced. If the "all" parameter is true, it also picks a peer for
+// each of the other networks, at random among the peers that do not support digests.
 func (d *NetworkDB) toSync(all bool) (names []string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

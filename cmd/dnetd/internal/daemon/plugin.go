@@ -37,9 +37,9 @@ func (d *daemon) containerd() runtimes.Containerd {
 }
 
 // servePlugin serves the Docker plugin, if one is configured, until the returned stop function is called. It also sets
-// the callback follower.RemoveEnded, which the container watcher calls to remove the endpoints of exited containers.
+// follower.RemoveEnded to the plugin's function for removing the endpoints of exited containers.
 //
-// Docker does not notice a restart of this daemon, because Docker retries plugin calls for 30 s.
+// The plugin may be down briefly while this daemon restarts, because Docker retries plugin calls for 30 s.
 func (d *daemon) servePlugin(ctx context.Context, follower *runtimes.Options) (stop func(), err error) {
 	name := d.config.Dnet.Plugin
 	if name == "" {

@@ -26,8 +26,8 @@ func (m *Manager) chosenAddress(ctx context.Context, asked netip.Addr, name stri
 	return m.Address, nil
 }
 
-// sourceAddress returns the local address from which this host currently reaches the others, or the zero Addr if
-// unknown.
+// sourceAddress returns the local IP address from which this host currently reaches the other cluster hosts, or the
+// zero Addr if that address is unknown.
 func (m *Manager) sourceAddress(ctx context.Context) netip.Addr {
 	host, _ := m.state()
 	switch e := m.Daemon.Engine(); {
@@ -59,9 +59,11 @@ func (r *reconciler) reconnect(ctx context.Context) error {
 	return nil
 }
 
-// followAddress updates the cluster when this host's address has changed. The all argument is the etcd member list, or
-// nil if etcd is unreachable. A host that runs an etcd member can change its address only if there are other members,
-// because they must remove its member and add it again at the new address.
+// followAddress updates the cluster when this host's IP address has changed. The "all" parameter lists the etcd
+// members, and is nil if etcd is unreachable.
+//
+// If this host runs an etcd member, the update needs at least one other member. The other members must remove this
+// host's member and add it again at the new address.
 func (r *reconciler) followAddress(ctx context.Context, all []members.Member) error {
 	was, server := r.state()
 	address := r.sourceAddress(ctx)
@@ -105,7 +107,8 @@ func (r *reconciler) followAddress(ctx context.Context, all []members.Member) er
 	return nil
 }
 
-// publishAddress writes the address of this host's certificate into its admission record.
+// publishAddress reads this host's IP address from its certificate, and writes the address to the host's admission
+// record in the cluster store.
 func (m *Manager) publishAddress(ctx context.Context) error {
 	certificate, err := m.dir.Certificate()
 	if err != nil {

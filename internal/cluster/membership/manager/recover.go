@@ -21,7 +21,7 @@ import (
 const quorumTimeout = 10 * time.Second
 
 // Recover implements httpserver.Membership. It restores quorum by restarting this host's etcd member as the only
-// member. The engine stays open, and just sees a longer store outage.
+// member. The engine keeps running meanwhile, and treats the restart as part of the store's outage.
 func (m *Manager) Recover(ctx context.Context) (out httpapi.ClusterRecovered, err error) {
 	const op = "recover the cluster"
 	if !m.changing.TryLock() {
@@ -66,7 +66,8 @@ func (m *Manager) hasData(host *membership.Host) bool {
 	return host.Member && len(log) > 0 && slices.Contains(host.Stores, storeEndpoint(host.Address))
 }
 
-// mayTakeOver returns an error unless the cluster has lost quorum, and this host can be its only etcd member.
+// mayTakeOver checks that this host may restart etcd as a single-member cluster. It returns an error if the cluster
+// still has quorum, or if this host cannot run an etcd member.
 func (m *Manager) mayTakeOver(ctx context.Context, host *membership.Host) error {
 	switch {
 	case host.Worker:

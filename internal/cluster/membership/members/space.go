@@ -74,8 +74,8 @@ func (s *Space) reclaim(ctx context.Context, upTo int64) (int64, error) {
 	return now.DbSize, nil
 }
 
-// disarm clears the NOSPACE alarm of all members, since an alarm left by a member that is down would block all writes.
-// A member that is still full raises it again.
+// disarm clears the NOSPACE alarms of all etcd members, because an alarm left by a member that is down would block all
+// writes. A member whose database is still full raises a new alarm.
 func (s *Space) disarm(ctx context.Context) error {
 	raised, err := s.Client.AlarmList(ctx)
 	if err != nil {

@@ -35,12 +35,12 @@ const (
 // Worker identifies the worker whose writes are checked.
 type Worker struct {
 	ID string
-	// Address is the address in the worker's certificate.
+	// Address is the worker's IP address, as stated in its TLS certificate.
 	Address netip.Addr
 }
 
-// May returns a Forbidden error unless the worker is allowed all the writes of one commit. The result stays valid as
-// long as the values read through state.Get are unchanged.
+// May checks that the worker has permission for every write in one commit, and returns a Forbidden error if it does
+// not. The result stays valid as long as the values read through state.Get are unchanged.
 func (w Worker) May(state remotestore.Reader, writes []remotestore.Write) error {
 	c := &commit{Worker: w, state: state, writes: writes}
 	c.after.Read = c.readAfter
@@ -56,7 +56,7 @@ func (w Worker) May(state remotestore.Reader, writes []remotestore.Write) error 
 	return nil
 }
 
-// commit holds the state of one call of May.
+// commit holds the state that Worker.May needs while it checks the writes of one store transaction.
 type commit struct {
 	Worker
 	state  remotestore.Reader
@@ -190,8 +190,8 @@ func commands(q cluster.Question) bool {
 	return decoder.Decode(&harmless) != nil
 }
 
-// admission checks a write to an admission record. A worker may delete its own admission record. It may also update that
-// record, if the new address is the one in the worker's certificate.
+// admission checks a write to an admission record. A worker may delete or update only its own record. After an update,
+// the record must hold the IP address that is stated in the worker's certificate.
 func (c *commit) admission(id string, w remotestore.Write) error {
 	if id != c.ID {
 		return errForeign
@@ -225,8 +225,9 @@ func (c *commit) endpoint(_ string, w remotestore.Write) error {
 	if is.Node != c.ID {
 		return errForeign
 	}
-	// A worker may not create a service explicitly, but may update one that a leaving administrator transferred to it.
-	// It may not add aliases to that service, because aliases are not reserved in the store.
+	// A service that is not Implied was created by a user, rather than automatically for its first backend. A worker
+	// may not create such a service, but may update one that it received from a departing administrator host. The
+	// update may not add aliases, because aliases are not reserved in the store.
 	if is.Service && !is.Implied {
 		aliases := is.Names[min(1, len(is.Names)):]
 		if !was.Service || was.Implied || slices.ContainsFunc(aliases, func(alias string) bool { return !slices.Contains(was.Names, alias) }) {
@@ -256,7 +257,8 @@ func (c *commit) name(rest string, w remotestore.Write) error {
 		return err
 	}
 	ep, _ := stored[cluster.Place](c, prefix+id)
-	// The write of the endpoint itself is checked separately.
+	// The name must be for an endpoint that this worker owns, or that the same commit writes. The worker's permission
+	// to write that endpoint is checked separately.
 	if ep.Node != c.ID && !slices.ContainsFunc(c.writes, func(w remotestore.Write) bool { return w.Key == prefix+id && !w.Delete }) {
 		return errors.New("the name is not for an endpoint of this host")
 	}
@@ -272,14 +274,15 @@ func (c *commit) perNetwork(rest string, _ remotestore.Write) error {
 	return nil
 }
 
-// receipt checks a write to an acknowledgement record. A worker may acknowledge other hosts' endpoints, and delete the
-// acknowledgements of its own endpoints.
+// receipt checks a write to an acknowledgement, the record in which one host confirms that it has seen another host's
+// endpoints. A worker may write its own acknowledgements, and delete those that are addressed to it.
 func (c *commit) receipt(rest string, w remotestore.Write) error {
 	_, hosts, _ := strings.Cut(rest, "/")
 	return c.answer(hosts, w)
 }
 
-// notice lets a worker delete the notice that another host has taken one of its services over.
+// notice checks a write to a takeover notice, the record that tells a host that another host has taken over one of its
+// services. A worker may only delete the notices that are addressed to it.
 func (c *commit) notice(rest string, w remotestore.Write) error {
 	if host, _, _ := strings.Cut(rest, "/"); host != c.ID || !w.Delete {
 		return errShared

@@ -24,12 +24,15 @@ type Options struct {
 	Node string
 	// Key is the private key that matches cluster.Reach.Key.
 	Key cluster.PrivateKey
-	// Address is the host's public cluster address, used if Translated is set.
+	// Address is this host's public IP address in the cluster. It is used if the host is behind 1:1 NAT (see
+	// Translated).
 	Address netip.Addr
-	// These flags are the initial values of the cluster.Reach fields of the same names.
+	// These flags describe this host's connectivity at start, such as whether it is behind NAT. Each is copied to the
+	// cluster.Reach field of the same name, where it is documented.
 	NAT, Translated, Detour, Relay, Testing, Blocked bool
-	// Entry is the IP address that this host contacted to join the cluster. It may be an etcd member's public address that
-	// the member does not know and so cannot advertise.
+	// Entry is the IP address that this host contacted to join the cluster. It is kept because it may be the public
+	// address of an etcd member behind NAT. Such a member may not know its public address, and then cannot advertise
+	// it.
 	Entry netip.Addr
 	// Members returns the addresses of the etcd members.
 	Members func() []netip.Addr

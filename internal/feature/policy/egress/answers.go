@@ -39,9 +39,9 @@ type container struct {
 	f     *Feature
 	id    string
 	known atomic.Pointer[rules]
-	// learns is set just before the firewall first allows an address from one of the container's DNS answers. Once
-	// learns is set, an operation that changes the records does not return until the container's allowed addresses have
-	// been checked against the new policies.
+	// learns is true if DNS answers may have opened the firewall for this container. It is set just before the first
+	// address is allowed. From then on, an operation that changes the records waits until the container's allowed
+	// addresses have been rechecked against the new policies.
 	learns atomic.Bool
 	// queued is the total number of address and port pairs in the DNS answers that are being written to the firewall, or
 	// are waiting to be.
@@ -165,9 +165,9 @@ func (c *container) open(fresh map[netip.Addr]holders) error {
 	return err
 }
 
-// renewed computes the effect of new DNS results (the fresh parameter) on the container's allowed addresses, without
-// storing anything. It returns the new state of each address that would change, and the total number of ports of those
-// addresses.
+// renewed computes how new DNS answers would change the addresses that the firewall allows for the container. The
+// "fresh" parameter holds the addresses from those answers. renewed stores nothing. It returns the new grant for each
+// address that would change, and the total number of ports in those grants.
 func (c *container) renewed(r *rules, fresh map[netip.Addr]holders) (next map[netip.Addr]grant, size int) {
 	next = make(map[netip.Addr]grant)
 	for _, address := range slices.SortedFunc(maps.Keys(fresh), netip.Addr.Compare) {
@@ -207,9 +207,9 @@ type hostAddresses struct {
 	all  map[netip.Addr]bool
 }
 
-// isHost reports whether the address belongs to the host, using a cache that is at most one second old. The firewall
-// itself never allows a host address on the basis of a DNS answer; this check only keeps recorded flows and diagnostics
-// consistent with that.
+// isHost reports whether the address belongs to the host, using a cache that is at most one second old. Enforcement
+// does not depend on isHost, because the firewall never lets a DNS answer allow a host address. isHost only makes
+// recorded flows and diagnostics agree with the firewall.
 func (f *Feature) isHost(address netip.Addr) bool {
 	h := &f.host
 	h.mu.Lock()

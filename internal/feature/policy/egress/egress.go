@@ -84,9 +84,11 @@ func New(options Options) *Feature {
 	return f
 }
 
-// Restore queues a resync of the firewall state that is not derived from records: the addresses that DNS answers have
-// allowed, and the rule that blocks new ports on Docker's gateway bridge while a restricted container starts. Call it
-// after a start, or after the rules were lost. It does not wait.
+// Restore queues a resync of the egress firewall state that is not derived from records, and returns without waiting.
+// Call it when the engine starts, or after the firewall rules were lost.
+//
+// Two things are restored: the addresses that DNS answers have allowed, and the rule that blocks new ports on Docker's
+// gateway bridge while a container with an egress policy starts.
 func (f *Feature) Restore() {
 	f.Core.Queue.Add(kindGrants, "")
 	f.Core.Queue.Add(kindHold, "")
@@ -120,8 +122,9 @@ func sandboxesOf(v *cnm.View, c *cnm.Change, networkIDs []string) []string {
 	return slices.Compact(ids)
 }
 
-// Reserve serializes changes of egress policies, and rejects those that could not be enforced. It relies on package
-// policy to block joins and leaves while a network's policies change.
+// Reserve serializes changes of egress policies, and rejects policies that could not be enforced. It does not lock the
+// networks: the ingress policy feature (package policy) already keeps containers from joining or leaving a network
+// while the network's policies change.
 func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change) error {
 	if len(edited(c)) > 0 {
 		if err := f.editing.Acquire(ctx, 1); err != nil {

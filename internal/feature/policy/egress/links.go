@@ -23,8 +23,8 @@ const startTime = 30 * time.Second
 // dockerResolver is the address of Docker's DNS server inside its containers.
 const dockerResolver = "127.0.0.11:53"
 
-// Problems describes the containers whose egress policies are not enforced as they are written. Each description ends
-// with advice, after a semicolon.
+// Problems returns a message for each problem that keeps a container's egress policies from being enforced correctly.
+// Each message ends with a semicolon and advice on how to fix the problem.
 func (f *Feature) Problems(ctx context.Context) []string {
 	v := f.Core.View()
 	all := v.Sandboxes()
@@ -61,8 +61,8 @@ func describe(sb *cnm.Sandbox, c cnm.Confinement, problem string) string {
 	return fmt.Sprintf("container %q: egress policy %q selects it, but %s", sb.Called(), c.Policies[0].Title(), problem)
 }
 
-// unfiltered returns a description of each problem in enforcing a container's egress policies that can be found without
-// reading the kernel. It checks for too many policies, and for interfaces that bypass the host's bridges.
+// unfiltered returns a message for each reason why a container's egress policies cannot be enforced. It checks for too
+// many policies, and for interfaces that bypass the host's bridges. It does not read the kernel's state.
 func (f *Feature) unfiltered(v *cnm.View, sb *cnm.Sandbox, c cnm.Confinement) (out []string, _ error) {
 	if len(c.Policies) > netstate.MostPolicies {
 		out = append(out, fmt.Sprintf("so do %d more, and the limit is %d; list several destinations in one policy", len(c.Policies)-1, netstate.MostPolicies))
@@ -83,7 +83,8 @@ func namespaceOf(sb *cnm.Sandbox) string {
 	return sb.NamespacePath()
 }
 
-// foreign describes the interfaces that other programs have added to a container, which cannot be filtered.
+// foreign returns a message for each interface that another program has added to a container. Egress policies cannot
+// filter traffic on such interfaces.
 func (f *Feature) foreign(ctx context.Context, v *cnm.View, sb *cnm.Sandbox) (out []string) {
 	path, members := namespaceOf(sb), v.Members(sb.ID)
 	if path == "" || slices.ContainsFunc(members, labelled(cnm.LabelsPending)) {
@@ -179,8 +180,8 @@ func wantedHold(v *cnm.View) *netstate.Hold {
 	return hold
 }
 
-// held reports whether sb is a starting Docker container with enforced egress policies whose gateway port is not known
-// yet.
+// held reports whether sb is a starting Docker container that must be kept from sending. That is the case if enforced
+// egress policies select the container, and its port on Docker's gateway bridge is not known yet.
 func held(v *cnm.View, sb *cnm.Sandbox) bool {
 	members := v.Members(sb.ID)
 	undescribed := slices.ContainsFunc(members, labelled(cnm.LabelsPending)) || slices.ContainsFunc(members, labelled(cnm.LabelsUnavailable))

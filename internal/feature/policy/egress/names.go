@@ -53,8 +53,8 @@ func (f *Feature) newMoment() *moment {
 	}
 }
 
-// clientsOf maps container addresses to sandbox IDs. The newest sandbox wins, because a crashed Docker leaves stale
-// records.
+// clientsOf maps container IP addresses to sandbox IDs. If several sandboxes have the same address, the newest sandbox
+// is chosen, because a Docker crash can leave stale sandbox records.
 func clientsOf(v *cnm.View) map[netip.Addr]string {
 	out, all := make(map[netip.Addr]string), v.Sandboxes()
 	slices.SortFunc(all, func(a, b *cnm.Sandbox) int { return a.Created.Compare(b.Created) })
@@ -133,12 +133,13 @@ func (x *index) resolves(name string) bool {
 type rules struct {
 	*moment
 	cnm.Confinement
-	// indexes holds the destinations of each policy in force, in the order of Policies.
+	// indexes holds one lookup table of allowed DNS names for each of the container's egress policies, in the same
+	// order as the Policies field.
 	indexes []*index
 	// links lists the container's bridge ports.
 	links []string
-	// unlabelled is the sandbox's record if the runtime has not yet reported the container's labels, and those labels
-	// might match a policy in audit mode. It is nil otherwise.
+	// unlabelled is set to the sandbox's record while the daemon waits for the runtime to report the container's
+	// labels. It is set only if an egress policy in audit mode might select the container, and is otherwise nil.
 	unlabelled *cnm.Sandbox
 }
 
@@ -207,8 +208,8 @@ type Observer interface {
 	Records(sandboxID string) bool
 }
 
-// Gate returns the hook that checks a sandbox's DNS queries against its egress policies and reports them to o. It
-// returns nil if neither is needed.
+// Gate returns a hook for a sandbox's DNS queries. The hook checks each query against the sandbox's egress policies,
+// and reports the query to the Observer. Gate returns nil if the queries need neither checking nor reporting.
 func (f *Feature) Gate(sandboxID string, o Observer) resolver.Gate {
 	observed := o.Recording() && o.Records(sandboxID)
 	if !observed && !f.now.Load().used() {
@@ -220,8 +221,8 @@ func (f *Feature) Gate(sandboxID string, o Observer) resolver.Gate {
 	return nil
 }
 
-// GateAt is like [Feature.Gate] for a query to the DNS server on the host, whose sandbox is identified by its source
-// address.
+// GateAt is like [Feature.Gate], but finds the sandbox by the source IP address of the query. It is used by the DNS
+// server that listens on the host.
 func (f *Feature) GateAt(client netip.Addr, o Observer) resolver.Gate {
 	m := f.now.Load()
 	if !m.used() && !o.Recording() {

@@ -10,11 +10,12 @@ import (
 	"github.com/docker/libnetwork/internal/dns/resolver"
 )
 
-// A container can send its first DNS query before the daemon knows the container's labels or its port on Docker's
-// gateway bridge. An enforced policy drops the container's packets until they are known. Flow recordings and policies
-// in audit mode must not drop packets, so they delay the query briefly instead.
+// A container can send its first DNS query before the daemon knows the container's labels, or its port on Docker's
+// gateway bridge. Until the daemon knows both, an enforced policy drops the container's packets. Flow recordings and
+// policies in audit mode must not drop packets, so for those the daemon briefly delays the query instead.
 
-// AwaitsGateway reports whether Docker is starting a container whose gateway link is not known yet.
+// AwaitsGateway reports whether sb is a starting Docker container whose port on Docker's gateway bridge is not known
+// yet.
 func AwaitsGateway(v *cnm.View, sb *cnm.Sandbox) bool {
 	if sb.Namespace.Kind != cnm.Handover {
 		return false
@@ -47,7 +48,8 @@ func (f *Feature) expects(m *moment, o Observer) bool {
 	})
 }
 
-// onGateway reports whether a client is on Docker's gateway bridge, which Docker creates with its first container.
+// onGateway reports whether the client's IP address is in a subnet of Docker's gateway bridge. The bridge may not exist
+// yet, because Docker creates it only when the first container needs it.
 func (f *Feature) onGateway(m *moment, client netip.Addr) bool {
 	subnets := m.gateway.Load()
 	if subnets == nil {
@@ -83,8 +85,8 @@ func (n newcomer) Ask(name string) resolver.Verdict {
 	return resolver.Verdict{}
 }
 
-// Answered implements resolver.Gate. If the client's container has been identified since the query arrived, Answered
-// passes the DNS answer to that container's Gate.
+// Answered implements resolver.Gate. The client's IP address matched no container when the query arrived. If the
+// address matches one now, Answered passes the DNS answer to that container's Gate.
 func (n newcomer) Answered(a resolver.Answer) error {
 	if gate := n.f.Gate(n.f.now.Load().clients()[n.client], n.observer); gate != nil {
 		return gate.Answered(a)
