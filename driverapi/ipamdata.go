@@ -15,7 +15,7 @@ type IPAMData struct {
 	Pool *net.IPNet
 	// Gateway is the gateway's address with the subnet's mask; nil if there is none.
 	Gateway *net.IPNet
-	// AuxAddresses are reserved addresses that endpoints never get, by user-given name.
+	// AuxAddresses maps user-chosen names to reserved addresses. These addresses are never assigned to endpoints.
 	AuxAddresses map[string]*net.IPNet
 }
 

@@ -11,7 +11,7 @@ import (
 // Action is the iptables flag that adds or deletes a rule.
 type Action string
 
-// Actions.
+// Values of Action, the iptables flag that adds or deletes a rule.
 const (
 	// Append adds a rule at the end of its chain.
 	Append Action = "-A"
@@ -24,7 +24,7 @@ const (
 // Policy is a chain's default verdict, for packets that match no rule.
 type Policy string
 
-// Policies.
+// Values of Policy, a chain's default verdict.
 const (
 	// Drop discards the packet.
 	Drop Policy = "DROP"
@@ -196,7 +196,8 @@ func ExistsNative(table Table, chain string, rule ...string) bool {
 // ExistChain reports whether an IPv4 table has a chain.
 func ExistChain(chain string, table Table) bool { return IPTable{}.ExistChain(chain, table) }
 
-// ProgramRule adds an IPv4 rule if it is missing, or deletes it if it exists, depending on action.
+// ProgramRule applies action to an IPv4 rule idempotently. Append and Insert add the rule only if it is missing. Delete
+// removes the rule only if it exists.
 func ProgramRule(table Table, chain string, action Action, args []string) error {
 	return IPTable{}.ProgramRule(table, chain, action, args)
 }

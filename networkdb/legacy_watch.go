@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// NodeTable is the table that LegacyDB.Watch reports other nodes in, as they join and leave.
+// NodeTable is the table name to pass to LegacyDB.Watch to get an event when another node joins or leaves the cluster.
 // The value of each event is a NodeAddr in JSON.
 const NodeTable = "NodeTable"
 

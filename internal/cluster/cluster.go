@@ -19,8 +19,9 @@ const (
 	// FirstVersion is the lowest format version of shared records. The release built from commit 5e3af66 can read only
 	// this version.
 	FirstVersion = 1
-	// RecordVersion is the highest version written while the cluster has hosts that run the release at commit bd2ecaa.
-	// Those hosts treat any record of a higher version as deleted.
+	// RecordVersion is the highest format version of shared records that the old release built from commit bd2ecaa can
+	// read. That release treats a record of a higher version as deleted. No higher version is written while any host of
+	// the cluster runs that release.
 	RecordVersion = 3
 	// EgressVersion is the record version of a network with egress policies.
 	EgressVersion = 4
@@ -69,8 +70,8 @@ type Host struct {
 	Keys []Peer `json:"keys,omitempty"`
 	// Reach has the host's NAT traversal data. It is nil if the host does no NAT traversal.
 	Reach *Reach `json:"reach,omitempty"`
-	// Rotation is the sequence number of the latest cluster-wide request to rotate WireGuard keys that the host has
-	// acted on.
+	// Rotation is the sequence number of the last key rotation request that the host has acted on. Such a request asks
+	// all hosts to replace their WireGuard keys.
 	Rotation int `json:"rotation,omitzero"`
 	// Waits is the reason why the host's key rotation is blocked, or empty if it is not.
 	Waits string `json:"waits,omitempty"`
@@ -79,11 +80,12 @@ type Host struct {
 	// Reads is the highest format version of shared records that the host can read. Zero means that the host can read
 	// at most RecordVersion.
 	Reads int `json:"reads,omitempty"`
-	// Receipts is true if the host supports receipts, the newer way of acknowledging another host's endpoints. Receipts
-	// use one store record per pair of hosts. Such a host also allows workers to write receipts.
+	// Receipts is true if the host supports receipts, and allows worker hosts to write them. A receipt is a store
+	// record in which one host acknowledges the endpoints of one other host. Receipts replace an older acknowledgement
+	// format.
 	Receipts bool `json:"receipts,omitempty"`
-	// Quiet is true if the host has stopped writing heartbeats to the store, because the liveness probes that it sends
-	// already show that its daemon is running.
+	// Quiet is true if the host has stopped writing heartbeats to the store. Heartbeats are then unnecessary, because
+	// the host's liveness probes already show that its daemon is running.
 	Quiet bool `json:"quiet,omitempty"`
 	// Questions are the host's pending requests to other hosts.
 	Questions []Question `json:"questions,omitempty"`
@@ -96,17 +98,18 @@ type Host struct {
 	Restricted bool `json:"-"`
 }
 
-// Current reports whether the host runs the release at commit 52b1347 or a later one. Such hosts answer liveness probes,
-// acknowledge address releases and policy changes, and give up names and services that another host has taken over.
+// Current reports whether the host runs a release that supports egress policies (commit 52b1347 or later). Such a host
+// answers liveness probes, and acknowledges address releases and policy changes. It also gives up a name or service
+// when another host takes that name or service over.
 func (h Host) Current() bool { return h.Reads >= EgressVersion }
 
 // Question is a request from one host to others, sent through the cluster store.
 type Question struct {
-	// Serial numbers the sending host's requests in increasing order.
+	// Serial is the request's sequence number. It increases with each request from the same host.
 	Serial int64 `json:"serial"`
 	// To has the IDs of the hosts that should answer. If empty, all hosts answer, including the sender.
 	To []string `json:"to,omitempty"`
-	// Text is the request's payload. The table does not interpret it.
+	// Text is the request's payload. It is passed to the receiving hosts without being interpreted.
 	Text json.RawMessage `json:"text,omitempty"`
 	// Once is true if the request has side effects on the receiving host. The receiver must then skip the request if
 	// the sender has already withdrawn it.
@@ -143,8 +146,8 @@ type Table interface {
 	Places(networkID string) map[string]*Place
 }
 
-// Provider is an external cluster manager, such as swarm mode. It reports whether this node is in the cluster, and its
-// addresses.
+// Provider is an external cluster manager, such as swarm mode. It supplies this node's membership status and this
+// node's addresses.
 type Provider interface {
 	IsManager() bool
 	IsAgent() bool
@@ -174,7 +177,7 @@ type Member interface {
 	// SetProvider joins the provider's cluster. The host stays in it while the provider reports it as a member, and
 	// until ctx is done. A nil provider leaves the cluster.
 	SetProvider(ctx context.Context, provider Provider)
-	// Clustered reports whether a provider is set.
+	// Clustered reports whether SetProvider has set an external cluster manager.
 	Clustered() bool
 	// Manages reports whether this host is a manager of the provider's cluster.
 	Manages() bool

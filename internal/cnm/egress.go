@@ -30,9 +30,9 @@ type Destination struct {
 	Prefix     netip.Prefix
 	// Name is a DNS name in lower case, without a final dot. "*.example.org" matches all names below that domain, and "*" any name.
 	Name string
-	// Labels matches the containers that have all of these labels, by default in the policy's network.
+	// Labels matches the containers that have all of these labels. The Network field says which network is searched.
 	Labels map[string]string
-	// Service matches the backends of the named service, by default in the policy's network.
+	// Service matches the backends of the named service. The Network field says which network the service is in.
 	Service string
 	// Ports restricts the allowed ports. The zero value allows all ports of all protocols.
 	Ports PolicyPorts
@@ -47,8 +47,8 @@ const (
 	destinationLookup  = "lookup:"
 	// longestKeepOpen is the maximum of Egress.KeepOpen. Every supported kernel accepts a timeout this long.
 	longestKeepOpen = 30 * 24 * time.Hour
-	// widestNameRange is the maximum number of ports in a range that is allowed for a DNS name, because each resolved
-	// address needs one firewall entry per port.
+	// widestNameRange is the maximum size of a port range in a destination that is a DNS name. The size is limited
+	// because each resolved address needs one firewall entry per port.
 	widestNameRange = 64
 	// longestDomain is the maximum length of a DNS name in text form (RFC 1035 section 2.3.4).
 	longestDomain = 253

@@ -6,9 +6,10 @@ import (
 	"time"
 )
 
-// storedEgress is the JSON form of Egress. Newer kinds of destination are kept out of the Allow field. The release at
-// commit 52b1347 cannot parse them, and after a parse error would enforce none of the network's policies. That release
-// reads only Allow and Audit, so it enforces the policy with fewer allowed destinations.
+// storedEgress is the JSON form of Egress, laid out for compatibility with an older release (commit 52b1347). That
+// release reads only Allow and Audit. If Allow held a destination that it cannot parse, it would enforce none of the
+// network's policies. Newer kinds of destination are therefore kept out of Allow, and the older release enforces the
+// policy without them.
 type storedEgress struct {
 	// Allow holds the destinations that every release can parse.
 	Allow []Destination `json:"allow,omitempty"`

@@ -53,9 +53,9 @@ func ServiceCheck(v *View, networkID, name string) (check string, exists bool) {
 	return v.records.serviceCheck(nameKey{networkID, name})
 }
 
-// serviceCheck returns the health check of the service with the given name. If several services have that name, it
-// returns the check that sorts last, so any check wins over none. Otherwise an automatically created service, which has
-// no check, could disable the check of a service that has the same name as an alias.
+// serviceCheck returns the health check of the service with the given name or alias. If several services match, it
+// returns the check that sorts last, so an empty check never wins. This matters when one service's alias is also the
+// name of an automatically created service. The latter has no check, and must not disable the other service's check.
 func (r *Records) serviceCheck(key nameKey) (check string, exists bool) {
 	for _, service := range r.services[key] {
 		check, exists = max(check, service.HealthCheck), true
@@ -85,9 +85,11 @@ func (v *View) drainEnded(ep *Endpoint) bool {
 	return is && until.Equal(ep.DrainUntil)
 }
 
-// Backends returns the local service backends whose readiness the change may have altered without changing their
-// endpoint records. The cause can be a health check, a runtime's report or the end of a drain. It can also be a service
-// that was created, deleted or given another health check. The list is set when the change is committed.
+// Backends returns the local service backends that may have become ready or unready in this change, although their
+// endpoint records are unchanged. The list is set when the change is committed. The possible causes are:
+//   - a health check result, or a report from the container runtime;
+//   - the end of connection draining;
+//   - the creation or deletion of a service, or a change of its health check.
 func (c *Change) Backends() []*Endpoint { return c.backends }
 
 // backendChanges collects, during Records.Put, the service names and endpoint IDs whose readiness may have changed.
@@ -188,7 +190,7 @@ func (r *Records) putHealth(c *Change, changes backendChanges) {
 		if check, _ := r.serviceCheck(nameKey{ep.NetworkID, h.Service}); p.Is == nil || check == "" {
 			delete(r.health, key)
 		}
-		// Only a change of readiness counts; a new failure reason alone does not.
+		// Mark the backend as changed only if it became ready or unready, and not if it merely fails for a new reason.
 		if wasReady != (r.health[key] == nil) {
 			changes.endpoints[ep.ID] = true
 		}

@@ -23,7 +23,7 @@ type Policy struct {
 	Created time.Time `json:"created"`
 	// Labels are key-value metadata of the policy itself. They do not affect which traffic it allows.
 	Labels map[string]string `json:"labels,omitempty"`
-	// Number identifies the policy in firewall rules. It is zero in drafts.
+	// Number identifies the policy in firewall rules. It is zero until [Network.NumberPolicies] assigns it.
 	Number uint32 `json:"number"`
 	// To selects the containers that the policy applies to: those with all of these labels. If To is empty, the policy
 	// applies to all containers in the network.
@@ -32,7 +32,7 @@ type Policy struct {
 	From []PolicyPeer `json:"from,omitempty"`
 	// Ports lists the allowed destination ports. An empty list allows all traffic.
 	Ports []PolicyPorts `json:"ports,omitempty"`
-	// Source is the absolute path of the file that declared the object, if there is one.
+	// Source is the absolute path of the file that declared the policy. It is empty if the policy came from no file.
 	Source string `json:"source,omitempty"`
 	// Egress, if not nil, makes this an egress policy. From and Ports must then be empty.
 	Egress *Egress `json:"egress,omitempty"`
@@ -44,8 +44,8 @@ type PolicyPeer struct {
 	Everybody bool `json:"everybody,omitempty"`
 	// Labels matches containers in the same network that have all of these labels.
 	Labels map[string]string `json:"labels,omitempty"`
-	// Network names a network as the source. It matches the containers that are attached to that network, and any source
-	// address in its subnets. If it names the policy's own network, it matches only the containers.
+	// Network is the name of a network whose containers are allowed as sources. Any source address in that network's
+	// subnets is allowed too, unless the named network is the policy's own.
 	Network string `json:"network,omitempty"`
 	// Prefix matches any source address in this prefix.
 	Prefix netip.Prefix `json:"prefix,omitzero"`
@@ -247,8 +247,8 @@ func PolicyNumbers(v *View) map[uint32]bool {
 	return taken
 }
 
-// NumberPoliciesAmong is like NumberPolicies, but takes the set of used numbers and adds the new ones to it, so that
-// callers can number many networks in a row.
+// NumberPoliciesAmong is like NumberPolicies, but the caller supplies the set of policy numbers already in use. Each
+// newly assigned number is added to the set, so one set can serve several networks in a row.
 func (n *Network) NumberPoliciesAmong(taken map[uint32]bool) {
 	const upper = 1 << 31
 	for i := range n.Policies {
@@ -337,8 +337,9 @@ func LabelsOf(ep *Endpoint, sb *Sandbox) map[string]string {
 	return out
 }
 
-// SharedNetworks returns the names of those networks of a container that a policy of network n can name as a source. If
-// n spans several hosts, only other multi-host networks are included, because local networks differ between hosts.
+// SharedNetworks returns the names of a container's networks, for matching against "network:NAME" sources in the
+// policies of network n. If n spans several hosts, single-host networks are left out, because those differ from host to
+// host.
 func SharedNetworks(v *View, sandboxID string, n *Network) (names []string) {
 	for _, ep := range v.Members(sandboxID) {
 		if other := v.Network(ep.NetworkID); other != nil && (n.Scope != Global || other.Scope == Global) {
@@ -349,8 +350,8 @@ func SharedNetworks(v *View, sandboxID string, n *Network) (names []string) {
 	return slices.Compact(names)
 }
 
-// Names reports whether any source in p.From matches a container in the policy's network with the given labels and
-// networks.
+// Names reports whether a source in p.From selects a container by label or by network name. The container must be in
+// the policy's network. The parameters are the container's labels and the names of its networks.
 func (p *Policy) Names(labels map[string]string, networks []string) bool {
 	return slices.ContainsFunc(p.From, func(peer PolicyPeer) bool {
 		return len(peer.Labels) > 0 && Selected(peer.Labels, labels) || peer.Network != "" && slices.Contains(networks, peer.Network)

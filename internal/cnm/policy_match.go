@@ -53,10 +53,13 @@ func MergePorts(ports []PolicyPorts) (out []PolicyPorts) {
 	return out
 }
 
-// InheritedFrom returns a container's other endpoints whose ingress policies also apply to published-port traffic that
-// arrives at the endpoint entry. The members parameter lists all the container's endpoints. The result contains the
-// earliest-joined endpoint with external access, and every endpoint on an overlay network. It never contains entry.
-// Applying these policies ensures that connecting the container to another network never opens a port.
+// InheritedFrom returns the additional endpoints whose ingress policies apply to traffic for a container's published
+// port. The "members" parameter lists all the container's endpoints, and the "entry" parameter is the endpoint at which
+// the traffic arrives.
+//
+// The result contains the earliest-joined endpoint with external access, and every endpoint on an overlay network, but
+// never the entry endpoint. Applying their policies ensures that connecting the container to another network never
+// opens a port.
 func InheritedFrom(members []*Endpoint, entry *Endpoint) (out []*Endpoint) {
 	first := true
 	for _, ep := range slices.SortedStableFunc(slices.Values(members), func(a, b *Endpoint) int { return cmp.Compare(a.Order, b.Order) }) {
@@ -79,8 +82,8 @@ func RightsOf(ep *Endpoint, sb *Sandbox) string {
 	}
 	labels, sum := LabelsOf(ep, sb), sha256.New()
 	if id := ep.Labels[LabelCNIContainer]; id != "" && ep.Labels[LabelPodmanName] != "" {
-		// podman reports a container's labels only after its address is allocated. A container's labels never change, so
-		// hash the container's ID and name in their place.
+		// For a podman container, hash its ID and name instead of its labels, which podman reports only after the
+		// address is allocated. The ID is a valid substitute, because a container's labels never change.
 		labels = map[string]string{LabelCNIContainer: id, LabelPodmanName: ep.Labels[LabelPodmanName]}
 	}
 	for _, key := range slices.Sorted(maps.Keys(labels)) {

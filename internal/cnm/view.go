@@ -39,7 +39,7 @@ func NewRecords() *Records {
 	}
 }
 
-// Put applies a change to the records.
+// Put updates the in-memory records and their indexes with the creations, edits and deletions in c.
 func (r *Records) Put(c *Change) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -39,8 +39,9 @@ type Core struct {
 	stopped  atomic.Bool
 	// Repaired is called with a description of each repair made in response to a kernel notification.
 	Repaired func(details ...string)
-	// RecordFirst makes every commit write the store before it changes the kernel. It is for processes that exit after
-	// one operation: if one is killed, no restart follows to clean up objects without a record.
+	// RecordFirst makes every commit write the store before it changes the kernel. Set it in a process that exits after
+	// one operation. If such a process is killed, no restart follows that would delete unrecorded links or firewall
+	// rules.
 	RecordFirst bool
 	// NoFastPath disables the eBPF fast path for container traffic.
 	NoFastPath bool
@@ -83,7 +84,7 @@ type Operation struct {
 	Locks func(*cnm.View) []Lock
 	// Edit returns the change to commit. A nil change commits nothing.
 	Edit func(*cnm.View) (*cnm.Change, error)
-	// Try fails with Conflict instead of waiting if another operation holds a lock.
+	// Try, if true, makes [Core.Do] return a Conflict error instead of waiting for a lock that another operation holds.
 	Try bool
 }
 
@@ -170,9 +171,9 @@ func (c *Core) Commit(ctx context.Context, change *cnm.Change) (err error) {
 	return nil
 }
 
-// Learn makes observed state, such as other hosts' records or health check results, visible in View. Such a change is
-// never rolled back. Learn then notifies every [cnm.Feature], which queues any resulting kernel updates; it does not
-// wait for those.
+// Learn makes observed state, such as other hosts' records or health check results, visible in View. The change is
+// never rolled back. Learn then notifies every [cnm.Feature], and the features queue any resulting kernel updates.
+// Learn returns without waiting for those updates.
 func (c *Core) Learn(change *cnm.Change) {
 	c.records.Put(change)
 	c.follow(context.Background(), change)

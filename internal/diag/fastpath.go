@@ -73,9 +73,9 @@ func (w *walk) endpointMember(who string, fast map[string]netstate.FastPath, ep 
 	return w.member(who, fast, w.portOf(ep).Name, address, ep.Owner())
 }
 
-// member returns nil if a link's eBPF fast path handles packets for the given address. For a tunnel link, pass the zero
-// Addr. If the fast path does not apply, the error says why. The "who" parameter is the name by which that error refers
-// to the link's owner, such as a container.
+// member checks that a link's eBPF fast path handles packets for the given address. It returns nil if so, and otherwise
+// an error that gives the reason. For a tunnel link, pass the zero Addr. The "who" parameter names the link's owner,
+// such as a container, in error messages.
 func (w *walk) member(who string, fast map[string]netstate.FastPath, link string, address netip.Addr, owners ...string) error {
 	f, there := fast[link]
 	switch {

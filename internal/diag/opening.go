@@ -107,8 +107,9 @@ func (s *scene) openCommand(c survey.Chain, first int, openings []opening) strin
 	return strings.Join(commands, "; ")
 }
 
-// ofFirewalld reports whether a running firewalld manages the chain. Such a chain should not be edited directly:
-// firewalld already accepts the links in our zone, and its next reload would discard the added rules.
+// ofFirewalld reports whether a running firewalld manages the chain. Users should not be advised to edit such a chain.
+// firewalld already accepts traffic on the links that we put in our firewalld zone, and a reload of firewalld would
+// discard any rules added by hand.
 func (s *scene) ofFirewalld(c survey.Chain) bool {
 	return c.Table == "firewalld" && s.machine.Firewalld
 }

@@ -44,7 +44,7 @@ type pingTest struct {
 	size int
 	// trip is the round-trip time of a short ping, or zero if none was answered.
 	trip time.Duration
-	// whole is true if a ping of the full MTU was answered too.
+	// whole is true if a ping as large as the network's MTU was answered.
 	whole bool
 	// err is set if no ping could be sent, which makes the test inconclusive.
 	err error

@@ -25,8 +25,8 @@ type walk struct {
 	*scene
 	resolve func(sandboxID, name string) (engine.Resolution, error)
 	egress  egressJudge
-	// detention reports whether the host refuses to forward a sandbox's DNS queries, because the sandbox's own firewall
-	// or VPN would block them.
+	// detention reports whether the host refuses to forward a sandbox's DNS queries upstream. The host refuses if the
+	// sandbox's own firewall or VPN blocks DNS, because forwarding from the host would bypass that block.
 	detention func(sandboxID string) resolver.Detention
 
 	// service returns the service published at a host port, if there is one.
@@ -52,8 +52,8 @@ type walk struct {
 	// firstOut is the link through which the host would route the packet to its original destination, before DNAT. It
 	// is empty if that destination is one of the host's own addresses.
 	firstOut string
-	// inherited is set only if the packet is for a port that was published for a whole container. It holds the
-	// container's endpoints on its other networks. The policies of those networks also apply to the packet.
+	// inherited holds the destination container's endpoints on other networks, whose policies also apply to the packet.
+	// It is set for a port that a sandbox or a service publishes, and is nil for a port that a single endpoint publishes.
 	inherited []*cnm.Endpoint
 	// proxied holds the original client if the userland proxy relays the connection, and is nil otherwise. Policies are
 	// checked against that client instead of the packet's source.
@@ -66,7 +66,7 @@ type walk struct {
 	noListener, unknown bool
 	// undecided is true if another program's firewall chain may drop the packet.
 	undecided bool
-	// mesh is set if the packet is for a published service.
+	// mesh describes the traced packet if it is addressed to a published port of a service. Otherwise it is nil.
 	mesh *meshPacket
 	// next is the advice shown to the user.
 	next string
@@ -74,7 +74,8 @@ type walk struct {
 	reached *cnm.Sandbox
 	// remote describes the traced packet if its destination is a container on another host. Otherwise it is nil.
 	remote *packet
-	// by is the local endpoint through which a packet for a container on another host leaves.
+	// The "by" field is the local endpoint that sends the traced packet, if the destination is a container on another
+	// host.
 	by *cnm.Endpoint
 	// overBridge is set if the packet goes from a container over its bridge, without NAT.
 	overBridge *overBridge

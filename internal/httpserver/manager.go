@@ -41,8 +41,8 @@ func (s *Server) endManager(r *request) (any, error) {
 func (s *Server) findNetwork(ctx context.Context, key string) (*engine.Network, error) {
 	n, err := s.network(ctx, key)
 	if err == nil && s.mayBeStale(n, key) {
-		// Look the network up on a manager. The call deletes the local copy if it is stale. If no manager can be
-		// reached, the local copy stays and is returned.
+		// Ask a swarm manager for the network. ManagedNetwork deletes this host's copy of the network if the copy is
+		// stale. If no manager can be reached, the copy is kept, and findNetwork returns it.
 		if current, err := s.engine.Cluster().ManagedNetwork(ctx, key); s.engine.View().Network(n.ID) == nil {
 			return current, cnm.Wrap(quote("network", key), err)
 		}

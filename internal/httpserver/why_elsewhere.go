@@ -87,8 +87,8 @@ func printableExplanation(e httpapi.Explanation) httpapi.Explanation {
 	return e
 }
 
-// explainForHost answers another host's request to trace a packet. The request may not involve this host's local
-// networks, because it may come from a worker, which is less trusted.
+// explainForHost answers another host's request to trace a packet. It refuses requests that involve this host's
+// single-host networks, because the requester could be a worker host, which is less trusted.
 func (s *Server) explainForHost(ctx context.Context, asked whyRequest) *whyReply {
 	ctx, cancel := context.WithTimeout(ctx, whyTime)
 	defer cancel()

@@ -10,7 +10,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// container implements Container.
+// container implements the [Container] interface, whose methods operate inside a container's network namespace.
 type container struct{ h *host }
 
 func (c container) Statistics(ctx context.Context, namespace string, names []string) (map[string]Statistics, error) {

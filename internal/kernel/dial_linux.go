@@ -35,8 +35,8 @@ func (p socketPriority) dialer() *net.Dialer {
 // there for the peer. Thousands of dials may be waiting for a dead peer, and the Go runtime aborts a process with more
 // than 10,000 threads (debug.SetMaxThreads).
 func dial(ctx context.Context, namespace *netns.Namespace, network string, to netip.AddrPort, priority socketPriority) (conn net.Conn, err error) {
-	// Two cases do the whole dial on a thread in the namespace: UDP, which does not wait for the peer, and an IPv6
-	// address with a zone, whose link name must be resolved in that namespace.
+	// For UDP, or for an IPv6 address with a zone, run the whole dial on a thread in the namespace. A UDP dial does not
+	// wait for the peer. A zone is a link name, which must be resolved inside the namespace.
 	if network != "tcp" || to.Addr().Zone() != "" {
 		err = namespace.Do(func() (err error) {
 			// For a literal IP address, the dialer creates its socket on the calling goroutine, and so in the

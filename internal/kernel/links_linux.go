@@ -15,7 +15,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// markPrefix is the alias prefix that the links of all instances share.
+// markPrefix starts the alias of every link that this library owns. The engine's instance name follows the prefix.
 const markPrefix = "libnetwork "
 
 // owner reports whether a link is ours, and returns the [netstate.Part.Owner] (such as "network/<id>") stored in its
@@ -117,9 +117,11 @@ func (a *applier) setMaster(out *rtnl.Attributes, link netstate.Link) error {
 	return nil
 }
 
-// createLink creates a link. A second request sets the link's alias (our ownership mark) and master, and is queued for
-// the next netlink datagram. The two must not share a datagram: if the name were taken, the creation would fail but the
-// alias would still be set, on another program's link. The master's index is looked up along with the creation.
+// createLink creates a link, using two netlink requests. The first creates the link, and is sent together with the
+// lookup of the master's index. The second sets the link's alias (our ownership mark) and master.
+//
+// The second request is queued for a later datagram. If both shared a datagram and the name were taken, the creation
+// would fail, but our alias would still be set on another program's link.
 func (a *applier) createLink(c netstate.Change, link netstate.Link) error {
 	if !a.marksOnly {
 		if err := a.flush(); err != nil {
@@ -196,8 +198,8 @@ func (a *applier) makeLink(link netstate.Link, attributes rtnl.Attributes) error
 	case errs[0] != nil || errs[1] != nil:
 		return cmp.Or(errs[0], errs[1])
 	}
-	// Cache both ends of the pair as ours. Later changes rely on that, but the request that writes the alias (our
-	// ownership mark) to the kernel is still queued.
+	// Cache the link, and its veth peer if any, with our alias (the ownership mark) already set. The request that sets
+	// the alias in the kernel is still queued, but later changes must already see the links as ours.
 	made.Alias = attributes.Alias
 	a.known[a.key(link.Name)] = made
 	if link.Peer.Name != "" {
@@ -210,9 +212,8 @@ func (a *applier) makeLink(link netstate.Link, attributes rtnl.Attributes) error
 func (a *applier) newLink(link netstate.Link, attributes rtnl.Attributes) (request rtnl.Request, release func(), err error) {
 	switch link.Kind {
 	case netstate.Bridge:
-		// Pin the bridge's MTU. A bridge takes the smallest MTU of its ports until its MTU is changed explicitly
-		// (br_mtu_auto_adjust in net/bridge/br_if.c). So create it with a slightly wrong MTU, which the following
-		// update then changes to the right one.
+		// Create the bridge with a slightly wrong MTU; createLink then sets the right one. Only such an explicit change
+		// stops a bridge from following the smallest MTU of its ports (br_mtu_auto_adjust in net/bridge/br_if.c).
 		attributes.MTU ^= 1
 		return rtnl.NewBridge(link.Name, attributes), func() {}, nil
 	case netstate.Veth:
@@ -244,8 +245,9 @@ func (a *applier) unmake(link netstate.Link) error {
 	return err
 }
 
-// checkExisting returns an error unless the existing link of that name can be used instead of a new one. The adopted
-// result is true if the link belongs to another program and must be left unchanged.
+// checkExisting is called when a link cannot be created because its name is taken. It returns nil if the existing link
+// can be used instead, and otherwise an error. The "adopted" result is true if the existing link belongs to another
+// program and must be left unchanged.
 func (a *applier) checkExisting(owner string, link netstate.Link) (adopted bool, err error) {
 	if err := a.lookUp([]string{link.Name}); err != nil {
 		return false, err
@@ -259,8 +261,8 @@ func (a *applier) checkExisting(owner string, link netstate.Link) (adopted bool,
 	case kindOf(existing) == link.Kind && a.h.mayTake(existing, owner):
 		return false, nil
 	case link.Kind == netstate.WireGuard && existing.Kind == programKind && existing.Alias == "":
-		// An earlier process was killed while starting the userspace WireGuard, before it could set this link's alias
-		// (our ownership mark). The link is still ours, because its name is derived from this host's WireGuard key.
+		// This userspace WireGuard link has no alias (our ownership mark), because an earlier process was killed before
+		// setting one. The link is still ours, because its name is derived from this host's WireGuard key.
 		return false, a.space.conn.Execute(a.ctx, rtnl.SetLinkGroup(existing.Index, a.h.group))
 	case link.Adopt && (link.Kind == netstate.VLAN || existing.Kind == string(link.Kind)) && !ours:
 		return true, nil

@@ -15,15 +15,15 @@ import (
 // follows every change applied since. The firewall is restored from this state rather than from the store's records,
 // which running operations may be about to change.
 type wanted struct {
-	// mu is held while the firewall is changed, so that other goroutines never see the firewall differ from the intents
-	// field. The goroutine that holds mu waits only for the firewall backend.
+	// mu is held during each change to the firewall, so that the kernel's rules and the intents map change together.
+	// While holding mu, a goroutine blocks only on the firewall backend (nftables or iptables).
 	mu sync.Mutex
-	// read is set once the firewall has been observed.
+	// The "read" flag is true once the intents map has been initialised from the kernel's firewall rules.
 	read bool
-	// intents maps each desired firewall rule to its sequence number. Rules are restored in that order, which matters
-	// where they are evaluated in sequence.
+	// intents maps each desired firewall rule to a sequence number, which records the order in which the rules were
+	// added. Rules are restored in the same order, because the order of rules in a chain can affect the verdict.
 	intents map[owned]int
-	// count is the last sequence number used.
+	// count is the highest sequence number assigned to a rule in the intents map.
 	count int
 }
 
@@ -60,7 +60,7 @@ func (w *wanted) parts() []netstate.Part {
 	return parts
 }
 
-// change applies changes to the backend and records them.
+// change adds and removes firewall rules in the kernel. On success, it makes the same changes to the desired state.
 func (w *wanted) change(ctx context.Context, filter filter, changes netstate.Changes) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -77,8 +77,8 @@ func (w *wanted) change(ctx context.Context, filter filter, changes netstate.Cha
 	return nil
 }
 
-// observe reads the firewall rules from the backend. Only the first call, which initialises the desired state from
-// them, blocks concurrent changes.
+// observe reads the firewall rules from the kernel. The first successful call also initialises the desired state from
+// those rules, and blocks firewall changes meanwhile. Later calls do not block changes.
 func (w *wanted) observe(ctx context.Context, filter filter) ([]netstate.Part, error) {
 	w.mu.Lock()
 	if w.read {
@@ -99,10 +99,11 @@ func (w *wanted) observe(ctx context.Context, filter filter) ([]netstate.Part, e
 	return parts, nil
 }
 
-// restore makes the backend match the desired state, and returns the changes that it applied. Rules of an unknown
-// network or endpoint are left alone, since this process did not add them.
+// restore makes the kernel's firewall rules match the desired state, and returns the changes that it applied. Rules of
+// an unknown network or endpoint are left alone, since this process did not add them.
 func (w *wanted) restore(ctx context.Context, filter filter) (netstate.Changes, error) {
-	// Check without the lock first. Usually nothing is missing, and concurrent changes should not wait for the check.
+	// First read the kernel's rules without holding w.mu. Usually no rule is missing, and concurrent firewall changes
+	// should not have to wait for this read.
 	if observed, err := filter.Observe(ctx); err != nil {
 		return nil, err
 	} else if w.mu.Lock(); len(w.missing(observed)) == 0 {

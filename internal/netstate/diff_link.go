@@ -20,7 +20,8 @@ func (d *differ) regainsIPv6(key linkKey) bool {
 	return ok && !d.fresh[key] && mtu(have.object) < LeastIPv6MTU && mtu(d.to.links.rows[key].object) >= LeastIPv6MTU
 }
 
-// restoreIPv6 raises the MTU of links that regain IPv6, before their IPv6 sysctls are written.
+// restoreIPv6 updates the links whose MTU is rising to the IPv6 minimum or above. It must run before their IPv6 sysctls
+// are written, because those sysctls do not exist while the MTU is below the minimum.
 func (d *differ) restoreIPv6() {
 	for _, key := range d.to.links.keys {
 		if d.regainsIPv6(key) {
@@ -57,8 +58,10 @@ func (d *differ) changedAttributes(from, to owned[Link]) string {
 		}
 	}
 	note("address", !want.MAC.IsZero() && want.MAC != have.MAC)
-	// For a link that another program created, compare only the MAC address and an explicitly requested MTU. If the old
-	// state was observed in the kernel, have.Adopt is never set: an observed link has an owner only if we created it.
+	// For a link that another program created, compare only the MAC address and an explicitly requested MTU.
+	//
+	// The last condition is never true if "have" was read from the kernel. Such a link has an owner only if we created
+	// it, so its Adopt field is false.
 	if want.Kind == Existing || want.Kind == Adopted || want.Adopt && have.Adopt {
 		note("mtu", want.MTU != 0 && want.MTU != have.MTU)
 		return strings.Join(names, " ")
@@ -66,7 +69,8 @@ func (d *differ) changedAttributes(from, to owned[Link]) string {
 	note("mtu", mtuDiffers(want, have))
 	note("addrgenmode", want.NoIPv6 != have.NoIPv6 && mtu(want) >= LeastIPv6MTU)
 	note("alias", to.owner != from.owner)
-	// Compare the master only for our bridge ports: the operator may put other links into a VRF.
+	// Compare the master device only for links that we attach to bridges. The operator may have put any other link into
+	// a VRF, and that must not count as a difference.
 	if want.Master != "" || want.Kind == Veth {
 		note("master", want.Master != have.Master || d.lost(linkKey{to.namespace, want.Master}))
 		note("isolated", want.Isolated != have.Isolated)
@@ -86,8 +90,8 @@ func (d *differ) rejoins(link linkKey) bool {
 
 func mtu(l Link) int { return cmp.Or(l.MTU, DefaultMTU) }
 
-// mtuDiffers reports whether a link's MTU must change. A link on a parent follows the parent's MTU automatically,
-// unless it asks for its own.
+// mtuDiffers reports whether a link's MTU must change. A link with a parent, such as a macvlan, inherits the parent's
+// MTU. Such a link is compared only if want.MTU is set.
 func mtuDiffers(want, have Link) bool {
 	return mtu(want) != mtu(have) && (want.MTU != 0 || want.Parent == "")
 }

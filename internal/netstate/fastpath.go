@@ -138,12 +138,13 @@ func FastPaths(parts []Part, clearance func(owner string) Clearance) (out []Part
 	return out
 }
 
-// bridgeFastPaths returns the fast path entries for a bridge whose containers may talk to each other, and for the
-// bridge's VXLAN link.
+// bridgeFastPaths returns the fast path entries for a bridge and its VXLAN link. It returns none unless the bridge's
+// containers may talk to each other.
 //
-// With br_netfilter, one container can reach another through DNAT, and the replies must then pass conntrack. An IP
-// family therefore takes the fast path only if it has a rule of the kind Hairpin or Confine. A Hairpin rule sends such
-// replies through the host. With a Confine rule, the host forwards nothing at all.
+// With br_netfilter, one container can reach another through DNAT. The replies must then pass conntrack, which the fast
+// path bypasses. The fast path is therefore enabled for an IP family only if the bridge has one of these rules:
+//   - Hairpin, which sends the replies to DNATed connections through the host;
+//   - Confine, which stops the host from forwarding the bridge's traffic at all.
 func (p Part) bridgeFastPaths(bridge string) []FastPath {
 	if !slices.Contains(p.Intents, Intent{Kind: Allow, From: bridge, Link: bridge}) || !slices.Contains(p.Intents, Intent{Kind: Guard, Link: bridge}) {
 		return nil
@@ -203,7 +204,8 @@ func (d *differ) keepsFastPath(link string) bool {
 }
 
 // removeFastPaths removes outdated fast path entries. It runs before the firewall changes, so that no frame bypasses a
-// new rule. It includes deleted links, whose entries would otherwise outlive them.
+// new rule. It also removes the entries of links that are being deleted, because deleting a link leaves its entry
+// behind.
 func (d *differ) removeFastPaths() {
 	for _, link := range d.from.fastPaths.keys {
 		if row := d.from.fastPaths.rows[link]; !row.object.Blocked && !d.keepsFastPath(link) {

@@ -10,9 +10,9 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// hasteTime is the timeout for calls made with a context from Haste. It also applies when such a call asks the
-// embedding program, such as Docker Engine, to find a plugin. The plugin may itself be waiting for that program to
-// start.
+// hasteTime is the timeout for plugin calls made with a context from Haste. The timeout also covers asking the
+// embedding program, such as Docker Engine, to find the plugin. That lookup could otherwise hang, because the plugin
+// may be waiting for the embedding program to start.
 const hasteTime = time.Second
 
 // haste is the state of a context from Haste: the plugins that were found unreachable, which are not tried again.

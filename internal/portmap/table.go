@@ -39,7 +39,7 @@ func (c *claim) subject() string {
 	return text
 }
 
-// same reports whether c and o reserve the same ports, in the same way, for the same endpoint or container.
+// same reports whether two port reservations have the same holder, protocol, address, ports and proxy setting.
 func (c *claim) same(o *claim) bool {
 	return c.holder.ID == o.holder.ID && c.protocol == o.protocol && c.address == o.address && c.ports == o.ports && c.proxied == o.proxied
 }

@@ -107,8 +107,8 @@ func (f *follower) inspect(ctx context.Context, r *runtime, sb *cnm.Sandbox, mem
 	if r == &f.podman || sb.Runtime.ID != "" {
 		return r.inspect(ctx, cmp.Or(sb.Runtime.ID, sb.ContainerID))
 	}
-	// The labels are needed early if connections are being recorded. They are also needed early if any network has
-	// policies, because the container may be about to join such a network.
+	// Fetch the container's labels while it is still starting if connections are being recorded, or if any network has
+	// policies. Any network counts, because the container may be about to join that network.
 	urgent := f.recording() || slices.ContainsFunc(f.Engine.View().Networks(), func(n *cnm.Network) bool { return len(n.Policies) > 0 })
 	if urgent && slices.ContainsFunc(members, joined) && !absent(r) {
 		starting, started := context.WithCancel(ctx)
@@ -185,14 +185,14 @@ func selectable(all map[string]string) (out map[string]string, _ error) {
 type description struct {
 	cnm.Runtime
 	members []*cnm.Endpoint
-	// attachments is keyed by Docker's endpoint ID.
+	// attachments holds the container's endpoints as its runtime reports them, keyed by Docker's endpoint ID.
 	attachments map[string]attachment
 	service     service
 	// fullPath is the value of the container's label cnm.LabelFullPath, which keeps its traffic off the eBPF fast path.
 	fullPath string
 }
 
-// complain appends a sentence to d.Problem.
+// complain formats a sentence about a problem with the container, and appends it to d.Problem.
 func (d *description) complain(format string, values ...any) {
 	d.Problem = strings.TrimPrefix(d.Problem+". "+fmt.Sprintf(format, values...), ". ")
 }

@@ -49,8 +49,8 @@ func stopped(sb *cnm.Sandbox, c container, err error) bool {
 	return !c.State.Running || key != "" && key != namespaceOf(sb)
 }
 
-// markStopped removes a stopped container from its services. It always returns an error, so that the follower checks
-// again until the namespace is gone or Docker has removed the endpoints.
+// markStopped removes a stopped container from its services. It always returns an error, to make the caller retry. The
+// retries end when the container's namespace is gone or Docker has removed its endpoints.
 func (f *follower) markStopped(ctx context.Context, sb *cnm.Sandbox) error {
 	if sb.Runtime.ID == "" {
 		return errStopped

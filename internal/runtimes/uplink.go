@@ -103,10 +103,13 @@ func (f *follower) uplink(ctx context.Context, sb *cnm.Sandbox) (out cnm.Uplink,
 	return out, nil
 }
 
-// awaitGateway polls a starting container until it is connected to docker_gwbridge, and records its bridge port. This
-// lets policies cover the container's published ports even while Docker blocks requests to inspect the container. Until
-// the bridge port is recorded, egress policies drop the container's packets. If egress policies or connection
-// recordings exist, awaitGateway also waits for the interface's IP address, which both need for DNS.
+// awaitGateway polls a starting container until it is connected to docker_gwbridge, and then records its bridge port.
+//
+// Polling is needed because Docker blocks inspect requests while a container starts. Once the bridge port is recorded,
+// policies can cover the container's published ports. Until then, egress policies drop the container's packets.
+//
+// Egress policies and connection recordings need the container's IP address for DNS. If either is in use, awaitGateway
+// also waits for that address.
 func (f *follower) awaitGateway(ctx context.Context, sb *cnm.Sandbox) {
 	addressed, patience := f.recording() || slices.ContainsFunc(f.Engine.View().Networks(), (*cnm.Network).HasEgress), time.Duration(10)
 	if addressed {

@@ -22,7 +22,7 @@ import (
 
 // Plugin implements `dnet plugin serve`.
 type Plugin interface {
-	// Serve serves Docker until ctx is done or a signal ends it.
+	// Serve answers Docker's plugin requests until ctx is done or the process gets a termination signal.
 	Serve(ctx context.Context, flags settings.Plugin) error
 }
 

@@ -35,7 +35,7 @@ type Source struct {
 	ComposeOptions
 }
 
-// Declared is a declaration that was read from files.
+// Declared is the result of [Read]: the networks and other objects that the files declare, as a request to apply them.
 type Declared struct {
 	httpapi.Apply
 	// Notes name the files and settings that have no effect.

@@ -11,8 +11,8 @@ import (
 // is set.
 const markOption = "bridge-accept-fwmark"
 
-// setMark sets or removes markOption in daemon.json, so that Docker's nftables backend accepts packets to published
-// services, which carry a firewall mark.
+// setMark edits the "bridge-accept-fwmark" option in Docker's daemon.json. The option makes Docker's nftables backend
+// accept packets to published services, which carry our firewall mark. If s.Undo is true, setMark removes the option.
 func (s *dockerSetup) setMark() (changed bool, err error) {
 	mark, err := setting[string](s.settings, markOption)
 	if err != nil {

@@ -82,7 +82,8 @@ type Agent struct {
 	matched     chan struct{}
 	markMatched func()
 	following   keylock.Mutex // guards the fields below, and is held while networks are synced with the store
-	// left is true once the host has left the cluster. It then stops copying networks from the store.
+	// The "left" flag is true once this host has left the cluster. The agent then stops copying networks from the
+	// store.
 	left bool
 	// unsettled holds outbox messages left by the previous run of the daemon. Each describes a network change that was
 	// not completed in the cluster store.
@@ -107,9 +108,9 @@ func New(ctx context.Context, o Options) (*Agent, error) {
 	return a, nil
 }
 
-// openStore sets up the local copy of the cluster store, the liveness monitor and the tracking of this host's addresses.
-// A transient engine, which exits after one operation, caches nothing on disk. It therefore works only while the store
-// is reachable.
+// openStore sets up three things: the local copy of the cluster store, the monitor that probes other hosts, and the
+// IPAM for cluster networks. A transient engine, which exits after one operation, caches nothing on disk. Such an
+// engine works only while the cluster store is reachable.
 func (a *Agent) openStore(ctx context.Context) (err error) {
 	o := a.options
 	if o.Site != nil {
@@ -146,8 +147,9 @@ func (a *Agent) openStore(ctx context.Context) (err error) {
 	return nil
 }
 
-// Load restores the cached cluster view and the address claims from disk. Call it after the core has loaded its
-// records, with the stored outbox messages. Anything unreadable is fetched from the store later.
+// Load restores the cached cluster view and the address claims from disk. Call Load after the core has loaded its
+// records. The messages parameter must hold the stored outbox messages. Data that cannot be read from disk is fetched
+// from the cluster store later.
 func (a *Agent) Load(ctx context.Context, messages []*cnm.Message) {
 	if a.Table == nil {
 		return
@@ -187,9 +189,9 @@ func (a *Agent) Start(run func(func(context.Context))) {
 
 // followStore watches the cluster store and probes the other hosts until ctx is done.
 func (a *Agent) followStore(ctx context.Context) {
-	// Enforce the cluster's host limit only if this host is new. A host has joined earlier if it has a cluster network,
-	// a cached copy of the store, or NAT traversal (Options.Site), which only admitted hosts get. Such a host is exempt
-	// even if the store has since lost its record.
+	// Enforce the maximum number of hosts only if this host is new to the cluster. A host that joined earlier is
+	// exempt, even if the store has lost its record. Any of three things shows an earlier join: a cluster network, a
+	// cached copy of the store, or Options.Site, which only admitted hosts get.
 	if networks, _ := a.clusterNetworks(); a.options.Site == nil && len(networks) == 0 && a.Table.Others() == nil {
 		a.Table.AwaitRoom(ctx, cluster.MostHosts(a.options.ServiceMask))
 	}

@@ -15,20 +15,24 @@ import (
 
 const (
 	// baseSpares is the number of addresses that a host claims in advance per network, so that this many new containers
-	// can start without quorum. The host claims one extra address for each Docker, Podman or CNI container, because
-	// such a container may not be recognized after a restart, and then needs a new address.
+	// can start while the store has no quorum. The host also claims one address for each Docker, Podman or CNI
+	// container. When such a container restarts, it may look like a new container and need a new address.
 	baseSpares = 4
-	// Spare addresses are taken from the end of a range, but not from its last topGap addresses, which people like to
-	// assign by hand. A range with more than 2^mostBits addresses is treated as ending after that many. A range with
-	// fewer than 2^leastBits addresses gets no spares.
+	// These constants limit where spare addresses, which a host claims in advance, are taken from. Spares come from the
+	// end of a pool's range. The last topGap addresses are skipped, because people like to assign those by hand. Only
+	// the first 2^mostBits addresses of a range are considered. A range with fewer than 2^leastBits addresses gets no
+	// spares.
 	topGap              = 16
 	mostBits, leastBits = 16, 6
 )
 
-// stock claims spare addresses in advance, so that containers can start without quorum. It uses the first IPv4 pool and
-// the first IPv6 pool of each network. The spares of all hosts together fill at most a quarter of a pool, and a pool
-// that is half full gets none. No spares are kept while any host runs an earlier release, because such a host cannot
-// obtain another host's spare when a user requests that address.
+// stock claims spare addresses in advance, so that containers can start while the cluster store has no quorum. The
+// spares come from the first IPv4 pool and the first IPv6 pool of each network.
+//
+// The spares of all hosts together fill at most a quarter of a pool. A pool that is half full gets no spares.
+//
+// No spares are kept while any host runs an older release. If a user of that host requested an address that is another
+// host's spare, the older release could not obtain the address.
 func (k *Keeper) stock(ctx context.Context) error {
 	hosts := len(k.Table.Others()) + 1
 	wanted := hosts > 1 && len(k.Table.Legacy()) == 0
@@ -59,12 +63,14 @@ func (k *Keeper) stock(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// Withdraw removes the addresses of the given endpoints from the list of spare addresses on disk. Call it before writing
-// the endpoints to the cluster store. After that write, other hosts' policies allow the addresses, so the addresses must
-// not become spares again, even after a crash.
+// Withdraw removes the addresses of the given endpoints from the on-disk list of spare (claimed but unused) addresses.
+// Call Withdraw before writing the endpoints to the cluster store. After that write, other hosts' policies allow
+// traffic from the addresses, so a crash must not turn the addresses back into spares.
 //
 // The outage parameter is non-nil while the store is unreachable. Withdraw then fails if any endpoint has a spare
-// address. Withdraw also records the hash of each endpoint's names and labels, for use by ReleaseAddress.
+// address.
+//
+// Withdraw also records a hash of each endpoint's names and labels, which ReleaseAddress reads later.
 func (l *Ledger) Withdraw(ctx context.Context, places map[string]*cnm.Remote, outage *store.Outage) error {
 	v := l.Core.View()
 	records := make(map[key]string) // the store key of each address's endpoint, which ends with its ID
@@ -105,7 +111,7 @@ func (l *Ledger) Withdraw(ctx context.Context, places map[string]*cnm.Remote, ou
 	return err
 }
 
-// ofRuntimes counts this host's containers in a network that were attached by Docker or by the CNI or netavark plugin.
+// ofRuntimes counts the local containers that Docker, the CNI plugin or the netavark plugin has attached to network n.
 func (k *Keeper) ofRuntimes(n *cnm.Network) (count int) {
 	v := k.Core.View()
 	ofDocker := make(map[string]bool)

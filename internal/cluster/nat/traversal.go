@@ -22,7 +22,7 @@ type Status struct {
 	Reach cluster.Reach
 	// Mixed is true if another host's WireGuard endpoint is in a different IP family from this host's.
 	Mixed bool
-	// Alone is true if no other host can answer pings, because all run a release without NAT traversal.
+	// Alone is true if no other host runs a release with NAT traversal. No host can then answer this host's pings.
 	Alone bool
 	// Paths has the current path to each host that needs NAT traversal (see [cluster.Steered]), by host ID.
 	Paths map[string]cluster.Path
@@ -51,8 +51,8 @@ func (t *Traversal) Status() Status { return *t.status.Load() }
 // SetStatus replaces the snapshot.
 func (t *Traversal) SetStatus(s Status) { t.status.Store(&s) }
 
-// Advertise adds the NAT traversal data to this host's record. A host that may be relayed over UDP lowers its MTU by
-// the relay's overhead, which also lowers the MTU of all cluster networks.
+// Advertise adds the NAT traversal data to h, this host's record. If the host's traffic may go through a UDP relay,
+// Advertise lowers h.MTU by the relay's overhead. The MTU of all cluster networks then drops too.
 func (t *Traversal) Advertise(h *cluster.Host) {
 	s := t.Status()
 	h.Reach = &s.Reach

@@ -1,6 +1,7 @@
-// Package record decodes and checks the records that hosts write to the cluster store. An etcd member calls it before it commits a
-// worker's write, and every host calls it again on what it reads, because the member may run an earlier release.
-// Unknown fields are ignored.
+// Package record decodes and validates the records that hosts write to the cluster store. Unknown fields are ignored.
+//
+// Records are validated twice. An etcd member validates a worker host's write before committing it. Every host also
+// validates the records that it reads, because the etcd member may run an older release.
 package record
 
 import (
@@ -15,7 +16,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// These are the store key prefixes of the records that this package validates or reads during validation.
+// Key prefixes in the cluster store. The comment after each prefix shows the rest of the key.
 const (
 	Networks  = "global/network/"  // NETWORK
 	Hosts     = "global/host/"     // HOST
@@ -59,7 +60,7 @@ func Outline(key string, value []byte) *cluster.Place {
 	return &cluster.Place{Node: head.Node, NetworkID: networkID, Name: head.Name, HostAccess: head.HostAccess, HandedOver: head.HandedOver}
 }
 
-// Admission is the record that lets a host use the built-in etcd, with its role.
+// Admission is the record that allows a host to use the built-in etcd. It adds the host's role to [cluster.Admission].
 type Admission struct {
 	cluster.Admission
 	// Worker is true if the host has the worker role. The role is also in the host's certificate, but a CA of an older
@@ -67,8 +68,9 @@ type Admission struct {
 	Worker bool `json:"worker,omitempty"`
 }
 
-// DecodeAdmission decodes an admission record. It refuses a later version, which may restrict a host in ways that this
-// release would not enforce. With an error, it still returns the fields that it could read.
+// DecodeAdmission decodes an admission record. It returns an error if the record's format is newer than this release
+// supports, because the record may contain restrictions that this release would not enforce. The fields that could be
+// read are returned even if there is an error.
 func DecodeAdmission(value []byte) (a Admission, err error) {
 	err = json.Unmarshal(value, &a)
 	return a, errors.Join(cnm.CheckVersion(a.Schema, cluster.Reads), err)

@@ -18,9 +18,9 @@ const (
 	refreshTime = 5 * time.Second
 )
 
-// Refresh waits until this host has the networks and policies that are in the store now, and any endpoints with the
-// given name. The name may have the form "NAME.NETWORK". Callers use it before they report a name as not found. During
-// an outage it returns at once.
+// Refresh waits until this host's local state has caught up with the cluster store. It waits for all networks and
+// policies, and for any endpoints with the given name. The name may have the form "NAME.NETWORK". Call Refresh before
+// reporting a name as not found. Refresh returns at once while the store is unreachable.
 func (t *Table) Refresh(ctx context.Context, name string) {
 	if t.Away() {
 		return
@@ -70,8 +70,9 @@ func (t *Table) lookUp(ctx context.Context, name string) (networks []*cnm.Networ
 	return networks, endpoints
 }
 
-// hasSeen reports whether the table's cache has caught up with the given networks and endpoint keys. Each network must
-// be cached with at least the given policy revision, and each endpoint with an address or a DNS name.
+// hasSeen reports whether the table's cache has caught up with the given networks and endpoint keys. A network has
+// caught up if its cached PolicyRevision is at least that of the given record. An endpoint has caught up if its cached
+// record has an address or a DNS name.
 func (t *Table) hasSeen(networks []*cnm.Network, endpoints []string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

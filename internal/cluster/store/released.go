@@ -12,10 +12,12 @@ import (
 	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
-// These keys appear in an acknowledgement map (type known) alongside its ordinary keys, which are host IDs.
+// Special keys in the map of acknowledgements that a host publishes for a network. All other keys of that map are host
+// IDs.
 const (
-	// knownReleased is a key prefix, followed by a host ID. The value is the acknowledged count of that host's address
-	// releases. A count is acknowledged only after the corresponding endpoint deletions are saved to disk.
+	// knownReleased, followed by another host's ID, is the key for acknowledging the addresses that the other host has
+	// released. The value is the number of releases acknowledged. A release is acknowledged only after the deletion of
+	// its endpoint has been saved to disk.
 	knownReleased = "released/"
 	// knownPolicies is the key whose value is the revision of the network's policies that the host has applied.
 	knownPolicies = "policies/"
@@ -26,17 +28,18 @@ func releasedKey(networkID, node string) string { return keyReleased + networkID
 // Release identifies the deletion of an endpoint, which other hosts acknowledge before its address is reused.
 type Release struct {
 	NetworkID string `json:"networkID"`
-	// Node is the ID of the host that had the endpoint.
+	// Node is the ID of the host on which the deleted endpoint was located.
 	Node string `json:"node"`
-	// Count is the value of Node's address release counter for the network, just after the endpoint was deleted.
+	// Count is the number of addresses that the host Node had released in the network, read just after the endpoint was
+	// deleted.
 	Count int64 `json:"count"`
 	// At is when this host learned of the deletion.
 	At time.Time `json:"at"`
 }
 
-// Released returns the [Release] that other hosts must acknowledge before this host reuses the given address. The done
-// result is false while the cluster store still shows the address on one of this host's endpoints. The id parameter is
-// the ID of the endpoint that last had the address, or empty if unknown.
+// Released returns the [Release] that other hosts must acknowledge before this host reuses the given address. The id
+// parameter is the ID of the endpoint that last had the address, or empty if unknown. While the cluster store still
+// shows the address on one of this host's endpoints, there is no Release yet, and the "done" result is false.
 func (a *Acks) Released(ctx context.Context, networkID, id string, address netip.Addr) (r Release, done bool, err error) {
 	if p := a.table.Holder(networkID, address); !a.table.Live() || p != nil && p.Node == a.table.Node {
 		return r, false, nil
@@ -107,7 +110,7 @@ func (a *Acks) Lagging(ctx context.Context, n *cnm.Network) ([]string, error) {
 	}), err
 }
 
-// policiesTime is how long a change of policies waits for other hosts.
+// policiesTime is the maximum time that a policy change waits for the other hosts to enforce the new policies.
 const policiesTime = 3 * time.Second
 
 // AwaitPolicies waits, for at most policiesTime, until all hosts that are up enforce a network's current policies.

@@ -27,9 +27,8 @@ func (t *Table) Look() {
 	notify(t.wake)
 }
 
-// LookAt makes the background sync compare only the given local endpoints with the cluster store, and write the
-// differences. The endpoints may have been deleted. Unlike with [Table.Look], the cost does not depend on the number of
-// other endpoints.
+// LookAt schedules a background sync of the given local endpoints to the cluster store. The list may include deleted
+// endpoints. LookAt is cheaper than [Table.Look], which compares all of this host's endpoints with the store.
 func (t *Table) LookAt(endpoints []*cnm.Endpoint) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -45,8 +44,9 @@ func (t *Table) Report() {
 	t.Look()
 }
 
-// Run implements cluster.Table. It watches the store and writes this host's records to it until ctx is done. In a
-// cluster with workers, it reads no endpoints before FollowNetworks has read the networks.
+// Run implements cluster.Table. It watches the store, and writes this host's records to the store, until ctx is done.
+// If the cluster has hosts with the worker role, endpoint records must be validated against their networks. Run then
+// waits for FollowNetworks to read the networks before it reads any endpoints.
 func (t *Table) Run(ctx context.Context) {
 	var group sync.WaitGroup
 	defer group.Wait()
@@ -94,8 +94,8 @@ func (t *Table) Run(ctx context.Context) {
 	}
 }
 
-// publish writes this host's pending changes to the store. The host record goes first, because other hosts need its key
-// before its endpoints.
+// publish writes this host's pending changes to the store. The host record is written first, because other hosts need
+// this host's WireGuard key before they learn of its endpoints.
 func (t *Table) publish(ctx context.Context) error {
 	if t.due.Swap(false) {
 		if err := t.report(ctx); err != nil {

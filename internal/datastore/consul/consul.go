@@ -106,8 +106,8 @@ type refusals struct{ http.RoundTripper }
 // longestReason limits how much of an error response is read, in bytes.
 const longestReason = 1 << 10
 
-// RoundTrip sends the request, and returns an api.StatusError if a transaction gets an error status other than 409
-// Conflict.
+// RoundTrip sends the request. For a request to Consul's /v1/txn endpoint, it turns any HTTP error status except 409
+// Conflict into an api.StatusError.
 func (t refusals) RoundTrip(request *http.Request) (*http.Response, error) {
 	response, err := t.RoundTripper.RoundTrip(request)
 	if err != nil || request.URL.Path != "/v1/txn" || response.StatusCode < http.StatusBadRequest || response.StatusCode == http.StatusConflict {
@@ -160,7 +160,8 @@ func (s *server) headKey() string { return s.prefix + ".head" }
 
 func (s *server) key(key string) string { return s.prefix + remotestore.EscapeKey(key, "/") }
 
-// Head reads the head entry, whose version is its Consul ModifyIndex.
+// Head reads the head entry, the one Consul key that every commit writes. The returned version is that key's
+// ModifyIndex.
 func (s *server) Head(ctx context.Context) (version uint64, value []byte, err error) {
 	err = s.ask(func(client *api.Client) error {
 		pair, _, err := client.KV().Get(s.headKey(), consistent(ctx))
@@ -205,7 +206,8 @@ func (s *server) Fetch(ctx context.Context, keys []string) (map[string][]byte, e
 	return out, err
 }
 
-// Commit writes the head and the entries in one Consul transaction, with a check-and-set on the head.
+// Commit applies the writes in one Consul transaction. The transaction also replaces the head entry, which every commit
+// writes, and succeeds only if that entry still has the given version (check-and-set).
 func (s *server) Commit(ctx context.Context, version uint64, head []byte, writes []remotestore.Write) (uint64, error) {
 	operations := api.TxnOps{{KV: &api.KVTxnOp{Verb: api.KVCAS, Key: s.headKey(), Value: head, Index: version}}}
 	for _, w := range writes {
@@ -256,7 +258,7 @@ func (s *server) refusal(reasons api.TxnErrors) error {
 	}
 }
 
-// Wait waits for the head to change, with a Consul blocking query.
+// Wait uses a Consul blocking query to wait for the next commit. It watches the head entry, which every commit writes.
 func (s *server) Wait(ctx context.Context, version uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, waitTime+waitGrace)
 	defer cancel()

@@ -112,7 +112,7 @@ func ttlOf(beat string) time.Duration {
 	return ttl + ttl/2
 }
 
-// difference returns the nodes of the first list that are not in the second. Both lists are sorted.
+// difference returns the nodes that are in the "from" list but not in the "without" list. Both lists must be sorted.
 func difference(from, without []Node) []Node {
 	var out []Node
 	for _, node := range from {

@@ -53,8 +53,8 @@ type Store struct {
 	address remotestore.Address
 	options Options
 	gate    remotestore.Gate
-	// process is an ID that is unique to this Store. It appears in the names of the etcd keys in which this Store's
-	// commits record their IDs (see slot).
+	// process is a unique ID for this Store instance. Each commit writes a bookkeeping key to etcd (see slot), and the
+	// key's name includes this ID.
 	process string
 
 	// connecting is a lock that is held while the etcd client is created.

@@ -13,7 +13,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Limits of Options.Timeout.
+// The default, minimum and maximum of Options.Timeout, and the divisor that shortens it during an outage.
 const (
 	// DefaultTimeout is the default for Options.Timeout. It is longer than a leader election, so losing a leader causes
 	// a delay rather than an error.

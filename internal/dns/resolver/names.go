@@ -17,8 +17,8 @@ type Record struct {
 	// Addrs are the name's addresses, of both families. Several records for one name are merged in order, without
 	// duplicates. If there are none, the name exists without addresses. Zones are dropped, since DNS cannot carry them.
 	Addrs []netip.Addr
-	// Reverse makes Name the answer to PTR queries for these addresses. If several such records have the same address,
-	// the first is used.
+	// Reverse, if true, makes PTR queries for the addresses in Addrs return Name. If several records with Reverse set
+	// share an address, the first record wins.
 	Reverse bool
 }
 
@@ -31,7 +31,8 @@ type Service struct {
 	Port, Proto string
 	// Number is the port number.
 	Number uint16
-	// Targets are the names of the service's containers. An answer includes the addresses of those that the view knows.
+	// Targets are the DNS names of the service's containers. An SRV answer also includes each target's IP addresses, if
+	// the client's View can resolve the target.
 	Targets []string
 }
 
@@ -325,7 +326,7 @@ func (v *View) LookupAddr(addr netip.Addr) (name string, inside bool) {
 
 // Target is the container and port that an SRV record points to.
 type Target struct {
-	// Name has no final dot.
+	// Name is the container's DNS name, without a final dot.
 	Name string
 	Port uint16
 }

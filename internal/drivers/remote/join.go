@@ -147,7 +147,8 @@ func adopt(ep *cnm.Endpoint, sandbox *cnm.Sandbox, source string, own *linkoptio
 		part.Routes = append(part.Routes, netstate.Route{Destination: r.Destination, Gateway: r.NextHop, Link: ep.Interface})
 	}
 	if own.Ingress.Rate != 0 {
-		// The link's other end, if any, belongs to the plugin, so shape incoming traffic with an IFB link.
+		// Shape incoming traffic on an IFB link in the sandbox. We cannot shape it on the interface's veth peer,
+		// because the plugin owns that peer, if there is one.
 		through := "ifb" + ep.ID[:min(idLength, len(ep.ID))]
 		part.Links = append(part.Links, netstate.Link{Name: through, Kind: netstate.IFB, NoIPv6: true})
 		part.Limits = append(part.Limits, own.Ingress.Limits(ep.Interface, through)...)
@@ -232,8 +233,8 @@ func parseRoute(r protocol.StaticRoute) (cnm.StaticRoute, error) {
 	to := route.Destination.Addr()
 	switch r.RouteType {
 	case protocol.RouteConnected:
-		// For an on-link (connected) route, ignore any next hop that the plugin sent, as Docker does. Only an on-link
-		// route may have a multicast destination.
+		// Nothing to do: as Docker does, ignore any next hop that the plugin sent for an on-link (connected) route. A
+		// multicast destination is allowed here, but not in the next case.
 	case protocol.RouteNextHop:
 		if to.IsMulticast() {
 			return cnm.StaticRoute{}, refuse("static route %q: a multicast route cannot have a next hop", r.Destination)

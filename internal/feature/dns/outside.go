@@ -52,11 +52,12 @@ func (f *Feature) ServeOutside(ctx context.Context) {
 	_ = server.Close() // never fails
 }
 
-// outsideID is the key of ServeOutside's sockets in the socket store, in place of a sandbox ID.
+// outsideID is the key under which f.Sockets keeps the host-facing DNS server's sockets open across a restart. The
+// other keys are sandbox IDs.
 const outsideID = "host"
 
-// takeOutside adopts the host-facing DNS sockets that an earlier process left in the socket store, unless the listen
-// address has changed.
+// takeOutside adopts the sockets of the host-facing DNS server, if the previous process left them open in f.Sockets. If
+// the listen address has changed since then, takeOutside closes the sockets instead.
 func (f *Feature) takeOutside() {
 	if f.Sockets == nil || f.Silent || !f.Outside.IsValid() {
 		return
@@ -131,14 +132,15 @@ type hostView struct {
 type moment struct {
 	commits uint64
 	box     sandboxDNS
-	// clients maps the source addresses of Docker containers' queries to their sandbox IDs.
+	// clients maps the source address of a Docker container's DNS queries to that container's sandbox ID.
 	clients map[netip.Addr]string
 }
 
 func (e *hostView) look() *resolver.View { return e.moment().box.look() }
 
-// lookAs returns the names to serve to the Docker container with the given address. Its own networks come first, and
-// their services resolve to VIPs. It returns nil if the client is not a Docker container that can use VIPs.
+// lookAs returns the DNS names to serve to the Docker container with the given address. The container's own networks
+// are searched first, and services in those networks resolve to their VIPs. lookAs returns nil unless the client is a
+// Docker container that can use VIPs.
 func (e *hostView) lookAs(client netip.Addr) *resolver.View {
 	m := e.moment()
 	id, is := m.clients[client]

@@ -27,9 +27,9 @@ const (
 	memory = 3 * holdPause
 	// announcements is how many gratuitous ARPs or neighbour advertisements a host sends after taking the address.
 	announcements = 4
-	// mostConflicts is the number of consecutive conflicts after which this host gives up the address. A conflict is
-	// another machine's answer to this host's ElectionHold message, which shows that it has the address too. If that
-	// machine runs our daemon, the election settles the conflict sooner.
+	// mostConflicts is the number of consecutive conflicts after which this host gives up the floating address. A
+	// conflict occurs when another machine answers this host's ElectionHold message, and so shows that both have the
+	// address. If the other machine runs our daemon, the election settles the conflict sooner.
 	mostConflicts = 3
 	// mostCutOff is the number of consecutive holdPause intervals after which a host that reaches no other cluster host
 	// gives up the address. An interval counts only if a standby on the LAN reports that it does reach other hosts.
@@ -39,7 +39,8 @@ const (
 // election is this host's state in the election for one address.
 type election struct {
 	held bool
-	// term is the number of times that the address has moved between hosts, as last advertised by the host that has it.
+	// term counts how often the floating address has moved between hosts. The value comes from the latest advertisement
+	// by the address's holder.
 	term   uint16
 	cutOff bool
 	// next is the time of the election's next timer step (tick).
@@ -48,8 +49,8 @@ type election struct {
 	// holder is the MAC address of the machine that answers for the address while this host is a standby; zero if none
 	// has answered.
 	holder netstate.MAC
-	// followed is the time at which a different machine last began to answer for the floating address. advertised is
-	// the time at which that machine's latest ElectionHold message arrived.
+	// followed is the time at which this host first heard from the floating address's current holder. advertised is the
+	// time at which the holder's latest ElectionHold message arrived.
 	followed, advertised time.Time
 	// asked is true while this host awaits the reply to a probe (ElectionWatch) that it sent to the floating address's
 	// holder.
@@ -69,8 +70,8 @@ type election struct {
 	// objected is true if, since the last timer tick, this host has replied to another machine's ElectionHold message
 	// for the same floating address.
 	objected bool
-	// probed is true once this host has sent an ElectionHold, which any other machine with the address would answer.
-	// Announcing the address before that could divert that machine's clients to this host.
+	// probed is true once this host has sent an ElectionHold message, which detects other machines that have the
+	// floating address. Gratuitous ARPs sent before this check could divert another machine's clients to this host.
 	probed bool
 	// conflicts counts the consecutive timer ticks in which another machine answered for the floating address. cutOffs
 	// counts the consecutive ticks in which this host could reach no other cluster host, although a standby host could.
@@ -105,9 +106,11 @@ func (e *elector) tick(ctx context.Context) {
 	}
 }
 
-// hearAsStandby handles an election message while this host does not have the address. If two machines have the address,
-// as when a partition heals, this host does not switch between them: it keeps probing one machine for as long as that
-// machine answers. The conflict is then won by the machine that the standby hosts are probing.
+// hearAsStandby handles an election message while this host does not have the floating address.
+//
+// Two machines may both have the address, for example after a network partition heals. This host then keeps probing the
+// same machine for as long as that machine answers. A stable choice matters, because the machine that the standby hosts
+// probe wins the conflict.
 func (e *elector) hearAsStandby(m netstate.ElectionMessage) {
 	open := m.MAC == e.holder || e.holder.IsZero() || e.claimed > 0
 	switch m.Kind {
@@ -189,9 +192,10 @@ func (e *elector) hearAsHolder(ctx context.Context, m netstate.ElectionMessage) 
 	}
 }
 
-// outranks reports whether the sender of m takes precedence over this host when both claim the address or both have it.
-// If both have it, the host that the standbys are probing wins. If that does not decide, the host with the later term
-// wins, so that the address does not move back.
+// outranks reports whether the sender of m wins the floating address against this host. It applies when both hosts
+// claim the address, or when both already hold it. Between two holders, the one that the standby hosts are probing
+// wins. On a tie, the holder that took the address later (the higher term) wins, so that the address does not move
+// back.
 func (e *elector) outranks(m netstate.ElectionMessage) bool {
 	own := e.message(m.Kind, e.segment.MAC)
 	switch {

@@ -8,9 +8,9 @@ import (
 	"github.com/docker/libnetwork/internal/portmap"
 )
 
-// clientCheck returns the function with which the userland proxies of one endpoint or sandbox check their clients
-// against ingress policies. Proxies start before the change that publishes their ports is committed. Until the commit,
-// the function reads the draft view, which already includes that change.
+// clientCheck returns a callback that checks a client's address against ingress policies. The userland proxies of one
+// endpoint or sandbox call it. A proxy starts before the change that publishes its port is committed. Until that
+// commit, the callback reads the "draft" view, which already includes the change.
 func (f *Feature) clientCheck(draft *cnm.View, holder portmap.Holder, entry *cnm.Endpoint) portmap.ClientCheck {
 	return func(port cnm.PortBinding, client netip.Addr) (allowed, restricted bool) {
 		port.Sandbox = holder.ID != entry.Owner()

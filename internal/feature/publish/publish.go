@@ -140,8 +140,9 @@ func (f *Feature) reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 	return checkOverlays(v.With(c), overlays)
 }
 
-// move publishes the sandbox's own ports again if the requested ports have changed, or if another endpoint now has the
-// default route. Ports that were already published keep their host ports.
+// move republishes the ports that a sandbox publishes through its default-route endpoint. It acts if the requested
+// ports have changed, or if a different endpoint now has the default route. Ports that were already published keep
+// their host ports.
 func (f *Feature) move(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change, sb *cnm.Sandbox) error {
 	after := v.With(c)
 	from, to := core.Publishing(v, v.Members(sb.ID)), core.Publishing(after, after.Members(sb.ID))
@@ -209,8 +210,8 @@ func (f *Feature) take(ctx context.Context, u *undo.Stack, c *cnm.Change, holder
 	return reservation.Bindings(), nil
 }
 
-// hold makes reservation the only port reservation of an endpoint or sandbox, given by its owner tag, and releases the
-// previous ones. A nil reservation only releases them.
+// hold replaces all port reservations of an endpoint or sandbox with the given reservation, which may be nil. The old
+// reservations are released. The owner parameter is a tag such as "endpoint/ID".
 func (f *Feature) hold(owner string, reservation *portmap.Reservation) {
 	f.mu.Lock()
 	before := f.held[owner]
@@ -297,7 +298,8 @@ func (f *Feature) restore(ctx context.Context, v *cnm.View, sandboxID string) er
 			if f.reserveAgain(ctx, holder, check, groups) == nil {
 				continue
 			}
-			// Another program has bound one of the ports, so reserve them one by one to get the others.
+			// Another program has bound one of the ports. Reserve the ports one by one, so that the free ones are still
+			// reserved.
 			for _, group := range groups {
 				errs = append(errs, cnm.Wrap(holder.Name, f.reserveAgain(ctx, holder, check, [][]cnm.PortBinding{group})))
 			}

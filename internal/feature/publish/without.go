@@ -6,8 +6,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// without returns the bindings in the first list, minus the ports that the second list publishes. If the second list
-// covers only part of a port range, the rest of the range is kept.
+// without returns the port bindings in the "asked" list, minus the ports that the "others" list publishes. If only part
+// of a port range is removed, the rest of the range is kept.
 func without(asked, others []cnm.PortBinding) []cnm.PortBinding {
 	out := slices.Clone(asked)
 	for _, other := range others {

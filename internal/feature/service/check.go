@@ -114,7 +114,8 @@ func (f *Feature) runCheck(ctx context.Context, endpointID, service, check strin
 	}
 }
 
-// checkOnce checks a backend, records a new result, and reports whether the backend is ready.
+// checkOnce runs one health check on a backend, and reports whether the backend is ready. It records the result only if
+// the result differs from the previous one.
 func (f *Feature) checkOnce(ctx context.Context, ep *cnm.Endpoint, sb *cnm.Sandbox, service, check string) (ready bool) {
 	limited, cancel := context.WithTimeout(ctx, checkTimeout)
 	err := f.runHealthCheck(limited, f.Core.View().Network(ep.NetworkID), sb.NamespacePath(), cnm.Addresses(ep), check)

@@ -64,8 +64,8 @@ func (m *IPAM) Lease(ctx context.Context, lease cnm.Lease) (cnm.Lease, error) {
 	if lease.Server.IsValid() {
 		rebinding := !lease.Rebind.IsZero() && !time.Now().Before(lease.Rebind)
 		again, err := c.renew(ctx, rebinding)
-		// On a timeout past the rebinding time, go on to acquire a new lease. A server that has lost its records never
-		// answers a renewal (RFC 2131 section 4.3.2).
+		// Fall through and acquire a new lease only if the renewal timed out and the lease is past its rebinding time
+		// (T2). A server that has lost its records never answers a renewal (RFC 2131 section 4.3.2).
 		if !errors.Is(err, cnm.Timeout) || !rebinding {
 			return again, err
 		}

@@ -10,9 +10,11 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Between deletes the conntrack entries of TCP connections, without NAT, between two addresses of the same group. The
-// groups argument maps each address to a non-zero group number. The kernel tracks such a connection again from its next
-// segment, and treats it as new unless [Conn.Establish] is called first.
+// Between deletes the conntrack entries of TCP connections whose two addresses are in the same group. Connections that
+// use NAT are skipped. The groups argument maps each address to a non-zero group number.
+//
+// The kernel tracks a deleted connection again from its next segment. It treats the connection as new, unless
+// [Conn.Establish] is called before that segment arrives.
 func (c *Conn) Between(ctx context.Context, groups map[netip.Addr]int) (deleted int, err error) {
 	match := func(e *entry) bool {
 		from, to := e.original.source, e.original.destination

@@ -49,8 +49,8 @@ func Start(at Place, command *exec.Cmd) error {
 	}
 	started := make(chan error, 1)
 	go func() {
-		// The thread cannot leave the namespaces again, so the goroutine exits without unlocking it and the runtime
-		// discards it.
+		// Never unlock this thread, because it cannot leave the namespaces again. The Go runtime discards a locked
+		// thread when its goroutine exits.
 		runtime.LockOSThread()
 		if unix.Gettid() == unix.Getpid() {
 			// This is the main thread, which must not change namespaces: other programs treat its namespaces as the
@@ -128,7 +128,8 @@ func (c Place) enter() error {
 		if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
 			return errno.Wrap("create mount namespace", err)
 		}
-		// Later mounts on the host still propagate here, but ours do not propagate to the host.
+		// With MS_SLAVE, the host's later mounts still appear in the new mount namespace, but mounts made in the new
+		// namespace do not appear on the host.
 		if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_SLAVE, ""); err != nil {
 			return errno.Wrap("isolate mounts from the host", err)
 		}
@@ -148,8 +149,8 @@ func (c Place) enter() error {
 	return errno.Wrap("set hostname", unix.Sethostname([]byte(c.Hostname)))
 }
 
-// bind bind-mounts source over target, if source is a regular file. The container may have replaced it: a FIFO would
-// block the command, and a symbolic link could expose a host file.
+// bind bind-mounts source over target. It refuses a source that is not a regular file, because the container may have
+// replaced the file. A FIFO would block the command, and a symbolic link could expose a host file.
 func bind(source, target string) error {
 	folder, err := plainfile.OpenFolder(filepath.Dir(source), false)
 	if err != nil {

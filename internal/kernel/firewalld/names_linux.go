@@ -7,7 +7,7 @@ import "github.com/godbus/dbus/v5"
 const (
 	// Zone is the name of the zone that holds our bridges.
 	Zone = "libnetwork"
-	// Policy is the name of the policy that allows forwarding into the zone.
+	// Policy is the name of the firewalld policy that allows traffic to be forwarded into our firewalld zone.
 	Policy = "libnetwork-entry"
 )
 

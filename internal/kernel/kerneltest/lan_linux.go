@@ -63,7 +63,7 @@ func NewLan(t testing.TB) *Lan {
 	return l
 }
 
-// Route adds a route in a namespace; the host's is "".
+// Route adds a route in the given network namespace. An empty namespace means the host's namespace.
 func (l *Lan) Route(t testing.TB, namespace, destination, gateway, link string) {
 	t.Helper()
 	l.apply(t, netstate.Part{Owner: "lan/route", Namespace: namespace, Routes: []netstate.Route{{

@@ -82,7 +82,8 @@ func again() int {
 	return status.ExitStatus()
 }
 
-// furnish prepares the new namespaces: private mounts, an empty /run, /var/lib and resolv.conf, and the loopback up.
+// furnish prepares the new namespaces for tests. It makes all mounts private, and hides /run, /var/lib and
+// /etc/resolv.conf behind empty replacements. It also brings up the loopback interface.
 func furnish() error {
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
 		return fmt.Errorf("make mounts private: %w", err)

@@ -59,7 +59,7 @@ func Run(t *testing.T, open func(t *testing.T) kernel.Host) {
 	}
 }
 
-// world bundles a test and its host with helper methods.
+// world holds a test and the kernel.Host under test, and provides helper methods.
 type world struct {
 	*testing.T
 	host   kernel.Host
@@ -186,7 +186,7 @@ func testTwice(_ *testing.T, w *world) {
 func testForeign(_ *testing.T, w *world) {
 	mine := []netstate.Part{bridgePart("br1", "192.0.2.1/24")}
 	w.lead(nil, mine)
-	// Another network can neither delete this link nor take its name.
+	// A different owner must not be able to delete the bridge br1, or to create a link with that name.
 	other := mine[0]
 	other.Owner = "network/other"
 	w.apply(netstate.Diff([]netstate.Part{other}, nil))

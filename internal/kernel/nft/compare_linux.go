@@ -30,7 +30,8 @@ func countRules(family byte, table, chain string) (int, error) {
 	return len(rules), err
 }
 
-// hasRules reports whether a chain exists and has rules. Flushing a table leaves its chains empty.
+// hasRules reports whether a chain exists and has rules. Existence alone is not enough, because "nft flush table"
+// deletes the rules but keeps the chains.
 func hasRules(family byte, table, chain string) (bool, error) {
 	count, err := countRules(family, table, chain)
 	return count > 0, err

@@ -35,10 +35,12 @@ const (
 	chainOver      = "over-"
 )
 
-// Each container has two connection budgets, and these suffixes name their sets and chains. One budget counts new
-// connections. The other counts TCP connections that conntrack first sees in mid-stream, for example after its table
-// was flushed. The second budget lets open connections survive while the first is used up, yet still bounds a flood of
-// ACKs.
+// Suffixes for the names of the sets and chains that count a container's connections. Each container has two separate
+// budgets:
+//   - budgetNew counts new connections.
+//   - budgetResumed counts TCP connections that conntrack first sees in mid-stream, as after a conntrack flush.
+//
+// The second budget lets open connections survive while the first is exhausted, and still limits an ACK flood.
 const (
 	budgetNew     = "new"
 	budgetResumed = "resumed"
@@ -49,8 +51,8 @@ const (
 	// During that time they bypass the "ct count" expression. That expression records even dropped connections in a
 	// list, and frees only a few per tick, so a flood would grow the list without bound.
 	fullTime = 100 * time.Millisecond
-	// maxShards is the maximum number of elements in each set that counts connections. An element (a shard) counts a
-	// portion of one container's connections, and exists only while it has any.
+	// maxShards is the maximum number of elements in each nftables set that counts connections. Each element (a shard)
+	// counts some of one container's connections. The kernel deletes a shard that has no connections left.
 	maxShards = 1 << 22
 	// shardSize is the number of connections per shard when the connection limit is large. A shard is a set element
 	// that counts some of one container's connections. Shards are small because the kernel looks up every connection in

@@ -18,7 +18,7 @@ const (
 	// longestDiscovery is the maximum size of an NDP packet: an IPv6 header plus a neighbour solicitation or
 	// advertisement with one option (RFC 4861 section 4.3).
 	longestARP, longestDiscovery = 50, 72
-	// Message types of RFC 2236, RFC 2710, RFC 4861 and RFC 3810.
+	// IGMP, MLD and NDP message types (RFC 2236, RFC 2710, RFC 3810 and RFC 4861).
 	igmpQuery                                     = 0x11
 	icmp6Report, icmp6RouterSolicit, icmp6Report2 = 131, 133, 143
 	// offsetEtherType is the offset of the EtherType field, where a VLAN tag starts (IEEE 802.1Q).

@@ -48,7 +48,7 @@ const (
 	routedSuffix = "-routed"
 )
 
-// Chains that others jump to.
+// Names of the regular (non-base) chains in the egress policy tables.
 const (
 	chainSends   = "sends"
 	chainAllowed = "allowed"
@@ -67,8 +67,8 @@ const (
 	// maxGrants is the maximum size of each set of DNS-allowed addresses, for all containers together. The caller
 	// limits each container's share.
 	maxGrants = 1 << 22
-	// retireTime is how long a removed policy stays in setRetired: longer than any packet takes from its bridge port to
-	// the last hook.
+	// retireTime is how long the firewall still recognises the number of a removed policy, in the set setRetired. It
+	// must exceed the time that a packet tagged with that number takes from its bridge port to the last netfilter hook.
 	retireTime = time.Minute
 	// namePriority is the packet priority that tags a packet allowed only by a DNS answer. The inet table drops such a
 	// packet if it is addressed to the host.
@@ -145,7 +145,8 @@ func (o Options) egressFrames() layout {
 			// Run before the receiver's inbound policies, which also use the packet priority.
 			base("forward", nftables.ChainHookForward, priorityOffset(bridgeFilter(), -1), nftables.ChainTypeFilter,
 				static("check tagged frames that have not passed the inet table", hasPriority(), goTo(chainTagged))),
-			// Run after all policy chains, so that only accepted frames are recorded.
+			// This chain records incoming flows, so that replies can be allowed. It runs after all policy chains, and
+			// so sees only accepted frames.
 			base("delivered", nftables.ChainHookForward, priorityOffset(bridgeFilter(), 1), nftables.ChainTypeFilter,
 				static("record flows to containers with egress policies, to accept their replies", policyAt(expr.MetaKeyOIFNAME, 0), inSet(setPlaced), goTo(chainHears))),
 		},
@@ -206,8 +207,8 @@ func (o Options) addDenied(l *layout, suffix string, quiet match) {
 	audits.addTo(l)
 }
 
-// tag matches frames from bridge ports with egress policies, and sets their priority to the number of the port's first
-// policy.
+// tag matches frames from bridge ports that have egress policies. It uses the packet priority (skb->priority) as a tag,
+// and stores there the number of the port's first policy.
 func tag() match {
 	return all(meta(expr.MetaKeyIIFNAME, register1), inMap(setConfined), storePriority())
 }
@@ -252,9 +253,11 @@ func isTag(suffix string) match {
 	return all(meta(expr.MetaKeyPRIORITY, register1), inSet(setTags+suffix))
 }
 
-// tagged returns the chain for packets that our egress rules have tagged, in the packet priority. A packet that no
-// policy has allowed goes on to the check for replies. A packet that a DNS answer has allowed is accepted. The "more"
-// parameter holds extra rules for the bridge or inet table, which run between those two steps.
+// tagged returns the chain for packets that carry a tag from our egress rules. The tag is stored in the packet
+// priority. The chain runs three steps:
+//   - A packet that no policy has allowed goes to the chain that checks for replies.
+//   - The rules in the "more" parameter run. They are specific to the bridge table or the inet table.
+//   - A packet whose destination a DNS answer has allowed is accepted.
 func tagged(suffix string, more ...rule) chain {
 	return chain{name: chainTagged, rules: slices.Concat([]rule{
 		static("check for a reply if tagged with a policy", isTag(suffix), goTo(chainReplies)),
@@ -295,8 +298,8 @@ func allowed() chain {
 	return c
 }
 
-// granted returns the chain that allows a frame to an address from a DNS answer, provided that the address's permission
-// has not expired. If the permission has expired, the frame returns to the calling chain.
+// granted returns the chain that checks frames to an address that appeared in an allowed DNS answer. A frame is allowed
+// if the address was resolved recently or is still in use. Any other frame returns to the calling chain.
 func granted() chain {
 	c := chain{name: chainGranted}
 	for _, f := range families() {
@@ -313,9 +316,9 @@ func (f family) grantAddress() match {
 	return all(etherType(f.etherType()), meta(expr.MetaKeyIIFNAME, register1), f.address(f.destination, behindName))
 }
 
-// byName returns the chain that accepts frames to an address that a DNS answer has allowed. It tags new connections
-// with namePriority, so that the inet table can drop them if the address now belongs to the host. The bridge table
-// cannot check that.
+// byName returns the chain that accepts frames to an address that a DNS answer has allowed. Such an address may since
+// have become one of the host's own, which the bridge table cannot detect. The chain therefore tags new connections
+// with namePriority, and the inet table drops tagged packets that are addressed to the host.
 func byName() chain {
 	c := chain{name: chainByName}
 	for _, f := range families() {
@@ -401,8 +404,9 @@ func replies() chain {
 	return c
 }
 
-// hears returns the chain that records incoming flows of containers with egress policies, so that those containers may
-// reply. It skips TCP and ICMP from other containers, whose replies are recognised by their headers.
+// hears returns the chain that records incoming flows to containers with egress policies, so that those containers may
+// reply. TCP and ICMP flows from other containers are not recorded, because replies to those flows can be recognised
+// from the packet headers alone.
 func hears() chain {
 	c := chain{name: chainHears}
 	for _, protocol := range []byte{unix.IPPROTO_TCP, unix.IPPROTO_ICMP, unix.IPPROTO_ICMPV6} {

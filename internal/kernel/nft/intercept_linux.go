@@ -11,14 +11,15 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Intercept diverts a container's DNS queries to our server when the container engine, such as Docker, already DNATs
-// the same address to its own DNS server. It is a variant of [Redirect].
+// Intercept diverts a container's DNS queries to our server. It is the variant of [Redirect] for a container whose
+// engine, such as Docker, already DNATs the name server's address to the engine's own DNS server.
 type Intercept struct {
 	Redirect
 	Mode netstate.RedirectMode
 }
 
-// baseChain is a chain of an Intercept or Redirect.
+// baseChain describes an nftables chain that is attached to a netfilter hook, in the table that redirects a container's
+// DNS queries.
 type baseChain struct {
 	name     string
 	kind     nftables.ChainType
@@ -50,8 +51,9 @@ func ownQueries() rule {
 	return static("accept queries that dnet forwards to the engine's DNS server", meta(expr.MetaKeyPRIORITY, register1), equals(native(CheckedPriority)...), accept())
 }
 
-// steering returns the tproxy rules that divert DNS queries to our sockets after the container engine's DNAT. tproxy
-// does nothing if no socket is listening, so the engine's DNS server answers while ours is stopped.
+// steering returns the tproxy rules that divert DNS queries to our DNS server. The rules run after the DNAT rule of the
+// container engine, such as Docker. tproxy does nothing if no socket is listening, so the container engine's DNS server
+// answers while ours is stopped.
 func (i Intercept) steering() []rule {
 	v4 := families()[0]
 	out := []rule{static("accept packets to other addresses", v4.address(v4.destination, register1), differs(i.Address.AsSlice()...), accept()), ownQueries()}
@@ -78,9 +80,9 @@ func (i Intercept) replies() []rule {
 		match{&expr.Notrack{}, immediate(port(i.Port)), writePort(offsetSourcePort, offsetChecksumUDP)})}
 }
 
-// guard returns the rules that block queries to the container engine's DNS server, which would bypass egress policies.
-// Even our own queries are blocked, because a container with CAP_NET_RAW could forge any address, mark or priority that
-// exempted them.
+// guard returns the rules that block queries to the container engine's DNS server, because such queries would bypass
+// egress policies. The rules make no exception for dnet's own queries. A container with CAP_NET_RAW could forge any
+// address, mark or priority on which an exception relied.
 func (i Intercept) guard() []rule {
 	v4 := families()[0]
 	out := []rule{static("accept packets to other addresses", v4.address(v4.destination, register1), differs(i.Address.AsSlice()...), accept())}
@@ -112,8 +114,8 @@ func (i Intercept) Apply() (closeSocket func() error, err error) {
 func (i Intercept) Present() (there bool, err error) {
 	layouts := i.layouts()
 	if i.Mode == netstate.RedirectOff {
-		// The redirect is turned off, but treat a leftover table of tproxy rules as correct. Those rules do nothing
-		// once our DNS sockets are closed, and deleting them would slow down stopping a container.
+		// With the redirect off, there should be no table. Accept a leftover table of tproxy rules anyway. Those rules
+		// do nothing once our DNS sockets are closed, and deleting them would slow down stopping a container.
 		if there, err = i.has(layouts[0]); there || err != nil {
 			return there, err
 		}

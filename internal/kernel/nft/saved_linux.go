@@ -11,8 +11,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Operators save the whole ruleset with "nft list ruleset" and load it at boot. If the nft program rejected a single
-// line of ours, none of their own rules would load.
+// This file keeps our tables compatible with saved rulesets. Operators save the whole ruleset with "nft list ruleset"
+// and load it at boot. If the nft program rejected a single line of ours, none of the operator's rules would load.
 
 // sealType is the type of an attribute that we add to the user data of our rules. The nft program neither shows nor
 // keeps it, so its absence reveals a table that was reloaded from a saved ruleset. Such a table is out of date, and may
@@ -29,9 +29,9 @@ func (l layout) reloaded(socket *netlink.Conn) (bool, error) {
 const (
 	// loadableComment is the longest comment that the nft program loads, in bytes.
 	loadableComment = 128
-	// shortened is appended to the name of a network or endpoint that was truncated to fit into a set element's
-	// comment. The rest of the name is stored at the end of the comment, after a zero byte at which the nft program
-	// stops reading.
+	// shortened marks a truncated owner tag, such as "endpoint/ID", in a set element's comment. A tag is truncated if
+	// the comment would otherwise be too long. The cut-off part is stored at the end of the comment, after a zero byte
+	// at which the nft program stops reading.
 	shortened = "~"
 )
 
@@ -41,8 +41,8 @@ func loadable(comment string) bool {
 	return len(comment) <= loadableComment && !strings.Contains(comment, `"`)
 }
 
-// comment returns the comment stored with the entry's set elements, in the form "owner: intent", from which
-// parseComment recovers the entry.
+// comment returns the comment to store with the nftables set elements that implement firewall rule e. The comment has
+// the form "owner: intent". parseComment converts the comment back to the rule.
 func (e entry) comment() string {
 	text := ": " + e.intent.String()
 	if len(e.owner)+len(text) <= loadableComment {

@@ -40,9 +40,11 @@ const (
 	// traceLogRate is the maximum number of connections per second that are logged for one bridge port and direction.
 	// It is also the burst size.
 	traceLogRate = 20000
-	// knownTime is how long an idle flow is remembered (nf_conntrack_udp_timeout).
+	// knownTime is how long an idle flow stays in the set of flows that were already logged. It equals the default of
+	// nf_conntrack_udp_timeout.
 	knownTime = 30 * time.Second
-	// maxTracedFlows is the maximum number of remembered flows per IP family. Each takes about 150 bytes.
+	// maxTracedFlows is the maximum size of the set of flows that were already logged, per IP family. Each element
+	// takes about 150 bytes.
 	maxTracedFlows = 1 << 17
 	// tracePriority is the priority of the chains that log connections. They run after all filter chains and after
 	// br_netfilter.
@@ -54,10 +56,12 @@ const (
 // that table, so its contents never need to be read back from the kernel.
 type traces struct {
 	present map[entry]bool
-	// table and sets are nil while no port is traced.
+	// table and sets are the nftables objects that log connections. They are nil while logging is off for all bridge
+	// ports.
 	table *nftables.Table
 	sets  map[string]*nftables.Set
-	// unlogged is the number of packets that exceeded the log rate limit in trace tables that have since been deleted.
+	// unlogged counts the packets that were not logged because of the rate limit. It covers only earlier trace tables,
+	// whose kernel counters were deleted with them.
 	unlogged uint64
 }
 
@@ -101,7 +105,8 @@ func (o Options) tracing() layout {
 }
 
 // firstPackets returns the chains that log the first packet of each connection, for one direction of a bridge port. The
-// "flow" parameter loads a set key that is the same for both directions of a connection.
+// "flow" parameter returns the nftables expressions that build a packet's flow key. The key must be the same for both
+// directions of a connection.
 func firstPackets(v verdictLog, flow func(family) match) []chain {
 	is := func(protocol netstate.Protocol) match { return all(transport(), equals(byte(protocol))) }
 	datagrams, fresh := chain{name: string(v.reason) + "-datagrams"}, []rule(nil)

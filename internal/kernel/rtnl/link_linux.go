@@ -38,15 +38,16 @@ type Link struct {
 	Settings []Setting
 	// Port is zero unless the link is a bridge port.
 	Port BridgePort
-	// Drift and PortDrift list, separated by spaces, the link options and the bridge port options that we set to a
-	// fixed value and that now have a different one.
+	// Drift lists the link options that no longer have the fixed value that we set. PortDrift does the same for bridge
+	// port options. The names are separated by spaces.
 	Drift, PortDrift string
 	// Mode, Flag and VLANID are set for macvlan, ipvlan and VLAN links.
 	Mode, Flag netstate.Mode
 	VLANID     int
 	Tunnel     netstate.Tunnel // of a VXLAN link
 	// Peer is the index of a veth's other end, or of the parent of a macvlan, ipvlan or VLAN link. If HasPeerNamespace
-	// is set, that link is in the namespace with the netnsid PeerNamespaceID, and otherwise in this one.
+	// is true, the peer is in the namespace whose netnsid is PeerNamespaceID. Otherwise both links are in the same
+	// namespace.
 	Peer             int
 	PeerNamespaceID  int32
 	HasPeerNamespace bool
@@ -61,7 +62,8 @@ type BridgePort struct {
 	Isolated bool
 	// Hairpin lets frames leave by the port that they arrived on.
 	Hairpin bool
-	// Static turns off MAC learning on the port, and makes the bridge answer ARP and NDP for its permanent neighbours.
+	// Static turns off MAC learning on the port. It also makes the bridge answer ARP and NDP requests itself, from the
+	// bridge's permanent neighbour entries.
 	Static bool
 }
 
@@ -125,8 +127,9 @@ func NewBridge(name string, a Attributes) Request {
 	return Request{message: r}
 }
 
-// NewVeth returns a request that creates a veth pair, down, with the peer in the namespace of the given descriptor.
-// Moving the peer there later would take the kernel 20 ms.
+// NewVeth returns a request that creates a veth pair and leaves both ends down. The namespace parameter is the file
+// descriptor of the network namespace in which to create the peer. Moving the peer there later would take the kernel 20
+// ms.
 func NewVeth(name string, a Attributes, peer string, namespace int) Request {
 	r := newLink(name, a)
 	info := nl.NewRtAttr(unix.IFLA_LINKINFO, nil)

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// managers lists the network managers, and the per-link state files that show whether they manage a link.
-// systemd-networkd's is read as by sd_network_link_get_setup_state(3).
+// managers lists the known network managers. Each has a state file per link, which shows whether it manages that link.
+// The state file of systemd-networkd is read in the same way as by sd_network_link_get_setup_state(3).
 var managers = []struct {
 	name, file string
 	manages    func(line string) bool

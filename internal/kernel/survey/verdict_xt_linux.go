@@ -68,8 +68,9 @@ func destination(m *expr.Match) func(Packet) match {
 	return nil
 }
 
-// multiport returns the condition for a struct xt_multiport_v1 (include/uapi/linux/netfilter/xt_multiport.h), or nil if
-// it does not match on destination ports.
+// multiport converts an iptables multiport match to a function that tests a packet. The data parameter is a struct
+// xt_multiport_v1 (include/uapi/linux/netfilter/xt_multiport.h). The result is nil unless the match tests destination
+// ports.
 func multiport(data []byte) func(Packet) match {
 	const forDestination, most, ports, startsRange, inverted = 1, 15, 2, 32, 47
 	if len(data) <= inverted || data[0] != forDestination {

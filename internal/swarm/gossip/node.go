@@ -25,7 +25,7 @@ type Node struct {
 	mtu     int
 	sockets cluster.Sockets
 	log     *slog.Logger
-	// wake triggers a reconciliation. It has a buffer of one.
+	// wake makes Run compare the gossip state with this host's endpoints and settings. The channel has a buffer of one.
 	wake chan struct{}
 
 	mu sync.Mutex // guards what follows
@@ -43,15 +43,15 @@ type Node struct {
 	joined string
 	// address is this node's data path address, where it receives overlay traffic.
 	address netip.Addr
-	// These channels let callers wait for the agent to start or stop. While the agent runs, the "started" channel is
-	// closed and the "stopped" channel is open. At all other times it is the reverse.
+	// started is closed when the gossip agent starts, and stopped is closed when it stops. Callers receive from them to
+	// wait for those events. At any time, exactly one of the two channels is closed.
 	started, stopped chan struct{}
 	// attached is the set of networks that the agent has joined.
 	attached map[string]bool
 	// own holds the local endpoints that were announced, by network and endpoint ID.
 	own map[string]map[string]Endpoint
-	// withdrawn holds the service tasks whose records were deleted in order to be announced afresh. It maps a task's
-	// endpoint ID to the earliest time for the new announcement. Only Run uses it.
+	// withdrawn holds the service tasks whose gossip records were deleted temporarily, and will be announced again. It
+	// maps a task's endpoint ID to the earliest time for that announcement. Only Run uses this map.
 	withdrawn map[string]time.Time
 }
 
@@ -180,7 +180,7 @@ func (n *Node) SetKeys(keys []cluster.Key) error {
 	return nil
 }
 
-// reconcileInterval is the interval of periodic reconciliation.
+// reconcileInterval is how often Run compares the gossip state with this host's endpoints and the provider's settings.
 const reconcileInterval = 5 * time.Second
 
 // Run implements cluster.Table. It starts and stops gossip according to the cluster.Provider's settings, and announces
@@ -233,8 +233,8 @@ func (n *Node) start(ctx context.Context, provider cluster.Provider) (started *A
 	n.mu.Unlock()
 	advertise := withoutPort(provider.GetAdvertiseAddress())
 	address := addressFrom(cmp.Or(withoutPort(provider.GetDataPathAddress()), advertise))
-	// Use a new node name on each start. Other nodes may still hold entries from an earlier run, whose later timestamps
-	// would override this run's first ones.
+	// Use a new node name on each start. Other nodes may still hold this host's entries from an earlier run. Under the
+	// same name, those old entries would have higher timestamps than the new entries, and would override them.
 	options := Options{
 		Node: n.local.ID() + "-" + strings.ToLower(rand.Text()[:12]), Listen: withoutPort(provider.GetListenAddress()), Advertise: advertise, Keys: keys,
 		Changed: n.local.EndpointsChanged, Dial: n.sockets.Dial, MTU: n.mtu, Log: n.log,

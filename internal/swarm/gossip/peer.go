@@ -16,7 +16,7 @@ type Peer struct {
 	// the subnet.
 	IP  netip.Prefix
 	MAC [6]byte
-	// Host is the tunnel endpoint (VTEP) address of the endpoint's host.
+	// Host is the VXLAN tunnel address (VTEP) of the host that runs the container.
 	Host netip.Addr
 	// heard is a sequence number: the order in which this node received the record.
 	heard uint64

@@ -15,7 +15,7 @@ const (
 	// introduceFor is the period after a node joins a network during which its entries are sent together with its join
 	// event.
 	introduceFor = 5 * time.Second
-	// repeatAfter is the delay before this node's first entries in a network are sent again.
+	// repeatAfter is how long a node waits after joining a network before it sends its entries a second time.
 	repeatAfter = time.Second
 )
 

@@ -75,8 +75,8 @@ func (g delegate) NotifyUpdate(member *memberlist.Node) {
 	g.db.state.nodeUpdated(member)
 }
 
-// countNodes caches the number of active nodes in d.active. Memberlist's broadcast queue reads the cached number,
-// because the queue may need it while d.mu is already held.
+// countNodes caches the number of active nodes in the atomic d.active, from which memberlist's broadcast queue reads
+// it. The queue cannot lock d.mu to count the nodes, because it may be called with d.mu already held.
 func (d *NetworkDB) countNodes() {
 	count := 0
 	for _, n := range d.state.nodes {
@@ -93,7 +93,8 @@ type broadcast struct {
 	data []byte
 }
 
-// Name implements memberlist.NamedBroadcast. It identifies the node, and any network, that the event is about.
+// Name implements memberlist.NamedBroadcast. The name identifies the node that the event is about. For a network event,
+// it also identifies the network.
 func (b *broadcast) Name() string { return b.name }
 
 // Invalidates implements memberlist.Broadcast. A new event replaces a queued one with the same name.

@@ -57,7 +57,8 @@ type sender interface {
 	SendReliable(to *memberlist.Node, data []byte) error
 }
 
-// counters counts failures, and the digest steps received.
+// counters holds the database's statistics: failed sends, dropped tasks, memberlist errors, and the received messages
+// of each step of a digest exchange.
 type counters struct {
 	unsent, dropped atomic.Uint64
 	// errors counts the errors that memberlist logged, and lastError is the latest one.

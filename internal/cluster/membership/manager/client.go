@@ -17,7 +17,8 @@ type clusterClient struct {
 	current *membership.Current
 }
 
-// openStore returns a new client of the cluster's store, which follows changes of the member list.
+// openStore returns a new client for the cluster store. The client updates its etcd endpoints when the etcd membership
+// changes.
 func (c *clusterClient) openStore() (cnm.Store, error) {
 	host, access := c.current.Credentials()
 	switch {
@@ -29,8 +30,9 @@ func (c *clusterClient) openStore() (cnm.Store, error) {
 	return c.etcd.Open(host.ID, access, c.current.Endpoints)
 }
 
-// borrowStore returns the engine's already connected store client, or a new client if there is none. Reuse matters
-// because on a busy host, a TLS handshake with etcd can take longer than a joining host waits.
+// borrowStore returns the engine's store client, which is already connected. If the engine has none, borrowStore opens
+// a new client. Reusing the connection avoids a TLS handshake with etcd, which on a busy host can outlast the timeout
+// of a host that is joining the cluster.
 func (c *clusterClient) borrowStore() (cnm.Store, error) {
 	if e := c.daemon.Engine(); e != nil && e.Context().Err() == nil && e.Inside().Config.Shared != nil {
 		return borrowed{e.Inside().Config.Shared}, nil

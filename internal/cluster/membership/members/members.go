@@ -181,7 +181,8 @@ func (c *Client) do(ctx context.Context, todo change) error {
 		}
 	}
 	for _, id := range todo.promote {
-		// A learner that has not caught up yet is retried in the next round.
+		// etcd refuses to promote a learner (a non-voting member) that has not caught up yet. Ignore that error; a
+		// later call retries the promotion.
 		if _, err := c.client.MemberPromote(ctx, id); err != nil && !errors.Is(err, rpctypes.ErrMemberLearnerNotReady) {
 			return wrap("promote an etcd member", err)
 		}
@@ -212,9 +213,11 @@ func voters(members []Member, own netip.Addr) (out []netip.AddrPort) {
 	return out
 }
 
-// Retire removes the etcd member at the given address, and waits until the remaining members have applied the removal.
-// Until then they still count its vote. Retire retries until ctx is done, because etcd refuses a removal in two cases:
-// when it would lose quorum, and during the first few seconds after a member starts.
+// Retire removes the etcd member at the given address. It waits until the remaining members have applied the removal,
+// because until then they count the removed member toward quorum.
+//
+// etcd refuses a removal that would lose quorum, and any removal in the first few seconds after a member starts. Retire
+// therefore retries until ctx is done.
 func (c *Client) Retire(ctx context.Context, own netip.Addr) error {
 	const op = "retire this host's etcd member"
 	for {

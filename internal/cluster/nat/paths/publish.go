@@ -9,13 +9,14 @@ import (
 	"github.com/docker/libnetwork/internal/cluster/nat"
 )
 
-// testTicks is how long a new host waits for a ping reply from the other hosts' published endpoints before it considers
-// its UDP traffic blocked.
+// testTicks is the duration of a new host's UDP connectivity test, in ticks of the path search. The host pings the
+// other hosts at their published endpoints. If no reply arrives in this time, the host considers its UDP traffic
+// blocked.
 const testTicks = 12
 
-// publish recomputes this host's NAT traversal data (cluster.Reach) and its current paths. If the data has changed,
-// publish has this host's record written to the cluster store. It also triggers a reread of the other hosts' records,
-// because the paths to those hosts depend on the data.
+// publish recomputes this host's NAT traversal data (cluster.Reach) and its current paths to other hosts. If the data
+// has changed, publish schedules a write of this host's record to the cluster store. It then also triggers a reread of
+// the other hosts' records, because the paths to those hosts depend on the changed data.
 func (s *search) publish() {
 	if s.self.Reach == nil {
 		return
@@ -92,10 +93,11 @@ func (s *search) mappings(published []cluster.Mapping) (out []cluster.Mapping) {
 	return slices.SortedFunc(maps.Values(chosen), func(a, b cluster.Mapping) int { return cmp.Or(cmp.Compare(a.Port, b.Port), a.Public.Compare(b.Public)) })
 }
 
-// judge reports whether this host's connectivity test is still running, and whether its direct UDP traffic is blocked.
-// UDP counts as working if at least one peer answers at the endpoint in its host record. However, a peer that answers
-// only at a different endpoint suggests blocking, unless the peer reports that its own UDP is blocked. A peer that does
-// not answer at all proves nothing, since it may be down.
+// judge evaluates this host's UDP connectivity test. It reports whether the test is still running, and whether direct
+// UDP traffic is blocked. Each peer is pinged at the endpoint published in that peer's host record:
+//   - A reply from the published endpoint is evidence that UDP works.
+//   - A reply only from another endpoint is evidence of blocking, unless the peer reports that its own UDP is blocked.
+//   - No reply proves nothing, because the peer may be down.
 func (s *search) judge(was cluster.Reach) (testing, blocked bool) {
 	if !was.Testing && !was.Blocked {
 		return false, false

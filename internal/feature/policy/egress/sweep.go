@@ -16,8 +16,8 @@ import (
 // addresses that are in use, because the firewall does not know the policy's KeepOpen duration. Sweeps run only while
 // at least one address from a DNS answer is allowed.
 
-// longestPause is the maximum time between two sweeps. It is shorter than the time for which the firewall remembers the
-// last packet to an open address.
+// longestPause is the maximum time between two sweeps of the addresses that DNS answers have allowed. A sweep reads
+// from the firewall when each address was last used, so it must run before the firewall forgets that time.
 const longestPause = netstate.GrantIdleTime - time.Minute
 
 // sweeper schedules the periodic removal of expired DNS-allowed addresses.
@@ -28,7 +28,8 @@ type sweeper struct {
 	timer *time.Timer
 }
 
-// sweepBy ensures that a sweep runs shortly after the given expiry time, and within longestPause at the latest.
+// sweepBy schedules the next removal of expired addresses from the egress allow-list. The removal runs shortly after
+// the given expiry time, or after longestPause if that is sooner.
 func (f *Feature) sweepBy(expiry time.Time) {
 	s, pause := &f.sweeper, min(max(time.Until(expiry), 0)+slack, longestPause)
 	s.mu.Lock()
@@ -43,14 +44,14 @@ func (f *Feature) sweepBy(expiry time.Time) {
 	s.due, s.timer = due, time.AfterFunc(pause, func() { f.Core.Queue.Add(kindSweep, "") })
 }
 
-// use identifies a DNS-allowed address on one bridge port.
+// use is a map key: a container's bridge port, and a destination address that a DNS answer has allowed for that port.
 type use struct {
 	link    string
 	address netip.Addr
 }
 
-// sweep extends the DNS-allowed addresses that are in use, and removes the expired ones. It is the queue handler for
-// kindSweep.
+// sweep maintains the destination addresses that DNS answers have allowed. It postpones the expiry of addresses that
+// are in use, and removes expired addresses from the firewall. It is the queue handler for kindSweep.
 func (f *Feature) sweep(ctx context.Context, _ string) error {
 	f.sweeper.mu.Lock()
 	f.sweeper.due = time.Time{}
@@ -70,8 +71,8 @@ func (f *Feature) sweep(ctx context.Context, _ string) error {
 	return err
 }
 
-// sweep updates the last-use time of each address that DNS answers have allowed for the container. It then drops the
-// DNS answers that had expired at the time given in the "then" parameter.
+// sweep updates the last-use time of each address that DNS answers have allowed for the container. It also discards
+// expired DNS answers. The "then" parameter is the time at which expiry is evaluated.
 func (c *container) sweep(ctx context.Context, used map[use]time.Time, then time.Time) error {
 	c.writing.Lock()
 	defer c.writing.Unlock()

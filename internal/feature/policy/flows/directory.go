@@ -189,8 +189,9 @@ func within(n *cnm.Network, address netip.Addr) bool {
 	return slices.ContainsFunc(slices.Concat(n.Subnets4, n.Subnets6), func(s cnm.Subnet) bool { return s.Pool.Prefix.Contains(address) })
 }
 
-// withService sets end.Service to a service that the container is a backend of. Clients translate the VIP themselves,
-// so logged packets show only the backend.
+// withService sets end.Service to the name of a service that has end.Container as a backend. The service must be
+// inferred, because a logged packet shows only the backend's address: the VIP was already translated in the client's
+// namespace.
 func (d *directory) withService(n *cnm.Network, end End) End {
 	if n == nil {
 		return end

@@ -47,7 +47,7 @@ type Flow struct {
 type End struct {
 	// Address is the IP address that this end used most recently; zero for a DNS lookup.
 	Address netip.Addr
-	// Container is nil if the end is the host or an external address.
+	// Container is the container at this end of the flow. It is nil if this end is the host or an external address.
 	Container *Container
 	// Host is true if the address belongs to this host: it is a network's gateway, or another host address that a DNS
 	// name resolved to.
@@ -55,7 +55,7 @@ type End struct {
 	// Network is the name of the container's network. Service is the name of a service in that network that has the
 	// container as a backend.
 	Network, Service string
-	// Names are the DNS names that the source resolved to the address, the latest first.
+	// Names are the DNS names that the flow's source looked up and that resolved to Address, the most recent first.
 	Names []string
 }
 
@@ -144,7 +144,8 @@ func (c *Container) Selector(network string) map[string]string {
 	all := c.labelsIn(network)
 	out := maps.Clone(all)
 	maps.DeleteFunc(out, func(key, value string) bool {
-		// Keep only user-defined labels. Container runtimes and images set "maintainer" and keys that contain a dot.
+		// Keep only user-defined labels. Drop "maintainer" and keys that contain a dot, because container runtimes and
+		// images set those.
 		return key == cnm.LabelName || key == "maintainer" || strings.Contains(key, ".") || cnm.CheckSelector(map[string]string{key: value}) != nil
 	})
 	names := strings.Split(all[cnm.LabelName], "\n")

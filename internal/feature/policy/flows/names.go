@@ -6,8 +6,8 @@ import (
 )
 
 const (
-	// mostAddresses is the capacity of each of the two maps (recent and older) that cache the addresses in a
-	// container's DNS answers. A full cache holds between mostAddresses and twice as many addresses.
+	// mostAddresses sizes the per-container cache of addresses from DNS answers. The cache has two generations, recent
+	// and older, and each holds at most this many addresses.
 	mostAddresses = 512
 	// mostNames limits the names remembered for one address.
 	mostNames = 8

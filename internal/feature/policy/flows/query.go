@@ -18,8 +18,8 @@ const page = 500
 
 // Filter selects flows. Zero fields select all.
 type Filter struct {
-	// Selection matches a flow if it matches the flow's source or destination. If Selection.Shared is set, every
-	// container in the flow must also be on a cluster network.
+	// Selection selects the flows whose source or destination is a matching container. If Selection.Shared is set,
+	// every container in the flow must also be on a cluster network.
 	Selection
 	// Network matches the network name of either end.
 	Network string

@@ -77,8 +77,8 @@ type end struct {
 	host      string
 }
 
-// numbers assigns a number to each remote host's end of an ingress tunnel, which identifies that host in connection
-// marks. A number never changes, because open connections carry it.
+// numbers assigns a number to each remote host's end of an ingress tunnel. The number identifies the remote host in
+// conntrack marks. An assigned number never changes, because the marks of open connections contain it.
 type numbers struct {
 	known map[end]int
 	taken map[int]bool

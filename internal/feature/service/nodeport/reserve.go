@@ -84,9 +84,9 @@ func (f *Feature) hold(ctx context.Context, holder portmap.Holder, ports cnm.Por
 	return reservation, nil
 }
 
-// loopbackBinding returns the binding with which to reserve a port that is published on all addresses. It also returns
-// an error if the port is already bound on any address. Where possible, the binding runs a userland proxy on 127.0.0.1.
-// The proxy is needed because a backend on another host could not reply to a client with a loopback address.
+// loopbackBinding prepares the reservation of a service port that is published on all host addresses. Where possible,
+// the returned binding includes a userland proxy on 127.0.0.1, because a backend on another host could not reply
+// directly to a loopback client. loopbackBinding returns an error if the port is already bound on any address.
 func (f *Feature) loopbackBinding(ctx context.Context, binding cnm.PortBinding) (cnm.PortBinding, error) {
 	protocol := netstate.Protocol(binding.Protocol)
 	binding.HostIP = netip.IPv4Unspecified()

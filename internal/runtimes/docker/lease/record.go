@@ -81,8 +81,8 @@ func putOpen(t cnm.Tx, open map[string]time.Time) error {
 	return put(t, keyOpen, openRecord{Schema: schema, Grants: open})
 }
 
-// load reads all pools from the store, and the allocations whose replies were unconfirmed when the previous process
-// exited.
+// load reads all pools from the store. It also returns the allocations whose reply may not have reached the caller
+// before the previous process exited.
 func load(ctx context.Context, store cnm.Store) (pools map[string]*Pool, open map[string]time.Time, err error) {
 	err = store.View(ctx, func(t cnm.Tx) error {
 		pools = make(map[string]*Pool)
