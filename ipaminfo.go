@@ -50,7 +50,7 @@ func invalid(format string, args ...any) error {
 type IpamInfo struct {
 	// PoolID is the IPAM driver's identifier for the pool.
 	PoolID string
-	// Meta is additional data returned by the IPAM driver.
+	// Meta holds the driver-specific key-value pairs that the IPAM driver returned with the pool.
 	Meta map[string]string
 	driverapi.IPAMData
 }

@@ -15,7 +15,7 @@ func (h *Handle) KeyPrefix() []string { return []string{h.app} }
 
 // Value implements datastore.KVObject. It returns the allocations as JSON.
 func (h *Handle) Value() []byte {
-	// Encoding numbers cannot fail.
+	// Ignore the error: the handle's state consists of numbers, which always encode as JSON.
 	value, _ := h.MarshalJSON()
 	return value
 }

@@ -32,8 +32,8 @@ func (c *Client) CreateSandbox(ctx context.Context, sandbox httpapi.SandboxCreat
 	return ask[string](ctx, c, post(sandbox, "sandboxes"))
 }
 
-// DeleteSandbox deletes a sandbox and its endpoints. Without force it fails while a process uses the sandbox, unless
-// the sandbox's lifetime is tied to the calling process.
+// DeleteSandbox deletes a sandbox and its endpoints. It fails if a process still uses the sandbox. That check is
+// skipped if force is true, or if the sandbox's lifetime is tied to the calling process.
 func (c *Client) DeleteSandbox(ctx context.Context, sandbox string, force bool) error {
 	return c.execute(ctx, remove("sandboxes", sandbox).forced(force))
 }

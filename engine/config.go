@@ -21,7 +21,8 @@ const (
 	DefaultExecRoot = defaultpath.ExecRoot
 )
 
-// storeFile is the path of the store relative to the data directory. Legacy callers rely on it.
+// storeFile is the path of the store file, relative to the data directory. Callers of the legacy API rely on this exact
+// path.
 const storeFile = "network/files/local-kv.db"
 
 // Config configures an engine. The zero value is a standalone host that stores its records in DefaultDataDir.

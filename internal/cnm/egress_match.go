@@ -38,11 +38,11 @@ func (p EgressPolicy) Title() string { return p.Name + "." + p.Network.Name }
 type Confinement struct {
 	// Policies are the egress policies that select the container. It may reach any destination that one of them allows.
 	Policies []EgressPolicy
-	// Audit is true if all Policies are in audit mode. If any enforcing policy selects the container, audit policies
-	// are omitted.
+	// Audit is true if all policies in the Policies field are in audit mode. That field never mixes modes: if any
+	// enforcing policy selects the container, the field omits the audit policies.
 	Audit bool
-	// Pending is true if the runtime has not reported the container's labels yet, and a policy might select them. Until
-	// they arrive, the container reaches only what Policies allow.
+	// Pending is true if the runtime has not reported the container's labels yet, and an egress policy might select the
+	// container once it does. Until then, the container can reach only the destinations that the Policies field allows.
 	Pending bool
 }
 
@@ -66,9 +66,10 @@ func EgressOf(v *View, sb *Sandbox) (out Confinement) {
 			switch p := &n.Policies[i]; {
 			case p.Egress == nil:
 			case !Selected(p.To, withImageLabels(labels)):
-				// The policy does not match now, but may once the runtime reports the container's labels. The labels arrive with
-				// the container's name, so a known name means that a label selector has definitely failed. Aliases arrive later,
-				// so a selector by name may match even after that.
+				// The policy does not select the container now, but may do so once the runtime reports more about the
+				// container. The runtime reports the labels together with the container's name. If the name is known, a
+				// label selector therefore cannot match later. A selector by name still can, because aliases are
+				// reported last.
 				_, byName := p.To[LabelName]
 				out.Pending = out.Pending || !p.Egress.Audit && labels[LabelRuntimeLabels] == LabelsPending && (byName || sb.Runtime.Name == "")
 			case p.Egress.Audit:
@@ -80,8 +81,9 @@ func EgressOf(v *View, sb *Sandbox) (out Confinement) {
 			}
 		}
 	}
-	// byImage holds the policies that match only through an untrusted image label. Use them only if no other policy
-	// applies. An image label can thus restrict the container, but never add to what other policies allow.
+	// The byImage list holds the policies that select the container only by a label of its image, which is untrusted.
+	// Use these policies only if no other policy applies. An image label can thus restrict the container, but can never
+	// allow traffic that other policies forbid.
 	if !out.Selected() {
 		out.Policies = byImage
 	}
@@ -110,8 +112,8 @@ func (p PolicyPorts) Cover(protocol uint8, port uint16) bool {
 	return p.Protocol == 0 || p.Protocol == protocol && p.Port <= port && port <= p.PortEnd
 }
 
-// SelectsIn reports whether destination d of the policy can match containers in network n. A cluster network's policy
-// never matches in a local network, because those differ from host to host.
+// SelectsIn reports whether destination d of the policy can match containers in network n. The policy of a cluster-wide
+// network never matches in a local network, because local networks differ from host to host.
 func (p EgressPolicy) SelectsIn(d *Destination, n *Network) bool {
 	if d.Network == "" {
 		return n.ID == p.Network.ID
@@ -148,7 +150,7 @@ func (v *View) EgressPoliciesInto(n *Network) (out []EgressPolicy) {
 }
 
 // EgressTargets returns the IDs of the networks that egress policies name as destinations. It considers only the
-// policies of networks that c creates, edits or deletes.
+// policies of the networks that this change creates, edits or deletes.
 func (c *Change) EgressTargets(v *View) (ids []string) {
 	if c.Repair {
 		return nil

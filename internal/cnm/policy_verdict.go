@@ -7,7 +7,7 @@ import (
 
 // This file evaluates ingress policies against records. The firewall rules are derived from the same logic.
 
-// Rule is an ingress policy that selects a container, with the policy's network.
+// Rule pairs an ingress policy that applies to a container with the network that the policy belongs to.
 type Rule struct {
 	*Policy
 	Network *Network
@@ -90,7 +90,7 @@ type Sender struct {
 	Networks []string
 }
 
-// PolicyVerdict is the result of ingress policies for a packet.
+// PolicyVerdict is the result of evaluating ingress policies for a packet.
 type PolicyVerdict struct {
 	// Selecting holds the rules that apply to the packet's destination. Allowing holds the subset of Selecting that allows
 	// the packet.

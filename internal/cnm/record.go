@@ -137,8 +137,8 @@ type Plan struct {
 	// Channeled is true for an encrypted Docker Swarm network, which uses IPsec with keys from the swarm manager instead
 	// of WireGuard.
 	Channeled bool
-	// Segment is the LAN segment that the endpoints share with external machines, where a DHCP server may lease them
-	// addresses; zero if there is none.
+	// Segment is the LAN segment that the endpoints share with external machines, or zero if there is none. A DHCP
+	// server on that segment may lease addresses to the endpoints.
 	Segment Segment
 	// Multicast replicates broadcast and multicast frames to every host of the network.
 	Multicast bool
@@ -169,12 +169,12 @@ type Endpoint struct {
 	// IPv4 and IPv6 hold the addresses with their subnet's prefix length; zero if none.
 	IPv4 netip.Prefix `json:"ipv4,omitzero"`
 	IPv6 netip.Prefix `json:"ipv6,omitzero"`
-	// Pool4 and Pool6 are the IDs of the IPAM pools that IPv4 and IPv6 came from.
+	// Pool4 and Pool6 are the IDs of the IPAM pools from which the endpoint's IPv4 and IPv6 addresses were allocated.
 	Pool4 string `json:"pool4,omitempty"`
 	Pool6 string `json:"pool6,omitempty"`
 	// Lease is the DHCP lease of the IPv4 address; nil if the address does not come from DHCP.
 	Lease *Lease `json:"lease,omitempty"`
-	// LinkLocal are further addresses, from 169.254.0.0/16 or fe80::/10.
+	// LinkLocal lists the endpoint's additional link-local addresses, from 169.254.0.0/16 or fe80::/10.
 	LinkLocal []netip.Prefix `json:"linkLocal,omitempty"`
 	// Options are driver-specific options, validated by the driver.
 	Options map[string]string `json:"options,omitempty"`
@@ -192,7 +192,7 @@ type Endpoint struct {
 	Aliases map[string]string `json:"aliases,omitempty"`
 	// MyAliases are additional DNS names of this endpoint, visible in the whole network.
 	MyAliases []string `json:"myAliases,omitempty"`
-	// Service names the service in the network that this endpoint is a backend of; empty if none.
+	// Service names the service for which this endpoint is a backend, or is empty. The service is in the same network.
 	Service string `json:"service,omitempty"`
 	// Task identifies the swarm service of an endpoint in a Dynamic network; nil if the endpoint is not a task.
 	Task *Task `json:"task,omitempty"`
@@ -205,7 +205,8 @@ type Endpoint struct {
 	// IngressPorts are the ports that all hosts publish for a service. They may be set on the service itself, or on one
 	// of its backends.
 	IngressPorts []PortBinding `json:"ingressPorts,omitempty"`
-	// ServiceOptions is used only if the endpoint is a service. The embedded Membership is used only if it is a backend.
+	// ServiceOptions is used only if the endpoint is a service. The embedded Membership is used only if the endpoint is
+	// a backend of a service.
 	ServiceOptions
 	Membership
 	DNS          []string      `json:"dns,omitempty"`
@@ -237,8 +238,8 @@ type Endpoint struct {
 	Answer []netstate.Part `json:"parts,omitempty"`
 }
 
-// MemberOf returns the endpoint's aliases and its Service. The endpoint is a backend of every service in the network
-// that has one of these names.
+// MemberOf returns the names under which the endpoint can be a service backend: those in its MyAliases and Service
+// fields. The endpoint is a backend of every service in the network that has one of these names.
 func (e *Endpoint) MemberOf() []string {
 	if e.Service == "" {
 		return e.MyAliases
@@ -270,8 +271,8 @@ type PortBinding struct {
 	IP netip.Addr `json:"ip,omitzero"`
 	// HostIP is the host address to bind. Zero means the default binding address.
 	HostIP netip.Addr `json:"hostIP,omitzero"`
-	// HostPort is the port on the host; zero means any free port. If HostPortEnd is not zero, the host port is one free
-	// port from the range HostPort to HostPortEnd. That applies only to a single container port, not to a range.
+	// HostPort is the port on the host; zero means any free port. If HostPortEnd is not zero, one free port is chosen
+	// between HostPort and HostPortEnd. HostPortEnd applies only if the binding publishes a single container port.
 	HostPort    uint16 `json:"hostPort,omitempty"`
 	HostPortEnd uint16 `json:"hostPortEnd,omitempty"`
 	// Sandbox is true if the binding was requested for the whole sandbox, and false if it was requested for one
@@ -282,8 +283,8 @@ type PortBinding struct {
 	Proxy bool `json:"proxy,omitempty"`
 	// Held is true if the caller binds the host port itself, so the engine must not reserve it with a socket.
 	Held bool `json:"held,omitempty"`
-	// Floating makes HostIP a floating address, which is held by one live host of its LAN segment at a time. Only a
-	// service's ports may set it.
+	// Floating is true if HostIP moves between hosts for failover. One live host on the address's LAN segment holds the
+	// address at a time. Only a service's ports may set this field.
 	Floating bool `json:"floating,omitempty"`
 }
 
@@ -384,7 +385,7 @@ const (
 // Entered reports whether the namespace exists and is one that the engine enters and configures itself.
 func (n Namespace) Entered() bool { return n.Kind == Own || n.Kind == Bound || n.Kind == Given }
 
-// Pinned reports whether the engine bind-mounted the namespace, and so must remove its path.
+// Pinned reports whether the engine has bind-mounted the namespace. If so, the engine must also remove the mount point.
 func (n Namespace) Pinned() bool { return n.Kind == Own || n.Kind == Bound }
 
 // HostEntry is a line of a hosts file.

@@ -77,7 +77,8 @@ func checkDeclaredEndpoint(ep *DeclaredEndpoint) error {
 	return cnm.At(ep.Where, fmt.Sprintf("container %q in network %q", ep.Container, ep.Network), err)
 }
 
-// checkPeers refuses policies that name networks which do not exist, and are not declared either.
+// checkPeers returns an error if a declared policy names an unknown network. A network is known if it already exists or
+// is part of the declaration.
 func (d *Declared) checkPeers(v *cnm.View) error {
 	all := v.Networks()
 	for i := range d.Networks {

@@ -17,15 +17,15 @@ func (p *planner) warn(format string, args ...any) {
 	}
 }
 
-// controls reports whether the declaration may delete an object that carries its Owner label, given the path of the file
-// that the object came from.
+// controls reports whether the declaration may delete an object that has the declaration's Owner label. The "source"
+// parameter is the path of the file that declared the object.
 func (p *planner) controls(source string) bool {
 	return !p.DefaultOwner || source != "" && source == p.Source
 }
 
-// removes reports whether to delete an object that has the declaration's Owner label but is no longer declared. It warns
-// if the object is kept because it came from a different or unknown file. The path parameter is the object's name in the
-// syntax of Declared.Keep, such as "networks/web".
+// removes reports whether to delete an object that has the declaration's Owner label but is no longer declared. If the
+// object came from a different or unknown file, removes may keep the object, and then adds a warning. The "path"
+// parameter identifies the object in the syntax of Declared.Keep, such as "networks/web".
 func (p *planner) removes(subject, path, source string) bool {
 	switch {
 	case p.Add || p.keep[path]:
@@ -39,9 +39,9 @@ func (p *planner) removes(subject, path, source string) bool {
 	return false
 }
 
-// sourceAfter returns the path of the source file to record for a declared object. The source parameter is the path that
-// is recorded now. The result is the declaration's own file if no path is recorded yet, or if the user set
-// Declared.Owner explicitly. A rollback always keeps the recorded path.
+// sourceAfter returns the file path to record as the origin of a declared object. The "source" parameter is the
+// currently recorded path. The declaration's own path replaces the recorded path in two cases: no path is recorded yet,
+// or the user set Declared.Owner explicitly. A rollback always keeps the recorded path.
 func (p *planner) sourceAfter(source string) string {
 	if p.Source == "" || p.Rollback || source != "" && p.DefaultOwner {
 		return source

@@ -31,9 +31,9 @@ func (c *Core) fastPaths(v *cnm.View, parts []netstate.Part) []netstate.Part {
 	return out
 }
 
-// withFastPaths adds the eBPF fast path configuration to a change's old kernel state (the there parameter) and to its
-// new one (the wanted parameter). It also covers networks and sandboxes that are not in the change, because a change
-// such as a new policy can move them on or off the fast path.
+// withFastPaths adds the eBPF fast path configuration to the kernel state before and after a change. The "there"
+// parameter is the state before, and "wanted" is the state after. The results also cover networks and sandboxes outside
+// the change, because a change such as a new policy can move them on or off the fast path.
 func (c *Core) withFastPaths(before, after *cnm.View, change *cnm.Change, there, wanted []netstate.Part) (from, to []netstate.Part, err error) {
 	if change.Repair { // the observed state already includes fast paths
 		return there, append(wanted, c.fastPaths(after, wanted)...), nil
@@ -48,8 +48,8 @@ func (c *Core) withFastPaths(before, after *cnm.View, change *cnm.Change, there,
 			}
 			all = slices.Concat(parts, rest)
 		}
-		// Remove existing fast paths, which parts may contain if it came from Change.Found. Filter a copy, because the slice
-		// may share memory with the desired state.
+		// Remove any fast paths from the "parts" slice. It can contain some if it holds observed kernel state
+		// (Change.Found). Filter a copy, because the slice may share memory with the desired state.
 		parts = slices.DeleteFunc(slices.Clone(parts), func(p netstate.Part) bool { return len(p.FastPaths) > 0 })
 		return append(parts, c.fastPaths(v, all)...), nil
 	}
@@ -60,8 +60,8 @@ func (c *Core) withFastPaths(before, after *cnm.View, change *cnm.Change, there,
 	return from, to, err
 }
 
-// cleared returns the networks and sandboxes that are not in the change, but whose eligibility for the fast path it
-// alters.
+// cleared returns the networks and sandboxes that become eligible or ineligible for the fast path as a side effect of a
+// change. It omits those that are part of the change itself.
 func cleared(v *cnm.View, change *cnm.Change, there, wanted []netstate.Part) *cnm.Change {
 	was, is := netstate.Clearances(there), netstate.Clearances(wanted)
 	out := &cnm.Change{}

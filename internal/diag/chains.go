@@ -106,8 +106,8 @@ func (w *walk) passesEarly(f filter, p survey.Packet) bool {
 	return w.passes(f, p, beforeDNAT)
 }
 
-// passesLate reports whether packet p and its reply pass the filter chains that run after DNAT. Chains that run before
-// DNAT are skipped, because they see a reply before conntrack has classified the reply. NAT chains are skipped too,
+// passesLate reports whether packet p and its reply packet pass the filter chains that run after DNAT. Chains that run
+// before DNAT are skipped, because conntrack has not yet classified the reply packet there. NAT chains are skipped too,
 // because they see only a connection's first packet.
 func (w *walk) passesLate(f filter, p survey.Packet) bool {
 	late := func(c survey.Chain) bool { return !c.NAT && !beforeDNAT(c) }

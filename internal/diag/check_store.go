@@ -20,7 +20,7 @@ const (
 )
 
 const (
-	// scrapeTime is how long a scrape waits for an etcd member.
+	// scrapeTime is how long a Prometheus metrics scrape waits for an etcd member to answer.
 	scrapeTime = 2 * time.Second
 	// renewalOverdue is the remaining certificate lifetime below which doctor warns. By then, automatic renewal has
 	// been failing for a month.
@@ -116,7 +116,8 @@ func misdated(h *membership.Health, now time.Time) *complaint {
 // tells the user to set the clock.
 const renewalPath = "if it is right, the certificate renews itself once an etcd member of this release, with a right clock, is reachable at TCP port 2386"
 
-// checkIdentity reports whether this host may be a clone or has a wrong clock, and when its certificate expires.
+// checkIdentity returns findings about this host's cluster identity: that the host may be a clone of another, that its
+// clock is wrong, or when its certificate expires.
 func (x *examination) checkIdentity() (out []complaint) {
 	h := x.etcd
 	if h == nil {

@@ -26,9 +26,9 @@ func (w *walk) mayAskUpstream(name string) bool {
 	return true
 }
 
-// detainedContainers reports containers whose own firewall or VPN blocks DNS queries. The host does not forward such a
-// container's queries. The finding is only informational at first, because a container with a VPN often has its own
-// resolver. It becomes a warning once one of the container's queries has failed.
+// detainedContainers returns a finding for each container whose own firewall or VPN blocks DNS queries. The host does
+// not forward such a container's queries. The finding is a warning if any of the container's queries has failed.
+// Otherwise it is only informational, because a container with a VPN often has its own resolver.
 func (x *examination) detainedContainers(ctx context.Context, e engine.Inside) (out []complaint) {
 	for _, sb := range x.records.Sandboxes {
 		detention, say := e.Naming.Detention(ctx, sb.ID), inform

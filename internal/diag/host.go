@@ -142,8 +142,8 @@ func (w *walk) closedOverlay(link string) bool {
 	return true
 }
 
-// without returns a suffix for the "no route" message, which says that the host has no address on the destination
-// container's network. It returns "" if that is not the cause.
+// without returns an explanation to append to the "no route" message if the host has no address on the destination
+// container's network. Otherwise it returns "".
 func (w *walk) without() string {
 	ep := w.holder(w.destination)
 	if ep == nil {
@@ -155,7 +155,7 @@ func (w *walk) without() string {
 	return ""
 }
 
-// forward reports whether our firewall rules allow forwarding the packet from its input link to out.
+// forward reports whether our firewall rules allow forwarding the traced packet to the output link named by "out".
 func (w *walk) forward(out string) bool {
 	ipv6 := w.destination.Is6()
 	if i, ok := w.of(netstate.Separate, out, ipv6); ok && w.in == out {
@@ -198,8 +198,8 @@ func (w *walk) forward(out string) bool {
 	return true
 }
 
-// transit reports whether the host refuses to forward the packet to the given output link, and if so records the drop.
-// This happens to packets unrelated to containers when IP forwarding is enabled for containers only.
+// transit reports whether the host drops the traced packet as transit traffic, and if so records the drop. Transit
+// traffic is unrelated to any container. The host drops such traffic if IP forwarding is enabled for containers only.
 func (w *walk) transit(out string) bool {
 	key := map[bool]string{false: keyForward4, true: keyForward6}[w.destination.Is6()]
 	if w.machine.Sysctls[key] != netstate.ForwardingForContainers || w.translated || w.container != nil || w.bridges[w.in] != nil || w.bridges[out] != nil {
@@ -269,7 +269,8 @@ func (w *walk) listenerFlags() string {
 	return "-lntp"
 }
 
-// opened returns the firewall rule that opens the packet's destination port on the container, and whether there is one.
+// opened returns the firewall rule that allows traffic to the traced packet's destination address and port. The boolean
+// result is false if there is no such rule.
 func (w *walk) opened() (netstate.Intent, bool) {
 	return w.intent(func(i netstate.Intent) bool {
 		return i.Kind == netstate.Open && i.Protocol == w.protocol && i.Target == w.destination && i.Port <= w.port && w.port <= i.PortEnd
@@ -319,7 +320,8 @@ func (w *walk) leave(out string) {
 	w.reach(ep, from)
 }
 
-// reach delivers the packet to a container, if its policies allow it.
+// reach records that the traced packet arrives at the container of endpoint ep, if that container's ingress policies
+// allow the packet.
 func (w *walk) reach(ep *cnm.Endpoint, from sender) {
 	if !w.permitted(ep, from) {
 		return
@@ -332,8 +334,8 @@ func (w *walk) reach(ep *cnm.Endpoint, from sender) {
 	w.arrive(fmt.Sprintf("container %q", w.reached.Called()), fmt.Sprintf("it is reached at %s, and sees %s", at, w.seen()))
 }
 
-// listening adds a note if no process in the destination container listens on the port. The packet still counts as
-// arrived, since one may start later.
+// listening adds a note to the trace if no process in the destination container listens on the port. The packet still
+// counts as delivered, because a listener may start later.
 func (w *walk) listening(ctx context.Context) {
 	if w.reached == nil || w.protocol != netstate.TCP && w.protocol != netstate.UDP {
 		return

@@ -91,8 +91,8 @@ func (w *walk) byParent(ep *cnm.Endpoint, link netstate.Link, hop netip.Addr) {
 	}
 }
 
-// routed returns a note that other machines need a route to an ipvlan network in an L3 mode, which does not answer ARP.
-// It returns "" for other modes.
+// routed returns a note for an ipvlan link in an L3 mode, and "" for any other link. The note says that other machines
+// need a route to the network. They need the route because L3 modes do not answer ARP.
 func routed(l netstate.Link) string {
 	if l.Mode != netstate.ModeL3 && l.Mode != netstate.ModeL3S {
 		return ""
@@ -125,8 +125,8 @@ func (w *walk) toParent(ep *cnm.Endpoint, link netstate.Link) {
 	w.reach(ep, sender{address: w.source})
 }
 
-// blocked returns the reason why the host cannot reach a macvlan or ipvlan container through the given link, or "" if
-// it can.
+// blocked returns the reason why the host cannot reach a macvlan or ipvlan container, or "" if the host can. The "by"
+// parameter names the output link of the host's route to the container.
 func (w *walk) blocked(ep *cnm.Endpoint, by string) string {
 	link := w.macvlanLink(ep)
 	if n := w.networks[ep.NetworkID]; link.Name == "" || n != nil && w.shimOf(n) == by {

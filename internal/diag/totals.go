@@ -24,9 +24,9 @@ func newTotals() *totals {
 // separator joins the parts of map keys. It occurs in no name or label.
 const separator = "\x00"
 
-// add records the current value of a container's counter: it adds the counter's growth since the previous scrape to a
-// metric series. The source parameter uniquely identifies the counter. A value lower than the previous one means that
-// the counter was reset.
+// add increases a metric series by the amount that a container's counter has grown since the previous scrape. The
+// "source" parameter uniquely identifies the counter, and "value" is its current reading. A reading lower than the
+// previous one means that the counter was reset.
 func (t *totals) add(source string, value uint64, series ...string) {
 	name := strings.Join(series, separator)
 	key := source + separator + name

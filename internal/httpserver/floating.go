@@ -37,9 +37,9 @@ func (s *Server) addFloating(hosts []httpapi.ReachHost) {
 	}
 }
 
-// updatePorts returns a service's published ports after an update. If in.Floating is set, it decides whether the ports
-// use floating addresses, which move between hosts. If it is nil, the new ports use floating addresses whenever
-// possible, provided that the old ports used them.
+// updatePorts returns a service's published ports after an update. If in.Floating is not nil, its value decides whether
+// the ports use floating addresses, which move between hosts. Otherwise, if the old ports used floating addresses, the
+// new ports use them too where possible.
 func updatePorts(ports, updated []engine.PortBinding, in *httpapi.BalancedServiceUpdate) ([]engine.PortBinding, error) {
 	floated := len(cnm.FloatingAddresses(ports)) > 0
 	replace(&ports, in.IngressPorts, updated)

@@ -86,8 +86,8 @@ func (s *openNamespace) deleteLearnedNeighbor(ctx context.Context, link int, add
 	return err
 }
 
-// packetSocket opens a send-only packet socket. The socket is non-blocking, because a container's bandwidth limit can
-// keep sent frames queued.
+// packetSocket opens a send-only packet socket. The socket is non-blocking, because a send could otherwise block while
+// a container's bandwidth limit holds earlier frames in the queue.
 func (s *openNamespace) packetSocket() (fd int, err error) {
 	err = s.namespace.Do(func() (err error) {
 		fd, err = unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)

@@ -73,9 +73,9 @@ func (c *connections) follow(changes netstate.Changes) {
 }
 
 // followIngress queues the deletion of stale UDP conntrack entries when a published service port gets its first
-// backend, or loses a backend. Otherwise a client that keeps sending would never be assigned a new backend. Entries
-// that point to a current backend on this host are kept. The deletion also covers flows that are forwarded to or from
-// other hosts.
+// backend, or loses a backend. Without the deletion, a client that keeps sending would never be assigned a new backend.
+// Entries that point to a current backend on this host are kept. Entries of flows that are forwarded between hosts can
+// be deleted too.
 func (c *connections) followIngress(before, after *netstate.Ingress) {
 	if after == nil {
 		return
@@ -95,8 +95,8 @@ func (c *connections) followIngress(before, after *netstate.Ingress) {
 		if p.Protocol != netstate.UDP || !opens && !loses {
 			continue
 		}
-		// Treat the loopback addresses as valid targets, to keep the flows to the userland proxy. Listing both
-		// 127.0.0.1 and ::1 also makes the deletion scan both IP families.
+		// Conntrack entries that point to one of these targets are kept. The loopback addresses are listed to keep the
+		// flows to the userland proxy. Listing both 127.0.0.1 and ::1 also makes the deletion scan both IP families.
 		targets := []netip.AddrPort{netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), p.Port), netip.AddrPortFrom(netip.IPv6Loopback(), p.Port)}
 		for _, b := range p.Backends {
 			if b.Target.IsValid() {
@@ -134,9 +134,9 @@ func (c *connections) release(addresses []netip.Addr) {
 	c.order(addresses, func() { c.released = append(c.released, addresses...) }, len(addresses))
 }
 
-// order queues conntrack deletions and starts the worker if needed. It calls the add callback, with c.mu held, to
-// append the deletions to the queue. The count parameter is their number; if it is zero, order does nothing. The given
-// container addresses cannot be reused until the worker is done (see c.leading).
+// order queues conntrack deletions, and starts the worker goroutine if needed. The "add" callback must append the
+// deletions to the queue; it runs with c.mu held. The "count" parameter is the number of deletions; if it is zero,
+// order does nothing. The given container addresses cannot be reused until the worker has finished the deletions.
 func (c *connections) order(addresses []netip.Addr, add func(), count int) {
 	if count == 0 {
 		return
@@ -252,7 +252,7 @@ func (c *connections) waitForForgetting(ctx context.Context, changes netstate.Ch
 	}
 }
 
-// wait blocks until all queued deletions are done. The host must still be open.
+// wait blocks until all queued conntrack deletions are done. It must be called before the kernel.Host is closed.
 func (c *connections) wait() {
 	c.mu.Lock()
 	idle := c.idle

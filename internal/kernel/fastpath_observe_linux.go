@@ -97,9 +97,10 @@ func (f *fastPaths) running(ctx context.Context, conn *rtnl.Conn) (programs, err
 	return programs{learner == f.table.Learner().ID, f.table.Uses(forwarder)}, err
 }
 
-// yield takes a link off the fast path if another program has deleted its qdisc or filter. Otherwise one direction of
-// its connections would bypass conntrack, which would then treat the opposite direction as invalid. It does not restore
-// the qdisc, because the other program is probably about to add its own; a later repair does that.
+// yield takes a link off the fast path if another program has deleted the link's qdisc or tc filter. If the link stayed
+// on, only one direction of its connections would bypass conntrack, and conntrack would treat the other direction as
+// invalid. The qdisc is not restored here, because the other program is probably about to add its own. A later repair
+// restores the qdisc.
 func (f *fastPaths) yield(ctx context.Context, links map[int]rtnl.Link) error {
 	s, err := f.h.space("")
 	if err != nil {
@@ -149,8 +150,8 @@ func (f *fastPaths) prune(ctx context.Context, conn *rtnl.Conn, entries map[int]
 	return f.table.Delete(slices.Concat(slices.Collect(maps.Values(stale))...)...)
 }
 
-// fastPath rebuilds a link's netstate.FastPath from the link's entries in the BPF map. It sets the result's Damaged
-// field if those entries are incomplete or inconsistent, and so differ from the entries that the result would produce.
+// fastPath reconstructs a link's netstate.FastPath from the link's entries in the BPF map. If those entries are
+// incomplete or inconsistent, it sets the result's Damaged field.
 func (p *picture) fastPath(link rtnl.Link, entries []fastpath.Entry) netstate.FastPath {
 	out, bridge := netstate.FastPath{Link: link.Name}, 0
 	there := make(map[fastpath.Entry]bool, len(entries))
@@ -175,17 +176,18 @@ func (p *picture) fastPath(link rtnl.Link, entries []fastpath.Entry) netstate.Fa
 	return out
 }
 
-// switched queues the deletion of conntrack entries for links on which the fast path was just enabled or disabled.
-// Connections that are open at that moment change their path. With br_netfilter, conntrack sees only some of their
-// packets. It would treat later packets as invalid, or never see the connections end.
+// switched queues the deletion of conntrack entries for links on which the fast path was just enabled or disabled. Open
+// connections on those links switch between the fast path and the bridge. With br_netfilter, conntrack then sees only
+// some of their packets. Without the deletion, conntrack would treat later packets as invalid, or never see the
+// connections end.
 //
-// The caller holds fastPaths.mu. That ensures that forgetNeighbours finds each link in the BPF map or in the queue.
+// The caller holds fastPaths.mu. The lock ensures that forgetNeighbours finds each link in the BPF map or in the queue.
 func (c *connections) switched(entries []fastpath.Entry) {
 	c.order(nil, func() { c.changedPath = append(c.changedPath, entries...) }, len(entries))
 }
 
-// pendingSwitches returns the BPF map entries of the links on which the fast path was enabled or disabled since the
-// conntrack worker began its current batch.
+// pendingSwitches returns the BPF map entries of the links that are queued for the next batch of conntrack deletions. A
+// link is queued when its fast path is enabled or disabled.
 func (c *connections) pendingSwitches() []fastpath.Entry {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -204,9 +206,9 @@ func (f *fastPaths) forgetNeighbours(ctx context.Context, tracker *conntrack.Con
 	if f.mu.Lock(); f.table != nil {
 		members, err = f.table.All()
 	}
-	// Also include the links that are queued for the next batch of conntrack deletions. Otherwise a connection between
-	// a link of this batch and a link of the next could be missed. When the next batch runs, this batch's link may have
-	// left both the BPF map and the queue.
+	// Also include the links that are queued for the next batch of conntrack deletions. A connection may run between
+	// link A of this batch and link B of the next. The next batch could miss that connection, because by then A may be
+	// in neither the BPF map nor the queue.
 	pending := f.h.firewall.connections.pendingSwitches()
 	if f.mu.Unlock(); err != nil {
 		return err

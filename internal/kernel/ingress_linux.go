@@ -18,7 +18,7 @@ import (
 type ingress struct {
 	mu    sync.Mutex // guards the fields below
 	table nft.Ingress
-	// want is the desired table, or nil while there are no such ports.
+	// want is the desired nftables table for published service ports. It is nil while no service port is published.
 	want *netstate.Ingress
 }
 

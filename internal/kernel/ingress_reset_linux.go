@@ -35,8 +35,9 @@ func (f *firewall) resetDeparted(before *netstate.Ingress, after netstate.Ingres
 	}
 }
 
-// tcpPort returns the table's published TCP port or port range that serves the given address and port, or nil. A port
-// published on exactly that floating address takes precedence over one published on all addresses.
+// tcpPort returns the published TCP port or port range in the table that serves the given address and port, or nil. If
+// the address is a floating address, a port published on that address takes precedence over one published on all
+// addresses.
 func tcpPort(table netstate.Ingress, at netip.AddrPort) (out *netstate.IngressPort) {
 	for i := range table.Ports {
 		switch p := &table.Ports[i]; {
@@ -50,10 +51,11 @@ func tcpPort(table netstate.Ingress, at netip.AddrPort) (out *netstate.IngressPo
 	return out
 }
 
-// departed reports whether a backend no longer serves the TCP port that is published at the address "at". A remote
-// backend is identified by the "host" parameter, which is its host's number in the cluster. For a local backend, "host"
-// is zero and "backend" is the container's address. If the port is no longer published at all, departed reports whether
-// the backend's address is in table.Disconnected.
+// departed reports whether a backend has stopped serving the TCP port that is published at the address "at". If the
+// port is no longer published at all, it reports whether the backend is listed in table.Disconnected.
+//
+// For a remote backend, "host" is the number of the backend's host in the cluster. For a local backend, "host" is zero
+// and "backend" is the container's address.
 func departed(table netstate.Ingress, at netip.AddrPort, host int, backend netip.Addr) bool {
 	p := tcpPort(table, at)
 	if p == nil {
@@ -74,7 +76,8 @@ func losesTCPBackend(before, after netstate.Ingress) bool {
 	})
 }
 
-// noteBackends records the addresses of the table's local TCP backends, for resetReleased.
+// noteBackends records the addresses of this host's backends for published TCP ports. When such an address is released,
+// resetReleased resets the connections to it.
 func (c *connections) noteBackends(table netstate.Ingress) {
 	backends := make(map[netip.Addr]bool)
 	for _, p := range table.Ports {

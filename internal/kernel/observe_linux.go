@@ -107,9 +107,9 @@ func (p *peerFinder) identify(ctx context.Context, spaces []*openNamespace) erro
 	return nil
 }
 
-// of returns the other end of a veth link on the host. Each pair is reported only once, for the end that it was created
-// from; for the other end, the result is the zero Peer. Pairs are always created from the host. If both ends are on the
-// host, the creating end has the higher index, because the kernel registers the peer first (veth_newlink in
+// of returns the peer of a veth link that is on the host. To report each pair only once, it returns the zero Peer if
+// the given link was itself created as the peer. Pairs are always created from the host. If both ends are on the host,
+// the end created as the peer has the lower index, because the kernel registers it first (veth_newlink in
 // drivers/net/veth.c).
 func (p *peerFinder) of(link rtnl.Link) netstate.Peer {
 	namespace := ""
@@ -318,8 +318,9 @@ func (p *picture) addForwards(ctx context.Context, conn *rtnl.Conn) error {
 	return nil
 }
 
-// routes returns the routes that Observe reports. For the host, it returns all routes. A container may have added any
-// number, so there it returns only ours, plus other programs' default routes if we have none.
+// routes returns the routes that Observe reports for a namespace. For the host, it returns all routes. For a container,
+// it returns only our own routes, because the container may have added any number of others. If none of ours is a
+// default route, it also returns the container's default routes.
 func (p *picture) routes(ctx context.Context, conn *rtnl.Conn) ([]rtnl.Route, error) {
 	if p.namespace == "" {
 		return conn.Routes(ctx)

@@ -19,7 +19,8 @@ import (
 // size in bytes.
 const mostProbeFrames, probeRoom = 4096, 1 << 20
 
-// probeSocket implements ProbeSocket. It is bound to one tunnel, so ARP traffic of containers cannot fill it.
+// probeSocket implements ProbeSocket. The socket is bound to one tunnel link, so containers' ARP traffic cannot fill
+// its receive buffer.
 type probeSocket struct {
 	fd, link int
 	mac      netstate.MAC
@@ -63,8 +64,8 @@ func (p ports) Probes(ctx context.Context, link string) (ProbeSocket, error) {
 }
 
 // Send implements ProbeSocket. It sends an ARP probe (RFC 5227 section 2.1.1), which creates no neighbour entry. The
-// synced flag, which says that this daemon can reach the cluster store, is carried in the target MAC field, which the
-// receiving kernel ignores.
+// "synced" flag tells the other host that this daemon can reach the cluster store. The flag is encoded in the probe's
+// target MAC field, because the receiving kernel ignores that field.
 func (s *probeSocket) Send(to netstate.MAC, synced bool) error {
 	message := make([]byte, arpLength)
 	copy(message, []byte{0, 1, 0x08, 0x00, 6, 4, 0, arpRequest})
@@ -81,8 +82,9 @@ func (s *probeSocket) Send(to netstate.MAC, synced bool) error {
 	return nil // other errors concern the path, and count as a lost probe
 }
 
-// Receive implements ProbeSocket. It reads the queued ARP frames. It returns the MAC addresses of the hosts that
-// answered our probes, and of the hosts whose own probes say that they can reach the cluster store (synced).
+// Receive implements ProbeSocket. It reads the queued ARP frames, and returns two lists of hosts' MAC addresses. The
+// "answered" list has the hosts that replied to our probes. The "synced" list has the hosts that reported, in their own
+// probes, that they can reach the cluster store.
 func (s *probeSocket) Receive() (answered, synced []netstate.MAC) {
 	message, probe := make([]byte, arpLength), netstate.ProbeAddress().AsSlice()
 	for range mostProbeFrames {

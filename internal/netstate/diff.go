@@ -60,7 +60,8 @@ type differ struct {
 	from, to *index
 	// gone holds the existing links that will be deleted, even if a new link takes their name.
 	gone map[linkKey]bool
-	// deletes lists the links in gone that need their own Delete change.
+	// deletes lists the links that need their own Delete change. It is a subset of the "gone" field, because deleting
+	// one end of a veth pair also deletes the other.
 	deletes []owned[Link]
 	// fresh holds the desired links that do not exist yet. A veth peer among them is created together with its other
 	// end.
@@ -70,7 +71,8 @@ type differ struct {
 
 func (d *differ) emit(c Change) { d.out = append(d.out, c) }
 
-// classify determines which links must be deleted (gone, deletes) and which must be created (fresh).
+// classify determines which links must be deleted and which must be created. It records the former in d.gone and
+// d.deletes, and the latter in d.fresh.
 func (d *differ) classify() {
 	for _, key := range d.to.links.keys {
 		if !d.survives(key) {
@@ -109,8 +111,8 @@ func (d *differ) classify() {
 	}
 }
 
-// markChildrenFresh marks the children of a new parent link as new too, because they were deleted with the old parent. It
-// repeats, since parents can have parents.
+// markChildrenFresh marks a link for creation if its parent link must be created. Any existing child link is deleted
+// together with the old parent. The marking is repeated until nothing changes, because a child can be a parent too.
 func (d *differ) markChildrenFresh() {
 	for range d.to.links.keys {
 		before := len(d.fresh)
@@ -146,7 +148,7 @@ func immutableAttrs(l Link) Link {
 	return Link{Kind: l.Kind, Peer: l.Peer, Parent: l.Parent, Mode: l.Mode, Flag: l.Flag, VLANID: l.VLANID, Tunnel: l.Tunnel, Source: l.Source}
 }
 
-// restoreSysctls writes the After value of each sysctl that is no longer wanted.
+// restoreSysctls resets each sysctl that is no longer wanted, by writing the value in its Sysctl.After field, if any.
 func (d *differ) restoreSysctls() {
 	for _, key := range d.from.sysctls.keys {
 		row := d.from.sysctls.rows[key]
@@ -158,8 +160,8 @@ func (d *differ) restoreSysctls() {
 	}
 }
 
-// removeAll removes the routes, neighbours, forwarding entries, addresses and limits that are no longer wanted from
-// links that survive.
+// removeAll removes the unwanted routes, neighbours, forwarding entries, addresses and limits. It skips objects that
+// disappear anyway because their link is deleted.
 func (d *differ) removeAll() {
 	for _, namespace := range hostLast(d.from.namespaces()) {
 		d.removeRoutes(namespace)
@@ -198,8 +200,9 @@ func (d *differ) removeRoutes(namespace string) {
 		row := d.from.routes.rows[key]
 		link := linkKey{row.namespace, row.object.Link}
 		_, wanted := d.to.routes.get(key)
-		// A route with Route.Only set comes with a second route, of type unreachable, to the same destination. The
-		// kernel keeps that second route when the link is deleted, so an explicit Remove change is always needed.
+		// A route with Route.Only set is paired with an "unreachable" route to the same destination. The kernel keeps
+		// the unreachable route when the link is deleted. Such a pair therefore needs an explicit Remove change even if
+		// its link is being deleted.
 		stays := row.object.Only && row.owner != "" && row.namespace == namespace
 		if !wanted && (stays || d.removable(row.owner, row.namespace, namespace, link)) {
 			rows = append(rows, row)
@@ -211,9 +214,12 @@ func (d *differ) removeRoutes(namespace string) {
 	}
 }
 
-// removable reports whether an unwanted address, route or similar object needs its own Remove change now. Three
-// conditions must hold. The object is ours. Its namespace (itsNamespace) is the one being processed (namespace). Its
-// link may survive, because the link is not being deleted or has Adopt set and may belong to another program.
+// removable reports whether an unwanted address, route or similar object needs its own Remove change now. All of these
+// conditions must hold:
+//
+//   - The object is ours.
+//   - The object's namespace (itsNamespace) is the one being processed (namespace).
+//   - The object's link may survive: it is not being deleted, or it has Adopt set and may belong to another program.
 func (d *differ) removable(owner, itsNamespace, namespace string, link linkKey) bool {
 	return owner != "" && itsNamespace == namespace && (!d.gone[link] || d.from.links.rows[link].object.Adopt)
 }
@@ -362,8 +368,9 @@ func (d *differ) addAddrs(namespace string) {
 	}
 }
 
-// subnetRemoved reports whether the diff removes an address in the same IPv4 subnet and on the same link as key. If
-// that was the primary address, the kernel removes the secondary ones too.
+// subnetRemoved reports whether the diff removes any address that has the same link and IPv4 subnet as the given
+// address. This matters because removing a subnet's primary address makes the kernel remove the secondary addresses
+// too.
 func (d *differ) subnetRemoved(key addrKey) bool {
 	if !key.prefix.Addr().Is4() {
 		return false
@@ -411,7 +418,7 @@ func (d *differ) routeLost(row owned[Route]) bool {
 	})
 }
 
-// hostLast moves the host from the front of sorted namespaces to the end.
+// hostLast moves the host's namespace, whose name is "", from the front of a sorted list of namespace names to the end.
 func hostLast(namespaces []string) []string {
 	if len(namespaces) > 0 && namespaces[0] == "" {
 		return append(namespaces[1:], "")

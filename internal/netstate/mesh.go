@@ -17,7 +17,7 @@ type Mesh struct {
 	Direct map[netip.Addr]netip.Addr
 }
 
-// IsZero reports whether the namespace translates nothing.
+// IsZero reports whether m is empty, which means that the namespace needs no NAT rules for the routing mesh.
 func (m Mesh) IsZero() bool { return m.Link == "" && len(m.Direct) == 0 }
 
 // MeshPort is a port that a swarm publishes on all hosts.

@@ -22,8 +22,8 @@ type candidates struct {
 	row int
 }
 
-// candidates returns the host ports to try for a group of bindings that must share one port. The first binding that has
-// a host address determines them. If no binding has one, there are no candidates.
+// candidates returns the host ports to try for a group of bindings that must share one port. The ports are taken from
+// the first binding that has a host address. If no binding has a host address, there are no ports to try.
 func (m *Mapper) candidates(ctx context.Context, group []cnm.PortBinding) (*candidates, error) {
 	i := slices.IndexFunc(group, func(b cnm.PortBinding) bool { return b.HostIP.IsValid() })
 	if i < 0 {

@@ -20,7 +20,7 @@ type (
 	Needs = remote.Needs
 )
 
-// New returns the IPAM of a plugin, which need not be running yet.
+// New returns an IPAM driver that forwards requests to the named plugin. The plugin need not be running yet.
 //
 // Deprecated: Use Init, or name the plugin as a network's IPAM driver.
 func New(registry *plugin.Registry, name string) *IPAM { return remote.New(registry, name) }

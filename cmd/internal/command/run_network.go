@@ -17,8 +17,9 @@ import (
 // bridgeNetwork is Docker's name for its default network.
 const bridgeNetwork = "bridge"
 
-// none reports whether the flags ask for --network none. It returns an error for flags that conflict with that. It also
-// rejects --network container:NAME, because "dnet exec" serves that purpose.
+// none reports whether the flags include "--network none". It returns an error if that flag is combined with other
+// networks, addresses or published ports. It also rejects "--network container:NAME", because "dnet exec" serves that
+// purpose.
 func (f *runFlags) none() (bool, error) {
 	for _, network := range f.networks {
 		if name, container, found := strings.Cut(network, ":"); found && strings.EqualFold(name, httpapi.ContainerNetwork) {

@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	// markTime is how long another host may take to mark a just-released address as resting (not yet reusable).
+	// markTime is how long a request waits for a just-released address to be marked as released (resting) in the
+	// cluster store.
 	markTime = 2 * time.Second
 	// restTime is how long a request waits for other hosts to acknowledge the release of an address.
 	restTime = 6 * time.Second
@@ -76,8 +77,8 @@ func isLast(n *cnm.Network, poolID string) bool {
 	return slices.ContainsFunc([][]cnm.Subnet{n.Subnets4, n.Subnets6}, func(s []cnm.Subnet) bool { return len(s) > 0 && s[len(s)-1].Pool.ID == poolID })
 }
 
-// allocate claims a free address in the store. Gateway and auxiliary addresses belong to the network, so the ledger
-// does not track them.
+// allocate claims a free address in the cluster store, and adds the address to this host's in-memory claims (k.claims).
+// Gateway and auxiliary addresses are not added, because they belong to the network.
 func (k *Keeper) allocate(ctx context.Context, r cnm.AddressRequest) (cnm.Address, error) {
 	allocated, err := k.IPAM.RequestAddress(ctx, r)
 	if err == nil && !r.Gateway && (r.Endpoint != "" || !r.Address.IsValid()) {
@@ -92,9 +93,9 @@ func (k *Keeper) claimed(at key, r cnm.AddressRequest) {
 	k.claims[at] = &claim{endpoint: r.Endpoint, stored: &shared.Idle{}}
 }
 
-// take picks one of this host's claimed addresses in the request's pool, marks it as used, and returns it. It picks the
-// lowest address whose claim the fits callback accepts. Claims that are being updated in the store are skipped. The
-// busy result is true if all matching claims were skipped for that reason.
+// take picks an address that this host has already claimed in the request's pool, marks the address as used, and
+// returns it. It picks the lowest address for which the callback "fits" returns true. Claims that are being updated in
+// the store are skipped. The "busy" result is true if all matching claims were skipped for that reason.
 func (k *Keeper) take(n *cnm.Network, r cnm.AddressRequest, fits func(*claim) bool) (address netip.Addr, busy bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -149,8 +150,8 @@ func (k *Keeper) takeBack(ctx context.Context, n *cnm.Network, r cnm.AddressRequ
 	return netip.Addr{}, nil
 }
 
-// write sets the owner of the address claim c to this host, and sets c.Idle, which says whether the address is spare,
-// released or in use. It only modifies c in memory. If another host owns c, write changes nothing and returns false.
+// write makes this host the owner of the address claim c, in memory only. It also sets c.Idle, which says whether the
+// address is spare, released or in use. If another host owns the claim, write changes nothing and returns false.
 func (k *Keeper) write(c *shared.Claim, idle shared.Idle) bool {
 	if c.Node != "" && c.Node != k.Node {
 		return false
@@ -205,9 +206,9 @@ func (k *Keeper) inUse(at key) bool {
 	return k.claims[at] != nil && k.claims[at].state == used
 }
 
-// takeIdle takes over one of the given claims whose address is spare or recently released, and returns that address. If
-// none can be taken yet, it returns the IDs of the hosts whose answer or acknowledgement is still missing. The start
-// parameter is the time at which the address request began.
+// takeIdle takes over a spare or recently released address from the given claims, and returns the address. Other hosts
+// may first have to give up the address or acknowledge its release. If no address can be taken yet, takeIdle returns
+// the IDs of the hosts that it is waiting for. The "start" parameter is the time at which the address request began.
 func (k *Keeper) takeIdle(ctx context.Context, n *cnm.Network, r cnm.AddressRequest, claims []shared.Claim, start time.Time) (_ netip.Addr, unaware []string, _ error) {
 	claims = slices.DeleteFunc(claims, func(c shared.Claim) bool { return !k.mayTake(n, r, c) })
 	slices.SortFunc(claims, func(a, b shared.Claim) int { return int(a.Count - b.Count) })
@@ -242,16 +243,18 @@ func (k *Keeper) takeIdle(ctx context.Context, n *cnm.Network, r cnm.AddressRequ
 	return netip.Addr{}, unaware, nil
 }
 
-// mayTake reports whether a claim is a spare or resting address that would satisfy a request.
+// mayTake reports whether request r may take over the claimed address c. The address must match the request, and must
+// be either spare or recently released.
 func (k *Keeper) mayTake(n *cnm.Network, r cnm.AddressRequest, c shared.Claim) bool {
 	wanted := r.Address == c.Address || !r.Address.IsValid() && automatic(n, r.PoolID).Contains(c.Address)
-	// This host's own spare addresses always qualify. Another host's spare qualifies only if the request names that
-	// exact address and the other host is up.
+	// A request may take any of this host's own spare addresses. It may take another host's spare address only if the
+	// request names that exact address and the other host is up.
 	spare := c.Spare && (c.Node == k.Node || r.Address.IsValid() && !k.Table.Down(c.Node))
 	return wanted && (spare || c.Resting) && !k.inUse(key{c.Pool, c.Address})
 }
 
-// seize takes over a spare or resting claim for this host. It returns false if the claim has changed since it was read.
+// seize takes over a spare or recently released address, by making this host the owner of the address's claim in the
+// cluster store. It returns false if the claim has changed since the caller read it.
 func (k *Keeper) seize(ctx context.Context, idle shared.Claim, r cnm.AddressRequest) (bool, error) {
 	at := key{idle.Pool, idle.Address}
 	k.mu.Lock()

@@ -1,5 +1,5 @@
-// Package membership stores a host's cluster credentials, and implements both sides of the join protocol. It is for clusters with
-// the built-in etcd; package manager drives it.
+// Package membership stores a host's cluster credentials, and implements both sides of the join protocol. Only clusters
+// with the built-in etcd use this package. The subpackage manager calls it to create, join and leave a cluster.
 package membership
 
 import (
@@ -46,7 +46,7 @@ const (
 	tokenFile        = "tokens.json"
 )
 
-// Suffixes of a directory that is being created or removed.
+// Suffixes that are added to the membership directory's name while the directory is being created or removed.
 const (
 	suffixNew = ".new"
 	suffixOld = ".old"
@@ -65,7 +65,8 @@ type Host struct {
 	// Named is true if the user set Address explicitly. If it is false, Address is detected automatically, and is
 	// updated whenever the source address of the route to the other hosts changes.
 	Named bool `json:"named,omitempty"`
-	// Local is the address of the host's interface. It is set only if NAT hides that address from the other hosts.
+	// Local is the IP address of this host's own network interface. It is set only if the other hosts see a different
+	// address because of NAT.
 	Local netip.Addr `json:"local,omitzero"`
 	// NAT is true if this host is behind NAT and accepts no inbound connections. The Address field then holds a
 	// placeholder, which is used only in certificates.
@@ -94,7 +95,7 @@ type Host struct {
 // Credentials are a host's certificate and private key and the cluster's CA certificate, in PEM form.
 type Credentials struct {
 	Authority, Certificate, Key []byte
-	// AuthorityKey is the CA key; nil on hosts without a join server.
+	// AuthorityKey is the private key of the cluster's CA. It is nil on hosts that run no join server.
 	AuthorityKey []byte
 }
 
@@ -116,8 +117,8 @@ func (f Directory) KeyFile() string { return f.file(keyFile) }
 // Store returns the path of the etcd member's data directory.
 func (f Directory) Store() string { return f.file("store") }
 
-// Create writes the directory atomically, so a host that is killed meanwhile is either fully in the cluster or not at
-// all.
+// Create creates the membership directory with the given host record and credentials. The creation is atomic: if the
+// process is killed, the directory is either complete or absent.
 func (f Directory) Create(h Host, p Credentials) error {
 	const op = "save the membership"
 	if _, err := os.Stat(string(f)); !errors.Is(err, fs.ErrNotExist) {

@@ -82,8 +82,9 @@ func (a *Acks) publishedAs(networkID, id string) int64 {
 	return 0
 }
 
-// stillUnaware finds the first of the given hosts that has containers in the network and has not acknowledged the
-// endpoint. It returns the list from that host onwards, without checking the later hosts. It returns nil on error.
+// stillUnaware drops hosts from the front of the "nodes" list while they have acknowledged the endpoint with the given
+// ID. It returns the rest of the list, starting at the first host that has not. Hosts without containers in the network
+// are omitted. It returns nil on error.
 func (a *Acks) stillUnaware(ctx context.Context, networkID, id string, nodes []string) []string {
 	if len(nodes) == 0 {
 		return nil

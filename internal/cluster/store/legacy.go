@@ -11,9 +11,9 @@ import (
 	"github.com/docker/libnetwork/internal/util/intervals"
 )
 
-// This file supports clusters that still have hosts of the old releases at commits bd2ecaa and 5e3af66. Those hosts
-// answer no liveness probes, acknowledge no address releases or policies, and need heartbeats. Hosts of 5e3af66 also
-// write no host record.
+// This file supports clusters in which some hosts still run one of two old releases (Git commits bd2ecaa and 5e3af66).
+// Such hosts use heartbeats instead of liveness probes. They do not acknowledge address releases or policies. A host
+// that runs 5e3af66 also writes no host record to the cluster store.
 
 // Legacy returns the sorted names of the hosts that run an old release, from before commit 52b1347.
 func (t *Table) Legacy() (names []string) {
@@ -80,9 +80,9 @@ func (t *Table) needsCurrent(node, what string) error {
 	return cnm.E("", cnm.Unsupported, fmt.Errorf("host %q runs an earlier release, which cannot %s; upgrade or remove it", t.NameOf(node), what))
 }
 
-// legacyKnows guesses whether a host of an old release, which sends no acknowledgements, has seen a change made at the
-// given time. It returns true if the host has sent a heartbeat since then. With the urgent flag, it also returns true if
-// the change is more than one second old and the host's heartbeat is not overdue.
+// legacyKnows guesses whether a host has seen a change that was made at the given time. The guess is for hosts of old
+// releases, which send no acknowledgements. It returns true if the host has sent a heartbeat since the change. If
+// "urgent" is set, it also returns true if the change is over one second old and the host's heartbeats are on time.
 func (t *Table) legacyKnows(node string, changed time.Time, urgent bool) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -92,8 +92,8 @@ func (t *Table) legacyKnows(node string, changed time.Time, urgent bool) bool {
 	return !changed.IsZero() && t.heard[keyHost+node].After(changed)
 }
 
-// placeVersion returns the lowest record version that can represent an endpoint. The first version, which the release at
-// commit 5e3af66 reads, has only names and addresses.
+// placeVersion returns the lowest record format version that can represent an endpoint. The first format version holds
+// only names and addresses. Hosts of an old release (Git commit 5e3af66) read that version.
 func placeVersion(p *cluster.Place) int {
 	if p.Service || !p.MAC.IsZero() || len(p.IngressPorts) > 0 {
 		return cluster.RecordVersion

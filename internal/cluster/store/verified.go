@@ -10,9 +10,10 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// VerifiedAddress returns the IP address that the cluster's CA verified for a host, or the zero Addr if there is none. A
-// worker can put any address in its host record, but cannot choose this one freely. With an external store, no addresses
-// are verified and there are no workers, so the address in the host record is returned.
+// VerifiedAddress returns the IP address that the cluster's CA verified for a host, or the zero Addr if there is none.
+// A worker can put any address in its host record, but cannot freely choose its verified address. A cluster with an
+// external store has no workers and verifies no addresses. In such a cluster, the result is the address in the host
+// record.
 func (t *Table) VerifiedAddress(ctx context.Context, id string) (address netip.Addr, err error) {
 	err = t.store.View(ctx, func(tx cnm.Tx) error {
 		admissions, err := tx.List(cluster.Admissions)

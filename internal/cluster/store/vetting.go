@@ -23,8 +23,8 @@ type vetting struct {
 	// admissions holds the records that admit hosts to the built-in etcd with a role, by host ID. A cluster with an
 	// external store has no such records, and therefore no workers.
 	admissions map[string]record.Admission
-	// administrators is true for each host whose latest admission record had the administrator role, even if it has
-	// been revoked since.
+	// administrators records, by host ID, whether the host was last admitted to the cluster as an administrator. The
+	// entry stays even after the host's admission record is deleted.
 	administrators map[string]bool
 	// evidence holds the raw records that endpoints are validated against, by store key. It always has the host records.
 	// Once the cluster has a worker, it also has the address pools, address claims and name claims.
@@ -74,8 +74,8 @@ func newVetting() vetting {
 type refusal struct {
 	node, name string
 	err        error
-	// place and value are the decoded and raw record of an endpoint that may pass a later check. They are nil if it
-	// could not be decoded.
+	// place is the refused endpoint record, decoded, and value is its raw JSON. They are kept so that the record can be
+	// validated again later. Both are nil if the record could not be decoded.
 	place *cluster.Place
 	value []byte
 }
@@ -151,13 +151,13 @@ func (t *Table) vettedHosts() []cluster.Host {
 type inquiry struct {
 	t    *Table
 	keys []string
-	// claims is true if the validation read a name reservation, an address reservation or a host record. If it read none
-	// of these, a valid endpoint record cannot become invalid later.
+	// claims is true if the validation read a name reservation, an address reservation or a host record. A valid
+	// endpoint record needs to be validated again later only if claims is true.
 	claims bool
 }
 
-// Network implements record.State. It falls back to this host's own copy of the network while the store has not
-// answered, or if the stored record has a later version.
+// Network implements record.State. It returns the network's record from the cluster store. It returns this host's own
+// copy instead if the store has not answered yet, or if the stored record's format is too new to read.
 func (q *inquiry) Network(id string) *cnm.Network {
 	q.keys = append(q.keys, keyNetwork+id)
 	if n := q.t.networks[id]; n != nil {
@@ -241,9 +241,10 @@ func (t *Table) judge(key string, waiting *refusal, u *update) {
 	t.dependOn(key, q.keys)
 }
 
-// judgeHolders resolves address conflicts of an endpoint p that has just been accepted. If other hosts' endpoints share
-// an address with p, it revalidates them and p; the address's reservation in the cluster store decides which is valid.
-// If p is a service, p is always revalidated, to check the reservation of its name. The caller holds mu.
+// judgeHolders resolves address conflicts after the endpoint p has been accepted. If endpoints on other hosts share an
+// address with p, it validates p and those endpoints again. The address's reservation in the cluster store decides
+// which endpoint is valid. A service is always validated again, to check the reservation of its name. The caller holds
+// mu.
 func (t *Table) judgeHolders(p *cluster.Place, u *update) {
 	keys := []string{t.keys[p]}
 	for _, address := range p.Addresses {

@@ -19,7 +19,7 @@ const (
 	// path MTU (RFC 1191 section 6.3).
 	remeasure = 10 * time.Minute
 	// retryTime is the initial delay before retrying an inconclusive path MTU measurement. The delay doubles with each
-	// retry, up to the constant remeasure.
+	// retry, up to the regular measurement interval (remeasure).
 	retryTime = 10 * time.Second
 	// measurePause is the interval for checking which paths are due for an MTU measurement. measuredAtOnce is the maximum
 	// number of paths that are measured concurrently.
@@ -49,22 +49,22 @@ type measured struct {
 	pause   backoff.Backoff
 }
 
-// paths has the path MTUs to other hosts.
+// paths holds the measured MTU of the path to each other host.
 type paths struct {
 	mu sync.Mutex // guards what follows
 	to map[string]measured
-	// from has this host's addresses and NAT mappings at the time all paths were last invalidated.
+	// from holds this host's last known addresses and NAT mappings. When they change, all path MTUs are measured again.
 	from []netip.AddrPort
-	// complete is true once every path has been measured since this process started, or the deadline for that has
-	// passed.
+	// complete is true once the MTU of every path has been measured at least once since this process started. It also
+	// becomes true when the deadline in the patience field passes.
 	complete bool
-	// patience is the time at which this host stops waiting for every path to get its first measurement.
+	// patience is the deadline for the first MTU measurement of all paths.
 	patience time.Time
 }
 
 // narrowest returns the smallest measured path MTU that is below this host's link MTU, or zero if there is none. The
-// "before" parameter is the previous result. Until all paths have been measured, the result does not exceed a nonzero
-// previous result.
+// "before" parameter is the result of the previous call. Until all paths have been measured, a nonzero "before" counts
+// as one more measurement, to keep the MTU from rising too early.
 func (p *paths) narrowest(before int) (mtu int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -95,7 +95,7 @@ func position(h cluster.Host) []netip.AddrPort {
 }
 
 // startAt schedules a new MTU measurement of all paths if this host's addresses or NAT mappings have changed. This host
-// must measure them itself, because a NAT in front of it may not answer the other hosts' pings.
+// must measure the paths itself, because pings from the other hosts may go unanswered if this host is behind NAT.
 func (p *paths) startAt(self cluster.Host) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -110,8 +110,8 @@ func (p *paths) startAt(self cluster.Host) {
 	}
 }
 
-// due drops the paths to hosts that are not in destinations, and returns probes for up to measuredAtOnce paths that
-// need measuring.
+// due returns an MTU probe for each path that needs measuring, up to a maximum of measuredAtOnce probes. It also
+// forgets the paths to hosts that are missing from the "destinations" map.
 func (p *paths) due(destinations map[string]destination, ceiling int) (out []*probe) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -198,12 +198,13 @@ func (u *Underlay) Measure(ctx context.Context) {
 	}
 }
 
-// round sends one pair of pings for each probe, and returns the probes that are not finished.
+// round advances each path MTU search by one step. For each search it sends two pings: one of the size under test, and
+// a small one. It returns the searches that are not finished.
 func (u *Underlay) round(ctx context.Context, probes []*probe, ceiling int) (left []*probe) {
 	var requests []echo.Request
 	for _, p := range probes {
-		// Send the short ping second. If it is answered and the long one is not, the long one was lost rather than
-		// late.
+		// Send the large ping first and the small ping second. If only the small ping is answered, the large ping was
+		// lost rather than delayed.
 		requests = append(requests, echo.Request{To: p.address, Size: p.size}, echo.Request{To: p.address})
 	}
 	took, err := echo.AskWhole(ctx, u.Host.Namespaces().HostPath(), requests)
@@ -220,7 +221,8 @@ func (u *Underlay) round(ctx context.Context, probes []*probe, ceiling int) (lef
 	return left
 }
 
-// reportedMTU returns the path MTU that the kernel has from routes and ICMP errors; zero without a route.
+// reportedMTU returns the kernel's path MTU for the given address. The kernel derives that MTU from routes and ICMP
+// errors. The result is zero if there is no route to the address.
 func (u *Underlay) reportedMTU(ctx context.Context, to netip.Addr) int {
 	conn, err := u.Host.Ports().Dial(ctx, "udp", netip.AddrPortFrom(to, 9).String())
 	if err != nil {

@@ -25,8 +25,8 @@ import (
 // leastHostMTU is the packet size that every host must accept (RFC 791 section 3.1). A record with a lower MTU is wrong.
 const leastHostMTU = 576
 
-// Underlay keeps this host's address, MTUs and subnets up to date in its [cnm.Self] record. They are unset until Open
-// is called.
+// Underlay keeps this host's address, MTUs and subnets up to date in the host's own record, [cnm.Self]. Those values
+// are unset until Open is called.
 type Underlay struct {
 	Core  *core.Core
 	Local *local.Host
@@ -45,7 +45,8 @@ type Underlay struct {
 	wake chan struct{}
 }
 
-// Look wakes the MTU tracking and NAT traversal after other hosts have changed. It does not block.
+// Look triggers a new check of the MTUs and of the paths through NAT. Call it after another host has changed. It does
+// not block.
 func (u *Underlay) Look() {
 	if u.Local.NAT != nil {
 		u.Local.NAT.Invalidate()
@@ -74,8 +75,8 @@ func ownAddress(outside net.Conn) netip.Addr {
 	return netip.Addr{}
 }
 
-// Outside returns the source address of this host's default route, ignoring a VPN's exit node. It returns the zero Addr
-// if there is no default route.
+// Outside returns the source address of this host's default route, or the zero Addr if there is no default route. If a
+// VPN diverts all traffic to another routing table, Outside still uses the main table's default route.
 func (u *Underlay) Outside(ctx context.Context) netip.Addr {
 	if gateway, err := survey.BypassedGateway(ctx, u.Host.Namespaces().HostPath()); err == nil && gateway.IsValid() {
 		if own := u.Source(ctx, gateway); own.IsValid() {
@@ -101,8 +102,9 @@ func (u *Underlay) Source(ctx context.Context, to netip.Addr) netip.Addr {
 	return ownAddress(conn)
 }
 
-// sourceAndMTU returns the source address and MTU of packets to the other hosts. It prefers the default route's MTU, because
-// the kernel's path MTU to a particular host changes with ICMP errors.
+// sourceAndMTU returns the source address and MTU of packets to the other hosts. If those packets have the same source
+// address as the default route, it returns the default route's MTU. That MTU is more stable than the kernel's path MTU
+// to a particular host, which changes with ICMP errors.
 func (u *Underlay) sourceAndMTU(ctx context.Context) (own netip.Addr, mtu int) {
 	conn, err := u.dialOutside(ctx)
 	if err == nil {
@@ -127,9 +129,9 @@ func (u *Underlay) sourceAndMTU(ctx context.Context) (own netip.Addr, mtu int) {
 	}
 }
 
-// toward returns an address whose route shows how this host reaches the other hosts. The default route is no reliable
-// guide, because a VPN may have replaced it. The result is this host's own address if one is configured, and the zero
-// Addr if no suitable address is known.
+// toward returns the destination address for a route lookup that shows how this host reaches the other hosts. The
+// default route is unsuitable, because a VPN may have replaced it. The result is this host's own address if one is
+// configured, and otherwise another host's address. It is the zero Addr if no suitable address is known.
 func (u *Underlay) toward(outside netip.Addr) (lowest netip.Addr) {
 	if u.Address.IsValid() {
 		return u.Address
@@ -145,7 +147,8 @@ func (u *Underlay) toward(outside netip.Addr) (lowest netip.Addr) {
 	return lowest
 }
 
-// linkMTU returns the MTU of the link that has address, or zero if there is none or it is the loopback link.
+// linkMTU returns the MTU of the link that has the given IP address. It returns zero if no link has the address, or if
+// the loopback link has it.
 func (u *Underlay) linkMTU(address netip.Addr) (mtu int) {
 	_ = u.Host.Ports().Do(func() error { // on error, the caller uses the default route's MTU
 		link, err := net.InterfaceByIndex(u.link)

@@ -11,9 +11,9 @@ import (
 	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
-// Initial and maximum pauses between retries. One pair applies after a write conflict, the other after an unanswered
-// request. A pause doubles with each retry. It is shortened by a random amount, to keep hosts that collided from
-// colliding again.
+// Initial and maximum pauses between retries. The Conflict constants apply after a write conflict, and the Answer
+// constants after an unanswered request. A pause doubles with each retry. Each pause is shortened by a random amount,
+// to keep hosts that collided from colliding again.
 const (
 	firstConflictPause = time.Millisecond
 	lastConflictPause  = 100 * time.Millisecond
@@ -21,8 +21,8 @@ const (
 	lastAnswerPause    = 500 * time.Millisecond
 )
 
-// attempts is the number of equal parts into which Options.Timeout is divided; each request may take one part. This
-// leaves time to try another server if the first is unresponsive.
+// attempts divides Options.Timeout: a single request may take at most Timeout/attempts. This leaves time to try another
+// server if the first is unresponsive.
 const attempts = 3
 
 // longestLogged is the number of write conflicts at which Race starts logging. It logs again each time the number
@@ -120,6 +120,6 @@ func (o Options) Race(ctx context.Context, store string, attempt func(context.Co
 var (
 	// ErrLost reports a write conflict. It makes Race retry the attempt.
 	ErrLost = errors.New("another program changed what was read")
-	// ErrClosed is the cause when a closed store is used.
+	// ErrClosed is wrapped by the error that an operation on a closed store returns.
 	ErrClosed = errors.New("is closed")
 )

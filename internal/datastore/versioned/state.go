@@ -10,7 +10,7 @@ import (
 	"github.com/docker/libnetwork/internal/datastore/remotestore"
 )
 
-// state is an immutable snapshot of the store at one head.
+// state is an immutable snapshot of the store's contents after one commit.
 type state struct {
 	version uint64 // version of the head entry
 	head    head
@@ -39,7 +39,7 @@ func (s *state) List(prefix string) ([]cnm.KeyValue, error) {
 	return out, nil
 }
 
-// below returns the entries under a prefix. It returns none if s is nil.
+// below returns the entries whose keys start with the prefix. It returns nil if s is nil.
 func (s *state) below(prefix string) []cnm.KeyValue {
 	if s == nil {
 		return nil

@@ -75,7 +75,7 @@ func startsComment(text string) bool {
 	return strings.HasPrefix(text, "#") || strings.HasPrefix(text, ";")
 }
 
-// writable reports whether the address can be written to the file and parsed back unchanged.
+// writable reports whether the address can be written to resolv.conf and parsed back unchanged.
 func writable(address netip.Addr) bool {
 	return address.IsValid() && !strings.ContainsFunc(address.Zone(), func(r rune) bool {
 		return unicode.IsSpace(r) || unicode.IsControl(r)

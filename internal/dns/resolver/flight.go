@@ -19,7 +19,7 @@ type upstreamSet struct {
 	id   [16]byte
 }
 
-// newUpstreamSet returns the set for a copy of list.
+// newUpstreamSet returns an upstreamSet that holds a copy of the given upstream servers.
 func newUpstreamSet(list []Upstream) *upstreamSet {
 	s := &upstreamSet{list: append([]Upstream(nil), list...)}
 	var text []byte

@@ -69,7 +69,8 @@ func equalFold(a, b []byte) bool {
 func parseAnswer(msg, question []byte, verbatim bool) (*answer, error) {
 	a := &answer{rcode: int(flags(msg) & rcodeMask), verbatim: verbatim, came: time.Now()}
 	if counts(msg)[0] == 0 {
-		// The reply omitted the question. Rebuild it as a header and the question, without records.
+		// The upstream's reply has no question section. Build a new message from the reply's header and our own
+		// question, without any records.
 		a.wire = append(slices.Clip(bytes.Clone(msg[:4])), 0, 1, 0, 0, 0, 0, 0, 0)
 		a.wire = append(a.wire, question...)
 		a.end = len(a.wire)
@@ -212,7 +213,8 @@ func (a *answer) appendTo(out []byte, q *query, limit int, now time.Time) []byte
 	}
 	cut := len(out)+room > limit
 	if cut {
-		// The answer is too long, so drop the EDNS options before any records. A plain OPT record is added back below.
+		// The answer is too long. Drop its EDNS options first, and drop records only if it is still too long. An OPT
+		// record without options is added back below.
 		opt, room = nil, 0
 		if q.edns {
 			room = optSize

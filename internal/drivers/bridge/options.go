@@ -182,7 +182,8 @@ func gatewayMode(d *label.Decoder, name string, n *cnm.Network) firewall.Mode {
 	return ""
 }
 
-// inSubnet reads an option with the bridge's address, which must be in one of the network's subnets.
+// inSubnet returns the bridge's address from the named option. It records an error in d if the address is outside the
+// network's subnets.
 func inSubnet(d *label.Decoder, name string, subnets []cnm.Subnet) netip.Prefix {
 	address := d.Prefix(name)
 	if address.IsValid() && !within(address.Addr(), subnets) {

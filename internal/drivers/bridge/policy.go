@@ -35,9 +35,9 @@ func (d *Driver) forwarding(n *cnm.Network, o *network) []netstate.Sysctl {
 		return nil
 	}
 	var out []netstate.Sysctl
-	// onBridge returns a sysctl of the bridge, set to 1. A bridge that the user named may outlive the network, and with
-	// it the firewall rules that make the setting safe. On such a bridge, the sysctl is reset to 0 when the network is
-	// deleted.
+	// onBridge returns a sysctl of the bridge, set to 1. The setting is safe only while the network's firewall rules
+	// exist. A bridge that the user named may outlive the network, so on such a bridge the sysctl is reset to 0 when
+	// the network is deleted.
 	onBridge := func(name string) netstate.Sysctl {
 		setting := netstate.Sysctl{Key: "net/ipv4/conf/" + o.bridge + "/" + name, Value: "1"}
 		if o.named {

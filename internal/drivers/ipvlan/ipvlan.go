@@ -45,8 +45,8 @@ func parse(n *cnm.Network) (network, error) {
 // routed reports whether the network is in mode l3 or l3s, where packets are routed rather than switched.
 func (o network) routed() bool { return o.mode != netstate.ModeL2 }
 
-// Plan implements cnm.Driver. It validates the options. No gateway address is allocated unless the user specifies one,
-// and a network without a parent link is internal.
+// Plan implements cnm.Driver. It validates the network's options and returns the network's requirements. A gateway
+// address is allocated only if the user specifies one. A network without a parent link is internal.
 func (*Driver) Plan(n *cnm.Network) (cnm.Plan, error) {
 	o, err := parse(n)
 	if err != nil {

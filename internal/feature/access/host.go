@@ -58,7 +58,8 @@ func checkRoutes(n *cnm.Network, routes []netstate.Route) error {
 	return nil
 }
 
-// applyHost connects the host to the networks with host access.
+// applyHost gives the host's own processes access to the networks that have HostAccess set, by connecting a router
+// sandbox to those networks. It deletes the sandbox if there are no such networks.
 func (f *Feature) applyHost(ctx context.Context) error {
 	sb := f.sandboxes(cnm.AccessHost)[hostContainer]
 	networks := slices.DeleteFunc(f.Core.View().Networks(), func(n *cnm.Network) bool { return !n.HostAccess })

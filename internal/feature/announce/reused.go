@@ -16,11 +16,11 @@ const maxReleased = 1 << 14
 // containers may still have cached.
 type history struct {
 	macs map[netip.Addr]netstate.MAC
-	// older holds the IDs of local endpoints that joined before the history started, for example before a daemon
-	// restart. Their neighbour caches may hold addresses that the history lacks.
+	// older holds the IDs of the local endpoints that joined before this IP-to-MAC history was created, for example
+	// before a daemon restart. Their neighbour caches may hold addresses that the history lacks.
 	older map[string]bool
-	// limit is the size, in addresses, at which the history is discarded. It is zero until the history has been seeded
-	// with the addresses that are in use.
+	// limit is the maximum number of addresses in the IP-to-MAC history; a history that outgrows it is discarded. The
+	// limit is zero until the seed method has run.
 	limit int
 }
 
@@ -32,7 +32,8 @@ func (h *history) record(address netip.Addr, mac netstate.MAC) (changed bool) {
 	return known && last != mac || !known && len(h.older) > 0
 }
 
-// seed adds the addresses that are in use and not recorded yet.
+// seed fills the IP-to-MAC history with the network's addresses that are in use, and sets the history's size limit.
+// Addresses that are already in the history keep their MAC address.
 func (h *history) seed(v *cnm.View, networkID string) {
 	add := func(addresses []netip.Addr, mac netstate.MAC) {
 		for _, address := range addresses {
@@ -64,10 +65,11 @@ func (a announcements) add(bridge string, address netip.Addr, mac netstate.MAC) 
 	a[bridge][address] = mac
 }
 
-// announceReused announces, on the bridge, IP addresses that have moved to a different MAC address. This is needed for
-// two kinds of container. Announcements from containers on other hosts do not arrive, because a bridge passes no ARP or
-// neighbour discovery over its VXLAN link. Containers whose namespace a runtime manages make no announcements, because
-// we send nothing from such a namespace.
+// announceReused sends a gratuitous ARP or neighbour advertisement on the bridge for each IP address that has moved to
+// a different MAC address. It does so on behalf of two kinds of container:
+//
+//   - Containers on other hosts, because a bridge passes no ARP or neighbour discovery over its VXLAN link.
+//   - Containers whose namespace a runtime manages, because we send nothing from such a namespace.
 func (f *Feature) announceReused(ctx context.Context, v *cnm.View, c *cnm.Change) {
 	for bridge, macs := range f.reused(v, c) {
 		if err := f.container.AnnounceOnBridge(ctx, bridge, macs); err != nil && ctx.Err() == nil {
@@ -136,9 +138,10 @@ func joinedBefore(v *cnm.View, c *cnm.Change, networkID string) map[string]bool 
 	return ids
 }
 
-// recordLocal adds a local endpoint's IP and MAC addresses to the history when the endpoint joins a sandbox. If a
-// runtime such as Docker manages the sandbox's namespace, the addresses cannot be announced from there. recordLocal
-// then adds each IP address whose MAC may have changed to "due", the announcements to send on the bridge.
+// recordLocal adds a local endpoint's addresses to the IP-to-MAC history when the endpoint joins a sandbox. If an IP
+// address may have had a different MAC address before, it must be announced. We cannot announce from a namespace that a
+// runtime such as Docker manages. For such a sandbox, recordLocal adds the address to "due", to be announced on the
+// bridge.
 func (h *history) recordLocal(v *cnm.View, c *cnm.Change, ep *cnm.Endpoint, due announcements) {
 	var bridge string
 	if sb := v.Sandbox(ep.SandboxID); sb != nil && sb.Namespace.Kind == cnm.Handover && !ep.MAC.IsZero() {
@@ -155,7 +158,8 @@ func (h *history) recordLocal(v *cnm.View, c *cnm.Change, ep *cnm.Endpoint, due 
 	}
 }
 
-// recordRemote records the neighbour entries that a change has written for containers on other hosts.
+// recordRemote updates the IP-to-MAC history from the neighbour entries that a change has written for containers on
+// other hosts. It adds the addresses that must be announced on the bridge to "due".
 func (h *history) recordRemote(v *cnm.View, c *cnm.Change, n *cnm.Network, due announcements) {
 	owner := n.Owner()
 	for _, change := range c.Applied {

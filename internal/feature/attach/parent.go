@@ -51,7 +51,7 @@ func sharesLinks(n *cnm.Network, parts []netstate.Part) bool {
 	return len(loads(parts)) > 0 || len(shared(n, parts)) > 0
 }
 
-// loads returns, by parent link name, the kind and mode of the child links that each parent must support.
+// loads maps the name of each parent link in the given desired state to the kind and mode of its child links.
 func loads(parts []netstate.Part) map[string]netstate.Load {
 	out := make(map[string]netstate.Load)
 	for _, p := range parts {

@@ -7,8 +7,9 @@ import (
 	"github.com/docker/libnetwork/internal/dns/resolver"
 )
 
-// Detention reports whether the container's own firewall or routes block its upstream DNS servers. It tests this by
-// sending empty datagrams with a TTL of 1, as the sandbox's DNS server does on a cache miss.
+// Detention reports whether the container's own firewall or routes keep the container from reaching its upstream DNS
+// servers. It tests this by sending empty datagrams with a TTL of 1. The sandbox's DNS server runs the same test for a
+// query that it cannot answer from its cache.
 func (f *Feature) Detention(ctx context.Context, sandboxID string) resolver.Detention {
 	b, sb := f.known(sandboxID), f.Core.View().Sandbox(sandboxID)
 	if b == nil || sb == nil || !b.serves() || engineNamespace(sb) != "" || sb.Access.Kind != "" {

@@ -191,7 +191,8 @@ func reachable(there *cnm.Elsewhere, carries func(netip.Addr) bool) (out map[str
 	return out, hosts
 }
 
-// next computes a network's Forwarding record from the other hosts' endpoints. It returns nil while those are unknown.
+// next computes a network's Forwarding record, which describes how to reach the endpoints on other hosts. It returns
+// nil until those endpoints and their hosts are known.
 func (f *Feature) next(v *cnm.View, n *cnm.Network, now time.Time) *cnm.Forwarding {
 	out := &cnm.Forwarding{NetworkID: n.ID, Admitted: make(map[netip.Addr]time.Time)}
 	out.Endpoints, out.Hosts = reachable(v.Elsewhere(n.ID), f.carries(v, n))

@@ -15,7 +15,8 @@ import (
 // bridge enforces the policies of that endpoint's network. If the port was published for another of the container's
 // networks, the rules from this file also enforce that other network's policies.
 
-// filter returns the firewall rules that limit a range of published ports to the sources that the policies r allow.
+// filter returns the firewall rules that restrict access to a range of published ports. Only source addresses that the
+// given policies allow can connect.
 func filter(v *cnm.View, r cnm.Rules, first hostPort, last uint16) []netstate.Intent {
 	i := netstate.Intent{Kind: netstate.FilterClients, Protocol: netstate.Protocol(first.protocol), Target: first.target, Port: first.port, PortEnd: last}
 	out := []netstate.Intent{i}
@@ -39,9 +40,9 @@ func (p hostPort) compare(o hostPort) int {
 	return cmp.Or(cmp.Compare(p.protocol, o.protocol), p.target.Compare(o.target), cmp.Compare(p.port, o.port))
 }
 
-// ServiceFilter returns the firewall rules that apply the policies of a backend's network to the service's published
-// ports b. The target is the container address that the ports are forwarded to. No rules are needed if the target is the
-// backend's own address in the service's network.
+// ServiceFilter returns the firewall rules that enforce a backend's ingress policies on a service's published ports.
+// The "target" parameter is the container address that the ports are forwarded to. No rules are needed if the target is
+// the backend's own address in the service's network.
 func ServiceFilter(v *cnm.View, backend *cnm.Endpoint, target netip.Addr, b cnm.PortBinding) (out []netstate.Intent) {
 	r := cnm.RulesOf(v, backend)
 	if len(r) == 0 || target == backend.IPv4.Addr() || target == backend.IPv6.Addr() {
@@ -90,8 +91,8 @@ func portFilter(v *cnm.View, entry *cnm.Endpoint) []netstate.Intent {
 	return filterPorts(v, all, entry.Published)
 }
 
-// atUplink returns the firewall rules that enforce a container's policies on the interface through which its runtime
-// publishes its ports.
+// atUplink returns the firewall rules that enforce a container's policies on its uplink. The uplink is the interface
+// through which the container runtime publishes the container's ports.
 func atUplink(v *cnm.View, sb *cnm.Sandbox) []netstate.Intent {
 	uplink, all := sb.Runtime.Uplink, cnm.RulesOf(v, v.Members(sb.ID)...)
 	if uplink.Gateway != "" {
@@ -112,8 +113,8 @@ func atUplink(v *cnm.View, sb *cnm.Sandbox) []netstate.Intent {
 	return filterPorts(v, all, published)
 }
 
-// filterPorts returns the firewall rules that limit a sandbox's published ports to the sources that the policies r
-// allow.
+// filterPorts returns the firewall rules that restrict access to a sandbox's published ports. Only source addresses
+// that the given policies allow can connect.
 func filterPorts(v *cnm.View, r cnm.Rules, published []cnm.PortBinding) (out []netstate.Intent) {
 	open := make(map[hostPort]cnm.Rules)
 	for _, b := range published {

@@ -125,7 +125,8 @@ func checkService(after *cnm.View, p cnm.Pair[cnm.Endpoint]) error {
 	return notContainers(after, service.NetworkID, added...)
 }
 
-// notContainers returns an error if a container's endpoint in the network has one of the given service names.
+// notContainers returns an error if one of the given service names is already the name of a container's endpoint in the
+// network.
 func notContainers(v *cnm.View, networkID string, names ...string) error {
 	if len(names) == 0 {
 		return nil
@@ -143,8 +144,8 @@ func isService(v *cnm.View, networkID, name string) bool {
 	return exists
 }
 
-// Parts returns nothing: a container can stall its own nftables, so VIP rules are written outside commits, by
-// writeVIPs.
+// Parts implements cnm.Feature, and returns no kernel state. VIP rules are written outside commits instead, by
+// writeVIPs, because a container can block nftables updates in its own namespace.
 func (f *Feature) Parts(*cnm.View, *cnm.Change) ([]netstate.Part, error) { return nil, nil }
 
 // Follow updates VIP rules, health checks, drains and automatically created services to match a committed change.

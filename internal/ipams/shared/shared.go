@@ -110,7 +110,7 @@ func (m *IPAM) AddressSpaces(context.Context) (local, global string, err error) 
 // rejected.
 const schemaVersion = 1
 
-// poolRecord is a pool in the store.
+// poolRecord is the JSON value that the cluster store holds for an allocated address pool.
 type poolRecord struct {
 	Schema int `json:"schema"`
 	// Instance distinguishes this pool from an earlier one with the same ID. Addresses belong to an instance, so
@@ -164,9 +164,9 @@ func put(tx cnm.Tx, key string, record any) error {
 	return tx.Put(key, value)
 }
 
-// RequestPool implements cnm.IPAM. It allocates a pool and records it in the cluster store. Requesting an existing pool
-// for the same network (r.Holder) succeeds, because each host requests its networks' pools when it starts. Other
-// requests can fail with the errors of the IPAM driver passed to New.
+// RequestPool implements cnm.IPAM. It allocates a pool and records the pool in the cluster store. If the same network
+// (r.Holder) already has the requested pool, the request succeeds, because each host requests its networks' pools again
+// at startup. Otherwise the IPAM driver that was passed to New allocates the pool, and its errors are returned.
 func (m *IPAM) RequestPool(ctx context.Context, r cnm.PoolRequest) (cnm.Pool, error) {
 	if r.AddressSpace != m.global {
 		return cnm.Pool{}, cnm.E(opRequestPool, cnm.Invalid, fmt.Errorf("address space %q: is not shared by hosts; use %q", r.AddressSpace, m.global))

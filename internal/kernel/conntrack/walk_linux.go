@@ -18,12 +18,14 @@ type job struct {
 	exact []filter
 	// rough is a dump filter that matches a superset of the entries to delete.
 	rough filter
-	// match selects the entries to delete among those that a dump with the rough filter returns.
+	// match reports whether to delete a conntrack entry. It is called for each entry that the kernel dumps with the
+	// filter in the "rough" field.
 	match func(*entry) bool
 }
 
-// forget deletes conntrack entries, one IP family at a time, and returns the number deleted. For each family with a
-// non-empty list in "all", the "plan" callback returns the deletion job to run.
+// forget deletes conntrack entries, one IP family at a time, and returns the number deleted. The "all" parameter lists,
+// for each family, the objects (such as addresses) whose entries must go. The "plan" callback turns one family's list
+// into a deletion job. Families with an empty list are skipped.
 func forget[T any](ctx context.Context, c *Conn, all families[T], plan func(things []T, count int) job) (deleted int, err error) {
 	if len(all[0])+len(all[1]) == 0 {
 		return 0, nil
@@ -70,8 +72,8 @@ func unknown(err error) bool {
 	return errors.Is(err, unix.EINVAL) || errors.Is(err, unix.EOPNOTSUPP)
 }
 
-// deleteFiltered deletes the entries that match the filters. The kernel reports no count, so it compares the table's
-// size before and after.
+// deleteFiltered deletes the conntrack entries that match the filters, and returns their number. The kernel does not
+// report that number, so deleteFiltered estimates it from the table's size before and after.
 func (c *Conn) deleteFiltered(ctx context.Context, filters []filter) (deleted int, err error) {
 	before, err := c.count(ctx)
 	if err != nil {

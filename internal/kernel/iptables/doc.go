@@ -12,8 +12,8 @@ package iptables
 
 // Options configures the names of our chains and their static rules.
 type Options struct {
-	// Instance distinguishes several users of one host: 1 to 64 letters, digits, '-' or
-	// '_'.
+	// Instance keeps this Filter's chains and rules apart from those of other Filters on the same host. It consists of
+	// 1 to 64 letters, digits, '-' or '_'.
 	Instance string
 	// Variant selects [VariantNFT] or [VariantLegacy]. Empty means whichever the host's iptables-restore uses.
 	Variant string
@@ -21,12 +21,12 @@ type Options struct {
 	AcceptMark, AcceptMask uint32
 	// LoopbackProxied turns off DNAT for the host's loopback addresses, because a userland proxy serves them.
 	LoopbackProxied bool
-	// Run runs fn on a thread in the host's network namespace, which the processes that fn starts inherit, and returns
-	// fn's error. If Run is nil, fn is called directly.
+	// Run calls fn on a thread in the host's network namespace, and returns fn's error. Processes that fn starts
+	// inherit that namespace. If Run is nil, fn is called directly.
 	Run func(fn func() error) error
 }
 
-// Variants of the iptables programs, as in their names.
+// Values of Options.Variant. Each is the suffix of an iptables program's name, as in iptables-nft.
 const (
 	// VariantNFT is iptables over nf_tables.
 	VariantNFT = "nft"

@@ -10,10 +10,12 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// SucceedDocker removes one family's rules that a Docker Engine with a different network library left behind, and
-// creates the DOCKER-USER chain if it is missing. Chain policies and other programs' rules are kept. It returns
-// Unsupported if the iptables commands or the kernel's IPv6 are missing. It must be called on a thread in the host's
-// namespace.
+// SucceedDocker removes the iptables rules left behind by a Docker Engine that used a different network library. It
+// handles either IPv4 or IPv6. It also creates the DOCKER-USER chain if that chain is missing. Chain policies and other
+// programs' rules are kept.
+//
+// It returns Unsupported if the iptables commands are missing, or if IPv6 is requested and the kernel lacks it. It must
+// be called on a thread in the host's namespace.
 func SucceedDocker(ctx context.Context, ipv6 bool) error {
 	const op = "take over the rules of a Docker Engine"
 	p, err := find(familyOf(ipv6), "")
@@ -32,7 +34,8 @@ func SucceedDocker(ctx context.Context, ipv6 bool) error {
 // dockerTable holds what a Docker Engine may have left in one iptables table.
 type dockerTable struct {
 	chains []string
-	// rules holds the rules in chains that are not Docker's own, such as the built-in chains. Those chains are kept.
+	// rules holds the rules of all chains other than Docker's own, such as the built-in chains. Docker's rules must be
+	// deleted from these chains one by one, because the chains themselves stay.
 	rules []string
 }
 
@@ -76,8 +79,8 @@ func succession(saved string) string {
 	return out.String()
 }
 
-// removal returns the commands that remove Docker's leftovers from a table. Rules come before the chains that they jump
-// to.
+// removal returns the iptables-restore commands that remove Docker's rules and chains from a table. A rule that jumps
+// to a Docker chain is deleted before that chain.
 func (t *dockerTable) removal(bridges map[string]bool) string {
 	var out strings.Builder
 	for _, rule := range t.rules {
@@ -122,7 +125,8 @@ func ofBridge(rule string, bridges map[string]bool) bool {
 	return true
 }
 
-// lazily compiles a regular expression on first use, so that each CNI plugin call does not pay for it at startup.
+// lazily returns a function that compiles the regular expression on first use. Compiling at startup would slow down
+// every run of the CNI plugin.
 func lazily(expression string) func() *regexp.Regexp {
 	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(expression) })
 }

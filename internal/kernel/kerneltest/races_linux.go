@@ -7,8 +7,9 @@ import (
 	"path/filepath"
 )
 
-// watchRaces calls run and returns its exit status, or 1 if a subprocess reported a data race. Reports go to files,
-// because a daemon that a test kills cannot signal them by its exit status.
+// watchRaces calls the "run" function and returns its exit status, or 1 if a subprocess reported a data race. The race
+// detector is told to write its reports to files, because the exit status of a daemon that a test kills cannot show a
+// race.
 func watchRaces(out io.Writer, run func() int) (int, error) {
 	dir, err := os.MkdirTemp("", "races")
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 // chain describes an nftables chain and its rules.
 type chain struct {
 	name string
-	// hook and priority are nil for a chain that others jump to.
+	// hook and priority are set only for a base chain. They are nil for a regular chain, which is reached by a jump.
 	hook     *nftables.ChainHook
 	priority *nftables.ChainPriority
 	kind     nftables.ChainType
@@ -24,9 +24,9 @@ type chain struct {
 type rule struct {
 	comment     string
 	expressions match
-	// The "when" field, if set, holds the conditions under which the rule is installed, and the "unless" field those
-	// under which it is left out; see [rule.onlyFor] and [rule.exceptFor]. Only rules in a Filter's base chains can be
-	// conditional, and their comments must be unique in the chain.
+	// The "when" field, if set, holds the conditions under which the rule is installed. The "unless" field holds the
+	// conditions under which the rule is left out. See [rule.onlyFor] and [rule.exceptFor]. A rule with conditions must
+	// be in one of a Filter's base chains, and must have a comment that is unique in that chain.
 	when, unless needs
 }
 
@@ -40,7 +40,7 @@ func static(comment string, pieces ...match) rule {
 	return rule{comment: comment, expressions: all(pieces...)}
 }
 
-// Names of chains that others jump to.
+// Names of regular chains, which are reached by a jump from other chains.
 const (
 	chainPublish = "publish"
 	chainUnknown = "unknown"

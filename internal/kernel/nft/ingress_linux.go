@@ -15,7 +15,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Ingress manages the tables that implement a netstate.Ingress. It is not safe for concurrent use.
+// Ingress manages the nftables tables for published service ports, as described by a netstate.Ingress. It is not safe
+// for concurrent use.
 type Ingress struct {
 	// Table is the table's name, in families ip and ip6.
 	Table string
@@ -62,7 +63,8 @@ func (i *Ingress) Apply(want *netstate.Ingress, check bool) (made bool, closeSoc
 	return made, closeSocket, err
 }
 
-// HasIngress reports whether the calling thread's namespace has the ingress table of that name.
+// HasIngress reports whether the named nftables table for published service ports exists in the calling thread's
+// network namespace.
 func HasIngress(table string) (bool, error) {
 	there, err := hasChain(families()[0].protocol, table, chainBack)
 	return there, errno.Wrap("nftables: look for ports of services", ignoreAbsent(err))
@@ -165,8 +167,8 @@ func toUnits(host int) uint32   { return 2*uint32(host) + 1 }
 
 func (m markFields) value(units uint32) uint32 { return units << mathbits.TrailingZeros32(m.mask) }
 
-// HandedTo returns the number of the host that a connection with this conntrack mark is forwarded to, or zero if it is
-// not forwarded.
+// HandedTo decodes a connection's conntrack mark. It returns the number of the cluster host to which the connection is
+// forwarded, or zero if the connection is not forwarded to another host.
 func HandedTo(mark, mask uint32) int {
 	if units := mark & mask >> mathbits.TrailingZeros32(mask); units%2 == 1 {
 		return int(units / 2)

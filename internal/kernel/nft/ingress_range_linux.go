@@ -10,9 +10,11 @@ import (
 )
 
 // Sets and chains for published port ranges. A packet's backend is found in two lookups. The first maps the destination
-// port to a numeric tag, with one interval element per range. The second maps the tag to a backend in a hash map, so a
-// change of backends rewrites no interval. Between the lookups, the tag is kept in the priority of the connection's
-// first packet. That is needed because the nft program cannot list a lookup that uses the result of another.
+// port to a numeric tag, with one interval element per range. The second maps the tag to a backend in a hash map.
+// Changing the backends therefore leaves the interval elements untouched.
+//
+// Between the lookups, the tag is stored in the "meta priority" field of the connection's first packet. Using the tag
+// directly is not possible, because "nft list" cannot print a lookup that uses the result of another lookup.
 const (
 	setRanges         = "ranges"         // all ranges, also those that only other hosts publish
 	setRangeTags      = "rangetags"      // maps those ranges to their tags
@@ -63,7 +65,8 @@ func (l ingressLayout) rangeBack() []rule {
 		return match{&expr.NAT{Type: expr.NATTypeDestNAT, Family: uint32(l.protocol), RegAddrMin: register1, RegProtoMin: port}}
 	}
 	var out []rule
-	// Use one rule per protocol: the nft program cannot load a port translation without a protocol match.
+	// Use one rule per protocol. The nft program refuses to load a rule that translates a port but does not match on
+	// the protocol.
 	for _, protocol := range []netstate.Protocol{netstate.TCP, netstate.UDP, netstate.SCTP} {
 		out = append(out, static("DNAT a port range to a local backend that listens on different ports", transport(), equals(byte(protocol)),
 			backend(setShiftedBack), meta(expr.MetaKeyL4PROTO, register2), destinationPort(behindOneAnd16), shifted, to(register2)))

@@ -13,9 +13,9 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Observe returns the installed firewall rules, grouped by the network or endpoint that they belong to. If a table
-// lacks chains or rules, Observe leaves its contents out. The caller then adds them again, which re-creates the table.
-// The other tables stay in force.
+// Observe returns the installed firewall rules, grouped by the network or endpoint that they belong to. It omits the
+// contents of a damaged table, one that lacks chains or static rules. The caller will then add the omitted rules again,
+// which re-creates the damaged table. The other tables stay in force.
 func (f *Filter) Observe(ctx context.Context) ([]netstate.Part, error) {
 	if parts, ok := f.observeUnlocked(); ok {
 		return parts, nil
@@ -71,8 +71,9 @@ func (f *Filter) parts() []netstate.Part {
 	return netstate.IntentParts(slices.Values(all), entry.split)
 }
 
-// noteChanges makes Apply record the firewall rules that it adds or removes, in f.changed. If the kernel's rules are
-// not cached yet, noteChanges does nothing and returns false.
+// noteChanges starts change tracking: from now on, Apply records each firewall rule that it adds or removes in
+// f.changed. If the Filter has not yet read the installed rules from the kernel, noteChanges does nothing and returns
+// false.
 func (f *Filter) noteChanges() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -104,15 +105,16 @@ func (f *Filter) load() error {
 // contents is the result of reading the kernel's tables.
 type contents struct {
 	present map[entry]bool
-	// broken holds the names of tables that are missing or lack some chain or rule. Tables of different families with
-	// the same name count as one, because an entry can have elements in both.
+	// broken holds the names of the tables that are missing, or that lack a chain or rule. Tables of different families
+	// with the same name count as one table, because one firewall intent can have set elements in both.
 	broken map[string]bool
-	// installed records which rules of each conditional chain are in the kernel.
+	// installed records which on-demand rules are in the kernel, for each chain that has such rules. An on-demand rule
+	// is installed only while it is needed.
 	installed map[chainID]selection
 }
 
-// differs reports whether the conditional rules that were read from the kernel differ from those in the "installed"
-// map. It ignores damaged tables.
+// differs reports whether the on-demand rules that were read from the kernel differ from the expected ones, given in
+// the "installed" parameter. An on-demand rule is installed only while it is needed. Damaged tables are ignored.
 func (c contents) differs(installed map[chainID]selection) bool {
 	for id, s := range c.installed {
 		if !c.broken[id.table.Name] && installed[id] != s {
@@ -131,7 +133,7 @@ func (f *Filter) readAll(s socket) (contents, error) {
 			return there, nil
 		}
 		if errors.Is(err, unix.ENOENT) {
-			// A table vanished while it was read; the next pass finds none.
+			// A table was deleted during the read. Retry: the next attempt will see that table as missing.
 			continue
 		}
 		if !retryable(err) {
@@ -167,8 +169,8 @@ func (f *Filter) read(s socket, into contents) error {
 	return nil
 }
 
-// breakUnsafe checks the tables' conditional rules against the given conditions. It adds a table to there.broken if the
-// table lacks a required rule or has a forbidden one. It reports whether it added any table.
+// breakUnsafe marks a table as broken, in there.broken, if the table has the wrong on-demand rules. The conditions in n
+// determine which of these rules are required and which are forbidden. It reports whether it marked any table.
 func (f *Filter) breakUnsafe(there contents, n needs) (found bool) {
 	if there.broken[f.options.Table+guardSuffix] {
 		n &^= needLoopback // it is unknown which bridges the guard table protected
@@ -183,7 +185,8 @@ func (f *Filter) breakUnsafe(there contents, n needs) (found bool) {
 	return found
 }
 
-// countAll returns how many set elements each entry has in the tables that are not broken.
+// countAll returns the number of set elements that each firewall intent has in the kernel. It skips the tables that are
+// listed in the "broken" map.
 func (f *Filter) countAll(s socket, broken map[string]bool) (map[entry]int, error) {
 	found := make(map[entry]int)
 	for _, set := range f.sets {

@@ -23,7 +23,7 @@ const (
 	ingressHook = ingressMajor | 0xfff2
 )
 
-// TCA_EGRESS_REDIR (include/uapi/linux/tc_act/tc_mirred.h) and TC_ACT_STOLEN
+// Constants of the tc mirred action: TCA_EGRESS_REDIR (include/uapi/linux/tc_act/tc_mirred.h) and TC_ACT_STOLEN
 // (include/uapi/linux/pkt_cls.h).
 const (
 	egressRedirect = 1
@@ -43,8 +43,8 @@ type Limit struct {
 // Redirect is a tc filter that sends all of a link's incoming traffic to another link.
 type Redirect struct{ Link, To int } // indexes
 
-// queue returns the tbf queue limit in bytes: the burst plus 50 ms of traffic. The kernel reports it back unchanged,
-// unlike the burst, which it converts to time.
+// queue returns the tbf queue limit in bytes: the burst plus 50 ms of traffic. The kernel reports the queue limit back
+// unchanged, whereas it converts the burst to a time.
 func queue(rate uint64, burst uint32) uint64 { return uint64(burst) + queueOf(rate) }
 
 func queueOf(rate uint64) uint64 { return rate/20 + 10_000 }
@@ -59,7 +59,7 @@ func SetLimit(l Limit) Request {
 	options := nl.NewRtAttr(nl.TCA_OPTIONS, nil)
 	parameters := nl.TcTbfQopt{Limit: uint32(min(queue(l.Rate, l.Burst), 1<<32-1)), Buffer: l.Burst}
 	parameters.Rate.Rate = uint32(min(l.Rate, 1<<32-1))
-	// Name the link layer, or the kernel would require a table of transmission times by packet size.
+	// Set the link layer type. Without it, the kernel requires a rate table (transmission times by packet size).
 	parameters.Rate.Linklayer = nl.LINKLAYER_ETHERNET
 	options.AddRtAttr(nl.TCA_TBF_PARMS, parameters.Serialize())
 	options.AddRtAttr(nl.TCA_TBF_BURST, nl.Uint32Attr(l.Burst))
@@ -82,8 +82,8 @@ func OpenIngress(link int) Request {
 	return Request{message: qdisc(unix.RTM_NEWQDISC, unix.NLM_F_CREATE, link, handleIngress, ingressMajor, "ingress")}
 }
 
-// CloseIngress returns a request that deletes a link's ingress qdisc. It fails with EINVAL or ENOENT if there is none,
-// or another kind.
+// CloseIngress returns a request that deletes a link's ingress qdisc. The request fails with EINVAL or ENOENT if the
+// link has no ingress qdisc, or has a clsact qdisc instead.
 func CloseIngress(link int) Request {
 	return Request{message: qdisc(unix.RTM_DELQDISC, 0, link, handleIngress, ingressMajor, "ingress")}
 }
@@ -155,7 +155,7 @@ func filtersOf(link int) Request {
 	return Request{message: r}
 }
 
-// discipline is a parsed qdisc: either one of our token buckets, or an ingress hook.
+// discipline is a parsed qdisc: either one of our token buckets (tbf), or a qdisc that handles incoming traffic.
 type discipline struct {
 	limit   Limit
 	ingress bool

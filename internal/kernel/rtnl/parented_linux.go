@@ -32,8 +32,9 @@ const (
 	ipvlanVEPA    = 2
 )
 
-// NewParented returns a request that creates a link, down and in our group, on a parent in the socket's namespace.
-// namespace is the descriptor of the namespace to create it in, or negative for the socket's own.
+// NewParented returns a request that creates a macvlan, ipvlan or VLAN link. The new link is down, and is in our
+// interface group (see [Group]). Its parent must be in the netlink socket's namespace. The "namespace" parameter is the
+// file descriptor of the namespace for the new link; a negative value means the socket's own namespace.
 func NewParented(name string, a Attributes, p Parented, namespace int) Request {
 	r := newLink(name, a)
 	r.AddData(nl.NewRtAttr(unix.IFLA_LINK, nl.Uint32Attr(uint32(p.Parent))))
@@ -48,7 +49,7 @@ func NewParented(name string, a Attributes, p Parented, namespace int) Request {
 		data.AddRtAttr(nl.IFLA_MACVLAN_MODE, nl.Uint32Attr(macvlanMode(p.Mode)))
 	case netstate.IPvlan:
 		data.AddRtAttr(nl.IFLA_IPVLAN_MODE, nl.Uint16Attr(ipvlanMode(p.Mode)))
-		// Omit the default flag, since kernels before 4.15 do not know the attribute.
+		// Omit IFLA_IPVLAN_FLAG if it has the default value, because kernels before 4.15 do not know this attribute.
 		if flag := ipvlanFlag(p.Flag); flag != 0 {
 			data.AddRtAttr(nl.IFLA_IPVLAN_FLAG, nl.Uint16Attr(flag))
 		}
@@ -59,7 +60,8 @@ func NewParented(name string, a Attributes, p Parented, namespace int) Request {
 	return Request{message: r}
 }
 
-// NewPlain returns a request that creates a link of a kind that needs no options, down and in our group.
+// NewPlain returns a request that creates a link without kind-specific options. The new link is down, and is in our
+// interface group (see [Group]).
 func NewPlain(name string, a Attributes, kind netstate.Kind) Request {
 	r := newLink(name, a)
 	info := nl.NewRtAttr(unix.IFLA_LINKINFO, nil)

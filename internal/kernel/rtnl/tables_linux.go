@@ -23,8 +23,8 @@ func (c *Conn) Routes(ctx context.Context) ([]Route, error) {
 	return dump(ctx, c, allRoutes(unix.RTPROT_UNSPEC), parseRoute)
 }
 
-// OwnRoutes returns only our routes. The kernel filters out the others, of which a container may have any number;
-// before Linux 5.0 they are dropped here.
+// OwnRoutes returns only the routes that have our protocol number. It asks the kernel to filter the dump, because a
+// container may have any number of other routes. Kernels before 5.0 do not filter, so OwnRoutes also filters the reply.
 func (c *Conn) OwnRoutes(ctx context.Context) ([]Route, error) {
 	return dump(ctx, c, allRoutes(Protocol), func(body []byte) (Route, bool) {
 		route, ok := parseRoute(body)
@@ -85,8 +85,8 @@ const (
 	netnsaFD   = 3
 )
 
-// NamespaceIDs returns the netnsids that this namespace has for the namespaces of the descriptors, or -1 where it has
-// none.
+// NamespaceIDs takes file descriptors of network namespaces. For each, it returns the ID (netnsid) by which the
+// connection's own namespace refers to that namespace, or -1 if no ID is assigned.
 func (c *Conn) NamespaceIDs(ctx context.Context, fds ...int) ([]int32, error) {
 	ids := make([]int32, len(fds))
 	requests := make([]Request, len(fds))

@@ -24,8 +24,8 @@ const (
 	Serial = "com.docker.network.ipam.serial"
 )
 
-// IpamCapabilitiesReply is the reply to IpamCapabilities, whose request is empty. A driver without this method has no
-// capabilities.
+// IpamCapabilitiesReply is the reply to the IpamCapabilities method. That method takes an empty request. An IPAM driver
+// that does not implement the method has no capabilities.
 type IpamCapabilitiesReply struct {
 	// RequiresMACAddress requests that MACAddress be sent with each address request.
 	RequiresMACAddress bool
@@ -75,7 +75,7 @@ type RequestAddressRequest struct {
 
 // RequestAddressReply is the allocated address.
 type RequestAddressReply struct {
-	// Address is in CIDR form, with the pool's prefix length.
+	// Address is the allocated address in CIDR form, with the pool's prefix length.
 	Address string
 	Data    map[string]string
 }

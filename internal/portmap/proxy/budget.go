@@ -59,8 +59,8 @@ func NewBudget(descriptors int) *Budget {
 func (b *Budget) Size() int { return b.size }
 
 // reserveSlot reserves a connection slot for a client, and counts evictions and refusals. It returns nil if the client
-// is refused. The crowded result is true if the client was refused or evicted another. The callback is called if the
-// slot is later evicted.
+// is refused. The "crowded" result is true if the client was refused, or if another client was evicted to make room.
+// The "end" callback is called if this client is later evicted.
 func (p *Proxy) reserveSlot(from netip.Addr, order connlimit.Order, end func()) (place *connlimit.Place, crowded bool) {
 	budget := p.options.Quota.budget
 	place, displaced := p.port.Enter(from, order, end)

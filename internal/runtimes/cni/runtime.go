@@ -42,7 +42,7 @@ type attachment struct {
 	nameless bool
 }
 
-// Limits on the lists that a runtime passes.
+// Maximum numbers of port mappings and DNS aliases that a runtime may pass.
 const (
 	mostPorts   = 1<<16 - 1 // all ports of one protocol
 	mostAliases = 256
@@ -90,8 +90,8 @@ func (o *object) mac(a *attachment) {
 	}
 }
 
-// ipRanges reads the "ipRanges" capability. It also accepts single ranges in place of range sets, as containerd's
-// go-cni writes them.
+// ipRanges reads the "ipRanges" capability, which is a list of range sets. It also accepts a single range in place of a
+// range set, because containerd's go-cni library writes that form.
 func (o *object) ipRanges() (sets [][]json.RawMessage) {
 	var entries []json.RawMessage
 	o.take("ipRanges", &entries)
@@ -167,8 +167,8 @@ func (c *configuration) decodeArgs(text string) error {
 	return nil
 }
 
-// decodeConventions reads the configuration's "args" object. It uses only the keys under "cni" that the specification's
-// CONVENTIONS.md lists and that apply here. That document allows ignoring the rest.
+// decodeConventions reads the requested IP and MAC addresses from "args.cni" in the CNI configuration, as defined by
+// CONVENTIONS.md of the CNI specification. It ignores all other keys in "args", as that document allows.
 func (c *configuration) decodeConventions(o *object) error {
 	args := o.child("args")
 	if err := o.firstError(); err != nil {
@@ -197,7 +197,8 @@ func (o *object) addresses(key string, texts []string, a *attachment) {
 	}
 }
 
-// address sets one of the attachment's addresses. It returns the reason if it cannot, and "" otherwise.
+// address parses text as an IP address, and stores it as the attachment's IPv4 or IPv6 address. It returns "" on
+// success, and otherwise an error message.
 func (a *attachment) address(text string) string {
 	bare, _, _ := strings.Cut(strings.TrimSpace(text), "/")
 	address, err := netip.ParseAddr(bare)

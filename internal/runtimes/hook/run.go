@@ -18,8 +18,8 @@ import (
 	"github.com/docker/libnetwork/internal/legacy/setkey"
 )
 
-// HostVariable is the environment variable with the daemon's address, used if -H is not given. A hook's environment
-// comes from the bundle, not from the runtime.
+// HostVariable names the environment variable that holds the daemon's address. It is used if the -H flag is not given.
+// An OCI hook gets its environment from the container's bundle, and does not inherit the runtime's environment.
 const HostVariable = "DNET_HOST"
 
 // SetKeyName is the executable name that selects the setkey command.
@@ -42,7 +42,7 @@ type Options struct {
 	Stdout, Stderr io.Writer
 	// Getenv looks up an environment variable. Nil means an empty environment.
 	Getenv func(string) string
-	// Version is the version string to print.
+	// Version is the version that dnet-hook prints when asked for it.
 	Version string
 }
 
@@ -132,9 +132,8 @@ type common struct {
 	timeout time.Duration
 }
 
-// parse parses the command-line flags, and checks the number of positional arguments that follow them. Despite its
-// name, the "most" parameter is the exact number required. For -h, parse prints help to standard output and returns
-// flag.ErrHelp.
+// parse parses the command-line flags, and checks that exactly "most" positional arguments follow them. For -h, it
+// prints help to standard output and returns flag.ErrHelp.
 func parse(o Options, flags *flag.FlagSet, arguments []string, most int) error {
 	flags.SetOutput(io.Discard)
 	err := flags.Parse(arguments)
@@ -161,7 +160,7 @@ func (c *common) bind(o Options, flags *flag.FlagSet) {
 	flags.DurationVar(&c.timeout, "timeout", defaultTime, "give up after this `duration`")
 }
 
-// parse reads the flags of attach or detach, which have no arguments.
+// parse parses the flags of the "attach" or "detach" command. Neither command takes positional arguments.
 func (c *common) parse(o Options, flags *flag.FlagSet, arguments []string) error {
 	if err := parse(o, flags, arguments, 0); err != nil {
 		return err
@@ -207,7 +206,8 @@ func runDetach(ctx context.Context, o Options, arguments []string) error {
 	return cnm.Wrap(op, detach(ctx, daemon, state))
 }
 
-// runSetKey implements setkey, the legacy library's hook.
+// runSetKey implements the "setkey" command, the OCI hook of the legacy libnetwork API. It sends the path of the
+// container's network namespace to the controller.
 func runSetKey(ctx context.Context, o Options, arguments []string) error {
 	flags := flag.NewFlagSet("setkey", flag.ContinueOnError)
 	execRoot := flags.String("exec-root", setkey.DefaultExecRoot, "`directory` of the controller's runtime files")

@@ -23,8 +23,8 @@ const (
 	MaxValueLength = 256 << 10
 )
 
-// Config configures a NetworkDB. Only NodeID is required. Zero fields get defaults, which match Docker's networking
-// library where it has the same field.
+// Config configures a NetworkDB. Only NodeID is required; other fields get default values if they are zero. Fields that
+// also exist in Docker's networking library have the same defaults as there.
 type Config struct {
 	// NodeID is the node's name, unique in the cluster. A restarted node may keep its name or use a new one.
 	NodeID string

@@ -107,7 +107,8 @@ func (s *state) nextFirst(peers []*node) {
 	peers[0], peers[best] = peers[best], peers[0]
 }
 
-// ringPosition returns a node's position on the hash ring.
+// ringPosition returns a hash of a node's name. Gossip orders the nodes in a ring by this hash, to find each node's
+// successor.
 func ringPosition(name string) uint64 { return sumOf(0, name) }
 
 // pack batches messages into packets of up to size bytes. If digest is not nil, it is included in every packet. A
@@ -183,7 +184,7 @@ func (d *NetworkDB) wake() {
 	}
 }
 
-// send sends packets directly, and hands stream messages to a worker.
+// send transmits the outgoing messages. It sends UDP packets itself, and hands TCP messages to a worker goroutine.
 func (d *NetworkDB) send(out []sending) {
 	for _, s := range out {
 		if s.reliable {
@@ -207,8 +208,8 @@ func (d *NetworkDB) sendReliable(to memberlist.Node, data []byte) bool {
 	return true
 }
 
-// sendFitting returns an outgoing message for the node, to be sent as a UDP packet if data fits into one, or else over
-// TCP.
+// sendFitting returns an outgoing message that carries data to the given node. The message uses UDP if the data fits
+// into one packet, and TCP otherwise.
 func (s *state) sendFitting(to *node, data []byte) sending {
 	return sending{to: to.member, data: data, reliable: len(data) > s.config.packet()}
 }

@@ -17,7 +17,8 @@ const (
 	maxAttachments = 1 << 20
 	// maxUnknown is the maximum number of network memberships stored for nodes that memberlist has not reported yet.
 	maxUnknown = 1 << 13
-	// unknownTime is how long a network membership is kept if memberlist does not report its node.
+	// unknownTime is how long we remember that a node has joined a network while the node itself is unknown to
+	// memberlist.
 	unknownTime = 5 * time.Minute
 )
 
@@ -51,8 +52,8 @@ func (s *state) nodeAlive(member *memberlist.Node, now time.Time) {
 // sameAddress reports whether two nodes have the same address and port.
 func sameAddress(a, b *memberlist.Node) bool { return a.Port == b.Port && a.Addr.Equal(b.Addr) }
 
-// retireSameAddress marks every other node that has the same address as member as having left the cluster. Such a node
-// has restarted under a new name, and will not return under the old one.
+// retireSameAddress finds the other nodes that have the given member's address, and records that they have left the
+// cluster. Such a node has restarted under a new name, and will not return under the old one.
 func (s *state) retireSameAddress(member *memberlist.Node, now time.Time) {
 	for _, other := range s.nodes {
 		if other.name == member.Name || other.name == s.self || other.gone {
@@ -78,8 +79,9 @@ func (s *state) nodeDead(name string, now time.Time) {
 	}
 }
 
-// setCondition records whether a node is alive and whether it has left the cluster. The node's entries become visible
-// if it is active. They are hidden if it has failed, and dropped if it has left.
+// setCondition records whether a node is alive and whether it has left the cluster. It also updates the table entries
+// that the node owns. They are visible while the node is active, hidden while it has failed, and dropped once it has
+// left.
 func (s *state) setCondition(n *node, alive, gone bool, now time.Time) {
 	before := n.condition()
 	n.alive, n.gone = alive, gone
@@ -155,8 +157,8 @@ func (s *state) networkEvent(e message.NetworkEvent, hearsay bool, now time.Time
 	switch {
 	case old == nil && leaving && hearsay:
 		// A push-pull message says that a node has left a network, but we have no record of that node in the network.
-		// Ignore the report. Our record of the departure may already have expired, and accepting the report would
-		// recreate it. Nodes running other implementations could keep the record alive forever that way.
+		// Ignore the report, because our record of the departure may already have expired. Accepting the report would
+		// recreate the record, and nodes of other implementations could then keep it alive forever.
 		return false
 	case old == nil && !s.room(known == nil):
 		s.refused++
@@ -283,7 +285,8 @@ func (s *state) mergeAttachments(p message.PushPull, now time.Time) {
 	}
 }
 
-// plain reports whether the named node is known and does not support digests.
+// plain reports whether the named node is known to lack support for digest exchanges. It returns false for an unknown
+// node.
 func (s *state) plain(name string) bool {
 	n := s.nodes[name]
 	return n != nil && !n.digests

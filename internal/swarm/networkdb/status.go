@@ -11,7 +11,8 @@ import (
 // Status is a snapshot of a database's state, for diagnostics and metrics.
 type Status struct {
 	Node string `json:"node"`
-	// NetworkClock and TableClock are the two Lamport clocks.
+	// NetworkClock is the Lamport clock for node and network events, and TableClock is the Lamport clock for table
+	// entries.
 	NetworkClock uint64 `json:"networkClock"`
 	TableClock   uint64 `json:"tableClock"`
 	// Bytes is the total size of all entries, and MaxBytes its limit.
@@ -58,7 +59,8 @@ type NodeStatus struct {
 	// Standing is "active", "failed" or "left". Since is when it last changed.
 	Standing string    `json:"standing"`
 	Since    time.Time `json:"since"`
-	// Condition has the same value as Standing. Both exist because different releases used different names.
+	// Condition is "active", "failed" or "left". It duplicates Standing, because different releases used different
+	// names for this field.
 	Condition string `json:"condition"`
 	// Compares is true if the node supports digest exchanges.
 	Compares bool `json:"compares"`
@@ -71,12 +73,14 @@ type NetworkStatus struct {
 	// local node has not joined the network.
 	Peers  []string `json:"peers"`
 	Joined bool     `json:"joined"`
-	// Synced is true if all entries have been exchanged with some node since joining.
+	// Synced is true if this node has exchanged all of the network's entries with another node since joining the
+	// network.
 	Synced bool `json:"synced"`
 	// Entries is the number of visible entries, by table.
 	Entries map[string]int `json:"entries,omitempty"`
-	// Hidden is the number of versions that are not visible, because their owner has failed or another owner's version
-	// is newer. Tombstones is the number of remembered deletions.
+	// Hidden is the number of table entries that are stored but not visible. An entry is hidden if the node that owns
+	// it has failed, or if another node has a newer entry for the same key. Tombstones is the number of remembered
+	// deletions.
 	Hidden     int `json:"hidden"`
 	Tombstones int `json:"tombstones"`
 	// Queue is how many events wait to be sent.

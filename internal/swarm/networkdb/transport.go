@@ -50,8 +50,8 @@ func (m *meter) DialTimeout(address string, timeout time.Duration) (net.Conn, er
 	return m.DialAddressTimeout(memberlist.Address{Addr: address}, timeout)
 }
 
-// DialAddressTimeout implements memberlist.NodeAwareTransport. It opens a stream within dialTimeout, counts the bytes
-// written to it, and sets a deadline of streamTimeout.
+// DialAddressTimeout implements memberlist.NodeAwareTransport. It opens a TCP connection that counts the bytes written
+// to it. Dialing takes at most dialTimeout, and the connection expires after streamTimeout.
 func (m *meter) DialAddressTimeout(address memberlist.Address, timeout time.Duration) (net.Conn, error) {
 	timeout = min(timeout, dialTimeout)
 	var conn net.Conn

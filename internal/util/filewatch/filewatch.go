@@ -37,7 +37,7 @@ func Watch(ctx context.Context, path string, notify func()) {
 	}
 }
 
-// watcher waits for one change.
+// watcher holds the inotify watches for one path. It is used to wait for a single change, and then replaced.
 type watcher struct {
 	events *fsnotify.Watcher // nil if inotify is unavailable
 	paths  []string

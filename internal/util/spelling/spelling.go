@@ -41,7 +41,8 @@ func Near(given string, known []string) []string {
 	return names
 }
 
-// distance returns the distance between two names, and whether it is small enough for a suggestion.
+// distance scores how much a mistyped name differs from a known name; lower is closer. The boolean result reports
+// whether the known name is close enough to suggest.
 func distance(given, known string) (int, bool) {
 	if given == "" {
 		return 0, false

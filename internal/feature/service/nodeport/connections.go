@@ -25,8 +25,8 @@ func (p publication) tcpBackends(v *cnm.View, number func(host string) int) (out
 	return slices.Compact(out)
 }
 
-// addresses returns all addresses of a backend on this host. Older connections may have been forwarded to an address
-// other than its current targets.
+// addresses returns all IP addresses of a local backend's container. New connections go only to the addresses in
+// m.targets, but older connections may still use any of the others.
 func (m member) addresses(v *cnm.View) []netip.Addr {
 	out := slices.DeleteFunc(m.targets[:], func(a netip.Addr) bool { return !a.IsValid() })
 	if m.endpoint == nil {
@@ -41,9 +41,9 @@ func (m member) addresses(v *cnm.View) []netip.Addr {
 	return out
 }
 
-// disconnected returns the addresses of the local backends that have left their sandbox. It compares two versions of
-// the published ports, "before" and "after". Only backends of TCP ports or ranges that were removed or resized are
-// considered.
+// disconnected returns the addresses of the local backends that have left their sandbox. It checks only the backends of
+// TCP ports that were unpublished, or whose port range changed size. The "before" and "after" parameters are the old
+// and new sets of published ports.
 func disconnected(v *cnm.View, before, after map[portKey]publication) (out []netip.Addr) {
 	for key, p := range before {
 		if key.protocol != uint8(netstate.TCP) || after[key].count == p.count {

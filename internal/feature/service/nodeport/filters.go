@@ -13,8 +13,9 @@ import (
 // filters returns the firewall rules that apply the policies of each service's network to the service's local backends.
 // The rules apply even if the traffic enters a backend through another network.
 //
-// The rules match on the host port, but not on the host address. So if one host port on two addresses leads to the same
-// backend under different policies, the rules block that port for the backend.
+// The rules match the host port but not the host address. They therefore cannot tell apart two host addresses that
+// forward the same port to the same backend. If different policies apply to the two addresses, the rules block that
+// port for the backend.
 func filters(v *cnm.View, wanted map[portKey]publication) (out []netstate.Intent) {
 	type entrance struct {
 		protocol uint8

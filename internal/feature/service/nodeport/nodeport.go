@@ -46,14 +46,15 @@ type Feature struct {
 	Options
 
 	mu sync.Mutex // guards what follows
-	// due is the set of IDs of the networks whose services must be read again.
+	// due is the set of IDs of the networks whose services may have changed. The next refresh rereads those services.
 	due map[string]bool
 	// services holds the services with published ports, by network ID.
 	services map[string][]service
 	// published maps each host port to its service.
 	published map[portKey]publication
 
-	// held holds this host's reservations of host ports. Only refresh accesses it.
+	// held maps each host port that this host has reserved to its reservation. Only the refresh method accesses the
+	// map.
 	held map[portKey]*heldPort
 	// open is true while the firewall may still forward service ports that this process published. Only refresh accesses
 	// it.
@@ -63,7 +64,7 @@ type Feature struct {
 // Kind names the background work (core.Scope.Kind) that refreshes the published service ports.
 const Kind = "the published ports of services"
 
-// New returns the feature, and registers it with the core's queue.
+// New returns a Feature, and registers the Feature's background refresh with the work queue of options.Core.
 func New(options Options) *Feature {
 	f := &Feature{Options: options, due: make(map[string]bool), services: make(map[string][]service), held: make(map[portKey]*heldPort)}
 	f.Core.Queue.Handle(Kind, func(ctx context.Context, _ string) error { return f.refresh(ctx) })
@@ -201,7 +202,8 @@ type Answer struct {
 }
 
 // At returns the service that is published at the given host port and address, and reports whether there is one. A
-// floating address must match exactly. Any other address only selects the IP family.
+// service on a floating address is found only by that exact address. For other services, the address only selects the
+// IP family of the backends.
 func (f *Feature) At(protocol netstate.Protocol, port uint16, address netip.Addr) (Answer, bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

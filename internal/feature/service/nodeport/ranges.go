@@ -7,13 +7,14 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// binding returns a binding of count host ports, starting at k.port, to the backend ports starting at target.
+// binding returns a PortBinding for "count" consecutive ports. The host ports start at k.port, and the backend ports
+// start at "target".
 func (k portKey) binding(target uint16, count int) cnm.PortBinding {
 	return cnm.PortBinding{Protocol: k.protocol, HostPort: k.port, Port: target}.Slice(0, count)
 }
 
-// cuts holds, by protocol, the sorted boundaries of all published port ranges: each first port, and each last port plus
-// one.
+// cuts holds the port numbers at which published port ranges are split, sorted, for each protocol. Each range
+// contributes two numbers: its first port, and its last port plus one.
 type cuts map[uint8][]int
 
 func rangeCuts(all []service) cuts {
@@ -42,7 +43,7 @@ func (c cuts) split(bindings []cnm.PortBinding) (out []cnm.PortBinding) {
 	return out
 }
 
-// joinRanges merges published ports that are consecutive and that the firewall treats alike into ranges.
+// joinRanges merges consecutive published ports into ranges. Ports are merged only if the firewall treats them alike.
 func joinRanges(parts map[portKey]publication) map[portKey]publication {
 	out, latest := make(map[portKey]publication), make(map[uint8]portKey)
 	for _, key := range slices.SortedFunc(maps.Keys(parts), portKey.compare) {
@@ -71,8 +72,8 @@ func find(all map[portKey]publication, asked portKey) (publication, bool) {
 	return publication{}, false
 }
 
-// inRange reports whether the user published the port as part of a range. p.count does not show that, because ranges are
-// split where they overlap other published ports.
+// inRange reports whether the user published the port as part of a range. Checking p.count is not enough: a range is
+// split where it overlaps other published ports, which can leave a piece of one port.
 func (p publication) inRange(key portKey) bool {
 	return slices.ContainsFunc(p.ports, func(b cnm.PortBinding) bool {
 		return b.Count() > 1 && b.Protocol == key.protocol && floatingAddress(b) == key.floating && b.HostPorts().Contains(key.port)
