@@ -24,7 +24,8 @@ const (
 	formerBridges  = "docker/network/v1.0/bridge/"
 	// keyTaken is the prefix of the keys that mark a legacy network as migrated, by ID.
 	keyTaken = "former/"
-	// takenVersion is the format version of the migration marks. Earlier releases wrote an empty value.
+	// takenVersion is the format version of the stored value that marks a legacy network as migrated. Earlier releases
+	// stored an empty value.
 	takenVersion = 1
 	// formerHeader is the size in bytes of the counter that precedes the JSON in a legacy value.
 	formerHeader = 8
@@ -130,8 +131,8 @@ func (c *controller) former(ctx context.Context) (found []*formerNetwork, err er
 	return found, errors.Join(append(errs, err)...)
 }
 
-// adopting reports whether Docker passed in containers that were already running before this controller started. The
-// legacy libnetwork may have connected them, in which case their interfaces still need its bridges.
+// adopting reports whether Docker passed in containers that were already running before this controller started. Such
+// containers may still be attached to bridges that the legacy libnetwork created.
 func (c *controller) adopting() bool { return len(c.Config().ActiveSandboxes) > 0 }
 
 // isDefault reports whether n is Docker's default bridge network.
@@ -206,9 +207,9 @@ func (n *formerNetwork) options() []NetworkOption {
 	if n.Internal {
 		options = append(options, NetworkOptionInternalNetwork())
 	}
-	// Keep the reference to a config-only network (ConfigFrom) only if the settings include an IPv4 subnet. Otherwise
-	// the code below copies the settings instead. The migrated network must request its previous subnet, and a network
-	// with ConfigFrom cannot request a subnet of its own.
+	// The migrated network must keep its previous subnet. A network that inherits its settings from a config-only
+	// network (ConfigFrom) cannot request a subnet of its own. So keep ConfigFrom only if the inherited settings
+	// specify an IPv4 subnet. Otherwise the code below copies the settings into the migrated network.
 	if n.ConfigFrom != "" && slices.ContainsFunc(n.IpamV4Config.is, func(conf IpamConf) bool { return conf.PreferredPool != "" }) {
 		return append(options, NetworkOptionConfigFrom(n.ConfigFrom))
 	}
@@ -233,8 +234,8 @@ func formerPools(asked []IpamConf, given []formerSubnet) []*IpamConf {
 		}
 		if i < len(given) {
 			data := given[i].IPAMData.is
-			// Request the old gateway address explicitly, unless it would be chosen anyway. That is the case if the
-			// user specified the subnet, gave no address range, and the gateway is the subnet's first address.
+			// Request the old gateway address explicitly. Skip the request if IPAM would choose that address anyway:
+			// the user specified the subnet without an address range, and the gateway is the subnet's first address.
 			if gateway := data.Gateway.Addr(); data.Gateway.IsValid() && (conf.PreferredPool == "" || conf.SubPool != "" || gateway != data.Pool.Addr().Next()) {
 				conf.Gateway = gateway.String()
 			}

@@ -155,7 +155,7 @@ type ClusterCfg struct {
 	Watcher Watcher
 	// Address is the host:port at which other nodes reach this one.
 	Address string
-	// Discovery is the URL of the service that knows the nodes, such as
+	// Discovery is the URL of the discovery service that lists the cluster's nodes, such as
 	// consul://192.0.2.1:8500/nodes.
 	Discovery string
 	// Heartbeat is the interval between heartbeats in seconds; 0 means the discovery service's default.

@@ -32,10 +32,11 @@ func (e Cluster) SetProvider(provider cluster.Provider) {
 	e.agent.SetProvider(provider)
 }
 
-// Manages reports whether this host is a cluster manager, according to the provider.
+// Manages reports whether this host is a cluster manager, according to the provider passed to [Cluster.SetProvider].
 func (e Cluster) Manages() bool { return e.member != nil && e.member.Manages() }
 
-// Wait blocks until this host has joined its provider's cluster. It returns immediately if there is no provider.
+// Wait blocks until this host has joined the cluster that was configured with [Cluster.SetProvider]. It returns
+// immediately if no provider is set.
 func (e Cluster) Wait() {
 	if e.member != nil {
 		e.member.Wait(e.background.ctx)

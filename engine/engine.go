@@ -157,8 +157,8 @@ type background struct {
 // run starts the given function in a goroutine. Engine.Close cancels the function's context and waits for it to return.
 func (b *background) run(do func(context.Context)) { b.group.Go(func() { do(b.ctx) }) }
 
-// await makes Close wait for goroutines that were started elsewhere. The given function must block until those
-// goroutines have ended. It is run in the background.
+// await makes Close wait for goroutines that were started elsewhere. The "wait" callback must block until those
+// goroutines have ended. await runs the callback in a new goroutine and returns at once.
 func (b *background) await(wait func()) { b.group.Go(wait) }
 
 func newPaths(execRoot, id string) attach.Paths {

@@ -196,8 +196,8 @@ func (e Inside) Parts(owner string) []Part {
 	})
 }
 
-// Filter returns two sets of firewall rules: those that should exist according to the stored records, and those that
-// are installed in the kernel. In both, each Part lists the rules of one object, such as a network or an endpoint.
+// Filter returns the firewall rules that the stored records require (wanted), and the rules that are installed in the
+// kernel (held). Each returned Part lists the rules of one object, such as a network or an endpoint.
 func (e Inside) Filter(ctx context.Context) (wanted, held []Part, err error) {
 	v := e.View()
 	all, err := e.core.Parts(v, core.All(v))

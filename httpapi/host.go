@@ -39,8 +39,8 @@ type Host struct {
 	// Path says how encrypted packets travel to this host from the host that served the request: PathDirect,
 	// PathRelayed or PathNone. It is empty in the serving host's own entry.
 	Path string `json:"path,omitempty"`
-	// Endpoint is the IP address and UDP port at which this host receives encrypted traffic. It is set only if Path is
-	// PathDirect.
+	// Endpoint is the IP address and UDP port at which the described host receives encrypted traffic. It is set only if
+	// the Path field is PathDirect.
 	Endpoint netip.AddrPort `json:"endpoint,omitzero"`
 	// Relay names the host that relays the packets on a relayed path.
 	Relay string `json:"relay,omitempty"`

@@ -71,7 +71,7 @@ type ServiceMember struct {
 type Membership struct {
 	// State is "ready", "disabled", "draining", "drained" or "failing". Only a ready backend gets new connections.
 	State string `json:"state"`
-	// Reason may explain why the backend is not ready.
+	// Reason says why the backend is not ready. It is empty if no reason is available.
 	Reason string `json:"reason,omitempty"`
 	// Connections counts the open connections to the backend. It is known only for backends on this host.
 	Connections int `json:"connections"`
@@ -125,8 +125,8 @@ type BalancedServiceCreate struct {
 	IngressPorts []PortMapping `json:"ingress_ports,omitempty"`
 	// IngressHosts names the hosts that publish IngressPorts; empty means all hosts.
 	IngressHosts []string `json:"ingress_hosts,omitempty"`
-	// Floating turns the host addresses in IngressPorts into floating addresses. Each is then assigned to one live host
-	// on the address's LAN segment, and moves to another host when that one fails.
+	// Floating enables failover for the host IP addresses in IngressPorts. Each address is assigned to one live host on
+	// the address's LAN segment. If that host fails, the address moves to another host.
 	Floating bool `json:"floating,omitempty"`
 }
 

@@ -16,11 +16,12 @@ type Self struct {
 	Subnets []netip.Prefix
 	// Segments are the subnets of the host's Ethernet links, in which it can hold floating addresses.
 	Segments []netip.Prefix
-	// Candidacies holds the host's election status for each floating address that it could take over, sorted by address.
+	// Candidacies lists the floating addresses that this host could take over, sorted by address. Each entry has this
+	// host's status in the election that chooses the address's holder.
 	Candidacies []Candidacy
 
-	// WireGuard has one link for each of the host's keys. The host sends through the first. There are two during a key
-	// rotation.
+	// WireGuard lists the host's WireGuard links, one for each of its keys. A host has two keys during a key rotation.
+	// It sends through the first link in the list.
 	WireGuard []WireGuardLink
 	// NoWireGuard is the reason why the host cannot use encrypted networks; nil if it can.
 	NoWireGuard error
@@ -42,7 +43,8 @@ type Self struct {
 type Underlay struct {
 	// Address is this host's underlay address; zero if it has no route to the other hosts.
 	Address netip.Addr
-	// LinkMTU is the MTU of the link with Address. PathMTU is the lowest path MTU to another host; zero unless it is below LinkMTU.
+	// LinkMTU is the MTU of the link that has the host's underlay address. PathMTU is the lowest path MTU to another
+	// host if that is below LinkMTU, and zero otherwise.
 	LinkMTU, PathMTU int
 	// MTU is the lowest underlay MTU among all hosts. Zero means netstate.DefaultMTU.
 	MTU int

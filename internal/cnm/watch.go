@@ -7,14 +7,17 @@ import (
 
 // Watcher is a Store that can be watched for changes. A store that only one process uses need not implement it.
 type Watcher interface {
-	// Watch first yields every entry below prefix as a change, even if there are none, and then yields changes as they
-	// are committed. The writes of one Update are never split across two yields.
+	// Watch yields batches of changes to the entries below prefix. The first batch lists all existing entries, and may
+	// be empty. Later batches hold changes as they are committed. The writes of one Update are never split across two
+	// batches. If a key changes several times, Watch may skip all but the last change.
 	//
-	// No change is lost if the connection breaks: the state is read again and the differences are yielded. If a key
-	// changes several times, only the last change may be yielded. If the store does not answer, Watch yields an error
-	// and keeps retrying as long as the loop continues; it yields again once the store answers, even if nothing
-	// changed. A restore from a backup is yielded as the changes that produce the restored content. The watch ends when
-	// ctx is done or the store is closed; Close waits for the loop body to return.
+	// If the connection breaks, Watch reads the entries again and yields the differences, so no change is lost. A
+	// restore from a backup is likewise yielded as the changes that produce the restored content.
+	//
+	// If the store does not answer, Watch yields an error, and retries for as long as the caller keeps iterating. Once
+	// the store answers, Watch yields a batch even if nothing changed.
+	//
+	// The watch ends when ctx is done or the store is closed. Close waits for the caller's loop body to return.
 	Watch(ctx context.Context, prefix string) iter.Seq2[[]StoreChange, error]
 }
 

@@ -111,8 +111,8 @@ func (d *Daemon) checkAnnouncements() error {
 	return nil
 }
 
-// CheckPath returns an error unless name is empty or an absolute path. The parameter called what holds the name of the
-// setting being checked, for use in the error message.
+// CheckPath returns an error unless name is empty or an absolute path. The error message starts with the "what"
+// parameter, which names the setting being checked.
 func CheckPath(what, name string) error {
 	switch {
 	case name == "":

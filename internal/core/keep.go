@@ -13,15 +13,18 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// This file manages the rule sets (netstate.Table) that are written to the kernel outside commits. Some are derived from
-// other hosts' records or from health checks. Others are inside containers, which can stall their own nftables and must
-// not block a commit. Each rule set is identified by a Scope, whose ID is a sandbox ID, or empty for the host.
+// This file manages the rule sets (netstate.Table) that are written to the kernel separately from [Core.Commit]. There
+// are two reasons for keeping a rule set separate. It may depend on other hosts' records or on health checks. Or it may
+// be inside a container, which can stall its own nftables and must not be able to block a commit.
+//
+// Each rule set is identified by a Scope. The Scope's ID is a sandbox ID, or empty for the host.
 
-// Kept is kernel state that [Core.Keep] writes, monitors and restores outside commits.
+// Kept describes rule sets for [Core.Keep] to write to the kernel, monitor, and restore if they change.
 type Kept struct {
 	// Parts holds the desired rule sets. In each element, only the fields Tables, Owner and Namespace may be set.
 	Parts []netstate.Part
-	// Restore, if not nil, is called when the kernel no longer matches Parts, instead of rewriting the tables.
+	// Restore is an optional function that repairs the rule sets when the kernel no longer matches Parts. If Restore is
+	// nil, the rule sets are rewritten from Parts.
 	Restore func(context.Context) error
 }
 
@@ -111,8 +114,8 @@ func (c *Core) Keep(ctx context.Context, s Scope, describe func(*cnm.View) (Kept
 	return err
 }
 
-// Hold starts monitoring and repairing tables that the kernel already has, without writing them. Passing the zero Kept
-// stops the monitoring and leaves the kernel unchanged.
+// Hold is like [Core.Keep] for rule sets that are already in the kernel. It skips the initial write, and only monitors
+// and repairs them. Passing the zero Kept stops the monitoring and leaves the kernel unchanged.
 func (c *Core) Hold(s Scope, k Kept) { c.kept.set(s, holding{k, true}) }
 
 const (
@@ -127,9 +130,11 @@ const (
 	compareCost = 2 * time.Millisecond
 )
 
-// compare returns the kernel changes needed to restore the monitored tables of the given sandbox, or of the host if id
-// is empty. If the "found" callback is not nil, compare calls it for each Scope whose tables differ, while holding that
-// Scope's lock. Tables that are being written are waited for if the "deep" parameter is true, and skipped otherwise.
+// compare checks the rule sets that [Core.Keep] monitors in one namespace, and returns the kernel changes needed to
+// restore them. The id parameter is a sandbox ID, or empty for the host.
+//
+// The optional "found" callback is called for each Scope whose rule sets differ, with that Scope's lock held. If
+// another goroutine is writing a rule set, compare waits when "deep" is true, and otherwise skips the rule set.
 func (c *Core) compare(ctx context.Context, id string, deep bool, found func(Scope, holding, netstate.Changes) error) (all netstate.Changes, err error) {
 	if id != "" && c.View().Sandbox(id) == nil {
 		if !c.UnderWay(id) && c.View().Sandbox(id) == nil { // Keep ran after the sandbox was deleted
@@ -158,7 +163,8 @@ func (c *Core) compare(ctx context.Context, id string, deep bool, found func(Sco
 	return all, err
 }
 
-// subject names the sandbox with the given ID for messages. It returns "cluster" if there is no such sandbox.
+// subject returns a description of the sandbox with the given ID, for use in log and repair messages. It returns
+// "cluster" if there is no such sandbox.
 func (c *Core) subject(id string) string {
 	if sb := c.View().Sandbox(id); sb != nil {
 		return OfSandbox(sb).Subject
@@ -166,7 +172,8 @@ func (c *Core) subject(id string) string {
 	return "cluster"
 }
 
-// restore rewrites the monitored tables that differ in the kernel, for the sandbox id, or for the host if id is empty.
+// restore rewrites the rule sets that [Core.Keep] monitors in one namespace, if the kernel no longer matches them. The
+// id parameter is a sandbox ID, or empty for the host.
 func (c *Core) restore(ctx context.Context, id string) error {
 	var later []func(context.Context) error
 	_, err := c.compare(ctx, id, true, func(s Scope, held holding, changes netstate.Changes) error {
@@ -221,8 +228,8 @@ func (c *Core) RepairKept(ctx context.Context, r *Repair) (err error) {
 	return err
 }
 
-// pollKept periodically checks the tables written by Keep and queues the restoration of deleted ones, until ctx is
-// done. It polls because notifications would need a socket in each namespace.
+// pollKept periodically checks the rule sets written by [Core.Keep], and queues a repair for any that were deleted. It
+// runs until ctx is done. It polls because notifications would need a socket in each namespace.
 func (c *Core) pollKept(ctx context.Context) {
 	for pause := comparePause; ; {
 		select {
@@ -240,9 +247,9 @@ func (c *Core) pollKept(ctx context.Context) {
 	}
 }
 
-// pollPause returns how long to wait before the next check of the monitored tables. The pause grows with the duration of
-// the last check (elapsed), to limit CPU use. The duration is capped at compareCost per namespace checked. On a busy
-// host most of it is scheduling delay, which is no reason to postpone repairs.
+// pollPause returns how long to wait before the next check of the rule sets written by [Core.Keep]. To limit CPU use,
+// the pause grows with the duration of the last check (elapsed). At most compareCost per namespace counts towards that
+// duration. On a busy host, a slow check is mostly due to scheduling delay, which should not postpone repairs.
 func pollPause(namespaces int, elapsed time.Duration) time.Duration {
 	return min(max(comparePause, compareShare*min(elapsed, time.Duration(namespaces)*compareCost)), lastPause)
 }

@@ -9,9 +9,9 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// byHostAccess changes the sender of the traced packet if the host sends it to a network with host access. Host access
-// lets the host reach a network's containers through a dedicated sandbox, so the trace continues with that sandbox as
-// the sender.
+// byHostAccess handles a traced packet that the host sends to a network with host access enabled. The host reaches such
+// a network through a dedicated sandbox, so byHostAccess makes that sandbox the packet's sender for the rest of the
+// trace.
 func (w *walk) byHostAccess(to string) {
 	i := slices.IndexFunc(w.records.Sandboxes, func(sb *cnm.Sandbox) bool { return sb.Access.Kind == cnm.AccessHost })
 	if w.from != placeHost || to == placeHost || i < 0 {

@@ -65,8 +65,8 @@ func acceptedBesideDocker(c survey.Chain) bool {
 	return c.Name == "FORWARD" && c.Beside("DOCKER-USER") && c.Beside("DOCKER") && !c.Beside("ufw-before-forward") && !c.Beside("ufw6-before-forward")
 }
 
-// behindUplink returns the container that has the packet's destination address on a bridge created by its runtime, such
-// as docker0, or nil if there is none.
+// behindUplink returns the container that has the packet's destination address on a container runtime's own bridge,
+// such as docker0. It returns nil if there is no such container.
 func (w *walk) behindUplink() *cnm.Sandbox {
 	for _, sb := range w.records.Sandboxes {
 		if slices.Contains(sb.Runtime.Uplink.Addresses(), w.destination) && len(w.members[sb.ID]) > 0 {
@@ -76,10 +76,11 @@ func (w *walk) behindUplink() *cnm.Sandbox {
 	return nil
 }
 
-// permittedAtUplink reports whether policies allow the packet to enter a container through a bridge that the
-// container's runtime created, such as docker0. If that bridge serves only for external access, like Docker's gateway
-// bridge, the policies of all the container's networks apply. On any bridge, a packet for a published service must also
-// pass the policies of the service's network.
+// permittedAtUplink reports whether policies allow the packet to enter a container through a container runtime's own
+// bridge, such as docker0. Two sets of policies can apply:
+//   - Those of all the container's networks, if the bridge only provides external access, as Docker's gateway bridge
+//     does.
+//   - Those of the service's network, if the packet is for a published service.
 func (w *walk) permittedAtUplink(from sender) bool {
 	sb := w.behindUplink()
 	if sb == nil {

@@ -10,7 +10,7 @@ type metric struct {
 	help   string
 }
 
-// histogramKind marks a metric as a histogram, for which package prometheus has no ValueType.
+// histogramKind marks a metric as a histogram. Package prometheus defines no ValueType for histograms.
 const histogramKind prometheus.ValueType = 0
 
 const (

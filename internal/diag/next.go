@@ -14,7 +14,7 @@ const (
 	askAgain = "retry: the container may have moved"
 )
 
-// drop records that the packet is dropped, with next as the advice to the user.
+// drop adds a trace step at which the packet is dropped. The "next" parameter is advice on what the user should do.
 func (w *walk) drop(where, what, rule, next string) {
 	w.step(where, what, rule, drop)
 	w.next = next
@@ -63,7 +63,8 @@ func addBackend(network, service string) string {
 const doctorThere = "run on that host, and apply the fix that it prints: dnet doctor"
 
 // relayedAdvice sanitizes a suggested command that came from another host, since the user may paste it into a shell. It
-// accepts only a few dnet commands, with every word safely quoted, and replaces anything else with generic advice.
+// accepts only the dnet subcommands "policy create", "why", "doctor" and "setup docker", with every argument safely
+// quoted. It replaces anything else with generic advice.
 func relayedAdvice(next string) string {
 	const word = `([\pL\pN_.,:/@+=-]|'[^'\\]*'|\\['\\])+`
 	harmless := regexp.MustCompile(`^([a-z ,]+: )?dnet (policy create|why|doctor|setup docker)( ` + word + `)*( # [\w /-]+)?$`)

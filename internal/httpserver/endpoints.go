@@ -12,7 +12,7 @@ import (
 // selection is an endpoint filter from a query. An empty ID matches any network or sandbox.
 type selection struct{ networkID, sandboxID string }
 
-// selects resolves the network and container filters in the request's query to IDs. The second result is true if the
+// selects resolves the network and container filters in the request's query to IDs. The "none" result is true if the
 // named network or container does not exist, in which case no endpoint matches.
 func (s *Server) selects(r *request) (wanted selection, none bool, err error) {
 	if key := r.query.Get("network"); key != "" {

@@ -51,8 +51,8 @@ type applier struct {
 	space *openNamespace
 	// steps are the netlink requests queued for the next datagram.
 	steps []step
-	// marksOnly is true if all queued steps merely set the attributes or the alias (our ownership mark) of newly
-	// created links. Sysctls may then be written before the queued steps are sent.
+	// marksOnly is true if the queued netlink requests only finish setting up new links, by setting their attributes or
+	// their alias (our ownership mark). Sysctls may then be written without sending those requests first.
 	marksOnly bool
 	// known caches links by namespace and name, as they will be once the queued steps have run.
 	known map[netstate.Peer]rtnl.Link
@@ -181,7 +181,8 @@ func (a *applier) add(s step, isMark bool) {
 	a.steps = append(a.steps, s)
 }
 
-// flush sends the queued steps and returns the first error that is not tolerated.
+// flush sends the queued netlink requests and returns the first error. It ignores an error if the request's "tolerate"
+// function accepts it.
 func (a *applier) flush() error {
 	steps := a.steps
 	a.steps, a.marksOnly = nil, false
@@ -263,15 +264,15 @@ func (a *applier) wasThere(s *openNamespace, name string) (bool, error) {
 	return known && !ours, nil
 }
 
-// hasIPv6 reports whether the namespace has any IPv6 sysctls. A link's own sysctls cannot show that, because they
-// disappear with the link.
+// hasIPv6 reports whether the namespace supports IPv6, by reading a namespace-wide IPv6 sysctl. A per-link sysctl would
+// not do, because it is also missing when its link is gone.
 func (s *openNamespace) hasIPv6() bool {
 	_, err := s.sysctls.Read("net/ipv6/conf/all/forwarding")
 	return !errors.Is(err, cnm.NotFound)
 }
 
-// writeSysctl writes a setting, and logs a warning if it affects more than our own
-// links.
+// writeSysctl writes a sysctl. It logs setting.Warning, if there is one, when the write changes the value. Such
+// warnings are for sysctls that affect more than our own links.
 func (h *host) writeSysctl(ctx context.Context, s *openNamespace, setting netstate.Sysctl) error {
 	if setting.Warning == "" {
 		write := func() error { return s.sysctls.Write(setting.Key, setting.Value) }
@@ -287,8 +288,8 @@ func (h *host) writeSysctl(ctx context.Context, s *openNamespace, setting netsta
 	if err != nil || before == setting.Value {
 		return err
 	}
-	// Skip the warning in a user namespace. All links there serve containers, so the sysctl cannot affect other
-	// programs' links.
+	// In a user namespace, do not warn that the sysctl was changed. All links there serve containers, so the sysctl
+	// cannot affect other programs' links.
 	if err := s.sysctls.Write(setting.Key, setting.Value); err != nil || process.InUserNamespace() {
 		return err
 	}

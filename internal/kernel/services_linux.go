@@ -20,7 +20,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// within runs do on a thread in the named namespace, and wraps any error with op.
+// within runs the callback on a thread in the named namespace. It prefixes any error with the operation name, op.
 func (c container) within(op, namespace string, do func() error) error {
 	s, err := c.h.space(namespace)
 	if err != nil {
@@ -84,8 +84,8 @@ func (c container) Forget(ctx context.Context, namespace string, d Departed) err
 	}))
 }
 
-// resetConnections makes the namespace answer the next segment of each selected TCP connection with an RST. It searches
-// an IP family only if the "families" parameter has an address of that family.
+// resetConnections makes the namespace answer the next segment of each selected TCP connection with an RST. The
+// "families" parameter limits the reset to IPv4, IPv6 or both: only the IP versions of its addresses matter.
 func (h *host) resetConnections(ctx context.Context, namespace string, families []netip.Addr, selected conntrack.Selector) error {
 	s, err := h.space(namespace)
 	if err != nil {
@@ -160,7 +160,8 @@ func forgetFlows(ctx context.Context, gone []netip.Addr) error {
 	return errors.Join(err, connections.Close())
 }
 
-// Balanced implements Container. It reads from nftables the service VIPs that have exactly one backend.
+// Balanced implements Container. It returns the service VIPs that have exactly one backend, according to the
+// namespace's nftables rules.
 func (c container) Balanced(_ context.Context, namespace string) (out map[netip.Addr]netip.Addr, err error) {
 	err = c.within("read services", namespace, func() (err error) {
 		out, err = nft.Balance{Table: balanceTable}.Single()

@@ -53,7 +53,8 @@ func changesInbound(c netstate.Change) bool {
 	return ok && i.Kind == netstate.Inbound
 }
 
-// followShared updates the transit tables and our accept rules in Docker's chains after firewall changes.
+// followShared runs after firewall changes, and updates the rules that are derived from our other rules. These are our
+// accept rules in Docker's chains, and the transit tables, which limit forwarding to container traffic.
 func (f *firewall) followShared(ctx context.Context, changes netstate.Changes) error {
 	if slices.ContainsFunc(changes, changesInbound) {
 		f.syncDockerOrWarn(ctx)
@@ -98,8 +99,9 @@ func (f *firewall) syncDockerOrWarn(ctx context.Context) {
 	}
 }
 
-// Polling intervals for two changes that send no event: the IPv6 forwarding sysctl going from 2 to 1, and changes to
-// iptables-legacy rules.
+// Polling intervals for two changes that the kernel sends no event for. One is a change to iptables-legacy rules. The
+// other is a program setting the IPv6 forwarding sysctl to 1 after we have set it to 2 (forwarding for containers
+// only).
 const (
 	// pollShared is the short polling interval. It applies while iptables-legacy is in use, and while IPv6 forwarding
 	// is enabled for containers only (sysctl value 2).
@@ -112,8 +114,8 @@ const (
 	pollSharedIdle = 20 * time.Second
 )
 
-// watchShared calls notify after any change that may require updating the transit tables or our accept rules in
-// Docker's chains.
+// watchShared calls notify whenever our accept rules in Docker's chains or the transit tables may need an update. The
+// transit tables are the nftables tables that limit forwarding to container traffic.
 func (f *firewall) watchShared(ctx context.Context, notify func()) error {
 	concerns := func(m nftevents.Message) bool {
 		deletes := m.Kind == unix.NFT_MSG_DELTABLE || m.Kind == unix.NFT_MSG_DELRULE || m.Kind == unix.NFT_MSG_DELSETELEM

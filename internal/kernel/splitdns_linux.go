@@ -27,7 +27,8 @@ func (h *host) SplitDNS(ctx context.Context, link string, server netip.Addr, dom
 	return resolved.Route(ctx, resolved.Link{Namespace: h.Namespaces().HostPath(), Index: found.Index, Server: server, Domains: domains})
 }
 
-// WatchSplitDNS implements Host. It calls the callback lost when systemd-resolved needs the SplitDNS settings again.
+// WatchSplitDNS implements Host. It calls the callback whenever systemd-resolved may have lost the settings made by
+// SplitDNS, for example after a restart.
 func (h *host) WatchSplitDNS(lost func()) (stop func(), err error) {
 	return resolved.Watch(h.ctx, lost)
 }

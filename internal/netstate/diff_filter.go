@@ -2,8 +2,8 @@ package netstate
 
 import "slices"
 
-// deleteRestricted deletes the unwanted bridge ports that have policies or an Isolate rule. It runs before the firewall
-// changes, which would otherwise leave their containers open to every source until the ports are deleted.
+// deleteRestricted deletes the unwanted bridge ports that have policies or an Isolate rule. These ports must be deleted
+// before their firewall rules are removed. Otherwise their containers would briefly be open to every source.
 func (d *differ) deleteRestricted() {
 	restricted := make(map[string]bool)
 	for _, key := range d.from.intents.keys {

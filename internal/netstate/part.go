@@ -11,9 +11,12 @@ import (
 // has in one network namespace. It describes either desired or observed state.
 type Part struct {
 	// Owner is the owner tag, which says whose state this is: "network/<id>", "endpoint/<id>", "sandbox/<id>", or
-	// "parent/<link>" for a parent shared by several networks. It is written to the kernel to mark our objects. It is
-	// empty only in observed parts, for other programs' objects, which are never changed or removed. Owners that start
-	// with Unmarked are ours too.
+	// "parent/<link>" for a parent link shared by several networks. The tag is written to the kernel to mark our
+	// objects.
+	//
+	// Two more values occur only in state observed in the kernel. An empty Owner stands for other programs' objects,
+	// which are never changed or removed. An Owner with the prefix [Unmarked] stands for a link of ours that has no tag
+	// yet.
 	Owner string `json:"owner"`
 	// Namespace is the path of the namespace's file; empty means the host.
 	Namespace string     `json:"namespace,omitempty"`
@@ -22,7 +25,7 @@ type Part struct {
 	Routes    []Route    `json:"routes,omitempty"`
 	Neighbors []Neighbor `json:"neighbors,omitempty"`
 	Forwards  []Forward  `json:"forwards,omitempty"`
-	// Channels are the IPsec channels. Only ChannelOwner has them.
+	// Channels are the IPsec channels to other hosts. They appear only in a Part whose Owner is [ChannelOwner].
 	Channels []Channel `json:"channels,omitempty"`
 	// KeepForwards is true while the other hosts' endpoints are not known yet. Diff then does not remove this owner's
 	// existing state for remote containers: FDB entries, neighbours, IPsec channels, and the firewall rules (Admit,
@@ -30,13 +33,13 @@ type Part struct {
 	KeepForwards bool     `json:"keepForwards,omitempty"`
 	Limits       []Limit  `json:"limits,omitempty"`
 	Sysctls      []Sysctl `json:"sysctls,omitempty"`
-	// FastPaths are computed from the links and firewall rules by [FastPaths], and come in separate Parts. Only the
-	// host's namespace has them.
+	// FastPaths lists the links whose established traffic may bypass the bridge and the firewall. The function
+	// [FastPaths] derives this list and returns it in separate Parts, all for the host's namespace.
 	FastPaths []FastPath `json:"fastPaths,omitempty"`
 	// Intents are the firewall rules, in backend-independent form. Only the host's namespace has them.
 	Intents []Intent `json:"intents,omitempty"`
-	// Tables are rule sets and configurations that are written as a whole. They never appear in observed state;
-	// kernel.Host.Compare checks them on request.
+	// Tables holds state that is always written as a whole, such as load-balancing rules or a WireGuard configuration.
+	// The field is empty in state observed in the kernel. Use kernel.Host.Compare to check the tables.
 	Tables []Table `json:"-"`
 }
 
@@ -89,10 +92,12 @@ const (
 	// VXLAN carries Ethernet frames to other hosts in UDP (RFC 7348). Learning is disabled: frames follow Forward
 	// entries, and are dropped if none matches.
 	VXLAN Kind = "vxlan"
-	// WireGuard carries encrypted IP packets to other hosts; an Encryption table configures its peers. On a kernel
-	// without WireGuard, dnet-wireguard implements it. Its UDP socket is always in the host's namespace.
+	// WireGuard is a link that carries encrypted IP packets to other hosts. An [Encryption] table configures its peers.
+	// The link's UDP socket is always in the host's namespace. On a kernel without WireGuard, the program
+	// dnet-wireguard implements the link.
 	WireGuard Kind = "wireguard"
-	// IFB is a link that queues what another link receives, for a Limit.
+	// IFB is an intermediate functional block link. It queues the packets that another link receives, so that a [Limit]
+	// can shape incoming traffic.
 	IFB Kind = "ifb"
 	// Adopted is a link that another program created on the host under the name in Link.Source. It is moved into the
 	// container and renamed, and is moved back when the endpoint that uses it is deleted.
@@ -116,8 +121,8 @@ type Link struct {
 	Kind Kind   `json:"kind"`
 	// MAC is the link's address. If it is zero, the kernel chooses one.
 	MAC MAC `json:"mac,omitzero"`
-	// MTU is in bytes. Zero means DefaultMTU, the Parent's MTU for a link with a Parent, or no change for a link that
-	// another program created.
+	// MTU is the link's MTU in bytes. Zero normally means DefaultMTU. With zero, a link that has a Parent instead gets
+	// the parent's MTU, and a link that another program created keeps its current MTU.
 	MTU int `json:"mtu,omitempty"`
 	// Isolated keeps a bridge port from reaching other isolated ports. The port can reach only the bridge itself and
 	// ports that are not isolated.
@@ -125,15 +130,15 @@ type Link struct {
 	// Hairpin lets the bridge send frames back out of the port that they arrived on. With br_netfilter, a container
 	// needs that to reach its own published port.
 	Hairpin bool `json:"hairpin,omitempty"`
-	// NoIPv6 stops the kernel from giving the link its own IPv6 address, and so from sending IPv6 packets on it. That
-	// matters on large bridges, where each such packet is flooded to all ports. It is ignored for Existing links.
+	// NoIPv6 stops the kernel from giving the link an IPv6 address, so the kernel sends no IPv6 packets of its own on
+	// the link. A large bridge would flood each such packet to all ports. NoIPv6 is ignored for links of kind Existing.
 	NoIPv6 bool `json:"noIPv6,omitempty"`
 	// Master is the bridge this link is a port of, in the same namespace.
 	Master string `json:"master,omitempty"`
 	// Peer is the other end of a Veth, set at the creating end only.
 	Peer Peer `json:"peer,omitzero"`
-	// Parent is the host link under a Macvlan, IPvlan or VLAN, whichever namespace this link is in. Deleting the parent
-	// deletes this link.
+	// Parent names the underlying link of a Macvlan, IPvlan or VLAN. The parent is always in the host's namespace, even
+	// if this link is in a container. Deleting the parent deletes this link.
 	Parent string `json:"parent,omitempty"`
 	// Mode is the mode of a Macvlan or IPvlan, such as ModeBridge or ModeL2.
 	Mode Mode `json:"mode,omitempty"`
@@ -157,8 +162,8 @@ type Link struct {
 	Handover bool `json:"handover,omitempty"`
 	// Down is true if the link was observed in the kernel and is down. It is never set in a desired state.
 	Down bool `json:"down,omitempty"`
-	// Drift names the attributes that another program has changed on a link observed in the kernel. It covers only the
-	// attributes that have no field in Link because we always set them to a fixed value.
+	// Drift is set only on a link observed in the kernel. We set some link attributes to fixed values, and those have
+	// no field in Link. Drift names any of them that another program has changed.
 	Drift string `json:"drift,omitempty"`
 }
 
@@ -189,7 +194,8 @@ const (
 	ModeL3S Mode = "l3s"
 )
 
-// Load describes the child links that a parent link must support. The zero Load means none.
+// Load describes the macvlan or ipvlan links that are to be created on a parent link. The zero Load means that there
+// are no such links.
 type Load struct {
 	// Kind is Macvlan or IPvlan; a parent cannot have children of both kinds.
 	Kind Kind `json:"kind,omitempty"`
@@ -256,8 +262,8 @@ type Route struct {
 // (RFC 1918) and fd00::/8 (RFC 4193).
 const shortestSubnet = 8
 
-// IsDefault reports whether the route is the default route or a large part of one. VPNs add 0.0.0.0/1 and 128.0.0.0/1,
-// which together override 0.0.0.0/0.
+// IsDefault reports whether the route acts as a default route, that is, whether its prefix is shorter than /8. This
+// includes 0.0.0.0/1 and 128.0.0.0/1, which VPNs add to override 0.0.0.0/0.
 func (r Route) IsDefault() bool { return r.Destination.Bits() < shortestSubnet }
 
 // Neighbor is a permanent entry of the host's neighbour (ARP, NDP) table.
@@ -267,9 +273,9 @@ type Neighbor struct {
 	MAC  MAC        `json:"mac"`
 }
 
-// Forward is an FDB entry that sends frames for MAC to another host, through a VXLAN link that is a bridge port. With
-// the zero MAC it is a flood entry: the host is one of those that receive broadcast, multicast and unknown unicast
-// frames.
+// Forward is an FDB entry of a VXLAN link that is a bridge port. It sends the frames for one MAC address to another
+// host. An entry with the zero MAC address instead sends that host a copy of all broadcast, multicast and unknown
+// unicast frames.
 type Forward struct {
 	Link string     `json:"link"`
 	MAC  MAC        `json:"mac"`
@@ -279,8 +285,9 @@ type Forward struct {
 // Limit bounds how fast a link sends, or how fast it receives.
 type Limit struct {
 	Link string `json:"link"`
-	// Through, if set, makes this a limit on receiving. It names a dedicated IFB link in the same namespace, where
-	// incoming packets are queued. Otherwise the limit applies to what Link sends.
+	// Through selects the direction of the rate limit. If Through is empty, the limit applies to the packets that Link
+	// sends. Otherwise the limit applies to the packets that Link receives, and Through names the dedicated IFB link
+	// that queues them. The IFB link is in the same namespace as Link.
 	Through string `json:"through,omitempty"`
 	// Rate is the maximum rate in bits per second. It must be a multiple of 8, and at least LeastRate.
 	Rate uint64 `json:"rate"`
@@ -327,7 +334,7 @@ const (
 // policy. If the value later becomes 1, we know that another program needs forwarding.
 const ForwardingForContainers = "2"
 
-// ServiceSlots returns the allowed sizes of a service's load-balancing table, in slots and in ascending order. Each
-// slot holds a backend, and a hash of the client's port selects the slot. Only a few sizes are allowed, because each
-// size needs its own firewall rule. A service has a single slot if each client always uses the same backend.
+// ServiceSlots returns the allowed numbers of slots in a service's load-balancing table, in ascending order. Each slot
+// holds a backend, and a hash of the client's port selects the slot. A service has a single slot if each client always
+// uses the same backend. The choice of sizes is limited because each size needs its own firewall rule.
 func ServiceSlots() []int { return []int{1, 16, 128, 2048} }

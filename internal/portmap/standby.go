@@ -14,8 +14,8 @@ import (
 // ready for use. A nil one keeps nothing.
 type Standby struct {
 	mu sync.Mutex // guards the fields below
-	// budget is the connection limit shared by the old and the new Mapper, since proxies that are handed over keep
-	// using it.
+	// budget is the proxies' connection limit. The old and the new Mapper must share it, because a proxy keeps its
+	// budget when the new Mapper takes it over.
 	budget *proxy.Budget
 	// parked holds the running proxies that an old Mapper has released and a new one has not taken over yet. It is nil
 	// except during Hold.
@@ -29,8 +29,9 @@ type proxyKey struct {
 	address  netip.AddrPort
 }
 
-// UseStandby makes the mapper hand its proxies to s instead of closing them while [Standby.Hold] is in effect, and take
-// over the proxies that an earlier mapper left there. Call it before the first reservation.
+// UseStandby lets the mapper exchange running proxies with other mappers through s. The mapper takes over the proxies
+// that an earlier mapper left in s. While [Standby.Hold] is in effect, it also leaves its own proxies in s instead of
+// closing them. Call UseStandby before reserving any port.
 func (m *Mapper) UseStandby(s *Standby) {
 	if s == nil {
 		return
@@ -41,8 +42,8 @@ func (m *Mapper) UseStandby(s *Standby) {
 	m.standby, m.budget = s, s.budget
 }
 
-// Hold keeps the proxies of released reservations running until the returned function is called. That function closes
-// the proxies that no mapper has taken over by then.
+// Hold keeps a host port's proxy running when a Mapper releases the port. This lasts until the returned function is
+// called. That function closes the proxies that no other Mapper has taken over by then.
 func (s *Standby) Hold() (release func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

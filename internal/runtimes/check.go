@@ -11,8 +11,10 @@ import (
 )
 
 // declareCheck configures a service's health check from a container's labels. It runs before the container's endpoints
-// become backends, so that a new backend gets no connections until it has been checked. Endpoints that are already
-// backends are skipped. If several containers declare different checks, the container that started last therefore wins.
+// become backends, so that a new backend gets no connections until it has been checked.
+//
+// A container that is already a backend does not set the check again. If several containers declare different checks,
+// the service ends up with the check of the container that started last.
 func (f *follower) declareCheck(ctx context.Context, s service, members []*cnm.Endpoint) error {
 	if s.check == "" {
 		return nil

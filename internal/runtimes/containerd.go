@@ -25,17 +25,18 @@ const (
 	longestCNIID = 2*76 + 1
 	// nerdctlPrefix is the prefix of nerdctl's internal labels, and nerdctlIDLength the length of its container IDs.
 	nerdctlPrefix, nerdctlIDLength = "nerdctl/", 64
-	// labelsReported is the value of a CNI endpoint's label cnm.LabelRuntimeLabels. The endpoint gets this label only
-	// once its container's labels have been read from containerd.
+	// labelsReported marks a CNI endpoint whose container's labels have been read from containerd. It is stored in the
+	// endpoint's labels under the key cnm.LabelRuntimeLabels.
 	labelsReported = "reported"
 )
 
-// Containerd is a client of containerd. Unlike Docker and podman, containerd answers while it starts a container, so the labels are
-// known before the container has a link.
+// Containerd is a client of containerd's API. Unlike Docker and podman, containerd answers queries about a container
+// that it is still starting. A container's labels can therefore be read before the container is connected to a network.
 type Containerd struct {
 	// Socket is the path of containerd's API socket.
 	Socket string
-	// DistrustImages is true if no policy may grant a container access because of a label inherited from its image.
+	// DistrustImages stops policies from granting access on the basis of labels that a container inherited from its
+	// image.
 	DistrustImages bool
 }
 

@@ -14,7 +14,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// wantContainers returns an error that lists a Compose project's missing containers, because apply does not create them.
+// wantContainers returns an error if any of a Compose project's containers do not exist. The error lists them. The
+// check is needed because "dnet apply" does not create containers.
 func wantContainers(ctx context.Context, c *client.Client, project declaration.Declared) error {
 	there, err := c.Sandboxes(ctx, client.SandboxFilter{})
 	if err != nil {

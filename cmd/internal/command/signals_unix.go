@@ -7,8 +7,8 @@ import (
 	"syscall"
 )
 
-// programSignals returns two lists of signals. dnet must forward the signals in the first list to its child process. It
-// must ignore the signals in the second list, because the terminal already sends them to the child.
+// programSignals returns the signals that dnet handles while it runs a child process. dnet must forward those in passOn
+// to the child. It must ignore those in the "here" result, because the terminal already sends them to the child.
 func programSignals(atTerminal bool) (passOn, here []os.Signal) {
 	passOn = []os.Signal{syscall.SIGTERM, syscall.SIGHUP, syscall.SIGUSR1, syscall.SIGUSR2}
 	keys := []os.Signal{syscall.SIGINT, syscall.SIGQUIT}

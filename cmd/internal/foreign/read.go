@@ -29,7 +29,7 @@ const (
 
 const ipamDHCP = "dhcp"
 
-// Networks holds imported networks in the form of a declaration.
+// Networks holds imported network definitions, converted to the format that "dnet apply" reads.
 type Networks struct {
 	ByName map[string]httpapi.DeclaredNetwork
 	// Places maps each network's name to the input that it came from.

@@ -14,7 +14,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// marker tags the files and lines that setup writes, where the format allows comments.
+// marker is a comment that identifies the files and lines that this package writes. It is omitted from file formats
+// that have no comments.
 const marker = "# dnet setup"
 
 // Plan lists the file changes that configure a host, or that undo the configuration. It has no changes if the host is

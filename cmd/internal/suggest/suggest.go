@@ -130,7 +130,8 @@ func (b *builder) selects(end httpapi.FlowEnd, network string) bool {
 }
 
 // home returns the network in which to put a container's egress policy. The container is given as one end of a flow.
-// The result is "" if the user's label selector matches the container in none of this host's networks.
+// The network must exist on this host, and the user's label selector must match the container in that network. If there
+// is no such network, home returns "".
 func (b *builder) home(end httpapi.FlowEnd) string {
 	for _, network := range append([]string{end.Network}, end.SelectedIn...) {
 		if b.selects(end, network) {

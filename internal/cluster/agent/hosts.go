@@ -12,7 +12,7 @@ import (
 	"github.com/docker/libnetwork/internal/util/intervals"
 )
 
-// probe probes the other hosts until ctx is done.
+// probe periodically checks which of the other hosts are reachable, and records the results. It runs until ctx is done.
 func (a *Agent) probe(ctx context.Context) {
 	defer a.monitor.Close()
 	for {
@@ -41,8 +41,8 @@ func (a *Agent) hasClients(networkID string) bool {
 	return a.options.ServesDNS || len(a.core.View().EndpointsOf(networkID)) > 0
 }
 
-// kindHandshakes is the kind of queued work that checks WireGuard handshakes. The check is queued so that a link that
-// hangs cannot delay the probes.
+// kindHandshakes identifies the work queue task that checks WireGuard handshakes. The check runs in the queue so that a
+// hung WireGuard link cannot delay the liveness probes of other hosts.
 const kindHandshakes = "WireGuard handshakes"
 
 // handleHandshakes registers the queue handler for kindHandshakes, if the binary was built with WireGuard support.
@@ -100,8 +100,10 @@ func (a *Agent) lost(n *cnm.Network, node string) bool {
 	return a.monitor.Lost(liveness.Path{Node: node, Encrypted: a.options.Drivers.PlanOf(n).Encrypted})
 }
 
-// Fences reports whether this host blocks another host, given by ID, from a network. This host sets such a block when
-// it reuses an address before the other host has acknowledged that the address's previous endpoint is gone.
+// Fences reports whether this host blocks another host from a network. The node parameter is the other host's ID.
+//
+// Hosts acknowledge the deletion of an endpoint before its address is reused. If this host reuses an address without
+// another host's acknowledgement, it blocks that host.
 func (a *Agent) Fences(networkID, node string) bool { return a.claims.Fences(networkID, node) }
 
 // Peer is another host's record, with its reachability from this host.

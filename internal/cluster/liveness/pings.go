@@ -13,9 +13,11 @@ import (
 // PingInterval is the pause between two calls of Ping.
 const PingInterval = 2 * time.Second
 
-// Ping checks the hosts that do not support liveness probes: those that run the release at commit bd2ecaa, and all hosts
-// in a cluster without tunnels. Such a host is down if its heartbeat is overdue and it does not answer a ping sent from
-// the given network namespace. Ping reports whether any host has gone down or come up.
+// Ping uses ICMP echo to check the hosts whose heartbeats are overdue, and reports whether any host has gone down or
+// come up. A host counts as down if it does not answer a ping sent from the given network namespace.
+//
+// Ping is the fallback for hosts that do not support our liveness probes. Those are all hosts in a cluster without
+// tunnels, and hosts that run the old release built from commit bd2ecaa.
 func (m *Monitor) Ping(ctx context.Context, namespace string, overdue []cluster.Host) (changed bool) {
 	hosts := slices.DeleteFunc(overdue, func(h cluster.Host) bool { return !h.Address.IsValid() })
 	var requests []echo.Request

@@ -85,8 +85,8 @@ func Admissions(ctx context.Context, store cnm.Store) (map[string]Admission, err
 // Admit stores an admission record, with the given host name, for the host that owns the certificate. It refuses the
 // host if its ID or address collides with an existing record.
 //
-// Pass begins as true if the host is starting a new cluster store. A colliding record can then only come from a backup,
-// so Admit replaces that record instead of refusing the host.
+// The "begins" parameter is true if the host is starting a new cluster store. A colliding record can then only come
+// from a backup, so Admit replaces that record instead of refusing the host.
 func Admit(ctx context.Context, store cnm.Store, certificate []byte, name string, begins bool) error {
 	return admitAmong(ctx, store, certificate, name, begins, 0)
 }
@@ -119,9 +119,12 @@ func Move(ctx context.Context, store cnm.Store, certificate *x509.Certificate, n
 	})
 }
 
-// writeAdmission stores an admission record for the host that owns the certificate. It first passes the new record and
-// each existing record to the meet callback. If the callback returns true, the existing record is deleted. The "most"
-// parameter is the maximum number of hosts, and is checked only if the host has no record yet.
+// writeAdmission stores an admission record for the host that owns the certificate.
+//
+// The "meet" callback resolves conflicts. It is called with the new record and each existing record in turn. It returns
+// true to delete the existing record, or an error to refuse the host.
+//
+// The "most" parameter is the maximum number of hosts. The limit applies only to a host that has no record yet.
 func writeAdmission(ctx context.Context, store cnm.Store, certificate *x509.Certificate, name string, most int, meet func(own, other *Admission) (replaced bool, err error)) error {
 	own, err := admissionOf(certificate, name)
 	if err != nil {
@@ -231,8 +234,9 @@ func serveProof(n Network, address netip.Addr) (proof string, stop func(), err e
 	return proof, func() { _ = listener.Close() }, nil
 }
 
-// verifyAddress checks that a joining host owns the address it claims: either the request comes from that address, or
-// the host serves its proof there.
+// verifyAddress checks that a joining host owns the IP address that it claims. The check passes if the join request
+// comes from that address. Otherwise verifyAddress connects to the address, and expects to read the random string given
+// in the request (k.Proof).
 func (d *JoinServer) verifyAddress(ctx context.Context, from string, k *joinRequest) error {
 	if source, err := netip.ParseAddrPort(from); err == nil && source.Addr().Unmap() == k.Address {
 		return nil

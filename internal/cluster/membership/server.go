@@ -35,8 +35,8 @@ const (
 	longestName = 255
 )
 
-// URL paths of the join server. New hosts use joinPath. Hosts that have joined use the others to renew a certificate,
-// fetch the CA key, and check whether they are a clone.
+// URL paths of the join server. New hosts use joinPath. Hosts that have joined use renewPath to renew a certificate,
+// and keyPath to fetch the CA key. They use probePath to ask whether another machine is running with their identity.
 const (
 	joinPath  = "/join"
 	renewPath = "/renew"
@@ -53,8 +53,8 @@ type joinRequest struct {
 	ID      string     `json:"id"`
 	Name    string     `json:"name"`
 	Address netip.Addr `json:"address"`
-	// Proof is the random string that the host serves at Address. It is checked if the request comes from a different
-	// address.
+	// Proof is a random string that proves that the joining host owns Address. If the request's source address differs
+	// from Address, the server connects to Address and expects to read this string.
 	Proof string `json:"proof,omitempty"`
 	// Request is a certificate signing request in PEM form.
 	Request []byte `json:"request"`
@@ -63,8 +63,8 @@ type joinRequest struct {
 	Roles bool `json:"roles,omitempty"`
 	// NAT is true if the host wants to join even if other hosts cannot connect to its Address, as behind NAT.
 	NAT bool `json:"nat,omitempty"`
-	// Reads is the highest version of shared records that the host can read. Release 52b1347 and earlier ones do not
-	// send it.
+	// Reads is the highest format version of cluster store records that the joining host can read. Releases up to and
+	// including commit 52b1347 omit this field.
 	Reads int `json:"reads,omitempty"`
 }
 
@@ -84,7 +84,8 @@ type joinReply struct {
 	Certificate []byte           `json:"certificate"`
 	Stores      []netip.AddrPort `json:"stores"`
 	Worker      bool             `json:"worker,omitempty"`
-	// StandIn is the placeholder address in the certificate of a host that accepts no inbound connections.
+	// StandIn is set if the joining host accepts no inbound connections. It is a placeholder IP address, which the
+	// host's certificate contains instead of a real one.
 	StandIn netip.Addr `json:"stand_in,omitzero"`
 }
 
@@ -104,11 +105,12 @@ type credentialsReply struct {
 
 // JoinServer admits hosts to the cluster and renews their certificates. It is safe for concurrent use.
 type JoinServer struct {
-	// Tunnel reports whether the host with the given ID answers on its WireGuard link. The clone check uses it. A nil
-	// Tunnel behaves as if it returned false. Set it before using the server.
+	// Tunnel reports whether the host with the given ID answers on its WireGuard link. The server calls it to detect
+	// two machines that run with the same identity. If Tunnel is nil, no host counts as answering there. Set this field
+	// before using the server.
 	Tunnel func(ctx context.Context, id string) bool
-	// Enforced returns an error unless all etcd members enforce the worker role. If it is nil, workers are refused. Set
-	// it before using the server.
+	// Enforced returns an error unless all etcd members enforce the access restrictions for worker hosts. If Enforced
+	// is nil, no host may join as a worker. Set this field before using the server.
 	Enforced func(context.Context) error
 	// Traverses returns an error unless all hosts support NAT traversal. If the function is nil, hosts that accept no
 	// inbound connections are refused.
@@ -232,8 +234,8 @@ func certified(r *http.Request) bool {
 	return len(r.TLS.PeerCertificates) > 0 && (r.URL.Path == renewPath && r.Method == http.MethodPost || ca.Current(r.TLS.PeerCertificates[0], time.Now()))
 }
 
-// serveMember serves the requests that need a host certificate of the cluster: certificate renewal, the CA key, and the
-// check for a clone.
+// serveMember serves the requests that only hosts with a cluster certificate may make. Such a host can renew its
+// certificate, fetch the CA key, or ask whether another machine is running with its identity.
 func (d *JoinServer) serveMember(w http.ResponseWriter, r *http.Request) {
 	if !certified(r) {
 		writeError(w, cnm.E("", cnm.Forbidden, errors.New("only hosts of the cluster get an answer")))
@@ -407,9 +409,9 @@ func (c *boundedConn) Close() error {
 	return c.Conn.Close()
 }
 
-// moved returns the new address of a host whose IP address has changed, which is the source address of the host's
-// request. It returns an error if another etcd member has that address, because a certificate for the address would let
-// the host impersonate that member.
+// moved returns a host's new IP address after an address change. The new address is the source address of the host's
+// request (from). moved returns an error if another etcd member has that address, because a certificate for the address
+// would let the host impersonate that member.
 func (d *JoinServer) moved(owner ca.Host, from string) (netip.Addr, error) {
 	at, err := netip.ParseAddrPort(from)
 	if err != nil {

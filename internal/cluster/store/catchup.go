@@ -13,17 +13,19 @@ import (
 	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
-// A freed address is reused once all hosts with containers in its network have acknowledged the release. Nobody waits
-// for a host without containers there, so that host's copy of the store may still show the address's previous endpoint.
+// A freed IP address is reused only after all hosts with containers in its network have acknowledged the release. A
+// host without containers in that network does not have to acknowledge. Its copy of the cluster store may therefore
+// still show the address's previous endpoint.
+//
 // Before such a host starts its first container in the network, it takes two steps. It marks the new endpoint as
-// starting, so that later releases wait for its acknowledgement. It then reads all earlier releases.
+// starting, so that later releases wait for the host's acknowledgement. It then reads all earlier releases.
 
 // catchUpTime is how long an operation waits for the local copy of the cluster store to become current.
 const catchUpTime = 10 * time.Second
 
-// startingMAC returns the placeholder MAC address that marks an endpoint in the cluster store as a starting container.
-// Hosts of every release count any record with a MAC address as a container. They add no forwarding entry for a starting
-// container, because its record has no tunnel address.
+// startingMAC returns a placeholder MAC address. In the cluster store, it marks an endpoint whose container is
+// starting. Other hosts, whichever software version they run, count any endpoint with a MAC address as a container.
+// They add no forwarding entry for the marked endpoint, because its record has no tunnel address.
 func startingMAC() netstate.MAC { return netstate.MAC{0x02} }
 
 // Awaited reports whether other hosts wait for this host's acknowledgement before they reuse an address in a network.
@@ -37,8 +39,8 @@ func (t *Table) Awaited(networkID string) bool {
 	})
 }
 
-// Listed reports whether the local copy of the cluster store, even if out of date, has a container of this host in a
-// network, running or not.
+// Listed reports whether this host has a container in a network, running or not. It consults only the local copy of the
+// cluster store, which may be out of date.
 func (t *Table) Listed(networkID string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -70,9 +72,11 @@ func (t *Table) hasOwn(networkID string, match func(id string, p *cluster.Place)
 	return false
 }
 
-// MarkStarting flags an existing endpoint's record in the store as a starting container, so that other hosts wait for
-// this host before they reuse an address. The caller must call release once the join is committed or has failed, even
-// if MarkStarting returns an error.
+// MarkStarting records in the cluster store that an existing endpoint's container is starting. Other hosts then wait
+// for this host's acknowledgement before they reuse an address in the network.
+//
+// The caller must call the returned function once the endpoint has joined its sandbox or has failed to, even if
+// MarkStarting returns an error.
 func (t *Table) MarkStarting(ctx context.Context, ep *cnm.Endpoint) (release func(), err error) {
 	key := placeKey(ep.NetworkID, ep.ID)
 	if release = t.hold(key); t.Offline() {
@@ -96,17 +100,20 @@ func (t *Table) MarkStarting(ctx context.Context, ep *cnm.Endpoint) (release fun
 	return release, err
 }
 
-// CatchUp waits until this host's copy of the cluster store includes a network's earlier address releases. Those
-// releases did not wait for this host's acknowledgement. CatchUp fails with cnm.Unavailable if there is no quorum, and
-// with cnm.Timeout if the store answers but its changes do not arrive.
+// CatchUp waits until this host's copy of the cluster store shows all addresses that have been released in a network so
+// far. The copy can lag, because other hosts do not wait for a host that has no containers in the network.
+//
+// CatchUp fails with cnm.Unavailable if there is no quorum, and with cnm.Timeout if the store answers but its changes
+// do not arrive.
 func (t *Table) CatchUp(ctx context.Context, networkID string) error {
 	starting := func(id string, p *cluster.Place) bool {
 		return p.MAC == startingMAC() && t.claimed[placeKey(networkID, id)] > 0
 	}
 	return t.awaitView(ctx, func() (bool, error) {
-		// The watch delivers changes in order. If it has delivered the record that MarkStarting wrote, it has also delivered
-		// all earlier address releases. Test for that record first, because the fallback of comparing release counters may
-		// never succeed while containers keep stopping.
+		// First look for the record that MarkStarting wrote. The store's watch delivers changes in order, so once that
+		// record has arrived, all earlier address releases have arrived too. The code below instead compares the cached
+		// release counters with the stored ones. That is only a fallback, because the counters may never match while
+		// containers keep stopping.
 		if t.hasOwn(networkID, starting) {
 			return true, nil
 		}
@@ -142,8 +149,8 @@ func (t *Table) CountRelease(ctx context.Context, networkID string) (Release, er
 	})
 }
 
-// Counted reports whether the store still has the counter of address releases that r refers to. A host's counters are
-// deleted when it is removed.
+// Counted reports whether the cluster store still has the counter of address releases for host r.Node in network
+// r.NetworkID. A host's counters are deleted when the host is removed from the cluster.
 func (t *Table) Counted(ctx context.Context, r Release) (counted bool, err error) {
 	err = t.store.View(ctx, func(tx cnm.Tx) error {
 		value, err := get(tx, releasedKey(r.NetworkID, r.Node))

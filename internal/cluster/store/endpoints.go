@@ -62,7 +62,8 @@ func getPlace(tx cnm.Tx, key string) (*storedPlace, error) {
 	return &storedPlace{*p, key, value}, nil
 }
 
-// edit applies change to the record and writes it back, preserving unknown fields.
+// edit calls the "change" callback to modify the endpoint record, and writes the result to the store. It preserves JSON
+// fields that this release does not know.
 func (s *storedPlace) edit(tx cnm.Tx, change func(*cluster.Place)) error {
 	is := s.Place
 	change(&is)
@@ -218,8 +219,8 @@ func (t *Table) Rename(ctx context.Context, u *undo.Stack, networkID, id, from, 
 	return release, nil
 }
 
-// rename sets the name in an endpoint record. For a service it also sets the first DNS name, since other hosts check
-// that the two match.
+// rename sets the name in an endpoint record. For a service it also sets the first DNS name, because other hosts
+// require a service's first DNS name to equal its name.
 func rename(p *cluster.Place, name string) {
 	if p.Name = name; p.Service && len(p.Names) > 0 {
 		p.Names = append([]string{name}, p.Names[1:]...)
@@ -244,8 +245,9 @@ func (t *Table) ReleaseEndpoints(ctx context.Context, gone []*cnm.Endpoint) {
 	}
 }
 
-// remove deletes endpoints from the store, except those that another host has taken over. The same commit increments
-// this host's counter of address releases, which other hosts acknowledge.
+// remove deletes endpoints from the cluster store, except those that another host has taken over. When it deletes this
+// host's endpoints from an overlay network, the same transaction increments this host's counter of address releases.
+// Other hosts then acknowledge the counter's new value.
 func (t *Table) remove(ctx context.Context, gone map[string]*cluster.Place) error {
 	byNetwork := make(map[string][]string)
 	for _, key := range slices.Sorted(maps.Keys(gone)) {
@@ -275,8 +277,8 @@ func (t *Table) remove(ctx context.Context, gone map[string]*cluster.Place) erro
 	return nil
 }
 
-// removePlace deletes an endpoint record and its name claim, unless the record now belongs to a different host than
-// had.Node.
+// removePlace deletes an endpoint's record and the reservation of its name. The "had" parameter is the record as the
+// caller last saw it. If the endpoint has since moved to another host, removePlace deletes nothing.
 func removePlace(tx cnm.Tx, key string, had *cluster.Place) (removed bool, err error) {
 	value, err := get(tx, key)
 	if err != nil {

@@ -69,8 +69,8 @@ func (t *Table) ReleaseNetwork(ctx context.Context, n *cnm.Network) error {
 			return err
 		}
 		if len(own) <= endpointsPerCommit {
-			// Delete leftover acknowledgements. A host leaves them behind if its daemon was down when its last
-			// container ended.
+			// Delete the network's remaining acknowledgements of address releases. A host leaves such records behind if
+			// its daemon was down when its last container ended.
 			if err := t.deleteAll(ctx, keyReceipt+n.ID+"/", ""); err != nil {
 				t.log.Info("acknowledgements for a deleted network stay in the store", "network", n.Name, "error", err)
 			}
@@ -82,8 +82,9 @@ func (t *Table) ReleaseNetwork(ctx context.Context, n *cnm.Network) error {
 	}
 }
 
-// onlyOwn returns the records of this host's endpoints in a network, and of all host access endpoints, by key. If the
-// network has any other endpoints, it returns an error that names their hosts.
+// onlyOwn returns the endpoint records that may be deleted together with a network, by store key. These are this host's
+// endpoints, and the endpoints through which any host accesses the network (host access). If the network has other
+// endpoints, onlyOwn returns an error that names their hosts.
 func (t *Table) onlyOwn(tx cnm.Tx, n *cnm.Network) (map[string]*cluster.Place, error) {
 	entries, err := tx.List(keyPlace + n.ID + "/")
 	if err != nil {

@@ -51,8 +51,8 @@ func (w watched) View(ctx context.Context, fn func(cnm.Tx) error) error {
 	return w.note(ctx, w.Store.View(cnm.Optimistic(ctx), fn))
 }
 
-// Update runs a transaction, and records an outage if the store is unavailable. It fails at once while this host waits
-// for room in a full cluster.
+// Update runs a transaction, and records an outage if the store is unavailable. It fails at once if this host is
+// waiting to enter a cluster that already has its maximum number of hosts (see [Table.AwaitRoom]).
 func (w watched) Update(ctx context.Context, fn func(cnm.Tx) error) error {
 	if refusal := w.t.refusal.Load(); refusal != nil {
 		return *refusal

@@ -27,19 +27,19 @@ const (
 
 // view is this host's cache of all hosts' endpoints.
 type view struct {
-	// places has the endpoints by network ID, then endpoint ID. It is nil until they are read from the store or from
-	// disk.
+	// places holds the endpoint records, keyed by network ID and then by endpoint ID. It is nil until the records have
+	// been read from the cluster store or from disk.
 	places map[string]map[string]*cluster.Place
-	// sides holds all endpoints again, split by network into this host's and the other hosts'. Copying one subset is
-	// cheaper than filtering all endpoints.
+	// sides is a second index of the endpoints. For each network it has two maps: one of this host's endpoints, and one
+	// of the other hosts'. Copying one of these maps is cheaper than filtering all endpoints.
 	sides map[side]map[string]*cluster.Place
 	// holders indexes the endpoints by network and address. Two endpoints can share an address while it moves between
 	// them.
 	holders map[located][]*cluster.Place
 	// keys maps each endpoint to its store key.
 	keys map[*cluster.Place]string
-	// containers counts the endpoints that have a MAC address, and backends the service backends. Both are by network
-	// ID, then host ID.
+	// The containers map counts the endpoints that have a MAC address. The backends map counts the endpoints that are
+	// service backends. Both are keyed by network ID and then by host ID.
 	containers, backends map[string]map[string]int
 	// publishers counts the endpoints that publish a service's ports, by network ID.
 	publishers map[string]int
@@ -53,12 +53,13 @@ type view struct {
 	// savedWhole is true once the table's copy on disk is complete, including its format version. The mutex Table.saving
 	// guards this field.
 	savedWhole bool
-	// dropped is nonzero while the table's copy on disk is deleted because the disk is full. It holds the time of the last
-	// failed save. Meanwhile the dirty map holds all entries. The mutex Table.saving guards this field.
+	// dropped is the time at which saving the table last failed because the disk was full. It is zero unless the
+	// table's copy on disk is currently deleted for that reason. While there is no copy, all entries are kept as
+	// unsaved (in the "dirty" field). The mutex Table.saving guards this field.
 	dropped time.Time
 	// dirty has the entries that are not saved to disk yet, by key. A nil value means a deletion.
 	dirty map[string][]byte
-	// onDisk has the keys that were loaded from disk and not yet compared with the store.
+	// onDisk is the set of keys that were loaded from disk and have not yet been compared with the cluster store.
 	onDisk map[string]bool
 }
 
@@ -77,8 +78,8 @@ func newView() view {
 	}
 }
 
-// count is the JSON form of a counter of address releases (keyReleased). The records at keyView and keyTaken reuse this
-// type to store only a schema version.
+// count is the stored JSON form of a host's counter of address releases. The local records at keyView and keyTaken also
+// have this form, but use only its Schema field.
 type count struct {
 	Schema int   `json:"schema"`
 	Count  int64 `json:"count,omitempty"`
@@ -100,8 +101,8 @@ func (t *Table) Live() bool {
 	return t.placesLive && t.hostsLive
 }
 
-// Places implements cluster.Table. It returns the other hosts' endpoints in a network by ID, or nil if they are not
-// known yet.
+// Places implements cluster.Table. It returns the other hosts' endpoints in a network, keyed by endpoint ID. It returns
+// nil if those endpoints are not known yet.
 func (t *Table) Places(networkID string) map[string]*cluster.Place {
 	return t.placesOf(networkID, false)
 }
@@ -160,9 +161,9 @@ func (t *Table) Known() (total int) {
 	return total
 }
 
-// remember removes stale entries of the table's saved copy, by adding deletions to the first batch of a watch. It adds
-// one deletion for each key that was loaded from disk but is no longer in the cluster store. Later batches are returned
-// unchanged. The caller holds mu.
+// remember returns a batch of changes from a watch of the cluster store, extended to remove stale cache entries. If the
+// batch is the watch's first, remember appends a deletion for each key that was loaded from disk but is no longer in
+// the cluster store. Later batches are returned unchanged. The caller holds mu.
 func (t *Table) remember(prefix string, first bool, changes []cnm.StoreChange) []cnm.StoreChange {
 	if first {
 		for _, c := range changes {
@@ -180,9 +181,9 @@ func (t *Table) remember(prefix string, first bool, changes []cnm.StoreChange) [
 
 // update collects the effects of a batch of endpoint changes on the table.
 type update struct {
-	// dirty collects the entries to save to disk.
+	// dirty holds the changed endpoint records that must be saved to disk, by store key.
 	dirty map[string][]byte
-	// touched has the IDs of the networks whose endpoint changes must be passed on to the core.
+	// touched is the set of IDs of networks with endpoint changes that the rest of the engine must be told about.
 	touched map[string]bool
 	changed bool
 }
@@ -206,7 +207,8 @@ func (t *Table) note(first bool, changes []cnm.StoreChange) {
 	}
 }
 
-// announce notifies the agent and the table's own loops of an update.
+// announce passes a batch of endpoint changes on to the rest of the engine. It also wakes the goroutines that save the
+// table to disk and sync it with the cluster store.
 func (t *Table) announce(u *update) {
 	for id := range u.touched {
 		t.local.EndpointsChanged(id)
@@ -250,7 +252,7 @@ func splitPlaceKey(key string) (networkID, id string) {
 	return networkID, id
 }
 
-// placeAt returns the endpoint that is in effect for a key; nil if there is none. The caller holds mu.
+// placeAt returns the cached endpoint record for a store key, or nil if there is none. The caller holds mu.
 func (t *Table) placeAt(key string) *cluster.Place {
 	networkID, id := splitPlaceKey(key)
 	return t.places[networkID][id]
@@ -294,7 +296,8 @@ func add(counts map[string]int, key string, delta int) {
 	}
 }
 
-// tally adds delta to each of the view's counters that includes p. It does nothing if p is nil.
+// tally updates the view's endpoint counters when endpoint p is added (delta 1) or removed (delta -1). It does nothing
+// if p is nil.
 func (v *view) tally(networkID string, p *cluster.Place, delta int) {
 	if p == nil {
 		return
@@ -360,7 +363,8 @@ func (t *Table) setPlace(networkID, id string, p *cluster.Place) {
 	}
 }
 
-// Load restores the hosts and endpoints from the copy saved on disk, if there is one. It queues no work for the agent.
+// Load restores the cached host and endpoint records from the copy saved on disk, if there is one. It only fills the
+// cache, and queues no background work.
 func (t *Table) Load(ctx context.Context) error {
 	if t.disk == nil {
 		return nil

@@ -42,8 +42,8 @@ func (u *Underlay) readSegments(ctx context.Context) (out []netip.Prefix, err er
 	return out[:min(len(out), cluster.MaxSubnets)], err
 }
 
-// FollowSubnets periodically rereads this host's routed private subnets and the subnets of its Ethernet links, and
-// stores changes in its own record, until ctx is done.
+// FollowSubnets keeps two lists in this host's record up to date: the private subnets that the host has routes to, and
+// the subnets of its Ethernet links. It polls until ctx is done.
 func (u *Underlay) FollowSubnets(ctx context.Context) {
 	for {
 		select {

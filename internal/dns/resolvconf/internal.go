@@ -12,8 +12,9 @@ import (
 // External is an upstream name server of the embedded resolver.
 type External struct {
 	Addr netip.Addr
-	// Host is true if the server must be queried from the host's network namespace: it is on the host's loopback or on
-	// one of its interfaces, or it uses an IP version that the container lacks.
+	// Host is true if the server must be queried from the host's network namespace. That applies to a server on the
+	// host's loopback or on one of the host's interfaces. It also applies if the container lacks the server's IP
+	// version.
 	Host bool
 	// Fallback is true if a query may be retried from the host's namespace when the container cannot reach the server.
 	// It is set only if the server comes from the host's resolv.conf and the Host field is false.
@@ -42,8 +43,8 @@ type Outside struct {
 type Container struct {
 	// IPv4 and IPv6 say which address families the container has in its networks.
 	IPv4, IPv6 bool
-	// Local reports whether an address belongs to the host, whose firewall may block containers. If Local is nil, no
-	// address is treated as the host's.
+	// Local reports whether an address belongs to the host. A name server at such an address is queried from the host's
+	// namespace, because the host's firewall may block containers. If Local is nil, no address counts as the host's.
 	Local func(netip.Addr) bool
 	// Ours reports whether a name server in the host's resolv.conf is one that this daemon runs for the host. Such a
 	// server is omitted, because it answers for networks that the container is not on. Ours may be nil.

@@ -100,8 +100,9 @@ func (d *Driver) routed(part netstate.Part, h cnm.IngressTunnel) netstate.Part {
 			if address.Is6() && !h.IPv6 {
 				continue
 			}
-			// Give the route a gateway. By the time the kernel resolves the neighbour, the packet has its original
-			// destination address again, so an on-link route would resolve the wrong address.
+			// Use a route with a gateway. With an on-link route, the kernel would resolve the neighbour from the
+			// packet's destination address. By then the packet has its original destination again, instead of the other
+			// host's tunnel address.
 			hop := nextHop(address)
 			part.Routes = append(part.Routes, netstate.Route{Destination: netip.PrefixFrom(address, address.BitLen()), Gateway: hop, Link: link})
 			part.Neighbors = append(part.Neighbors, netstate.Neighbor{Link: link, IP: hop, MAC: mac})
@@ -111,9 +112,11 @@ func (d *Driver) routed(part netstate.Part, h cnm.IngressTunnel) netstate.Part {
 }
 
 // nextHop returns the gateway to use in a route to another host's tunnel address. For IPv4, the gateway is the tunnel
-// address itself. For IPv6, it is a separate address derived from the tunnel address. Linux refuses an IPv6 gateway
-// that is itself routed through a gateway. With the tunnel address as its own gateway, a second network therefore could
-// not add the same route.
+// address itself.
+//
+// For IPv6, the gateway is a separate address, derived from the tunnel address. Linux refuses an IPv6 gateway that is
+// itself routed through a gateway. If the tunnel address were its own gateway, adding the route again for a second
+// network would therefore fail.
 func nextHop(host netip.Addr) netip.Addr {
 	if host.Is4() {
 		return host

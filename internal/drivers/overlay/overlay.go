@@ -118,9 +118,9 @@ func clusterMTU(path int, channeled bool) int {
 
 func (c host) pathMTU() int { return cmp.Or(c.MTU, netstate.DefaultMTU) }
 
-// encryptedMTU returns the size of the largest packet that still fits the path MTU after WireGuard encryption. The
-// result has a lower bound that leaves containers the IPv6 minimum MTU. If the path MTU is too small for that, the
-// encrypted packets are fragmented.
+// encryptedMTU returns the size of the largest packet that still fits the path MTU after WireGuard encryption. However,
+// the result is never less than the IPv6 minimum MTU plus the VXLAN overhead, so that containers can use IPv6. If the
+// path MTU is too small for that minimum, the encrypted packets are fragmented.
 func (c host) encryptedMTU() int {
 	mtu := c.pathMTU() - c.encryptionOverhead()
 	if c.AlignedMTU {
@@ -136,13 +136,14 @@ func (c host) encryptionOverhead() int {
 	return encrypted4
 }
 
-// encryptingLinkMTU returns the WireGuard link's MTU. Normally this MTU fits the longest frame of an ingress tunnel,
-// even if such a frame exceeds the path MTU. The reason is that Linux can fragment WireGuard's packets, but not VXLAN
-// over IPv6.
+// encryptingLinkMTU returns the WireGuard link's MTU.
 //
-// There is one exception. WireGuard adds padding to a packet whenever the link's MTU leaves room for it. With a large
-// link MTU, the padding could push containers' longest packets over the path MTU. If so, the link gets only the MTU
-// that containers need. The exception never applies with AlignedMTU, because the longest packets then need no padding.
+// Normally the MTU is large enough for the longest frame of an ingress tunnel, even if that frame exceeds the path MTU.
+// Linux can then fragment the WireGuard packet, whereas it cannot fragment VXLAN over IPv6.
+//
+// A large link MTU has a drawback: WireGuard pads packets up to the link's MTU, to a multiple of 16 bytes. If that
+// padding could push containers' longest packets over the path MTU, the link gets only the MTU that containers need.
+// This never happens with AlignedMTU, because the longest packets then need no padding.
 func (c host) encryptingLinkMTU() int {
 	whole := c.encryptedMTU()
 	if !c.AlignedMTU && whole%padding != 0 && c.pathMTU() >= whole+c.encryptionOverhead() {

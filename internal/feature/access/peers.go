@@ -35,8 +35,8 @@ type storedPeer struct {
 	Number  uint16             `json:"number"`
 }
 
-// Load reads the stored peers, and queues the setup of their sandboxes and of host access. Call it after the records
-// are loaded.
+// Load reads the stored WireGuard peers. It queues the setup of the peers' sandboxes, and of the sandbox through which
+// the host accesses container networks. Call it after the engine's records are loaded.
 func (f *Feature) Load(ctx context.Context) {
 	f.Core.Queue.Add(kindHost, "")
 	if peers, err := f.load(ctx); err != nil || len(peers)+len(f.sandboxes(cnm.AccessPeer)) > 0 {
@@ -139,8 +139,8 @@ func (f *Feature) checkPeer(draft cluster.Client, others []storedPeer) error {
 	return cnm.CheckNewName("peer", draft.Name)
 }
 
-// allocate chooses a peer's port, key and tunnel addresses. The addresses are random, so that one laptop can be a peer
-// of several hosts.
+// allocate chooses a WireGuard peer's port, key and tunnel addresses. The addresses are random, so that they are
+// unlikely to collide when one machine is a peer of several hosts.
 func (f *Feature) allocate(ctx context.Context, draft cluster.Client, others []storedPeer) (p storedPeer, err error) {
 	draft.Created = time.Now().UTC().Truncate(time.Millisecond)
 	p = storedPeer{Client: draft, Number: rand.N[uint16](peerNumbers)} //nolint:gosec // it is no secret

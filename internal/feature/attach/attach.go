@@ -31,7 +31,7 @@ type Feature struct {
 	parents chan struct{}
 }
 
-// New returns the feature.
+// New returns a Feature that connects containers to networks on the given host, using the given drivers.
 func New(host sys.Host, claims *identity.Claims, drivers *providers.Set, paths Paths, log *slog.Logger) *Feature {
 	return &Feature{host: host, claims: claims, drivers: drivers, paths: paths, log: log, parents: make(chan struct{}, 1)}
 }
@@ -111,7 +111,8 @@ func (f *Feature) network(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 
 func ofLink(name string) string { return "link/" + name }
 
-// hostLinks returns the names of the host links that belong to this network alone.
+// hostLinks returns the names of the links that network n owns in the host's namespace. It omits links that are shared
+// with other networks.
 func hostLinks(n *cnm.Network, parts []netstate.Part) []string {
 	var names []string
 	for _, p := range parts {
@@ -124,7 +125,8 @@ func hostLinks(n *cnm.Network, parts []netstate.Part) []string {
 	return names
 }
 
-// Load reserves the host link names of the networks that were loaded from the store.
+// Load reserves the names of the links that existing networks have on the host, so that new networks cannot take them.
+// Call it after the networks have been loaded from the store.
 func (f *Feature) Load(v *cnm.View) {
 	var u undo.Stack // never unwound: the claims stay
 	for _, n := range v.Networks() {
@@ -136,8 +138,9 @@ func (f *Feature) Load(v *cnm.View) {
 	}
 }
 
-// sandbox creates the namespace of a new sandbox, bind-mounts a namespace that a runtime has now provided, or schedules
-// the removal of a deleted sandbox's namespace.
+// sandbox updates a sandbox's network namespace after a change to its record. For a new sandbox, it creates the
+// namespace. If a runtime has just provided the namespace, it bind-mounts that namespace. For a deleted sandbox, it
+// schedules the namespace's removal.
 func (f *Feature) sandbox(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change, p cnm.Pair[cnm.Sandbox]) (err error) {
 	namespaces := f.host.Namespaces()
 	switch {
@@ -262,8 +265,8 @@ func (f *Feature) Follow(ctx context.Context, v *cnm.View, c *cnm.Change) {
 	}
 }
 
-// forgetConnections flushes an endpoint's conntrack entries, so that its traffic does not reach the next container with
-// its addresses.
+// forgetConnections flushes an endpoint's conntrack entries. Otherwise its old connections would reach the next
+// container that gets the same IP addresses.
 func (f *Feature) forgetConnections(ep *cnm.Endpoint) {
 	for _, address := range cnm.Addresses(ep) {
 		f.host.Forget(address)

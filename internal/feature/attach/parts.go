@@ -62,7 +62,7 @@ func (f *Feature) sharedTunnels(v *cnm.View) (out []netstate.Part) {
 }
 
 // shared returns the owner tags, such as "parent/LINK", of the kernel state that network n shares with other networks.
-// These are all tags in parts other than n's own tag.
+// It collects the Owner field of each given Part, and omits n's own tag.
 func shared(n *cnm.Network, parts []netstate.Part) map[string]bool {
 	out := make(map[string]bool)
 	for _, part := range parts {
@@ -73,8 +73,8 @@ func shared(n *cnm.Network, parts []netstate.Part) map[string]bool {
 	return out
 }
 
-// ofOthers returns the kernel state that networks outside the change still need, restricted to the given set of owner
-// tags, such as "parent/LINK".
+// ofOthers returns the shared kernel state that is still needed by networks that change c does not touch. It includes
+// only state whose owner tag, such as "parent/LINK", is in the "shared" set.
 func (f *Feature) ofOthers(v *cnm.View, c *cnm.Change, shared map[string]bool) []netstate.Part {
 	if len(shared) == 0 {
 		return nil

@@ -34,17 +34,18 @@ const largestFile = 1 << 20
 
 // containerFiles is the state of a sandbox's hosts file and resolv.conf.
 //
-// A container can make access to these files slow. A change therefore only marks them as out of date, and writes them
-// after its locks are released.
+// A container can make access to these files slow. An operation therefore only marks the files as out of date while it
+// holds its locks, and writes them after releasing the locks.
 type containerFiles struct {
-	// due is true while the files are out of date with respect to the records.
+	// due is true while the sandbox's hosts file and resolv.conf need to be rewritten to match the records.
 	due atomic.Bool
-	// written is set if the change that created the sandbox has already written both the hosts file and resolv.conf. It
-	// points to that change. When that change is committed, the usual rewrite of the files is skipped.
+	// written points to the change that created the sandbox, if that change has already written the hosts file and
+	// resolv.conf. It prevents a second write of those files when the change is committed.
 	written atomic.Pointer[cnm.Change]
 
 	mu sync.Mutex // guards what follows, and is held while the files are written
-	// troubles holds the previous errors, so that a persistent one is logged only once.
+	// troubles holds the errors from the last write of the hosts file and resolv.conf. It is used to log a persistent
+	// error only once.
 	troubles []string
 	// ipv6 is true once the sandbox's namespace is known to have IPv6. It is cached only for namespaces that we
 	// created.
@@ -81,7 +82,7 @@ func (b *sandboxDNS) writeDue(ctx context.Context) {
 	}
 }
 
-// followRecord writes the files from the current records. The caller holds b.mu.
+// followRecord writes the sandbox's hosts file and resolv.conf from the current records. The caller holds b.mu.
 func (b *sandboxDNS) followRecord(ctx context.Context) {
 	v, served := b.f.Core.View(), b.serves()
 	sb := v.Sandbox(b.id)
@@ -297,8 +298,8 @@ func (b *sandboxDNS) writeResolvConf(v *cnm.View, sb *cnm.Sandbox, ipv6, served 
 	return atomicfile.WriteResolved(sb.ResolvConfPath, content, fileMode)
 }
 
-// origin returns the sandbox's resolver configuration before the embedded server is inserted, and the path of the file
-// that it comes from.
+// origin reads the resolv.conf on which the sandbox's own is based, and applies the sandbox's DNS settings to it. The
+// result does not name the embedded DNS server yet. origin also returns the path of the file that it read.
 func (b *sandboxDNS) origin(v *cnm.View, sb *cnm.Sandbox) (source string, file resolvconf.File, err error) {
 	source, read := hostResolvConf, readIfThere
 	if sb.OriginResolvConfPath != "" {
@@ -378,7 +379,8 @@ func readIfThere(path string) ([]byte, error) {
 	return content, err
 }
 
-// readOrigin reads a caller-specified template file. It is an error if the file does not exist.
+// readOrigin reads the file that the caller specified as the basis for a container's resolv.conf. It returns an error if
+// the file does not exist.
 func readOrigin(path string) ([]byte, error) {
 	content, err := atomicfile.ReadLinked(path, largestFile)
 	return content, originError(err)

@@ -20,7 +20,8 @@ type Event struct {
 	Time     time.Time
 	Type     Type
 	Action   Action
-	// ID and Name identify the network or endpoint. For a sandbox, they are its ID and its container's ID.
+	// ID and Name identify the network or endpoint that the event is about. In a sandbox event, ID is the sandbox ID
+	// and Name is the container ID.
 	ID, Name string
 	// Network and NetworkID identify an endpoint's network. SandboxID and Container identify the sandbox that it joined
 	// or left.
@@ -70,12 +71,12 @@ const remembered = 4096
 // Feature emits an event for each committed change, and buffers events for readers. It implements [cnm.Feature].
 type Feature struct{ events *journal.Log[Event] }
 
-// New returns the feature.
+// New returns a Feature with an empty event buffer.
 func New() *Feature {
 	return &Feature{journal.New[Event](remembered, uint64(time.Now().UnixMicro()))}
 }
 
-// Read streams the events whose Sequence is greater than after, until ctx is done or Close is called.
+// Read streams the events that follow the given sequence number. The stream ends when ctx is done or Close is called.
 func (f *Feature) Read(ctx context.Context, after uint64) iter.Seq[Event] {
 	return f.events.Read(ctx, after, func(last uint64) Event {
 		return Event{Sequence: last, Time: time.Now(), Type: Controller, Action: Missed}
@@ -141,8 +142,8 @@ func (f *Feature) sandbox(action Action, sb *cnm.Sandbox) {
 	f.Add(Event{Type: Sandbox, Action: action, ID: sb.ID, Name: sb.ContainerID, SandboxID: sb.ID, Container: sb.ContainerID})
 }
 
-// endpoint emits the events for the change of one endpoint. The map gives the container ID for each sandbox ID that
-// existed before the change, because the change may have deleted the sandbox.
+// endpoint emits the events for a change to one endpoint. The "containers" parameter maps sandbox IDs to container IDs,
+// as they were before the change. It is needed because the change may have deleted the endpoint's sandbox.
 func (f *Feature) endpoint(v *cnm.View, p cnm.Pair[cnm.Endpoint], containers map[string]string) {
 	add := func(action Action, ep *cnm.Endpoint, in bool) {
 		event := Event{Type: Endpoint, Action: action, ID: ep.ID, Name: ep.Name, NetworkID: ep.NetworkID}

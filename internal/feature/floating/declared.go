@@ -26,8 +26,8 @@ func (d *declaration) admits(host string) bool {
 	return !slices.ContainsFunc(d.limits, func(hosts []string) bool { return !slices.Contains(hosts, host) })
 }
 
-// declared returns the services that use each floating address. The second result is false while the other hosts'
-// endpoints in some network are still unknown.
+// declared returns the services that use each floating address. The "complete" result is false if services may be
+// missing, because this host has not yet learned the other hosts' endpoints in some network.
 func declared(v *cnm.View) (all map[netip.Addr]*declaration, complete bool) {
 	all, complete = make(map[netip.Addr]*declaration), true
 	for _, n := range v.Networks() {

@@ -56,7 +56,8 @@ type rotation struct {
 	warned string
 }
 
-// RunRotation replaces the key when it is too old or a host has requested a rotation, until ctx is done.
+// RunRotation replaces this host's WireGuard key whenever the key is too old or any host requests a rotation. It runs
+// until ctx is done.
 func (f *Feature) RunRotation(ctx context.Context, table *store.Table) {
 	r := &f.rotation
 	if r.table = table; r.keys == nil {
@@ -98,7 +99,7 @@ func (r *rotation) notify() {
 	}
 }
 
-// advance takes all steps that are due, and returns how long to wait for the next.
+// advance performs all steps of the key rotation that are due, and returns how long to wait before the next call.
 func (r *rotation) advance(ctx context.Context) time.Duration {
 	for ctx.Err() == nil {
 		waits, err := r.due(ctx)
@@ -127,8 +128,8 @@ func (r *rotation) advance(ctx context.Context) time.Duration {
 	return 0
 }
 
-// reportPending writes the reason why the key rotation is waiting to this host's record in the cluster store, and logs a
-// warning if the wait is long.
+// reportPending publishes why the key rotation is delayed, by updating this host's record in the cluster store. It also
+// logs a warning if the delay is long.
 func (r *rotation) reportPending(ctx context.Context, waits string) {
 	if r.Core.View().Self().RotationWaits != waits {
 		_ = r.Core.SetSelf(ctx, func(self *cnm.Self) { self.RotationWaits = waits }) // on error, the next check tries again

@@ -8,7 +8,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// pool is an allocated subnet. Its addresses are stored as offsets from its lowest one.
+// pool is an allocated subnet. It represents each address as an offset from the subnet's lowest address.
 type pool struct {
 	id      string
 	space   *space

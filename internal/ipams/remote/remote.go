@@ -36,8 +36,8 @@ type IPAM struct {
 	mu    sync.Mutex              // guards the fields below
 	pools map[string]netip.Prefix // by id
 	needs *Needs
-	// activation is the plugin's activation count at the time needs was cached. A different count means that the plugin
-	// has restarted.
+	// activation is how many times the plugin had been activated when its capabilities were cached. If the plugin's
+	// current count differs, the plugin has restarted since then.
 	activation uint64
 }
 
@@ -207,8 +207,9 @@ func (m *IPAM) call(ctx context.Context, name string, request, reply any) error 
 	return p.Call(ctx, method(name), request, reply)
 }
 
-// giveBack calls the plugin method name to release a pool or address that turned out to be unusable. It returns err,
-// which says why it was unusable, combined with any error from the call.
+// giveBack asks the plugin to release a pool or address that turned out to be unusable. The "name" parameter is the
+// plugin method to call, and err says why the pool or address was unusable. giveBack returns err, combined with any
+// error from the call.
 func (m *IPAM) giveBack(ctx context.Context, err error, name string, request any) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), giveBackTime)
 	defer cancel()

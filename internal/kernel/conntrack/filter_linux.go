@@ -98,8 +98,8 @@ func exact(publications []Publication, limit int) []filter {
 	return out
 }
 
-// ends returns filters that match exactly the connections from and to the addresses, which must be of one family. It
-// returns nil for IPv6, or if that takes more than limit filters.
+// ends returns filters that match exactly the connections from and to the addresses, which must be of one IP family. It
+// returns nil for IPv6, or if the number of filters would exceed the given limit.
 func ends(addresses []netip.Addr, limit int) []filter {
 	if addresses[0].Is6() || 2*len(addresses) > limit {
 		return nil

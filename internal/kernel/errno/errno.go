@@ -50,8 +50,8 @@ func Kind(err error) cnm.Kind {
 	return cnm.Internal
 }
 
-// Wrap adds op and an error kind to err, and a hint if privileges, a newer kernel or a writable mount are needed. It
-// returns nil if err is nil.
+// Wrap annotates err with the operation name (op) and an error kind. It also adds a hint if the operation needs more
+// privileges, a newer kernel or a writable mount. It returns nil if err is nil.
 func Wrap(op string, err error) error {
 	if err == nil {
 		return nil

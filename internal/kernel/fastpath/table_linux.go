@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	// mostEntries is the capacity of the member table, whose buckets take 1 MiB. A link that does not fit does not use
-	// the fast path.
+	// mostEntries is the capacity of the BPF map of links and addresses that may use the fast path. The map's buckets
+	// take 1 MiB. If the map has no room for a link, that link's traffic takes the normal path.
 	mostEntries = 1 << 16
 	// mostFlows is the capacity of the UDP flow map, about 1 MiB. When it is full the least recently used flow is
 	// evicted, and its next datagram goes through the bridge and firewall.
@@ -28,7 +28,8 @@ type Table struct {
 	learner, forwarder Program // the forwarder's ID is zero until it is needed
 }
 
-// New creates an empty table and loads both programs. It needs CAP_BPF and CAP_NET_ADMIN outside user namespaces.
+// New creates a Table with empty maps, and loads its two eBPF programs. It needs CAP_BPF and CAP_NET_ADMIN in the
+// initial user namespace.
 func New() (*Table, error) {
 	t := &Table{members: -1, flows: -1, learner: Program{FD: -1}, forwarder: Program{FD: -1}}
 	var err error
@@ -48,8 +49,8 @@ func New() (*Table, error) {
 	return t, nil
 }
 
-// Open opens the table that an earlier process of the same [Version] created, given the ID of its learner program. It
-// needs CAP_SYS_ADMIN.
+// Open opens the fast path's eBPF maps that an earlier process of the same [Version] created. It finds them through
+// learnerID, the ID of that process's program for recording UDP flows (see [Table.Learner]). It needs CAP_SYS_ADMIN.
 func Open(learnerID uint32) (*Table, error) {
 	t := &Table{members: -1, flows: -1, learner: Program{ID: learnerID}, forwarder: Program{FD: -1}}
 	var maps [2]uint32
@@ -81,9 +82,9 @@ func identify(fd int, err error) (Program, error) {
 // Learner returns the program that records UDP flows, for the tc egress of bridge ports.
 func (t *Table) Learner() Program { return t.learner }
 
-// Forwarder returns the program that redirects frames, for the tc ingress of bridge ports. The attached callback must
-// return the ID of the program that is currently attached. Forwarder reuses that program if it uses this table, and
-// otherwise loads a new one.
+// Forwarder returns the eBPF program that redirects frames, to be attached to the tc ingress of bridge ports. The
+// callback must return the ID of the program that is currently attached. Forwarder reuses that program if the program
+// uses this Table's maps, and otherwise loads a new one.
 func (t *Table) Forwarder(attached func() (id uint32, err error)) (Program, error) {
 	if t.forwarder.ID != 0 {
 		return t.forwarder, nil
@@ -150,7 +151,7 @@ func (t *Table) Delete(entries ...Entry) error {
 	return nil
 }
 
-// All returns all entries of the member table, grouped by link index.
+// All returns all entries of the BPF map of links and addresses that may use the fast path, grouped by link index.
 func (t *Table) All() (map[int][]Entry, error) {
 	out := make(map[int][]Entry)
 	var previous []byte

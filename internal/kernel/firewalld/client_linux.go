@@ -26,8 +26,8 @@ type Options struct {
 	Address string
 	// Timeout limits each call. Zero means DefaultTimeout.
 	Timeout time.Duration
-	// Log receives errors that follow a reload or restart, which have no caller to return to. If it is nil, they are
-	// discarded.
+	// Log receives the errors that occur in the background after firewalld reloads or restarts. If Log is nil, those
+	// errors are discarded.
 	Log *slog.Logger
 }
 
@@ -46,7 +46,7 @@ type Client struct {
 	reloaded chan struct{}
 	running  atomic.Bool
 	// echo is set if we have asked firewalld to reload, and therefore expect a Reloaded signal. The field needs no
-	// lock: only Open uses it at first, and afterwards only the goroutine that runs [Client.follow].
+	// lock, because it is used by one goroutine at a time: first by Open, and later by [Client.follow].
 	echo bool
 
 	// turn is a mutex in the form of a channel, so that a context can cancel the wait. It guards the fields below, and
@@ -57,10 +57,12 @@ type Client struct {
 	setupErr error
 }
 
-// Open connects to firewalld and creates the zone and policy if they are missing. That needs one reload of firewalld,
-// after which its runtime configuration is restored. A missing bus or firewalld is not an error: the client then stays
-// idle, permanently if there is no bus. If firewalld refuses or does not answer, Open returns Timeout, Unavailable,
-// Forbidden or Unsupported. ctx applies only to opening.
+// Open connects to firewalld, and creates our zone and policy if they are missing. Creating them requires a reload of
+// firewalld, so Open restores firewalld's runtime configuration afterwards. ctx applies only to this call.
+//
+// If firewalld is not running, Open succeeds and the client is idle until firewalld starts. If there is no D-Bus, Open
+// succeeds and the client stays idle permanently. If firewalld refuses or does not answer, Open returns Timeout,
+// Unavailable, Forbidden or Unsupported.
 func Open(ctx context.Context, options Options) (*Client, error) {
 	c := &Client{
 		timeout:  cmp.Or(options.Timeout, DefaultTimeout),
@@ -87,8 +89,8 @@ func (c *Client) open(ctx context.Context, address string) error {
 	c.conn = conn
 	signals := make(chan *dbus.Signal, 16)
 	conn.Signal(signals)
-	// Subscribe before looking whether firewalld runs, so that no start of it is
-	// missed.
+	// Subscribe to D-Bus signals before checking whether firewalld is running. In the other order, we would miss
+	// firewalld starting between the two steps.
 	if err := c.listen(ctx); err != nil {
 		return err
 	}

@@ -128,7 +128,7 @@ func (c *Client) restoreRuntime(ctx context.Context, before runtime) error {
 	return err
 }
 
-// lost returns the elements of before that are not in after.
+// lost returns the elements that are in the "before" slice but missing from the "after" slice.
 func lost[T any](before, after []T) []T {
 	return slices.DeleteFunc(slices.Clone(before), func(one T) bool {
 		return slices.ContainsFunc(after, func(other T) bool { return reflect.DeepEqual(one, other) })
@@ -142,8 +142,9 @@ func names(setting dbus.Variant) []string {
 	return out
 }
 
-// differing returns the list and boolean settings that differ between the old settings (was) and the current ones (is),
-// with their old values. Other settings, such as the target, cannot change at run time.
+// differing compares old firewalld settings (was) with the current ones (is), and returns the old value of each setting
+// that differs. It considers only lists and booleans. Other settings, such as a zone's target, cannot change at run
+// time.
 func differing(was, is settings) (settings, error) {
 	out, all := make(settings), make(settings)
 	maps.Copy(all, is)

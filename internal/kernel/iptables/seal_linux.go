@@ -12,7 +12,7 @@ import (
 
 // changeDetector detects, without a subprocess, whether another program has changed our tables.
 type changeDetector interface {
-	// broken returns the number of changes by other programs seen so far.
+	// broken returns how many times the detector has seen another program change the tables.
 	broken() int
 	// use tells the detector that we have chains in an IP family, so that it should watch that family's tables.
 	use(family)
@@ -86,8 +86,8 @@ func (s *eventSeal) broken() int {
 
 func (s *eventSeal) use(family) {}
 
-// ours reads the queued events right away, while the PID of our iptables subprocess is still remembered, so that its
-// changes are not mistaken for another program's.
+// ours consumes the nf_tables events that our own iptables subprocess has just caused. They must be read right away,
+// while the subprocess's PID is still remembered. Later they would be mistaken for another program's changes.
 func (s *eventSeal) ours() { s.broken() }
 
 func (s *eventSeal) close() error { return s.socket.Close() }

@@ -46,7 +46,8 @@ func (f *Filter) watchSizes(ctx context.Context, notify, done func()) error {
 	return nil
 }
 
-// changes checks for new changes, and returns the running totals of other programs' changes and of ours.
+// changes checks whether the iptables rules were modified, and returns two running totals. The "seen" result counts
+// modifications by other programs, and the "own" result counts ours.
 func (f *Filter) changes() (seen, own int, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -101,7 +102,8 @@ type tableInfo struct {
 // getInfo is IPT_SO_GET_INFO, and IP6T_SO_GET_INFO.
 const getInfo = 64
 
-// newSizeSeal creates a sizeSeal for the calling thread's namespace.
+// newSizeSeal returns a changeDetector that watches the sizes of the iptables-legacy tables in the calling thread's
+// namespace.
 func newSizeSeal() (changeDetector, error) {
 	s := &sizeSeal{sockets: make(map[bool]int), used: make(map[bool]bool)}
 	for _, six := range []bool{false, true} {

@@ -33,7 +33,8 @@ func (f *Fake) applyIntent(c netstate.Change, intent netstate.Intent) error {
 	return nil
 }
 
-// insertSorted adds an object to a list that is sorted by text, so that Observe need not sort it.
+// insertSorted inserts an object into a list, keeping the list sorted by each object's String result. Observe can then
+// return the list without sorting it.
 func insertSorted[T fmt.Stringer](list []T, object T) []T {
 	i, _ := slices.BinarySearchFunc(list, object.String(), func(o T, text string) int { return strings.Compare(o.String(), text) })
 	return slices.Insert(list, i, object)

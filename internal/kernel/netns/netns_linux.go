@@ -86,7 +86,7 @@ func (n *Namespace) FD() int { return int(n.file.Fd()) }
 // Close closes the descriptor.
 func (n *Namespace) Close() error { return n.file.Close() }
 
-// Do runs fn on a thread in the namespace. That needs CAP_SYS_ADMIN, unless it is this process's own.
+// Do runs fn on a thread in the namespace. It needs CAP_SYS_ADMIN, unless the process is already in that namespace.
 func (n *Namespace) Do(fn func() error) error {
 	return onThread(n.enter, fn)
 }
@@ -135,8 +135,8 @@ func onThread(enter func() (moved bool, err error), fn func() error) error {
 	result := make(chan error, 1)
 	go func() {
 		runtime.LockOSThread()
-		// Other programs see the main thread's namespace as the process's, in /proc/PID. Keep that thread locked while
-		// recursing, which forces the work onto another.
+		// Never move the main thread, because /proc/PID shows its namespace as that of the whole process. If this is
+		// the main thread, keep it locked and call onThread again, which forces the work onto a different thread.
 		if unix.Gettid() == unix.Getpid() {
 			result <- onThread(enter, fn)
 			runtime.UnlockOSThread()
@@ -240,8 +240,8 @@ func mount(source, path string) error {
 	return nil
 }
 
-// Delete unmounts and removes the namespace file at path. A missing path is not an error. Anything but an empty file is
-// left in place, and returns Invalid.
+// Delete unmounts and removes the namespace file at path. A missing path is not an error. If the path is not an empty
+// file after unmounting, Delete leaves it in place and returns Invalid.
 func Delete(path string) error {
 	err := unix.Unmount(path, unix.MNT_DETACH|unix.UMOUNT_NOFOLLOW)
 	// EINVAL means that nothing is mounted, as after a crash between creating the file and mounting.

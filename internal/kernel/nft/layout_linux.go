@@ -16,7 +16,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// guardSuffix ends the names of the guard tables.
+// guardSuffix is the suffix of the names of our anti-spoofing (guard) nftables tables.
 const guardSuffix = "-guard"
 
 // markPrefix starts the name of the empty chain that identifies a table's layout; a hash of the layout follows.
@@ -59,8 +59,8 @@ func (l layout) withCachedMark() layout {
 	return cached
 }
 
-// mark returns the name of an empty chain that identifies the layout: the name contains a hash of it. A table created
-// by another version or with other options lacks that chain, and is recreated.
+// mark returns the name of the empty chain that identifies the table's layout. The name contains a hash of the layout's
+// sets, chains and rules. A table created by another version or with other options lacks that chain, and is recreated.
 func (l layout) mark() string {
 	if l.marked != nil {
 		return l.marked()
@@ -101,8 +101,8 @@ func describe(to io.Writer, e expr.Any) {
 // make queues the creation of the table with its sets and chains. Any existing table of the same name is replaced.
 func (l layout) make(conn *nftables.Conn, sets map[string]*nftables.Set) { l.makeFor(conn, sets, 0) }
 
-// makeFor queues the creation of the table, replacing any existing one. It includes a conditional rule only if the
-// given conditions call for that rule.
+// makeFor queues the creation of the table, replacing any existing one. Some rules are installed only under certain
+// conditions, such as the host having VXLAN tunnels. The parameter n is the set of conditions that currently hold.
 func (l layout) makeFor(conn *nftables.Conn, sets map[string]*nftables.Set, n needs) {
 	conn.AddTable(l.table)
 	conn.DelTable(l.table)
@@ -140,8 +140,9 @@ func (l layout) whole(conn *nftables.Conn, socket *netlink.Conn) (bool, error) {
 	return l.inspect(conn, socket, make(map[chainID]selection))
 }
 
-// inspect reports whether the table exists with all its required chains and rules. For each chain whose rules are
-// conditional, it also records in the "installed" map which of those rules the kernel has.
+// inspect reports whether the table exists with all its required chains and rules. Some chains have optional rules,
+// which are installed only when needed. For each such chain, inspect records in the "installed" map which of those
+// rules the kernel has.
 func (l layout) inspect(conn *nftables.Conn, socket *netlink.Conn, installed map[chainID]selection) (bool, error) {
 	tables, err := conn.ListTablesOfFamily(l.table.Family)
 	if err != nil {

@@ -91,9 +91,9 @@ func example(of ...nftables.SetDatatype) []byte {
 	return userdata.Append(userdata.Append(nil, 0, native(kind)), 1, data)
 }
 
-// verbatim marks a set comment whose remaining bytes are raw user data for the set. The nftables library has no field
-// for a set's user data, so we pass the data as a comment with this prefix. [passthrough] then unwraps the data in the
-// encoded message.
+// verbatim is the prefix of a set comment that carries raw user data instead of text. The nftables library has no field
+// for a set's user data, so we pass the data as a comment. [passthrough] then replaces the comment with the raw data in
+// the encoded netlink message.
 const verbatim = "\x00verbatim"
 
 // unwrapUserData returns the raw user data that we passed to the nftables library disguised as a set comment. It

@@ -10,9 +10,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// zoneStandIn is a placeholder for the conntrack zone key. We need the zone key with a direction attribute, which the
-// nftables library omits for that key but does send for the placeholder. rewriteZone then puts the real key into the
-// encoded message. The replacement is unambiguous, because no valid rule sets the placeholder key.
+// zoneStandIn is a placeholder for the conntrack key NFT_CT_ZONE. Our rules set the zone for one direction only, but
+// the nftables library omits the direction attribute for that key. So the rules are encoded with the placeholder key,
+// for which the library does send the direction. rewriteZone then replaces the placeholder in the encoded message. The
+// replacement is unambiguous, because no valid rule sets the placeholder key.
 const zoneStandIn = expr.CtKeyPROTOSRC
 
 // setOriginalZone returns the expressions for "ct original zone set". The connection's replies stay in the default
@@ -24,7 +25,8 @@ func setOriginalZone(zone uint16) match {
 	}
 }
 
-// rewriteZone replaces zoneStandIn with the real key in a rule that uses [setOriginalZone].
+// rewriteZone patches an encoded rule that uses [setOriginalZone]. It replaces the placeholder conntrack key
+// zoneStandIn with NFT_CT_ZONE.
 func rewriteZone(m *netlink.Message) {
 	attribute := func(kind uint16, value uint32) []byte {
 		const length = unix.SizeofNlAttr + 4

@@ -115,8 +115,8 @@ func (c *Conn) read(conn *net.IPConn, filter Filter) {
 // Received delivers the datagrams that the filter selects.
 func (c *Conn) Received() <-chan Datagram { return c.received }
 
-// Send sends a datagram from a port of this host. It does not wait for room in the socket's buffer, which packets for
-// neighbours that do not answer can fill.
+// Send sends a datagram from the given source port. If the socket's send buffer is full, Send fails instead of
+// blocking. The buffer can fill up with packets that are waiting for unreachable neighbours.
 func (c *Conn) Send(port uint16, to netip.AddrPort, payload []byte) error {
 	packet := make([]byte, headerBytes, headerBytes+len(payload))
 	binary.BigEndian.PutUint16(packet, port)

@@ -27,8 +27,8 @@ const (
 	maxSocketPath = 107
 )
 
-// Serve accepts requests on listener and passes each to the callback set, until ctx is done. It then closes the
-// listener.
+// Serve accepts requests on listener and passes each one to the "set" callback. When ctx is done, Serve closes the
+// listener and returns.
 func Serve(ctx context.Context, listener *net.UnixListener, set func(context.Context, Request) error, log *slog.Logger) {
 	var group sync.WaitGroup
 	defer group.Wait()
@@ -91,8 +91,8 @@ func handleRequest(ctx context.Context, conn *net.UnixConn, set func(context.Con
 	return set(ctx, request)
 }
 
-// Listen creates the socket in a directory that only its owner can enter, so that no other user can connect before the
-// socket's mode is set.
+// Listen creates a Unix socket at path. It first makes the socket's directory private to its owner, so that no other
+// user can connect before the socket's mode is set.
 func Listen(path string) (*net.UnixListener, error) {
 	op := fmt.Sprintf("listen at %q", path)
 	if len(path) > maxSocketPath {

@@ -63,7 +63,8 @@ type Options struct {
 	Route func(client netip.Addr) Dialer
 	// Log receives failures. If it is nil, nothing is logged.
 	Log *slog.Logger
-	// Quota is the container's share of the budget for all clients. Nil gives the proxy its own budget.
+	// Quota is the share of the process's connection limit ([Budget]) that this container's proxies may use. If Quota
+	// is nil, the proxy gets a Budget of its own.
 	Quota *Quota
 	// MaxConnections limits the concurrent TCP connections; 0 means that only the shared Budget limits them.
 	MaxConnections int
@@ -169,7 +170,8 @@ func newBuffer(size int) func() any {
 	return func() any { buffer := make([]byte, size); return &buffer }
 }
 
-// Close stops the proxy, closes its connections and waits for them. It is idempotent and always returns nil.
+// Close stops the proxy, closes its connections and waits for its goroutines to exit. It is idempotent and always
+// returns nil.
 func (p *Proxy) Close() error {
 	p.cancel()
 	p.group.Wait()

@@ -16,8 +16,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/undo"
 )
 
-// Timeouts and backoff for waiting until the daemon has finished work for another plugin call: creating a network whose
-// name it has already reserved, or rolling back an ADD that was killed.
+// Timeouts and retry delays for waiting on the daemon. The daemon may still be busy on behalf of another plugin call:
+// it may be creating the same network, or rolling back an ADD that was killed.
 const (
 	longestCreation = 2 * time.Second
 	longestEnding   = 500 * time.Millisecond
@@ -59,9 +59,11 @@ func (b *backend) add(ctx context.Context) (httpapi.Endpoint, error) {
 	}
 }
 
-// tryAdd retries a failed attachment. The "refused" parameter is the previous attempt's error. Before attaching, tryAdd
-// creates the network if needed, and removes stale state. The "again" result is true if a concurrent change made this
-// attempt fail, so another attempt may succeed. On failure, tryAdd deletes any network that it created.
+// tryAdd makes another attempt to attach the container, after an attempt that failed with the error in the "refused"
+// parameter. It first creates the network if needed, and removes stale state.
+//
+// If this attempt fails too, tryAdd deletes any network that it created. The "again" result is then true if a
+// concurrent change caused the failure, so that a further attempt is worthwhile.
 func (b *backend) tryAdd(ctx context.Context, refused error) (made httpapi.Endpoint, again bool, err error) {
 	id, fresh, release, err := b.network(ctx)
 	if err != nil {

@@ -109,8 +109,8 @@ func (b *backend) repairOnce(ctx context.Context) error {
 		return fail(types.ErrIOFailure, "%s", err)
 	}
 	if program, err := os.Stat("/proc/self/exe"); err == nil {
-		// Repair after an upgrade too: another version of the plugin may derive different kernel state from the same
-		// records.
+		// Append the executable's size and modification time to the boot ID, so that an upgrade also triggers a repair.
+		// Another version of the plugin may derive different kernel state from the same records.
 		boot += fmt.Sprintf(" %d %d", program.Size(), program.ModTime().UnixNano())
 	}
 	marker := filepath.Join(b.conf.execRoot, "boot-"+b.own.ID()[:min(12, len(b.own.ID()))])
@@ -124,8 +124,7 @@ func (b *backend) repairOnce(ctx context.Context) error {
 		err = os.WriteFile(marker, []byte(boot), 0o600) // a partial write only causes another repair
 	}
 	if err != nil {
-		// Only log the error. Without the boot ID the next call repeats the repair, which is no reason to fail this ADD
-		// or DEL.
+		// Do not fail this ADD or DEL. If the boot ID is not saved, the next plugin call merely repeats the repair.
 		slog.Error("record the boot ID", "error", err)
 	}
 	return nil

@@ -82,7 +82,8 @@ func (c *Cluster) Join(ctx context.Context, m Config) (err error) {
 	return c.matchIngress(ctx, m.Ingress)
 }
 
-// matchIngress creates this host's copy of the ingress network, and deletes any copy that no longer matches want.
+// matchIngress makes this host's copy of the swarm's ingress network match the given settings. It deletes an outdated
+// copy and creates a missing one. With nil settings, it only deletes.
 func (c *Cluster) matchIngress(ctx context.Context, want *Ingress) error {
 	for _, n := range c.View.Networks() {
 		if n.Ingress && (want == nil || n.ID != want.ID || n.BalancerIP != want.Address.Addr()) {

@@ -81,9 +81,9 @@ type network struct {
 	holdings map[string]*holding // by owner
 	slots    map[entryID]*slot
 	queue    *queue
-	// silent names a node with which a bulk sync is due, or is empty. It is set when a node's join event was lost, and
-	// only a later push-pull exchange revealed the join. That node's entries may have been lost too. Only nodes without
-	// digest support are recorded here.
+	// silent is the name of a node whose entries this node may have missed, and must fetch in a bulk sync. It is empty
+	// if there is none. It is set when a node's join event was lost, and only a later push-pull exchange revealed the
+	// join. It is never set for a node that supports digest exchanges.
 	silent string
 	// synced is true if all entries have been exchanged with another node since
 	// joining.
@@ -114,8 +114,8 @@ type holding struct {
 	entries map[entryID]*entry
 	// sum is the sum of the entries' checksums.
 	sum uint64
-	// orphaned is the time at which this node noticed that the entries' owner is not a member of the network. It is
-	// zero while the owner is a member.
+	// orphaned is the time at which this node noticed that the node that owns these entries is not a member of the
+	// network. It is zero while the owning node is a member.
 	orphaned time.Time
 }
 
@@ -208,7 +208,8 @@ func (s *state) notify(about subject, from, to *entry) {
 	}
 }
 
-// refreshOwner recomputes the visibility of each entry that the named node owns in a network.
+// refreshOwner re-evaluates which of the named node's entries in a network readers may see, and notifies watchers of
+// any change.
 func (s *state) refreshOwner(n *network, owner string) {
 	if h := n.holdings[owner]; h != nil {
 		for id := range h.entries {
@@ -271,9 +272,10 @@ func (s *state) tidy(n *network) {
 	}
 }
 
-// enqueue queues an entry for gossip. This node's own entries go ahead of those of other nodes. The level parameter is
-// the number of transmissions to count as already made. It is nonzero for an entry found by a digest exchange, which
-// most nodes probably have already.
+// enqueue queues an entry for gossip. This node's own entries go ahead of those of other nodes.
+//
+// The "level" parameter is the number of nodes assumed to have the entry already, so a higher value means fewer
+// transmissions. It is nonzero for an entry found by a digest exchange, because most nodes probably have that entry.
 func (s *state) enqueue(n *network, e *entry, action message.Action, level int, now time.Time) {
 	n.queue.add(&queued{
 		entryID: e.entryID, owner: e.owner, time: e.time, level: level,

@@ -33,12 +33,12 @@ type Level struct {
 	places list.List
 }
 
-// New returns the root of a new tree of connection limits. The argument is the maximum number of connection slots in
-// the whole tree.
+// New returns the root of a new tree of connection limits. The "most" parameter is the maximum number of connection
+// slots in the whole tree.
 func New(most int) *Level { return &Level{lock: new(sync.Mutex), most: most} }
 
-// Below returns a new child level of l. The argument is the child's maximum number of connection slots. If it is 0, the
-// child has no limit of its own, and only its ancestors' limits apply.
+// Below returns a new child level of l. The "most" parameter is the child's maximum number of connection slots. If that
+// is 0, only the limits of the child's ancestors apply.
 func (l *Level) Below(most int) *Level { return &Level{lock: l.lock, parent: l, most: most} }
 
 // Used returns the number of connection slots in use at this level and its descendants.
@@ -214,7 +214,7 @@ func (l *Level) add() {
 	}
 }
 
-// drop counts one slot less at this level and its ancestors.
+// drop decrements the number of used connection slots at this level and its ancestors.
 func (l *Level) drop() {
 	for ; l != nil; l = l.parent {
 		l.used--

@@ -66,8 +66,8 @@ func Open(ctx context.Context, s Setup) (*Plugin, error) {
 func (p *Plugin) open(ctx context.Context) error {
 	s := p.setup
 	config := s.Engine.Inside().Config
-	// Do not assign the result directly to p.store, which is an interface. After an error it would hold a nil pointer,
-	// and would then compare as non-nil.
+	// Do not assign the result directly to p.store, which is an interface. After an error, p.store would be a non-nil
+	// interface that holds a nil pointer.
 	store, err := bolt.Open(filepath.Join(config.DataDir, "leases-"+s.Name+".db"), bolt.Options{})
 	if err != nil {
 		return err

@@ -18,7 +18,8 @@ import (
 )
 
 const (
-	// heartbeatTimeout is the maximum time since a host's last heartbeat for the host to be chosen as an etcd member.
+	// heartbeatTimeout is the maximum age of a host's last heartbeat. A host with an older heartbeat does not count as
+	// alive when etcd members are chosen.
 	heartbeatTimeout = 100 * time.Second
 	// certificateInterval is how often the host checks whether its certificate is due for renewal.
 	certificateInterval = time.Hour
@@ -148,7 +149,8 @@ func (r *reconciler) renew(ctx context.Context) error {
 	}
 	if err := r.dir.Renew(ctx, false); err != nil {
 		if own, readErr := r.dir.Certificate(); readErr == nil && !ca.Current(own, time.Now()) && !errors.Is(err, cnm.Forbidden) {
-			// Nothing works without a valid certificate, so retry in the next round.
+			// The renewal failed and the current certificate is not valid, so this host cannot work in the cluster.
+			// Clear the time of the last check, to retry in the next round.
 			r.certificateChecked = time.Time{}
 		}
 		return err
@@ -180,10 +182,11 @@ func (m *Manager) syncMember(all []members.Member) (*membership.Host, error) {
 	}
 	slices.SortFunc(is.Stores, netip.AddrPort.Compare)
 	slices.SortFunc(peers, netip.Addr.Compare)
-	// Replace the local etcd member in three cases. First, this host was added to or removed from the member list.
-	// Second, its member ID has changed; an old ID of zero does not count, because the cluster's first member learns
-	// its ID only here. Third, the member has not started yet and its peers have changed, because a first start needs
-	// the exact peer list.
+	// Replace the local etcd member if any of these is true:
+	//   - This host was added to or removed from the member list.
+	//   - The member ID has changed from a nonzero value. (The cluster's first member has ID zero until it learns its
+	//     ID here.)
+	//   - The member has not started yet and its peers have changed. A first start needs the exact peer list.
 	replace := is.Member != was.Member || was.MemberID != 0 && is.MemberID != was.MemberID ||
 		is.Member && !started && was.Peers != nil && !slices.Equal(peers, was.Peers)
 	if !replace && is.MemberID == was.MemberID && slices.Equal(is.Stores, was.Stores) {
@@ -253,10 +256,11 @@ func (r *reconciler) candidates(ctx context.Context) (out []members.Host, err er
 			continue
 		}
 		alive := !silent[h.ID]
-		// When choosing new etcd members, check a candidate with a direct TLS handshake if its heartbeats are missing
-		// or the cluster has workers. A host that proves its identity counts as alive. Hosts of older releases always
-		// fail this check. That keeps them from becoming members in a cluster with workers, where they would give the
-		// workers full access.
+		// Check a candidate for etcd membership with a direct TLS handshake, if its heartbeats are missing or the
+		// cluster has worker hosts. The candidate counts as alive if it proves its identity.
+		//
+		// Hosts that run older releases always fail the handshake, so they never become members in a cluster with
+		// workers. That is intended: such a member would give the workers full access to etcd.
 		if choosing && (!alive || workers > 0) && !slices.Contains(voters, h.Address) {
 			alive = r.dir.Answers(ctx, ca.Host{ID: h.ID, Address: h.Address})
 		}

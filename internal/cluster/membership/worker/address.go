@@ -10,7 +10,7 @@ import (
 	"github.com/docker/libnetwork/internal/ipams/shared"
 )
 
-// pool and claim mirror the address pool and address claim records that package ipams/shared stores.
+// These types decode the records that package ipams/shared stores for an address pool and for a claimed address.
 type (
 	pool struct {
 		Instance string       `json:"instance"`

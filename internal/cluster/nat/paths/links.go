@@ -9,8 +9,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// mostAddresses is the maximum number of addresses, and of NAT mappings, that a host publishes. It is also the maximum
-// number of each that this host tries for a peer.
+// mostAddresses is the maximum number of addresses that a host publishes, and the maximum number that this host tries
+// for each peer. The same limits apply separately to NAT mappings.
 const mostAddresses = 8
 
 // links lists this host's interface addresses, with their prefix lengths.
@@ -55,8 +55,8 @@ func (l links) has(address netip.Addr) bool {
 	return slices.ContainsFunc(l, func(p netip.Prefix) bool { return p.Addr() == address })
 }
 
-// usable reports whether a peer could be reached at the given address. It returns false for this host's own addresses,
-// although a peer at another site may use the same address.
+// usable reports whether a peer could be reached at the given address. It returns false for this host's own addresses.
+// A peer at another site may have the same address, but packets sent to it would never leave this host.
 func (l links) usable(address netip.Addr) bool {
 	return address.IsGlobalUnicast() && !address.Is4In6() && address.Zone() == "" && !l.has(address)
 }

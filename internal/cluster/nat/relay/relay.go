@@ -1,9 +1,9 @@
-// Package relay has the code shared by the daemon and dnet-relay: the configuration file, and starting and stopping the
-// program.
+// Package relay has the code shared by the daemon and dnet-relay. It reads and writes dnet-relay's configuration file,
+// and starts and stops that program.
 //
-// On each host, dnet-relay gives every relayed path a loopback address, which WireGuard uses as the peer's endpoint. It
-// passes those packets, still encrypted, to a TURN server (RFC 8656), which is the dnet-relay of a host that others can
-// reach.
+// On each host, dnet-relay gives every relayed path a loopback address, which WireGuard uses as the peer's endpoint.
+// dnet-relay forwards WireGuard's packets, still encrypted, to a TURN server (RFC 8656). The TURN server is another
+// instance of dnet-relay, on a host that accepts inbound connections.
 package relay
 
 import (
@@ -64,7 +64,7 @@ type Config struct {
 
 // Server describes how to connect to a relay server.
 type Server struct {
-	// Name is the IP address in the server's certificate.
+	// Name identifies the server in TLS: it is the IP address that the server's certificate was issued for.
 	Name netip.Addr `json:"name"`
 	// Addresses are the addresses at which to try to reach the server.
 	Addresses []netip.Addr `json:"addresses"`
@@ -116,8 +116,8 @@ func (d Directory) Write(c Config) error {
 	return atomicfile.Write(d.File(), text, 0o600)
 }
 
-// Start starts dnet-relay unless it is already running. If dnet-relay's log already had content before this call, Start
-// also returns the log's first line as an error.
+// Start starts dnet-relay unless it is already running. It also reports any earlier problem that dnet-relay has logged:
+// if the log file is not empty when Start is called, its first line is returned as an error.
 func (d Directory) Start() error {
 	complaint, _ := os.ReadFile(d.log())
 	err := singleton.Start(d.log(), func() (*exec.Cmd, error) {

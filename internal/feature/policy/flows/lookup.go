@@ -13,8 +13,8 @@ import (
 // returns nil if there is nothing to do.
 func (f *Feature) Gate(sandboxID string) resolver.Gate { return f.Egress.Gate(sandboxID, f) }
 
-// GateAt is like [Feature.Gate] for a query to the DNS server on the host, whose sandbox is identified by its source
-// address.
+// GateAt is like [Feature.Gate], but identifies the sandbox by the source address of its DNS query. It is for queries
+// to the DNS server that listens on the host.
 func (f *Feature) GateAt(client netip.Addr) resolver.Gate { return f.Egress.GateAt(client, f) }
 
 // Recording reports whether any flow recording is active. It implements egress.Observer.
@@ -25,9 +25,11 @@ func (f *Feature) Records(sandboxID string) bool {
 	return selects(f.appliedTo(sandboxID), f.Core.View(), sandboxID)
 }
 
-// Observe implements egress.Observer. It remembers a DNS answer's addresses, to name the destinations of later flows. A
-// refused lookup is recorded as a flow, and so is an answer with non-address records, because no connection would show
-// that the container needs that name.
+// Observe implements egress.Observer. It remembers the addresses in a DNS answer, so that later flows to those
+// addresses can be shown with their DNS name.
+//
+// Observe also records two kinds of lookup as flows: refused lookups, and lookups of non-address records such as SRV.
+// No connection follows such a lookup, so nothing else would show that the container needs the name.
 func (f *Feature) Observe(l egress.Lookup) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -45,7 +47,7 @@ func (f *Feature) Observe(l egress.Lookup) {
 	if !l.Refused && (l.Type == "" || !f.Records(l.SandboxID)) {
 		return
 	}
-	// Count the A and AAAA queries for a name as one lookup.
+	// Skip repeated lookups. A and AAAA queries for a name count as the same lookup, because l.Type is empty for both.
 	if f.repeats.has(connection{sender: l.SandboxID, name: l.Name + " " + l.Type, dropped: l.Refused && !l.Audit}, now) {
 		return
 	}

@@ -71,8 +71,8 @@ type ListedAddress struct {
 type PruneRequest struct {
 	// Networks lists all of Docker's networks, including those of other drivers, which may use this IPAM driver.
 	Networks []KeptNetwork
-	// Age is how old, in seconds, a network, endpoint or address must be before it is removed, since Docker may still
-	// be creating a newer one. Zero means one minute.
+	// Age is the minimum age, in seconds, of a network, endpoint or address to be removed. Younger objects are kept,
+	// because Docker may still be creating them. Zero means one minute.
 	Age int
 	// DryRun lists what would be removed, and removes nothing.
 	DryRun bool
