@@ -13,15 +13,18 @@ import (
 	_ "github.com/docker/libnetwork/internal/legacy/dockerd" // run-time support that only Docker Engine needs
 )
 
-// inEngine is true when the library is built into Docker Engine. MAC addresses are then derived from IP addresses,
-// because Docker users rely on that to find containers in switch tables. Also, containers that Docker does not list as
-// active are assumed to have exited along with the previous Docker daemon.
+// inEngine is true when the library is built into Docker Engine. It has two effects:
+//
+//   - MAC addresses are derived from IP addresses, which lets Docker users find containers in switch tables.
+//   - Containers that Docker does not list as active are assumed to have exited with the previous Docker daemon.
 const inEngine = true
 
 // firewall returns the firewall backend to use. It returns the requested backend unchanged if one is given, or if the
 // bridge driver's settings disable iptables. Otherwise it selects iptables, if installed, and removes any rules left by
-// a Docker Engine that used the legacy libnetwork. Docker users need the iptables backend for two reasons: they keep
-// rules in the DOCKER-USER chain, and their hosts' FORWARD chain may drop by default.
+// a Docker Engine that used the legacy libnetwork.
+//
+// iptables is preferred because Docker users keep rules in the DOCKER-USER chain, and because their hosts' FORWARD
+// chain may drop packets by default.
 func firewall(ctx context.Context, asked string, bridge map[string]string) string {
 	if asked != "" || bridge["EnableIPTables"] == "false" {
 		return asked

@@ -18,7 +18,7 @@ type Reach struct {
 	NAT bool `json:"nat,omitempty"`
 	// Translated is true if the host's Address is not assigned to any of its interfaces, as behind 1:1 NAT.
 	Translated bool `json:"translated,omitempty"`
-	// Testing is true while a host that has just joined waits for replies to its UDP pings.
+	// Testing is true while a newly joined host is still waiting for replies to its UDP pings.
 	Testing bool `json:"testing,omitempty"`
 	// Blocked is true if the host's UDP pings to the other hosts got no reply. Its UDP traffic is then assumed to be
 	// blocked.
@@ -33,7 +33,7 @@ type Reach struct {
 	Mappings []Mapping `json:"mappings,omitempty"`
 }
 
-// Mapping is a NAT mapping: the public address and port from which another host saw packets of a local port arrive.
+// Mapping is a NAT mapping from a local port to a public address and port, as observed by another host.
 type Mapping struct {
 	Port   uint16         `json:"port"`
 	Public netip.AddrPort `json:"public"`

@@ -26,8 +26,8 @@ type Change struct {
 	Networks  []Pair[Network]
 	Endpoints []Pair[Endpoint]
 	Sandboxes []Pair[Sandbox]
-	// Self changes the record that describes this host's tunnels; the zero Pair leaves it alone. The commit does not
-	// store that record. A package that needs one of its fields to survive a restart writes the value through Entries.
+	// Self changes the record that describes this host's tunnels. The zero Pair means no change. The record is not
+	// persisted: to keep one of its values across a restart, also add that value to Change.Entries.
 	Self Pair[Self]
 	// Entries are raw key-value pairs that are written to, or deleted from, the local store with the change.
 	Entries []Pair[KeyValue]
@@ -36,7 +36,7 @@ type Change struct {
 	// Cluster, if not nil, replaces the record of the other hosts. It is an observation, so it is never rolled back. The
 	// same holds for the fields Elsewhere, RoutingMeshes, Health and Drained.
 	Cluster *Cluster
-	// Elsewhere updates the lists of other hosts' endpoints, per network.
+	// Elsewhere holds the changes to the records that list other hosts' endpoints. There is one record per network.
 	Elsewhere []Pair[Elsewhere]
 	// RoutingMeshes updates the ports that a Docker Swarm publishes.
 	RoutingMeshes []Pair[RoutingMesh]
@@ -76,7 +76,8 @@ type Change struct {
 	late   []func(context.Context)
 }
 
-// About prefixes err with the entry of Subjects for the record id, if there is one.
+// About prefixes err with c.Subjects[id], the text that names a record in error messages. If there is no such text, it
+// returns err unchanged.
 func (c *Change) About(id string, err error) error {
 	if subject := c.Subjects[id]; subject != "" {
 		return Wrap(subject, err)
@@ -87,7 +88,7 @@ func (c *Change) About(id string, err error) error {
 // Done registers a function to call as soon as the change is committed. The function cannot fail.
 func (c *Change) Done(do func()) { c.done = append(c.done, do) }
 
-// DoDone calls the functions registered with Done, in order.
+// DoDone calls the post-commit callbacks that were registered with [Change.Done], in order.
 func (c *Change) DoDone() {
 	for _, do := range c.done {
 		do()
@@ -98,7 +99,8 @@ func (c *Change) DoDone() {
 // neither. If it fails, the whole change is rolled back.
 func (c *Change) Beside(do func(context.Context) error) { c.beside = append(c.beside, do) }
 
-// DoBeside calls the functions registered with Beside, in order, and stops at the first error.
+// DoBeside calls the callbacks that were registered with [Change.Beside] to run concurrently with the commit. It calls
+// them in order, and stops at the first error.
 func (c *Change) DoBeside(ctx context.Context) error {
 	for _, do := range c.beside {
 		if err := do(ctx); err != nil {
@@ -112,7 +114,8 @@ func (c *Change) DoBeside(ctx context.Context) error {
 // back.
 func (c *Change) Then(do func(context.Context) error) { c.then = append(c.then, do) }
 
-// DoThen calls the functions registered with Then, in order, and stops at the first error.
+// DoThen calls the callbacks that were registered with [Change.Then] to run once the kernel is updated. It calls them
+// in order, and stops at the first error.
 func (c *Change) DoThen(ctx context.Context) error {
 	for _, do := range c.then {
 		if err := do(ctx); err != nil {
@@ -126,7 +129,8 @@ func (c *Change) DoThen(ctx context.Context) error {
 // operation returns.
 func (c *Change) Later(do func(context.Context)) { c.late = append(c.late, do) }
 
-// DoLate calls the functions registered with Later, and clears them so that each runs once.
+// DoLate calls the callbacks that were registered with [Change.Later] to run once the locks are released. It also
+// unregisters them, so that each runs only once.
 func (c *Change) DoLate(ctx context.Context) {
 	late := c.late
 	c.late = nil

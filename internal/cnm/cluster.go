@@ -59,8 +59,9 @@ type Elsewhere struct {
 	NetworkID string
 	// Endpoints holds the other hosts' containers and services, by endpoint ID.
 	Endpoints map[string]*Remote
-	// Down is the set of IDs of the unreachable hosts. Fenced is the set of IDs of the hosts that this host has cut off
-	// from the network. A host is cut off if it missed the deletion of an endpoint whose address has since been reused.
+	// Down is the set of IDs of the unreachable hosts. Fenced is the set of IDs of the hosts whose traffic this host
+	// blocks in the network. A host is blocked if it has not acknowledged an endpoint's deletion, and that endpoint's
+	// address has since been reused.
 	Down, Fenced map[string]bool
 	// Lost holds the IDs of the hosts that have been down for so long that TCP connections to their backends are reset.
 	Lost map[string]bool
@@ -71,12 +72,13 @@ type Elsewhere struct {
 }
 
 // Forwarding records the remote endpoints for which this host's kernel has FDB and neighbour entries in a network. It
-// lags behind [Elsewhere], the latest known endpoints, and is updated in a separate commit, so that a concurrent policy
-// change is computed against the entries that the kernel really has.
+// is updated in a separate commit, after [Elsewhere], which holds the latest known endpoints. The separate record lets
+// a concurrent policy change work from the entries that the kernel really has.
 type Forwarding struct {
 	NetworkID string
 	Endpoints map[string]*Remote
-	// Altered lists the IDs of the endpoints whose forwarding entries may differ from the previous record.
+	// Altered lists the IDs of the endpoints whose FDB or neighbour entries may have changed since the previous version
+	// of this Forwarding record.
 	Altered []string
 	// Hosts is the set of VTEP addresses of the hosts that Endpoints are on.
 	Hosts map[netip.Addr]bool
@@ -108,7 +110,7 @@ func (r *Records) putLearned(c *Change, changes backendChanges) {
 	}
 }
 
-// Learned returns the IDs of the networks for which the change updates the list of other hosts' endpoints.
+// Learned returns the IDs of the networks in c.Elsewhere: the networks whose endpoints on other hosts have changed.
 func (c *Change) Learned() (ids []string) {
 	for _, p := range c.Elsewhere {
 		ids = append(ids, p.one().NetworkID)

@@ -27,9 +27,13 @@ const (
 	OldHosts
 )
 
-// EgressWarnings returns warnings about the egress policy p that need information from outside its network n. They cover
-// allowed names that are in hosts files, destinations in other networks that match no container, and options that older
-// hosts ignore. The containers callback returns the labels of a network's containers on all hosts.
+// EgressWarnings returns the warnings about egress policy p that cannot be derived from its network n alone:
+//
+//   - an allowed DNS name is in the containers' hosts file;
+//   - a destination in another network matches no container;
+//   - hosts that run an older release ignore one of the policy's options.
+//
+// The "containers" callback must return the labels of a network's containers on all hosts.
 func (v *View) EgressWarnings(n *Network, p *Policy, containers func(networkID string) []map[string]string) (out []Warning) {
 	if p.Egress == nil {
 		return nil

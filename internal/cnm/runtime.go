@@ -54,7 +54,8 @@ func (u Uplink) Addresses() []netip.Addr {
 	return slices.DeleteFunc([]netip.Addr{u.IPv4, u.IPv6}, func(a netip.Addr) bool { return !a.IsValid() })
 }
 
-// LabelRuntimeLabels marks an endpoint whose container's labels are not known. It is removed once they are known.
+// LabelRuntimeLabels is set on an endpoint while the daemon does not know the container's Docker or podman labels. The
+// daemon removes LabelRuntimeLabels once it has fetched them.
 const LabelRuntimeLabels = "dnet.labels"
 
 // Values of LabelRuntimeLabels.
@@ -62,7 +63,7 @@ const (
 	// LabelsPending means that the container's labels are still being fetched from the runtime. See [Selecting] for how
 	// ingress policies treat the container meanwhile.
 	LabelsPending = "pending"
-	// LabelsUnavailable says that the runtime has no API socket to ask.
+	// LabelsUnavailable means that the container's labels cannot be fetched, because the runtime has no API socket.
 	LabelsUnavailable = "unavailable"
 )
 
@@ -106,8 +107,9 @@ const LabelIgnored = "dnet.plugin.ignored"
 // PodmanSocket is where podman.socket listens.
 const PodmanSocket = "/run/podman/podman.sock"
 
-// NamespacePath returns the path of the container's network namespace, or "" if it has none that can be entered. For a
-// Handover sandbox it is the runtime's namespace, whose links and routes the engine does not manage.
+// NamespacePath returns the path of the container's network namespace, or "" if there is none that can be entered. If
+// the container runtime configures the interfaces itself (kind Handover), the result is the path that the runtime
+// reported. The engine does not manage the links and routes in such a namespace.
 func (s *Sandbox) NamespacePath() string {
 	if s.Namespace.Entered() {
 		return s.Namespace.Path
@@ -124,8 +126,9 @@ func RuntimeName(sb *Sandbox, members []*Endpoint) string {
 	return name
 }
 
-// RemoteName returns the runtime's name for a container on another host, or "" if it is unknown. The name is one of the
-// lines of the LabelName label: Docker and podman names come before the aliases, and containerd names after them.
+// RemoteName returns the name that a container on another host has in its runtime, or "" if it is unknown. The name is
+// taken from the label [LabelName], which lists the container's name and aliases, one per line. Docker and podman names
+// come before the aliases, and containerd names come after them.
 func RemoteName(p *Remote) string {
 	names := slices.DeleteFunc(strings.Split(p.Labels[LabelName], "\n"), func(name string) bool { return name == "" || name == p.Container || name == p.Name })
 	if last := len(names) - 1; last >= 0 && names[last] == p.MemberOf {

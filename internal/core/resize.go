@@ -9,17 +9,18 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Kinds of background work after this host's address or MTU changes. The IDs queued under kindUnderlay are owner tags
-// such as "network/ID"; those under kindResize are sandbox IDs.
+// These kinds of background work are queued after this host's address or MTU changes. Items of kindUnderlay are
+// identified by an owner tag, such as "network/ID". Items of kindResize are identified by a sandbox ID.
 const (
 	kindUnderlay = "this host's address and MTU"
 	kindResize   = "the MTU of a container's interface"
 )
 
-// queueStale queues repairs if this host's address or MTU changed while the given change was being committed. The "was"
-// parameter is the host's record from before the commit. If the given change itself set the address or MTU, repairs
-// cover all other overlay networks and all containers on overlay networks. If a concurrent commit set them, repairs
-// cover only the given change's containers, which the concurrent commit may have missed.
+// queueStale queues repairs if this host's address or MTU changed during the commit of a change. The "was" parameter is
+// the host's record from before the commit. What is repaired depends on who set the new value:
+//
+//   - This change: all overlay networks outside the change, and all containers on overlay networks.
+//   - A concurrent commit: only this change's containers, which the concurrent commit may have missed.
 func (c *Core) queueStale(change *cnm.Change, was *cnm.Self) {
 	v := c.View()
 	if v.Self().SameLinks(was) {
@@ -54,8 +55,9 @@ func tunneledSandboxes(v *cnm.View) (ids []string) {
 	return slices.Compact(slices.Sorted(slices.Values(ids)))
 }
 
-// repairOwners repairs the networks and sandboxes with the given owner tags. It skips locked ones, so that one
-// container cannot stall the others; if it skipped any, the whole batch is retried.
+// repairOwners repairs the networks and sandboxes with the given owner tags, such as "network/ID". It skips any that
+// another operation has locked, so that one busy container cannot delay the other repairs. If it skips any, the whole
+// batch is retried later.
 func (c *Core) repairOwners(ctx context.Context, owners []string) map[string]error {
 	v, errs := c.View(), make(map[string]error)
 	var networks []*cnm.Network
@@ -104,8 +106,8 @@ func (c *Core) resizeAll(ctx context.Context, ids []string) map[string]error {
 	return errs
 }
 
-// resize sets the MTU of the overlay interfaces that Docker has moved into a container. Repairs do not cover those
-// interfaces, and the bridge drops oversized frames without an ICMP error.
+// resize sets the MTU of the overlay interfaces that Docker has moved into a container. Ordinary repairs do not touch
+// those interfaces. If their MTU stayed too large, the bridge would drop oversized frames without an ICMP error.
 func (c *Core) resize(ctx context.Context, sb *cnm.Sandbox) error {
 	v, namespace := c.View(), sb.NamespacePath()
 	whole := Whole(v, sb.ID)

@@ -39,9 +39,9 @@ func (b *batch) put(key string, record any) {
 	b.puts = append(b.puts, cnm.KeyValue{Key: key, Value: value})
 }
 
-// write adds the new record of each pair to the batch, or the old record if the back parameter is true (a rollback).
-// Records may have been read in an older schema, so each is first converted to the current schema by the callback named
-// today.
+// write adds the new record of each pair to the batch. If the "back" parameter is true (a rollback), it adds the old
+// record instead. The "today" callback converts each record to the current schema, because the record may have been
+// read in an older one.
 func write[R any](b *batch, pairs []cnm.Pair[R], back bool, key func(*R) string, today func(R) *R) {
 	for _, p := range pairs {
 		if back {
@@ -111,8 +111,9 @@ func (c *Core) WriteMessages(ctx context.Context, pairs ...cnm.Pair[cnm.Message]
 	return c.update(ctx, &b)
 }
 
-// Load reads the records without checking the kernel, and returns the outbox messages that earlier processes left. An
-// unreadable record is logged and moved aside; its kernel objects are later swept like any others without a record.
+// Load reads the records from the store, without checking the kernel. It returns the outbox messages that earlier
+// processes left undelivered. An unreadable record is logged and moved aside. A later repair finds that record's kernel
+// objects orphaned, and deletes them.
 func (c *Core) Load(ctx context.Context) ([]*cnm.Message, error) {
 	var l loaded
 	err := c.store.View(ctx, func(tx cnm.Tx) error { l = loaded{}; return l.read(tx) })
@@ -131,8 +132,9 @@ func (c *Core) Load(ctx context.Context) ([]*cnm.Message, error) {
 	return l.messages, nil
 }
 
-// dropExecChecks removes health checks that run a command ("exec:") from the services of cluster networks. Another host
-// could forge a service with such a check, and earlier releases stored it when they took that service over.
+// dropExecChecks removes health checks that run a command ("exec:") from the services of cluster networks. Such a check
+// cannot be trusted. Another host could have forged it, and earlier releases stored the check locally when they took
+// over that host's service.
 func (c *Core) dropExecChecks(l *loaded) {
 	global := make(map[string]bool)
 	for _, p := range l.Networks {
@@ -296,9 +298,9 @@ func upgradeSandbox(s *cnm.Sandbox, value []byte) error {
 	return nil
 }
 
-// readTold converts legacy entries under the prefix keyTold into outbox messages. Schemas 1 and 2 kept one such entry
-// for each network or endpoint that a plugin knew about. Only entries whose object has been deleted become messages,
-// because the plugin must still be told of those deletions.
+// readTold converts entries of store schemas 1 and 2 into outbox messages. Those schemas kept an entry under the prefix
+// keyTold for each network or endpoint that a plugin knew about. An entry becomes a message only if its network or
+// endpoint has been deleted, because the plugin must still be told of the deletion.
 func (l *loaded) readTold(tx cnm.Tx) error {
 	entries, err := tx.List(keyTold)
 	if err != nil {

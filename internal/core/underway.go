@@ -16,9 +16,9 @@ type owners struct {
 	// followers is the number of callers that have started recording finished commits with owners.follow, and not yet
 	// stopped.
 	followers int
-	// ended records, for each owner tag such as "network/ID", when the last commit with that tag finished. The time is
-	// a value of the commit counter, owners.endings. The map is filled only while a caller of owners.follow is
-	// recording.
+	// ended maps an owner tag, such as "network/ID", to the sequence number of the last finished commit with that tag.
+	// The numbers come from the counter owners.endings. The map is filled only while recording is on; see
+	// owners.follow.
 	ended map[string]int
 	// endings counts the finished commits.
 	endings int
@@ -38,10 +38,9 @@ func (o *owners) follow() (end func()) {
 	}
 }
 
-// mark notes the current moment, and returns a function that lists owner tags, such as "network/ID". The list covers
-// the commits that are still running, and those that have finished since the noted moment. It omits commits that
-// finished earlier, even if they were recorded for another caller. Call owners.follow before mark, to start recording
-// finished commits.
+// mark returns a function that reports the owner tags, such as "network/ID", of recent commits. A commit is recent if
+// it is still running, or if it finished after the call to mark. Call owners.follow before mark, because finished
+// commits are not recorded otherwise.
 func (o *owners) mark() (since func() map[string]bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

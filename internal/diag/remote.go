@@ -19,7 +19,7 @@ import (
 
 // packet describes a packet for a container on another host, as sent to that host's daemon.
 type packet struct {
-	// Host is the ID of the destination host, and Network the ID of the network.
+	// Host is the ID of the destination host. Network is the ID of the network that carries the packet.
 	Host     string            `json:"host"`
 	Network  string            `json:"network"`
 	Address  netip.Addr        `json:"address"`
@@ -95,8 +95,8 @@ func receive(ctx context.Context, o Options, p packet) arrival {
 	return out
 }
 
-// droppingChains returns a trace step for each of other programs' prerouting and input chains that drops packets by
-// default. It considers only the chains that can see traffic for the given address.
+// droppingChains returns a trace step for each prerouting or input chain that belongs to another program and drops
+// packets by default. It considers only the chains that can see traffic for the given address.
 func droppingChains(where string, chains []survey.Chain, address netip.Addr) (out []httpapi.Step) {
 	for _, c := range chains {
 		family := coversFamily(c.Family, address) || where == placeHost && c.Family != "arp" // tunnels have addresses of their own
@@ -163,8 +163,8 @@ func (w *walk) follow(ctx context.Context, o Options) {
 	w.conclude(name, there)
 }
 
-// followUnpinged traces a packet to a container on another host whose policies drop pings. It tests the tunnel with
-// pings between other containers instead.
+// followUnpinged traces a packet to a container on another host, when policies forbid pinging that container. It tests
+// the tunnel with pings between other containers instead.
 func (w *walk) followUnpinged(ctx context.Context, o Options, p packet) {
 	w.step(fmt.Sprintf("network %q", w.networkName(p.Network)), "policies do not allow pings to the container, so none is sent", "", "")
 	switch r, there, err := o.askReceiver(ctx, p); {

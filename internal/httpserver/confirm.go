@@ -16,8 +16,8 @@ import (
 // name under which the declaration was applied (httpapi.Apply.Owner).
 const keyConfirm = "confirm/"
 
-// confirmation records a declaration that has been applied and awaits confirmation. If no confirmation comes by the
-// time in the Until field, the declaration in the Before field is restored.
+// confirmation is the stored state of a "dnet apply" that the user has yet to confirm. Until is the deadline. Before is
+// the previous configuration, which is restored if the deadline passes.
 type confirmation struct {
 	Schema int           `json:"schema"`
 	Until  time.Time     `json:"until"`

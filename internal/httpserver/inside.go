@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// Inside serves API requests in-process, without HTTP, for a program that shares its records with no other program.
-// Request and response bodies are passed as Go values instead of JSON.
+// Inside serves API requests in-process, without HTTP. It is for programs that open an engine themselves instead of
+// calling a daemon. Request and response bodies are passed as Go values instead of JSON.
 type Inside struct{ server *Server }
 
 // NewInside returns an Inside that serves the same routes as New.

@@ -17,7 +17,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// maxBody is the maximum size of a request body in bytes, about a hundred times the largest reasonable one.
+// maxBody is the maximum size of a request body in bytes. It is about a hundred times what any realistic request needs.
 const maxBody = 1 << 20
 
 // deadlineWriter is a ResponseWriter that sets a new write deadline for each write, so that slow clients time out but slow
@@ -25,7 +25,7 @@ const maxBody = 1 << 20
 type deadlineWriter struct {
 	http.ResponseWriter
 	limit time.Duration
-	// ending is an optional context. Once it is done, the timeout for each write drops to closeTime.
+	// ending, if not nil, is cancelled when the server closes. From then on, each write has the shorter timeout closeTime.
 	ending context.Context
 }
 
@@ -35,8 +35,8 @@ func (p *deadlineWriter) Unwrap() http.ResponseWriter { return p.ResponseWriter 
 func (p *deadlineWriter) begin() {
 	control := http.NewResponseController(p.ResponseWriter)
 	_ = control.SetWriteDeadline(time.Now().Add(p.limit)) // some writers do not support deadlines
-	// Check p.ending only after setting the normal deadline. When p.ending is cancelled, another goroutine sets a
-	// shorter deadline, and the line above may have just overwritten it.
+	// If the server is closing, shorten the deadline. This check must come after setting the normal deadline: on
+	// closing, another goroutine also sets the short deadline, and the line above may have just overwritten it.
 	if p.ending != nil && p.ending.Err() != nil {
 		_ = control.SetWriteDeadline(time.Now().Add(closeTime))
 	}
@@ -164,8 +164,8 @@ func accepts(req *http.Request, wanted string) bool {
 	return false
 }
 
-// unversioned strips a version prefix such as /v1 from the request's path. The first path element counts as a version
-// if no route starts with it and some route starts with the second element.
+// unversioned strips a version prefix such as /v1 from the request's path. Any first path element is stripped if it is
+// not the start of a known route, but the second element is.
 func (s *Server) unversioned(req *http.Request) *http.Request {
 	first, rest, found := strings.Cut(strings.TrimPrefix(req.URL.Path, "/"), "/")
 	second, _, _ := strings.Cut(rest, "/")

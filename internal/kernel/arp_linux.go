@@ -18,7 +18,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// An ARP message for Ethernet and IPv4 (RFC 826): its length, operations, and the offsets of its fields.
+// These constants give the length, operation codes and field offsets of an ARP message for Ethernet and IPv4 (RFC 826).
 const (
 	arpLength                 = 28
 	arpRequest, arpReply      = 1, 2

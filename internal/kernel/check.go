@@ -73,15 +73,15 @@ func CheckLimit(l netstate.Limit) error {
 	return nil
 }
 
-// choiceError wraps an error about a value that the user chose, such as a parent link. The message can be shown without
-// a description of the failed change.
+// choiceError wraps an error about a value that the user chose, such as a parent link. Such an error makes sense to the
+// user on its own, so [Choice] strips the context that callers have added to it.
 type choiceError struct{ error }
 
 // Unwrap returns the wrapped error.
 func (e choiceError) Unwrap() error { return e.error }
 
-// Choice shortens an Apply error that is about a value which the user chose, such as a parent link. It returns that
-// error without the description of the failed change. It returns other errors and nil unchanged.
+// Choice shortens an error from Apply if its cause is a value that the user chose, such as a parent link. It strips the
+// description of the failed kernel change, and returns only the cause. Other errors and nil are returned unchanged.
 func Choice(err error) error {
 	var choice choiceError
 	if !errors.As(err, &choice) {

@@ -6,8 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// keepsAddrProtocol reports whether the kernel stores IFA_PROTO, as it does since Linux 5.18. It goes by the version,
-// because there may be no address with a protocol to inspect yet.
+// keepsAddrProtocol reports whether the kernel stores the address attribute IFA_PROTO, as Linux 5.18 and later do. It
+// checks the kernel version instead of probing, because no address may have that attribute yet.
 func keepsAddrProtocol() bool { return atLeast(Release(), 5, 18) }
 
 // Release returns the running kernel's release, such as "6.1.0-18-amd64", or "" if it is unknown.

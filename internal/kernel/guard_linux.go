@@ -34,8 +34,8 @@ func (f *firewall) withGuard(opened filter) (filter, error) {
 }
 
 // Apply changes the nftables tables first and iptables second, so that source addresses are checked before anything
-// becomes reachable. The exception is removing the allow lists of a container's published ports, which happens last,
-// once no DNAT rule points to the container.
+// becomes reachable. The client allow lists of published ports are removed in a third step, once no DNAT rule points to
+// their container.
 func (g guarded) Apply(ctx context.Context, changes netstate.Changes) error {
 	sources, rest, last := splitGuarded(changes)
 	if len(sources) > 0 {
@@ -66,8 +66,11 @@ func (g guarded) keepLead(ctx context.Context) error {
 	return nil
 }
 
-// splitGuarded splits firewall changes into three lists, which are applied in order: the first to nftables, the second
-// to iptables, and the third to nftables again.
+// splitGuarded splits firewall changes into three lists, to be applied in this order:
+//
+//   - sources: anti-spoofing and policy rules, for nftables;
+//   - rest: the rules for iptables;
+//   - last: removals of the client allow lists of published ports, for nftables again.
 func splitGuarded(changes netstate.Changes) (sources, rest, last netstate.Changes) {
 	replaced := make(map[netip.Addr]bool) // the new ranges may overlap the old ones
 	for _, c := range changes {

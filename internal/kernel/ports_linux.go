@@ -78,8 +78,9 @@ func bind(open socketCall, protocol netstate.Protocol, address netip.AddrPort, a
 	return os.NewFile(uintptr(fd), fmt.Sprintf("%s port %s", protocol, address)), nil
 }
 
-// prepare sets the socket options that are needed before bind. The kernel refuses TCP connections until the socket
-// listens, but would queue UDP datagrams, so a filter drops those.
+// prepare sets the socket options that are needed before bind. A UDP socket gets a filter that drops all datagrams,
+// because the kernel would otherwise queue them. A TCP socket needs no filter, because it refuses connections until it
+// listens.
 func prepare(fd, family int, protocol netstate.Protocol, admit bool) error {
 	if family == unix.AF_INET6 {
 		if err := unix.SetsockoptInt(fd, unix.IPPROTO_IPV6, unix.IPV6_V6ONLY, 1); err != nil {

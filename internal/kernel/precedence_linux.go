@@ -16,10 +16,10 @@ import (
 // mainPriority is the priority of the kernel's routing rule for the main table.
 const mainPriority = 32766
 
-// keepPrecedence keeps our routes in effect when another program's routing rule, such as that of a VPN, consults
-// another table before the main one. For each of our subnets, it adds a rule that looks up the main table, ahead of the
-// other program's rule. On a host without such a rule it adds nothing, because each rule slows down all route lookups.
-// A failure is only logged, since networks then work no worse than before.
+// keepPrecedence keeps other programs' routing rules, such as a VPN's, from diverting traffic for our subnets away from
+// the main table. For each affected subnet, it adds a rule that looks up the main table first. It adds no rules if
+// nothing is diverted, because each rule slows down all route lookups. A failure is only logged, since networks then
+// work no worse than before.
 func (h *host) keepPrecedence(ctx context.Context) {
 	h.precedence.Lock()
 	defer h.precedence.Unlock()
@@ -88,9 +88,9 @@ func (s *openNamespace) ownSubnets(ctx context.Context) (out []netip.Prefix, err
 	return out, err
 }
 
-// precedingRules returns the routing rules that we need. A subnet needs one if another program's rule diverts a wider
-// prefix, which contains the subnet, away from the main table. A rule for exactly that subnet, or for part of it, is
-// taken as the operator's choice and not overridden.
+// precedingRules returns the routing rules that keep the given subnets routed by the main table. A subnet needs a rule
+// if another program's rule sends a wider, enclosing prefix to another table. An existing rule for exactly that subnet,
+// or for part of it, is taken as the operator's choice and not overridden.
 func precedingRules(rules []rtnl.Rule, subnets []netip.Prefix) (out []rtnl.Rule) {
 	covers := func(wide, narrow netip.Prefix) bool {
 		return wide.Bits() < narrow.Bits() && wide.Contains(narrow.Addr())
@@ -111,7 +111,8 @@ func precedingRules(rules []rtnl.Rule, subnets []netip.Prefix) (out []rtnl.Rule)
 	return out
 }
 
-// changesSubnets reports whether a change can add or delete one of ownSubnets. Attaching a container does not.
+// changesSubnets reports whether a change can add or delete one of the host's routes to containers and tunnels (see
+// ownSubnets). It returns false for the changes that attach a container.
 func changesSubnets(c netstate.Change) bool {
 	switch o := c.Object.(type) {
 	case netstate.Addr, netstate.Route:

@@ -18,13 +18,14 @@ import (
 const reaperWorkers = 32
 
 // reaper deletes links in the background. RTM_DELLINK returns only once the links are unreferenced, after about 17 ms,
-// although they are unlisted much sooner. So a worker waits for the reply while the caller polls. Medians in
-// milliseconds on 2 cores, Linux 6.18, for ports of a bridge that is up:
+// but the links disappear from the kernel's link list much sooner. So a worker goroutine waits for the reply, while the
+// caller polls only until the links disappear. The table gives median times in milliseconds, on 2 cores with Linux
+// 6.18, for ports of a bridge that is up:
 //
-//	links                         1     4    16    64   200
-//	no longer listed, one by one    1.2   5.6    29   131   473
-//	no longer listed, as a group    1.2   1.3   3.6    15    67
-//	caller of RTM_DELLINK waits  17    17    20    30    91
+//	links                             1     4    16    64   200
+//	disappear, deleted one by one   1.2   5.6    29   131   473
+//	disappear, deleted as a group   1.2   1.3   3.6    15    67
+//	RTM_DELLINK returns              17    17    20    30    91
 type reaper struct {
 	slots chan struct{}
 
@@ -156,8 +157,8 @@ func (r *reaper) conn(s *openNamespace) (conn *rtnl.Conn, err error) {
 	return conn, err
 }
 
-// wait polls until the links are no longer listed or the deletion fails. Few polls are needed, because a lookup blocks
-// on the lock that the deletion holds.
+// wait polls until the kernel no longer reports the links, or until the deletion fails. Few polls are needed, because
+// each link lookup blocks on the kernel lock that the deletion holds.
 func (d *deletion) wait(ctx context.Context) error {
 	left := d.indexes
 	for pause := (backoff.Backoff{First: 50 * time.Microsecond, Max: time.Millisecond}); len(left) > 0; {

@@ -9,10 +9,11 @@ import (
 
 // Kinds of firewall rule for egress policies.
 const (
-	// Egress attaches an egress policy to the bridge port Link. The port may then open only the connections that one of
-	// its policies, or a DNS answer (see [Grant]), allows. The field PolicyNumber identifies the policy, and the field
-	// Place is its index among the port's policies. The policy at index 0 must have an Enforce or Audit rule, or be
-	// PendingPolicy.
+	// Egress attaches an egress policy to the bridge port Intent.Link. The container on that port may then open only
+	// connections that one of its policies or a DNS answer (see [Grant]) allows.
+	//
+	// Intent.PolicyNumber identifies the policy, and Intent.Place is its index among the port's policies. The policy at
+	// index 0 must have an Enforce or Audit rule, or be PendingPolicy.
 	Egress IntentKind = "egress"
 	// Enforce drops the traffic that egress policies do not allow. It applies to each bridge port whose first egress
 	// policy (index 0) is the policy that Intent.PolicyNumber identifies.

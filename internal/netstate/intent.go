@@ -19,10 +19,10 @@ type Intent struct {
 	Link string `json:"link,omitempty"`
 	// From is the link that packets come from, in a rule of the kind Allow.
 	From string `json:"from,omitempty"`
-	// IPv6 selects the address family of Inbound and Confine; false means IPv4. Other kinds take their family from
-	// their address.
+	// IPv6 selects the address family for rules of the kinds Inbound and Confine; false means IPv4. Other kinds of rule
+	// take their family from the IP address that they contain.
 	IPv6 bool `json:"ipv6,omitempty"`
-	// Policy, for the kind Inbound, selects which traffic is accepted.
+	// Policy selects the traffic that a rule of the kind Inbound accepts.
 	Policy Policy `json:"policy,omitempty"`
 	// Prefix is the source subnet, in a rule of the kind Hairpin or Masquerade.
 	Prefix netip.Prefix `json:"prefix,omitzero"`
@@ -33,7 +33,8 @@ type Intent struct {
 	MAC MAC `json:"mac,omitzero"`
 	// Protocol is the transport protocol (TCP, UDP or SCTP), in a rule of the kind Publish or Open.
 	Protocol Protocol `json:"protocol,omitempty"`
-	// Host, for Publish, is the host address; unspecified (0.0.0.0 or ::) means any address of that family.
+	// Host is the host address on which a rule of the kind Publish forwards ports. An unspecified address (0.0.0.0 or
+	// ::) means all host addresses of that family.
 	Host netip.Addr `json:"host,omitzero"`
 	// Port and PortEnd are the first and last port of a range: host ports in a Publish rule, and container ports in an
 	// Open rule. For a single port, both fields hold that port.
@@ -44,19 +45,20 @@ type Intent struct {
 	// TargetPort is the container port to which a Publish rule maps the host port. A port range always maps each port
 	// to the same number, so TargetPort then equals Port.
 	TargetPort uint16 `json:"targetPort,omitempty"`
-	// TunnelID, for Tunneled and Admit, is a VXLAN network identifier.
+	// TunnelID is the VXLAN network identifier (VNI), in a rule of the kind Tunneled or Admit.
 	TunnelID int `json:"tunnelID,omitempty"`
 	// Encrypted makes a rule of the kind Tunneled accept the network's VXLAN traffic only from encrypted tunnels. Those
 	// are the links that have a rule of the kind Encrypting.
 	Encrypted bool `json:"encrypted,omitempty"`
 	// Channeled makes a rule of the kind Tunneled allow the network's VXLAN traffic only through an IPsec [Channel].
 	Channeled bool `json:"channeled,omitempty"`
-	// PolicyNumber, for Restrict, Permit and PermitPorts, identifies a network policy.
+	// PolicyNumber identifies the network policy that the rule belongs to. Rules of the kinds Restrict, Permit and
+	// PermitPorts use it, as do the rules of egress policies.
 	PolicyNumber uint32 `json:"policyNumber,omitempty"`
 	// Place is the index of a policy among the policies of one bridge port. The kinds Restrict and Egress use it. A
 	// port's indexes start at 0, have no gaps, and are below MostPolicies.
 	Place int `json:"place,omitempty"`
-	// Account, for the kind Count, identifies the container whose connections are counted; see [AccountOf].
+	// Account identifies the container whose connections a rule of the kind Count counts; see [AccountOf].
 	Account uint32 `json:"account,omitempty"`
 }
 
@@ -90,12 +92,14 @@ const (
 	Masquerade IntentKind = "masquerade"
 	// Publish forwards host ports with DNAT to the container at Intent.Target.
 	Publish IntentKind = "publish"
-	// Open accepts traffic to the rule's ports of the container at Intent.Target. It applies on bridges whose inbound
-	// policy is [Opened]. On other programs' bridges, it applies to DNATed traffic.
+	// Open accepts traffic to the ports from Intent.Port to Intent.PortEnd of the container at Intent.Target. On our
+	// bridges, it takes effect if the inbound policy is [Opened]. On other programs' bridges, it applies to DNATed
+	// traffic.
 	Open IntentKind = "open"
-	// Guard drops packets from the bridge Intent.Link whose source is a spoofed host address. It also affects replies
-	// from published ports: the host routes each reply by the host address that the client connected to. A host with
-	// two uplinks therefore replies on the uplink that the request arrived on.
+	// Guard drops packets from the bridge Intent.Link that forge one of the host's addresses as their source.
+	//
+	// The rule has a second effect: a reply from a published port is routed according to the host address that the
+	// client connected to. A host with two uplinks therefore replies on the uplink that the request arrived on.
 	Guard IntentKind = "guard"
 	// Bound is anti-spoofing for the bridge port Link: it drops IPv4, ARP, IPv6 and neighbour discovery packets unless
 	// a Sender rule for the port allows their source. It also drops router advertisements, redirects, DHCP server
@@ -107,7 +111,7 @@ const (
 	// Tunneled drops the VXLAN packets of one tunnel, unless an Admit rule allows the sending host. Intent.TunnelID is
 	// the tunnel's VNI, and Intent.Port is its UDP port.
 	Tunneled IntentKind = "tunneled"
-	// Admit accepts VXLAN packets for the VNI TunnelID from the host Source.
+	// Admit accepts VXLAN packets with the VNI Intent.TunnelID from the host whose address is Intent.Source.
 	Admit IntentKind = "admit"
 	// Encrypting marks Link as an encrypted tunnel. Only the networks' VXLAN packets are accepted from it.
 	Encrypting IntentKind = "encrypting"
@@ -115,9 +119,9 @@ const (
 	// The packet's TTL is reduced, so that it cannot loop between two hosts that forward to each other. The port must
 	// be in hairpin mode (Link.Hairpin).
 	Relay IntentKind = "relay"
-	// Isolate drops frames between the bridge port Link and other ports that have an Isolate rule. Unlike the kernel's
-	// port isolation (Link.Isolated), it passes frames that were sent to the host and that DNAT then redirected to the
-	// same bridge. With br_netfilter, such frames are bridged instead of routed.
+	// Isolate drops frames between the bridge port Intent.Link and other ports that have an Isolate rule. The rule does
+	// not drop frames that were sent to the host and then DNATed back to the same bridge. The kernel's port isolation
+	// (Link.Isolated) would drop those too, because with br_netfilter they are bridged instead of routed.
 	Isolate IntentKind = "isolate"
 	// Restrict attaches the ingress policy PolicyNumber to the bridge port Link. The port then receives only what one
 	// of its policies permits, and replies to its own traffic. A port without such a rule receives everything that
@@ -165,7 +169,7 @@ type Policy string
 const (
 	// Published accepts packets that were forwarded from a published port.
 	Published Policy = "published"
-	// Opened is the inbound policy that accepts pings, and traffic to the ports that rules of the kind Open list.
+	// Opened is the inbound policy that accepts pings, and traffic to any port that has an [Open] rule.
 	Opened Policy = "opened"
 	// Everything is the inbound policy that accepts all packets.
 	Everything Policy = "everything"

@@ -19,8 +19,8 @@ import (
 // activateMethod is the first method called on a plugin.
 const activateMethod = "Plugin.Activate"
 
-// mediaType is the media type of version 1.2 of the protocol. The type of replies is not checked, since plugins use
-// several.
+// mediaType is the media type of requests in version 1.2 of Docker's plugin protocol. The Content-Type of replies is
+// not checked, because it varies between plugins.
 const mediaType = "application/vnd.docker.plugins.v1.2+json"
 
 // Plugin is a handle to a plugin. It is safe for concurrent use, and stays valid when the plugin's process restarts.
@@ -43,8 +43,8 @@ func (p *Plugin) Name() string { return p.name }
 // replies may be stale.
 func (p *Plugin) Activations() uint64 { return p.activations.Load() }
 
-// forget clears the plugin's current session, provided that s is the current session. If s is nil, it clears the
-// current session unconditionally and also closes its idle connections.
+// forget clears the plugin's current session if that session is s. A nil s matches any session, and also makes forget
+// close the session's idle connections.
 func (p *Plugin) forget(s *session) {
 	p.mu.Lock()
 	current := p.current

@@ -54,10 +54,12 @@ type lookup struct {
 	err        error
 }
 
-// lookUp calls Options.Find, with at most one call in progress per plugin name. The limit is needed for Docker Engine,
-// where overlapping lookups all keep retrying the address that the first one read, and would never find a plugin that
-// has moved. If a lookup is already running, lookUp waits for its result. If that lookup fails, it may have used an old
-// address, so lookUp starts a new one.
+// lookUp calls Options.Find, with at most one call in progress per plugin name. If a call is already running, lookUp
+// waits for its result. If that call fails, lookUp starts a new one, because the failed call may have used an old
+// address.
+//
+// Docker Engine needs this limit. Its overlapping lookups all keep retrying the address that the first lookup read, so
+// they would never find a plugin that has moved.
 func (r *Registry) lookUp(name, implements string) (Client, error) {
 	for fresh := false; r.life.Err() == nil; fresh = true {
 		r.mu.Lock()
@@ -103,10 +105,13 @@ func isInterrupted(err error) bool {
 	return errors.As(err, new(interrupted)) || errors.As(err, new(unsent))
 }
 
-// callEmbedder runs a callback that calls into the embedding program, and waits for it for at most CallTimeout. It
-// returns the callback's error unchanged. If the callback never ran, the error has the type unsent. If callEmbedder
-// stopped waiting, the error has the type interrupted. The callback cannot be cancelled and may then still be running,
-// so the caller must not read the variables that it sets.
+// callEmbedder runs a callback that calls into the embedding program, and waits at most CallTimeout for it. It returns:
+//
+//   - the callback's own result, if the callback finished;
+//   - an error of type "unsent", if the callback never ran;
+//   - an error of type "interrupted", if callEmbedder stopped waiting.
+//
+// In the last case the callback may still be running, so the caller must not read the variables that it sets.
 func (r *Registry) callEmbedder(ctx context.Context, do func() error) error {
 	ctx, done, err := r.begin(ctx)
 	if err != nil {

@@ -8,13 +8,14 @@ import (
 	"github.com/docker/libnetwork/internal/util/fileowner"
 )
 
-// notFolder always returns false on Windows, which reports a path through a file as missing.
+// notFolder always returns false on Windows. If a regular file is used as a directory in a path, Windows reports "not
+// found" instead of ENOTDIR.
 func notFolder(error) bool { return false }
 
 func checkOwner(path string, info fs.FileInfo) error { return checkWriters(path, info, true) }
 
-// checkWriters returns an error if an untrusted account owns the file or may change it according to its ACL. Ordinary
-// users may create files below %ProgramData%, but they then own those files, which are therefore refused.
+// checkWriters returns an error if an untrusted account owns the file, or if the file's ACL lets such an account change
+// it. An ordinary user can create a file below %ProgramData%, but that file fails this check because the user owns it.
 func checkWriters(path string, info fs.FileInfo, _ bool) error {
 	other, err := fileowner.OtherWriter(path, info.IsDir())
 	switch {

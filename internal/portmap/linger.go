@@ -11,8 +11,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// lingerTime and lingerPause are how long and how often to retry binding a port that was just closed. A closed socket
-// keeps its port while a thread that polls it, or a child between fork and exec, still refers to it.
+// Binding a port that was just closed is retried every lingerPause, for up to lingerTime. The port can stay busy while
+// something still refers to the closed socket: a thread that is polling it, or a child process between fork and exec.
 const lingerTime, lingerPause = time.Second, 5 * time.Millisecond
 
 // noteClosed records that the sockets for c's ports are being closed now. The kernel may keep such ports busy briefly,

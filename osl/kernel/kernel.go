@@ -12,7 +12,8 @@ type condition func(current, wanted string) bool
 // OSValue is the value for one sysctl.
 type OSValue struct {
 	Value string
-	// CheckFn gets the current and the wanted value, and reports whether to write. Nil means always.
+	// CheckFn receives the sysctl's current value and the wanted value, and reports whether to write the wanted value.
+	// If CheckFn is nil, the value is always written.
 	CheckFn condition
 }
 

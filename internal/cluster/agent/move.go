@@ -42,7 +42,8 @@ func moveMessage(ep *cnm.Endpoint) *cnm.Message {
 	return &cnm.Message{Claim: cnm.ClaimMove, Network: &cnm.Network{ID: ep.NetworkID}, Endpoint: ep}
 }
 
-// takeBack recreates an endpoint whose move was not confirmed, unless some host already has it.
+// takeBack recreates an endpoint on this host after its move to another host was not confirmed. It does nothing if the
+// endpoint already exists, here or on another host.
 func (a *Agent) takeBack(ctx context.Context, m *cnm.Message) error {
 	if left := time.Until(m.NotBefore); left > 0 && left <= moveTimeout || !a.Table.Live() || a.Table.Away() { // the clock may have been set back
 		return cnm.E("", cnm.Conflict, errors.New("the other host may still create the endpoint"))

@@ -43,9 +43,9 @@ type Keeper struct {
 	Node string
 }
 
-// Ledger tracks the addresses that this host has claimed in the cluster's pools. It also tracks fences: other hosts that
-// it blocks from a network until they acknowledge an address release. It saves the spare addresses and the fences to
-// disk, and never queries the cluster store.
+// Ledger tracks the addresses that this host has claimed in the cluster's pools. It also tracks fences. A fence blocks
+// another host's traffic in one network until that host acknowledges an address release. The Ledger saves the spare
+// addresses and the fences to disk, and never queries the cluster store.
 type Ledger struct {
 	Core *core.Core
 	Disk cnm.Store
@@ -57,15 +57,16 @@ type Ledger struct {
 	mu     sync.Mutex // guards what follows, and is not held across I/O
 	claims map[key]*claim
 	fences []fence
-	// yielded maps each spare address that this host has recently freed for another host to the time when it was freed.
+	// yielded holds the spare addresses that this host has recently freed for other hosts to use. The value is the time
+	// when the address was freed.
 	yielded map[key]time.Time
 	// requests is the number of address requests ever started, and pending the number still running.
 	requests, pending int
 	// verified is true once this host's address claims have been compared with the cluster store. swept is true once
 	// SweepPools has run.
 	verified, swept bool
-	// exposed is true if the on-disk list of spare addresses must be rewritten before endpoints are published to other
-	// hosts. The list may still contain an address that one of those endpoints now uses.
+	// exposed is true if the on-disk list of spare addresses may still contain an address that an endpoint now uses.
+	// The list must then be rewritten before any endpoint is published to other hosts.
 	exposed bool
 }
 
@@ -88,8 +89,9 @@ type claim struct {
 	// endpoint is the ID of the endpoint that uses the address, or used it last. rights is a hash of that endpoint's
 	// names and labels (cnm.Remote.Rights). Each field is empty if its value is unknown.
 	endpoint, rights string
-	// release is what the other hosts must acknowledge before this address can be reused. It is nil until the
-	// endpoint's record has been deleted from the cluster store.
+	// release identifies the deletion of the endpoint that used this address. The other hosts must acknowledge that
+	// deletion before the address is reused. The field is nil until the endpoint's record has been deleted from the
+	// cluster store.
 	release *store.Release
 	// stored is the claim's state in the cluster store, or nil if unknown.
 	stored *shared.Idle
@@ -247,9 +249,9 @@ func (l *Ledger) save(ctx context.Context) error {
 	return l.writeRecord(ctx, l.current())
 }
 
-// saveRemovals writes the ledger to disk, like Ledger.save, but guarantees only that addresses which are no longer
-// spare are removed. If the disk is full, it retries without the newly claimed spares. After a restart, those are found
-// in the cluster store.
+// saveRemovals writes the ledger to disk, to remove the addresses that are no longer spare from the saved list. If the
+// disk is full, it tries again without the newly claimed spare addresses. Omitting them is safe, because after a
+// restart this host finds its claims in the cluster store.
 func (l *Ledger) saveRemovals(ctx context.Context) error {
 	l.saving.Lock()
 	defer l.saving.Unlock()
@@ -319,9 +321,9 @@ func (k *Keeper) ReleaseAddress(_ context.Context, poolID string, address netip.
 	case c.private && !published:
 		c.state, c.endpoint, c.private = spare, "", false
 	default:
-		// The variable rights, a hash of the endpoint's names and labels, is empty if the endpoint is already gone from
-		// the local copy of the cluster store. In that case keep c.rights, which was set when the endpoint was last
-		// published.
+		// Keep the old hash of the endpoint's names and labels (c.rights) if no new hash is available. That happens
+		// when the endpoint is already gone from the local copy of the cluster store. The old hash dates from when the
+		// endpoint was last published.
 		c.state, c.rights, c.release, c.private = resting, cmp.Or(rights, c.rights), nil, false
 	}
 	k.mu.Unlock()

@@ -76,8 +76,8 @@ func placeholderAddress(k *joinRequest, from string) netip.Addr {
 	return netip.AddrFrom16(address)
 }
 
-// ReachKey returns the private key that authenticates this host in NAT traversal; see cluster.Reach.Key. It is derived
-// from the key of the host's certificate, which does not change on renewal.
+// ReachKey returns the private key that authenticates this host in NAT traversal; see cluster.Reach.Key. The key is
+// derived from the host's TLS private key, which stays the same when the certificate is renewed.
 func (f Directory) ReachKey() (cluster.PrivateKey, error) {
 	key, err := os.ReadFile(f.KeyFile())
 	if err != nil {

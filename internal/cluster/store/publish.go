@@ -13,8 +13,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// findings are the conflicts that Compare found between the local records and the cluster store. This host must resolve
-// them in its own records.
+// findings holds the conflicts that Table.Compare found between this host's endpoints and the cluster store. This host
+// resolves the conflicts by changing its local records.
 type findings struct {
 	// nameConflicts holds this host's endpoints whose names are reserved by another host. handed holds the services that
 	// other hosts have transferred to this one. Both are indexed by store key.
@@ -32,8 +32,8 @@ func (t *Table) Compare(ctx context.Context) error {
 	return t.compareStale(ctx)
 }
 
-// compareStale writes to the cluster store the local endpoints that are marked as possibly out of date there. It
-// resolves any conflicts that it finds by changing the local records.
+// compareStale checks the local endpoints that are marked as stale, and writes those that differ to the cluster store.
+// It resolves conflicts with other hosts by changing the local records.
 func (t *Table) compareStale(ctx context.Context) error {
 	found, err := t.compare(ctx)
 	if found.lacking {
@@ -90,20 +90,20 @@ func (t *Table) compare(ctx context.Context) (found findings, err error) {
 		return found, nil // the store was not read yet
 	}
 	found.nameConflicts, found.handed = make(map[string]*cluster.Place), make(map[string]*cluster.Place)
-	// Read the local endpoint records only after taking the snapshot above. Any endpoint that the snapshot does not list
-	// as held by a running operation is then in its final state.
+	// Read the local endpoint records only after taking the snapshot above. The snapshot lists the endpoints that
+	// running operations are changing (held). With this order, no other endpoint is read halfway through a change.
 	changed, again := make(map[string]*cluster.Place), []string(nil)
 	for key, p := range t.own(stale) {
 		stored := there[key]
 		if delete(there, key); !held[key] && (stored == nil || !stored.Equal(p)) {
-			// Derive the sequence number from the clock, so that it keeps growing across restarts. If the clock was set back,
-			// the new number may be below one that other hosts have already acknowledged. The only effect is that Await does
-			// not wait for those hosts.
+			// Derive the record's sequence number from the clock, so that it keeps growing across restarts. If the
+			// clock was set back, other hosts may already have acknowledged a higher number. Acks.Await then does not
+			// wait for those hosts to learn of the endpoint; there is no other effect.
 			t.published = max(t.published+1, time.Now().UnixNano())
 			p.Schema, p.Published, changed[key] = placeVersion(p), t.published, p
 		}
-		// Queue two kinds of record for another check in the next pass: records that are being written, and backends that
-		// get no new connections (Withheld). A backend's Withheld state can change without a notification.
+		// Check the record again in the next pass if it is being written now. Do the same for a service backend that is
+		// withheld from new connections, because that state can change without a notification.
 		if changed[key] != nil || len(p.Withheld) > 0 {
 			again = append(again, key)
 		}
@@ -204,7 +204,8 @@ func (t *Table) own(keys map[string]bool) map[string]*cluster.Place {
 	return out
 }
 
-// write stores an endpoint record, and claims its name if the store has no such claim. It adds conflicts to found.
+// write stores an endpoint record, and reserves the endpoint's name in the cluster store if it is not reserved yet.
+// Conflicts with other hosts are recorded in the "found" parameter.
 func (t *Table) write(tx cnm.Tx, key string, p *cluster.Place, found *findings) error {
 	id := idOf(key)
 	if p.Service {

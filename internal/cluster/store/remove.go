@@ -25,9 +25,9 @@ func (t *Table) MayRemove(h cluster.Host, force bool) error {
 	return nil
 }
 
-// Revoke removes a host's access to the store and to the encrypted tunnels, if MayRemove allows that. Revoke reads no
-// records that the host has written. The host stays in the list of hosts until ForgetHost has freed all its resources,
-// so a failed removal can be retried.
+// Revoke removes a host's access to the cluster store and to the encrypted tunnels. It fails if [Table.MayRemove]
+// forbids the removal. Revoke does not depend on reading any record that the revoked host wrote. The host stays in the
+// list of hosts until ForgetHost has freed all its resources, so a failed removal can be retried.
 func (t *Table) Revoke(ctx context.Context, h cluster.Host, force bool) error {
 	if err := t.MayRemove(h, force); err != nil {
 		return err

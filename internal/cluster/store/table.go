@@ -1,6 +1,6 @@
 // Package store shares networks, endpoints and hosts through a store that all hosts reach, and keeps names and IDs
-// unique. The store is needed to change the cluster, never to run it: each host keeps a copy of the hosts and endpoints
-// on disk, called its view.
+// unique. Changes to the cluster need the store, but running containers do not. Each host keeps a copy of the host and
+// endpoint records on disk, called its view.
 package store
 
 import (
@@ -29,13 +29,14 @@ const (
 	keyNetwork = record.Networks
 	keyName    = "global/name/" // and the network's name, escaped
 	keyPlace   = record.Endpoints
-	// keyReleased, followed by a network ID and a host ID, is the key of a counter of address releases. It counts the
-	// commits that deleted that host's endpoints in the network.
+	// keyReleased is the key prefix of the address release counters. The rest of the key is a network ID and a host ID.
+	// Each counter counts the commits that deleted endpoints of that host in that network.
 	keyReleased = "global/endpoint-released/"
-	// keyEndpoints is the common prefix of keyPlace and keyReleased, so that one watch delivers both in order.
+	// keyEndpoints is the common prefix of the endpoint records (keyPlace) and the address release counters
+	// (keyReleased). One watch on this prefix delivers the changes to both in commit order.
 	keyEndpoints = "global/endpoint"
-	// keyTaken is the key prefix of takeover notices, followed by a host ID and a service ID. A notice tells that host
-	// that another host has taken the service over.
+	// keyTaken is the key prefix of takeover notices. The rest of the key is a host ID and a service ID. A notice tells
+	// that host that another host has taken over the service.
 	keyTaken = "global/taken/"
 )
 
@@ -76,24 +77,27 @@ type Table struct {
 	liveness *liveness.Monitor
 	spares   Spares
 	store    cnm.Store
-	// disk is nil if the table is not saved to disk. The saving mutex guards it.
+	// disk is the local store in which the table saves a copy of itself, or nil if no copy is saved. The field is
+	// guarded by Table.saving.
 	disk cnm.Store
 	log  *slog.Logger
 	// outage is set while the store does not answer.
 	outage atomic.Pointer[Outage]
 	// trouble holds the error, if any, of the last attempt to write this host's records to the cluster store.
 	trouble atomic.Pointer[error]
-	// refusal is set while the cluster has no room for this host.
+	// refusal holds the error that all writes return while this host cannot join, because the cluster already has its
+	// maximum number of hosts. Otherwise it is nil.
 	refusal atomic.Pointer[error]
 	// These channels wake the loops that publish, check for quorum, and save to disk. Each has a buffer of one.
 	wake, recheck, unsaved chan struct{}
-	// Setting due requests an immediate write of this host's record to the cluster store. Setting outdated requests a
-	// write at the next heartbeat.
+	// These flags request a write of this host's record to the cluster store. The "due" flag requests the write
+	// immediately, and the "outdated" flag requests it at the next heartbeat.
 	due, outdated atomic.Bool
 	allStale      atomic.Bool // makes the next comparison cover all endpoints
 	// reporting is held while this host's record is written.
 	reporting keylock.Mutex
-	// reported is the host record written last, or nil while it is unknown which version the store has.
+	// reported is the version of this host's record that was last written to the cluster store. It is nil if this host
+	// does not know which version the store has.
 	reported atomic.Pointer[reported]
 	// publishing is a lock, held from reading this host's endpoints until they are written to the store.
 	publishing chan struct{}
@@ -102,18 +106,18 @@ type Table struct {
 	mu sync.Mutex // guards what follows
 	view
 	vetting
-	// claimed counts, by endpoint key, the running operations that are changing that endpoint in the cluster store and
-	// have not yet stored it locally.
+	// claimed counts the running operations on each endpoint, by store key. An operation counts while it is changing
+	// the endpoint in the cluster store and has not yet committed the change locally.
 	claimed map[string]int
 	// stale has the keys of this host's endpoints that may differ from the store.
 	stale map[string]bool
-	// others has the records of the other hosts by store key, or is nil until they are read. Their Seen field is when
-	// this host last heard from their daemons.
+	// others holds the records of the other hosts, by store key. It is nil until they have been read. Each record's
+	// Seen field is the time when this host last heard from that host's daemon.
 	others map[string]cluster.Host
 	// probed caches the result of ProbeTargets, and is reset to nil when hosts or backends change. probedFor is the set of
 	// network IDs for which that result was computed.
 	probed, probedFor map[string]bool
-	// recorded is the address in this host's stored host record.
+	// recorded is this host's IP address according to the cluster store, or to the copy of the store on disk.
 	recorded netip.Addr
 	// heard has the time of each host's last heartbeat, by store key.
 	heard map[string]time.Time
@@ -147,7 +151,8 @@ func notify(c chan struct{}) {
 	}
 }
 
-// lockPublishing acquires the publishing lock, waiting for a running comparison to finish.
+// lockPublishing acquires the lock that serializes writes of this host's endpoints to the cluster store. It returns a
+// Timeout error if ctx is done first.
 func (t *Table) lockPublishing(ctx context.Context) (unlock func(), err error) {
 	select {
 	case t.publishing <- struct{}{}:

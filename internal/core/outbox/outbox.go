@@ -63,13 +63,14 @@ type Call struct {
 	// Open takes an error from Do, and reports whether the call may have taken effect despite that error. A timeout is one
 	// example.
 	Open func(error) bool
-	// Back is the outbox message that reverses the call, like Undo. It is stored before Do runs, and deleted when the
-	// change commits.
+	// Back is an outbox message whose delivery has the same effect as Call.Undo. The message is stored before Call.Do
+	// runs, and deleted when the change commits.
 	Back *cnm.Message
 }
 
-// Make stores the call's rollback message and then makes the call. If the change fails or the call's outcome is
-// unknown, the call is reversed, immediately or once the recipient is reachable.
+// Make runs call.Do, after storing the message that reverses it (call.Back). The call is reversed if the change later
+// fails, or if call.Do fails with an unknown outcome. If the recipient is unreachable, the reversal waits until it is
+// reachable again.
 func (o *Outbox) Make(ctx context.Context, u *undo.Stack, change *cnm.Change, call Call) error {
 	if err := o.store.WriteMessages(ctx, cnm.Pair[cnm.Message]{Is: call.Back}); err != nil {
 		return err
@@ -98,7 +99,8 @@ func (o *Outbox) Made(u *undo.Stack, change *cnm.Change, call Call) {
 	})
 }
 
-// Record stores a message without queueing it, so it is delivered only by a later process.
+// Record stores a message without queueing it for delivery. A message that is still stored when the daemon restarts is
+// delivered then.
 func (o *Outbox) Record(ctx context.Context, m *cnm.Message) error {
 	return o.store.WriteMessages(ctx, cnm.Pair[cnm.Message]{Is: m})
 }
@@ -184,8 +186,8 @@ func (o *Outbox) Run(ctx context.Context) {
 	}
 }
 
-// Try attempts each queued message once, and reports whether any remain. After one attempt on an unreachable recipient
-// it skips that recipient's other messages, so that they do not delay the rest.
+// Try attempts to deliver each queued message once, and reports whether any remain queued. Once a recipient proves
+// unreachable, Try skips its remaining messages, to avoid delaying the messages for other recipients.
 func (o *Outbox) Try(ctx context.Context) (left bool) {
 	o.mu.Lock()
 	messages := make([]*cnm.Message, 0, len(o.open))
@@ -212,8 +214,8 @@ func (o *Outbox) Try(ctx context.Context) (left bool) {
 	return left
 }
 
-// result handles the outcome of a delivery. It returns err if the message must be retried, keeps the message on
-// ErrKeep, and otherwise deletes it.
+// result handles err, the outcome of delivering m. If the delivery must be retried, result returns err. If err is
+// ErrKeep, m stays stored but is not retried. In all other cases m is deleted.
 func (o *Outbox) result(ctx context.Context, m *cnm.Message, err error) error {
 	switch {
 	case errors.Is(err, ErrKeep):

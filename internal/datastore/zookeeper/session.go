@@ -65,7 +65,7 @@ type silent struct{}
 // Printf discards the message.
 func (silent) Printf(string, ...any) {}
 
-// connection returns the client once it has a session.
+// connection waits until the ZooKeeper client has a session, and returns the client.
 func (s *server) connection(ctx context.Context) (*zk.Conn, error) {
 	for {
 		current, err := s.open()
@@ -157,7 +157,8 @@ func (s *server) dial(network, address string, timeout time.Duration, note func(
 	return &firstAnswer{Conn: conn, limit: min(max(s.options.AttemptTimeout(), leastAnswer), longestAnswer), note: note}, nil
 }
 
-// Bounds on how long a server that accepted a connection may take to open the session.
+// These are the lower and upper bounds of the timeout for a ZooKeeper server to open a session, after it has accepted
+// the connection.
 const (
 	leastAnswer   = time.Second
 	longestAnswer = 5 * time.Second

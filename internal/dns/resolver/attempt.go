@@ -21,7 +21,7 @@ type way struct {
 	upstream *Upstream
 	peer     *peer
 	// The "plain" field is true if queries on this path are sent without EDNS, that is, without an OPT record. The
-	// "refused" field is true if the reason is that an EDNS query on this path got no usable answer.
+	// "refused" field is true if EDNS was turned off because an EDNS query on this path got no usable answer.
 	plain, refused bool
 	// errors counts the network errors on this path. The path is abandoned when the count reaches wayErrors.
 	errors int
@@ -110,8 +110,8 @@ func (t *trip) take(ctx context.Context, e *exchange) (*answer, *server) {
 	a, err := t.read(x)
 	if err != nil {
 		if x.line != nil && x.reply.err != nil && x.line.spent(err, x.fresh) {
-			// The error is the socket's fault, not the server's: for example, an earlier query left it on a reused
-			// socket. Send the query again.
+			// The socket is at fault, not the server. For example, a reused socket may report an error that belongs to
+			// an earlier query. Send the query again.
 			t.put(ctx, x.server, x.way)
 			return nil, nil
 		}
@@ -184,9 +184,11 @@ func (t *trip) read(x *attempt) (*answer, error) {
 // errCut is returned when an upstream's answer is truncated and cannot be fetched in full over TCP.
 var errCut = errors.New("does not give the whole answer by TCP")
 
-// broken records that attempt x failed with a network error or a malformed answer. It resends the query in two cases.
-// If x was a TCP retry of a truncated answer, it tries UDP with EDNS, where possible. If the server was unreachable, it
-// tries another network namespace.
+// broken records that attempt x failed with a network error or a malformed answer. It resends the query in two cases:
+//
+//   - If x was a TCP retry of a truncated answer, it retries over UDP with EDNS, unless EDNS was already tried or the
+//     query must be forwarded unchanged.
+//   - If the server was unreachable, it retries from another network namespace.
 func (t *trip) broken(ctx context.Context, x *attempt, err error) {
 	if ctx.Err() != nil {
 		return

@@ -9,8 +9,9 @@ import (
 	"github.com/miekg/dns"
 )
 
-// trip is the state of one query while it is resolved through the upstream servers. It sends from one goroutine and
-// accepts the first good answer to any of its messages, even one that arrives after the next upstream was queried.
+// trip is the state of one client query while it is being forwarded to the upstream servers. One goroutine sends all
+// the upstream queries. The first good answer is accepted, even if it comes from an earlier server after the next
+// server has been queried.
 type trip struct {
 	forwarder *Forwarder
 	query     *query // a copy
@@ -22,7 +23,7 @@ type trip struct {
 	stretch float64
 	// framed is the query message, preceded by two bytes for the TCP length.
 	framed []byte
-	// edns is true if we added an EDNS OPT record to the outgoing query in trip.framed.
+	// edns is true if the outgoing query (trip.framed) has an EDNS OPT record that this resolver added.
 	edns bool
 
 	open    []*attempt // unanswered attempts
@@ -39,8 +40,8 @@ type trip struct {
 type server struct {
 	rank int // position in the trip's query order
 	ways []way
-	// used is how many of the paths to this server (the "ways" slice) the query has started to use. The second path is
-	// used only after the first has failed.
+	// used is the number of paths in server.ways that the query has tried so far. The second path is tried only after
+	// the first has failed.
 	used int
 	// done is set once the server has answered with an error.
 	done bool
@@ -105,8 +106,8 @@ func (t *trip) order() []server {
 	return all
 }
 
-// way returns the initial state for querying upstream u. EDNS is used only if the client used it, so that a server that
-// drops EDNS queries does not delay other clients.
+// way returns the initial state for querying upstream u. The upstream query uses EDNS only if the client's query did.
+// Some servers drop EDNS queries, and clients that do not use EDNS should not be delayed by that.
 func (t *trip) way(u *Upstream) way {
 	p := t.forwarder.peer(*u)
 	edns := t.query.do || t.query.edns && p.takesEDNS(t.began)
@@ -214,8 +215,8 @@ func (t *trip) awaitAnswer(ctx context.Context, s *server, wait time.Duration) *
 	return nil
 }
 
-// A negative answer is delayed while a preferred upstream may still give a positive one. The delay ends negativeMargin
-// before the client's deadline.
+// negativeMargin is how long before the client's deadline a delayed negative answer is sent at the latest. A negative
+// answer is delayed while a preferred upstream server may still give a positive one.
 const negativeMargin = 250 * time.Millisecond
 
 func (t *trip) waits(which func(*attempt) bool) bool { return slices.ContainsFunc(t.open, which) }
@@ -225,8 +226,9 @@ func (t *trip) waitsBefore(s *server) bool {
 	return t.waits(func(x *attempt) bool { return x.server.rank < s.rank })
 }
 
-// vary retries a server that has not answered, in two other ways: from another network namespace, and without an OPT
-// record, since some servers drop queries that have one.
+// vary resends the query to a server that has not answered. It sends one copy without an OPT record, because some
+// servers drop EDNS queries. If a TCP retry of a truncated answer is pending, it tries UDP with an OPT record instead.
+// It also sends the query from another network namespace.
 func (t *trip) vary(ctx context.Context, s *server) {
 	if s.done {
 		return

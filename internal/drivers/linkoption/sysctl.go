@@ -9,8 +9,9 @@ import (
 // Per-link sysctls are described in the kernel's Documentation/networking/ip-sysctl.rst.
 
 // Sysctls returns the sysctls for a link in a container. The link ignores router advertisements and redirects, so it
-// has only the addresses and routes that libnetwork configures. Duplicate address detection is left to IPAM. Reverse
-// path filtering is loose, because replies may arrive on another link if the container has several.
+// has only the addresses and routes that libnetwork configures. Duplicate address detection is off, because IPAM keeps
+// addresses unique. Reverse path filtering is loose, because in a container with several links a reply may arrive on a
+// different link than the request left on.
 func Sysctls(link string, ipv6 bool) []netstate.Sysctl {
 	return append(ipv6Sysctls(link, ipv6),
 		netstate.Sysctl{Key: "net/ipv4/conf/all/accept_redirects", Value: "0"},

@@ -9,7 +9,8 @@ import (
 // plugins' earlier replies, which are stored in the endpoint records. The zero value is ready to use.
 type Recorded struct{}
 
-// Plan implements cnm.Driver. It returns the zero Plan. To ask the plugin about gateways, use [Driver.Plan].
+// Plan implements cnm.Driver. It returns the zero Plan, because Recorded never calls a plugin. [Driver.Plan] is the
+// variant that asks the plugin whether the network needs a gateway address.
 func (Recorded) Plan(*cnm.Network) (cnm.Plan, error) { return cnm.Plan{}, nil }
 
 // Network implements cnm.Driver. It only validates the options and returns no kernel state, since the plugin sets up

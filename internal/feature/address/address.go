@@ -57,7 +57,7 @@ func New(options Options) *Feature {
 }
 
 // hold marks the addresses of a network or endpoint as allocated, and reports whether they were already marked. The
-// record is identified by its owner tag, such as "endpoint/ID".
+// owner parameter identifies the network or endpoint, as in "endpoint/ID".
 func (f *Feature) hold(u *undo.Stack, owner string) (before bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -316,8 +316,9 @@ func (f *Feature) endpoint(ctx context.Context, u *undo.Stack, c *cnm.Change, n 
 	return err
 }
 
-// fromMAC returns the address in the network's first IPv6 subnet that ends with the endpoint's MAC address, choosing a
-// MAC if necessary. It returns the zero Addr if there is no such subnet or it is too small.
+// fromMAC builds an IPv6 address from the network's first IPv6 subnet, with the endpoint's MAC address as the last 48
+// bits. It first assigns a MAC address if the endpoint has none. It returns the zero Addr if the network has no IPv6
+// subnet, or if the prefix is longer than /80.
 func fromMAC(n *cnm.Network, ep *cnm.Endpoint) (netip.Addr, error) {
 	const free = 128 - 8*len(ep.MAC) // the longest prefix that leaves room for a MAC address
 	if len(n.Subnets6) == 0 || n.Subnets6[0].Pool.Prefix.Bits() > free {

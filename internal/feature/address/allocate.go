@@ -298,8 +298,8 @@ func Reserved(subnet cnm.Subnet) []netip.Addr {
 }
 
 // usedPrefixes returns the prefixes that an automatic subnet must avoid: the host's routes, and the subnets of all
-// networks. The host has no route to an overlay network, but a container may be attached to both it and the new
-// network.
+// networks. The routes alone are not enough, because the host has no route to overlay networks, and a container may
+// join both an overlay network and the new network.
 func (f *Feature) usedPrefixes(ctx context.Context) ([]netip.Prefix, error) {
 	out, err := f.Container.Prefixes(ctx, "")
 	for _, n := range f.Core.View().Networks() {

@@ -60,8 +60,8 @@ func (f *Feature) current(n *networkNames, outside bool) *resolver.Names {
 			prefixes = append(prefixes, subnet.Pool.Prefix)
 		}
 	}
-	// Serve no names for the gateway network, because containers of unrelated networks share it. Its subnets are still
-	// listed, so that reverse queries for them are not forwarded upstream.
+	// Serve no names for the gateway network, because containers of unrelated networks share it. Still list that
+	// network's subnets, so that reverse queries for their addresses are not forwarded upstream.
 	var all cnm.Names
 	if !gateway {
 		all = v.Names(n.id)
@@ -82,9 +82,9 @@ func (f *Feature) current(n *networkNames, outside bool) *resolver.Names {
 // "tasks.NAME".
 const allMembers = "tasks."
 
-// records returns the DNS records for all endpoints and services, each name also qualified with the network's name.
-// Reverse lookups return the first name. A service with a VIP resolves to that VIP, and to its backends only with the
-// allMembers prefix.
+// records returns the DNS records for all endpoints and services. Each name appears both as NAME and as NAME.NETWORK. A
+// reverse lookup returns an endpoint's first name. If a service has a VIP, its name resolves to the VIP, and only
+// "tasks.NAME" resolves to its backends.
 func records(all cnm.Names, networkName string) (out []resolver.Record) {
 	services, balanced := make(map[string]bool), make(map[string]bool)
 	for _, one := range all {
@@ -163,9 +163,10 @@ type dnsScope struct {
 	// outside is true if the DNS client cannot reach service VIPs. Service names then resolve to the backends'
 	// addresses.
 	outside bool
-	// exclusive is true if the DNS client is a Docker container that cannot reach Docker's DNS server.
+	// exclusive is true if a Docker container's queries go only to our DNS server, and cannot reach Docker's. Our
+	// server then also resolves the names that Docker's server would.
 	exclusive bool
-	// names holds the DNS names of each network. The view field was built from these names.
+	// names holds, for each network, the DNS names from which the cached dnsScope.view was built.
 	names []*resolver.Names
 	view  *resolver.View
 }
@@ -216,7 +217,7 @@ func (b *sandboxDNS) updateScope(v *cnm.View) {
 	mode := redirectMode(v, b.id)
 	docker := mode == netstate.RedirectAhead
 	s.exclusive = mode == netstate.RedirectExclusive
-	// Omit the ingress network: unrelated services share it, and can reach only published ports there.
+	// Omit the ingress network. Unrelated services share that network, and only their published ports are reachable on it.
 	named := slices.DeleteFunc(core.Listed(v, b.id), func(ep *cnm.Endpoint) bool {
 		n := v.Network(ep.NetworkID)
 		return n != nil && n.Ingress || docker && (ep.DisableResolution || ep.Labels[cnm.LabelLocalNames] != "")

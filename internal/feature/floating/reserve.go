@@ -39,9 +39,9 @@ func (f *Feature) Reserve(ctx context.Context, _ *undo.Stack, v *cnm.View, c *cn
 	return nil
 }
 
-// checkEndpoint validates the floating addresses that a change adds to an endpoint. Set the limited parameter if the
-// change also edits the list of hosts that publish the service. The service's existing floating addresses are then
-// validated too.
+// checkEndpoint validates the floating addresses that a change adds to an endpoint. The "limited" parameter must be
+// true if the change also edits the list of hosts that publish the service. In that case, the service's existing
+// floating addresses are validated too.
 func (f *Feature) checkEndpoint(ctx context.Context, after *cnm.View, ep *cnm.Endpoint, added []netip.Addr, limited bool) error {
 	all, _ := declared(after)
 	n := after.Network(ep.NetworkID)
@@ -62,8 +62,8 @@ func (f *Feature) checkEndpoint(ctx context.Context, after *cnm.View, ep *cnm.En
 	return nil
 }
 
-// mayDeclare returns an error if floating addresses cannot be declared on this host or in the given network. It does
-// not check the release that the other hosts run; package nodeport does.
+// mayDeclare returns an error if floating addresses cannot be declared on this host or in the given network. Package
+// nodeport separately checks that the other hosts run a software version that supports them.
 func (f *Feature) mayDeclare(v *cnm.View, n *cnm.Network, address netip.Addr) error {
 	subject := "floating address " + address.String()
 	switch c := v.Cluster(); {

@@ -33,8 +33,8 @@ func (f *Feature) withIPsec(v *cnm.View) []*cnm.Network {
 }
 
 // protect commits the IPsec SAs for all hosts in encrypted swarm networks. It must run before any forwarding entry
-// points to those hosts. The due parameter lists the IDs of the networks being updated. The result maps each of those
-// IDs whose network uses IPsec to the commit's error, which is nil on success.
+// points to those hosts. The "due" parameter lists the IDs of the networks being updated. The result has an entry for
+// each listed network that uses IPsec. The entry's value is the commit's error, or nil on success.
 func (f *Feature) protect(ctx context.Context, due []string) map[string]error {
 	v, errs, hosts := f.Core.View(), make(map[string]error), make(map[netip.Addr]time.Time)
 	networks := f.withIPsec(v)

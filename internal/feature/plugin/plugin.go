@@ -36,8 +36,8 @@ type Feature struct{ Options }
 // New returns the feature.
 func New(options Options) *Feature { return &Feature{options} }
 
-// Reserve makes the plugin calls for networks that are created or deleted, and for endpoints that are created, join or
-// leave. It records the replies.
+// Reserve calls the plugin when one of its networks is created or deleted, and when one of its endpoints is created,
+// joins a sandbox or leaves a sandbox. It records the plugin's replies.
 func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change) error {
 	if c.Repair {
 		return nil
@@ -250,8 +250,8 @@ func (f *Feature) endEndpoint(ctx context.Context, d *remote.Driver, m *cnm.Mess
 // publishes the sandbox's ports. Connectivity runs after all the features that can move the default route.
 type Connectivity struct{ *Feature }
 
-// Reserve tells plugins to revoke and program external connectivity when a sandbox's default route moves to another
-// endpoint, or its published ports change.
+// Reserve handles a sandbox whose default route moves to another endpoint, or whose published ports change. It calls
+// the plugin method RevokeExternalConnectivity for the old endpoint, and ProgramExternalConnectivity for the new one.
 func (f Connectivity) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change) error {
 	if c.Repair {
 		return nil

@@ -51,7 +51,8 @@ func restricts(v *cnm.View, sb *cnm.Sandbox) bool {
 	})
 }
 
-// port describes an endpoint's bridge port on the host, with the policies that concern it.
+// port describes an endpoint's bridge port on the host. It lists the policies that restrict traffic to the endpoint,
+// and the policies that allow the endpoint as a source.
 type port struct {
 	endpoint *cnm.Endpoint
 	link     string
@@ -149,7 +150,8 @@ func permits(policies []uint32, sources []netip.Addr) (out []netstate.Intent) {
 	return out
 }
 
-// Elsewhere returns the firewall rules that permit other hosts' containers as sources in a network's policies.
+// Elsewhere returns the firewall rules that allow traffic from containers on other hosts, for each container that one
+// of the network's policies names as a source.
 func Elsewhere(n *cnm.Network, places map[string]*cnm.Remote) (out []netstate.Intent) {
 	if len(n.Policies) == 0 {
 		return nil

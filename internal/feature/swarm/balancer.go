@@ -65,7 +65,7 @@ func (f *Feature) DeleteIngress(ctx context.Context, n *cnm.Network) error {
 	return f.Core.DeleteNetwork(ctx, n.ID, false)
 }
 
-// forget drops the cached state of a network's load balancer, and queues it to be written again.
+// forget drops the cached state of a network's load balancer, and queues an update that reprograms the load balancer.
 func (f *Feature) forget(networkID string) {
 	f.mu.Lock()
 	delete(f.balancers, networkID)
@@ -121,8 +121,8 @@ func (f *Feature) balance(ctx context.Context, n *cnm.Network, places map[string
 	return nil
 }
 
-// create creates the load balancer's sandbox and endpoint. It first removes the remains of a load balancer that a user
-// disconnected.
+// create creates the load balancer's sandbox and endpoint. If a user disconnected an earlier load balancer, create
+// first deletes the sandbox and endpoint that were left behind.
 func (f *Feature) create(ctx context.Context, v *cnm.View, n *cnm.Network) error {
 	for _, sb := range v.Sandboxes() {
 		if sb.Ingress && len(v.Members(sb.ID)) == 0 {

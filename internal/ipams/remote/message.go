@@ -67,7 +67,8 @@ func parsePool(reply protocol.RequestPoolReply, r cnm.PoolRequest) (cnm.Pool, er
 	return pool, normaliseGateway(pool)
 }
 
-// normaliseGateway validates the gateway in a pool's metadata, and gives it the pool's prefix length if it has none.
+// normaliseGateway validates the gateway address in a pool's metadata. If the address has no prefix length, it adds the
+// pool's prefix length.
 func normaliseGateway(pool cnm.Pool) error {
 	given := pool.Meta[protocol.GatewayAddress]
 	if given == "" {

@@ -11,7 +11,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// From nfnetlink_conntrack.h, nf_conntrack_common.h and nf_conntrack_tcp.h in include/uapi/linux/netfilter.
+// These conntrack netlink constants come from nfnetlink_conntrack.h, nf_conntrack_common.h and nf_conntrack_tcp.h in
+// the kernel's include/uapi/linux/netfilter.
 const (
 	protocolTCP      = 1 // CTA_PROTOINFO_TCP
 	tcpFlagsOriginal = 4 // CTA_PROTOINFO_TCP_FLAGS_ORIGINAL
@@ -26,8 +27,8 @@ const (
 // nf_conntrack_tcp_timeout_established. The connection's next segment replaces it with the host's configured timeout.
 const establishedSeconds = 5 * 24 * 60 * 60
 
-// Establish creates entries for open TCP connections without NAT, so that the next segment from either side is ESTABLISHED. It leaves
-// existing entries unchanged.
+// Establish creates conntrack entries for TCP connections that are already open, so that the next segment from either
+// side matches the state ESTABLISHED. The new entries have no NAT. Existing entries are left unchanged.
 func (c *Conn) Establish(ctx context.Context, connections []Connection) error {
 	const op = "conntrack: create entries for open connections"
 	var refused error
@@ -55,9 +56,10 @@ func creation(c Connection) []byte {
 	return creationOf(c, tuple{c.From, c.To, c.Protocol}.encode(), establishedSeconds)
 }
 
-// creationOf returns the request that creates an established TCP entry with the given timeout and encoded original
-// tuple, which may have a zone. The entry skips window checks (it is "liberal"), like one that the kernel picks up in
-// mid-stream: without the handshake it cannot know the window scale.
+// creationOf returns the request that creates a conntrack entry for an established TCP connection. The "original"
+// parameter is the encoded tuple of the original direction, and may include a zone. The "seconds" parameter is the
+// entry's timeout. TCP window checks are off ("liberal" mode), as for a connection that the kernel picks up in
+// mid-stream, because the window scale is unknown without the handshake.
 func creationOf(c Connection, original []byte, seconds uint32) []byte {
 	m := newMessage(messageNew, c.From.Addr().Is6())
 	binary.NativeEndian.PutUint16(m[6:], unix.NLM_F_CREATE|unix.NLM_F_EXCL)

@@ -23,8 +23,8 @@ const (
 	Limit = 500 * time.Millisecond
 	// tries is how many times a request is sent, so that one lost packet does not count as a failure.
 	tries = 2
-	// steps is the number of short waits that make up the wait for one ping reply. If this process stalls, only one
-	// short wait is used up, so the replies that arrived meanwhile are still read.
+	// steps is the number of short timeouts into which the wait for a ping reply is split. A stall of this process then
+	// uses up only one of them, so replies that arrived during the stall are still read.
 	steps = 5
 	// The combined size of the IP and ICMP headers in bytes, for IPv4 and IPv6.
 	headers4, headers6 = 28, 48

@@ -76,8 +76,8 @@ func (c *Client) setUp(ctx context.Context) error {
 	return err
 }
 
-// create adds a zone or policy to the permanent configuration. Its first call has a longer timeout, since firewalld may
-// be starting.
+// create adds a zone or policy to firewalld's permanent configuration, unless it exists. The D-Bus call that checks for
+// existence has a longer timeout than usual, because firewalld may still be starting.
 func (c *Client) create(ctx context.Context, t configObject) error {
 	what := fmt.Sprintf("create %s %q", t.kind, t.name)
 	var names []string
@@ -94,8 +94,8 @@ func (c *Client) create(ctx context.Context, t configObject) error {
 	return c.explain(what, err)
 }
 
-// missing returns a description of our firewalld zone if it is not active, or else of our policy if that is not active.
-// It returns "" if both are active.
+// missing checks that our zone and our policy are active in firewalld. It returns the kind and name of the first that
+// is not, or "" if both are.
 func (c *Client) missing(ctx context.Context) (string, error) {
 	for _, t := range things() {
 		var names []string
@@ -109,8 +109,8 @@ func (c *Client) missing(ctx context.Context) (string, error) {
 	return "", nil
 }
 
-// reload makes firewalld load its permanent configuration. A refused reload is returned as Internal so that it is not
-// retried, since each one briefly interrupts the machine's connections.
+// reload makes firewalld load its permanent configuration. If firewalld refuses, the error has the kind Internal, which
+// callers do not retry. Retries would do harm, because every reload briefly interrupts the machine's connections.
 func (c *Client) reload(ctx context.Context) error {
 	err := c.call(ctx, reloadFactor*c.timeout, objectPath, service+".reload", nil)
 	c.echo = err == nil
@@ -140,7 +140,7 @@ func (c *Client) restore(ctx context.Context) error {
 	return err
 }
 
-// putBack adds all remembered links to the zone. A link that firewalld refuses is logged and skipped.
+// putBack adds all links in c.links to our firewalld zone again. A link that firewalld refuses is logged and skipped.
 func (c *Client) putBack(ctx context.Context) error {
 	err := c.putIn(ctx, slices.Sorted(maps.Keys(c.links))...)
 	if err == nil || temporary(err) {

@@ -55,7 +55,8 @@ func ARPReply(to, from, where netstate.MAC, address, asked netip.Addr) []byte {
 	return ethernet(to, from, typeARP, append(body, asked.AsSlice()...))
 }
 
-// NeighbourReply returns an IPv6 neighbour advertisement which says that address is at the MAC address given in where.
+// NeighbourReply returns an IPv6 neighbour advertisement. The "address" parameter is the target address, and the
+// "where" parameter is the MAC address advertised for it.
 func NeighbourReply(from, to, address netip.Addr, where netstate.MAC) []byte {
 	body := append([]byte{solicitedOverride, 0, 0, 0}, address.AsSlice()...)
 	return ICMP(from, to, NeighbourAdvertisement, 0, append(append(body, optionTargetLinkAddress, 1), where[:]...))

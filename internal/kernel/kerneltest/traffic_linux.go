@@ -221,7 +221,7 @@ func listenAnswers() (*net.IPConn, error) {
 	return conn, nil
 }
 
-// AwaitMore waits until ten more pings are answered, so that the current state has carried traffic.
+// AwaitMore waits until ten more pings are answered, which shows that the current network configuration carries traffic.
 func (p *Pings) AwaitMore() {
 	p.t.Helper()
 	want := p.answered.Load() + 10

@@ -7,13 +7,14 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Names of the sets and chain of a client filter, which limits the source addresses that may connect to a container's
-// published port. A table of family bridge cannot do that, because only conntrack knows the host port that the client
-// connected to. The inet policy table and each table for published service ports have their own client filter.
+// These constants name the sets and chain of a client filter. A client filter limits the source addresses that may
+// connect to a container's published port. The inet policy table has one, and so does each table for published service
+// ports. The filter cannot be in a table of the bridge family, because only conntrack knows the host port that the
+// client connected to.
 const (
 	// setFiltered holds the published ports that have a client allow list. Each element consists of a protocol, a
-	// container address and a range of host ports. Earlier releases call this set "filtered"; it was renamed to make
-	// downgrades safe (see setIsolate).
+	// container address and a range of host ports. Earlier releases call this set "filtered". It was renamed so that,
+	// after a downgrade, an old program cannot add elements that no rule enforces (see setIsolate).
 	setFiltered  = "limited"
 	setClients   = "clients" // like setFiltered, plus the allowed source addresses
 	chainClients = "clients"
@@ -41,7 +42,7 @@ func (l *layout) addClientFilter(o Options, when needs, of ...family) {
 		}
 		published := all(trackedProtocol(), f.address(f.destination, behindOne),
 			match{&expr.Ct{Key: expr.CtKeyPROTODST, Direction: original, Register: f.afterProtocolAddress}})
-		// Use one rule per protocol: the nft program needs the protocol to know the type of the port.
+		// Use one rule per protocol. The nft command needs a protocol match in the rule to infer the port's data type.
 		for _, protocol := range []netstate.Protocol{netstate.TCP, netstate.UDP, netstate.SCTP} {
 			check.rules = append(check.rules, static("deny clients that are not on the port's allow list", inFamily, transport(), equals(byte(protocol)),
 				published, inSet(setFiltered+f.suffix),

@@ -11,7 +11,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// element is an nftables set element, with the name of its set. One or more of them implement a [netstate.Intent].
+// element is an nftables set element, with the name of its set. A [netstate.Intent] becomes one or more elements.
 type element struct {
 	set  string
 	item nftables.SetElement

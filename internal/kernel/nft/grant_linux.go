@@ -18,10 +18,13 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// A grant is an address that a DNS answer has allowed a container to reach. It is stored as two kinds of set element.
-// Each destination port has a permanent element. The address has an expiring element, in setAnswered or setUsed. A
-// packet must match both kinds. Traffic refreshes only the element in setUsed, so a packet that races with a revocation
-// cannot bring the grant back.
+// A grant lets a container reach an address that a DNS answer returned. A packet must match two set elements:
+//
+//   - a permanent element for its destination port;
+//   - an expiring element for its destination address, in setAnswered or setUsed.
+//
+// Traffic refreshes only the element in setUsed. A packet that races with a revocation therefore cannot bring the grant
+// back.
 
 // portsPerBatch limits the number of DNS-allowed ports written in one batch, and so how long the batch blocks other
 // changes.
@@ -119,8 +122,8 @@ func namesComment(names []string) (comment string) {
 	return comment
 }
 
-// grantKey returns the set name and element key for one DNS-allowed destination port. The address argument is the
-// encoded link name and IP address.
+// grantKey returns the set name and element key for a destination port that a DNS answer has allowed. The "address"
+// parameter is the start of the key: the encoded name of the bridge port, followed by the destination IP address.
 func (f family) grantKey(address []byte, p netstate.GrantPort) (set string, key []byte) {
 	switch p.Protocol {
 	case 0:
@@ -137,8 +140,8 @@ func (f *Filter) Granted() ([]netstate.Grant, error) {
 	return f.readOnNewSocket(setGranted, setPinged, setOpened, setAnswered, setUsed)
 }
 
-// GrantsInUse returns the DNS-allowed addresses that packets were sent to within the last netstate.GrantIdleTime. Each
-// result's Life field is the time left until the address has been idle for that long.
+// GrantsInUse returns the grants (addresses allowed by DNS answers) that carried a packet within the last
+// netstate.GrantIdleTime. Each grant's Life field is the time until it counts as idle, if no more packets are sent.
 func (f *Filter) GrantsInUse() ([]netstate.Grant, error) { return f.readOnNewSocket(setUsed) }
 
 // readOnNewSocket reads the sets of DNS-allowed addresses over a separate socket, so that it does not block changes.
@@ -152,8 +155,8 @@ func (f *Filter) readOnNewSocket(sets ...string) (out []netstate.Grant, err erro
 }
 
 // readGrants reads the named sets of DNS-allowed addresses, and merges their elements into one netstate.Grant per link
-// and address. It also understands the older format of release 52b1347, which has only the port sets, with a timeout on
-// each element.
+// and address. It also reads the format of an older release (Git commit 52b1347). That format has only the port sets,
+// with a timeout on each element.
 func (f *Filter) readGrants(reader socket, sets ...string) (out []netstate.Grant, _ error) {
 	table := f.sets[setConfined].Table
 	if there, err := reader.hasTable(table); !there {

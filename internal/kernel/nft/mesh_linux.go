@@ -42,8 +42,8 @@ func Mesh(table string, want netstate.Mesh) (closeSocket func() error, err error
 	return conn.CloseLasting, nil
 }
 
-// meshLayout returns the table and the elements of its map. NAT chains see only a connection's first packet, so their
-// drop rules do not affect replies.
+// meshLayout returns the layout of a swarm routing mesh table, and the elements of its map of targets. The drop rules
+// in the table's NAT chains do not affect replies, because NAT chains see only a connection's first packet.
 func meshLayout(table string, want netstate.Mesh) (layout, elements) {
 	v4 := families()[0]
 	l := layout{table: &nftables.Table{Name: table, Family: nftables.TableFamilyIPv4}, shapes: []setShape{{
@@ -75,7 +75,8 @@ func meshLayout(table string, want netstate.Mesh) (layout, elements) {
 	return l, targets
 }
 
-// meshPorts returns the chain that balances published ports over their targets, and the map elements that it looks up.
+// meshPorts returns the chain that load-balances each published port over its targets. It also returns the elements of
+// the map in which the chain looks up those targets.
 func meshPorts(ports []netstate.MeshPort) (chain, elements) {
 	out, targets := chain{name: chainPublish}, make(elements)
 	for _, p := range ports {

@@ -9,9 +9,9 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/nftevents"
 )
 
-// Watch calls notify, from one goroutine, whenever another program changes or deletes one of our tables. When ctx is
-// done, it stops and calls done. It must be called on a thread in the namespace. If it returns an error, done is not
-// called.
+// Watch calls the notify callback, from one goroutine, whenever another program changes or deletes one of our tables.
+// When ctx ends, the watch stops and calls the "done" callback. If Watch returns an error, that callback is never
+// called. Watch must be called on a thread in the filter's network namespace.
 func (f *Filter) Watch(ctx context.Context, notify, done func()) error {
 	return nftevents.Watch(ctx, f.portID, func(m nftevents.Message) bool {
 		return m.Kind != unix.NFT_MSG_NEWGEN && slices.ContainsFunc(f.layouts, func(l layout) bool {

@@ -20,7 +20,7 @@ type Rule struct {
 
 // Expression is one expression of a rule.
 type Expression struct {
-	// Name is its kind, such as "payload" or "immediate".
+	// Name is the kind of expression, such as "payload" or "immediate".
 	Name string
 	// Verdict is the verdict of an "immediate" expression. It is valid only if Decides is set.
 	Verdict expr.VerdictKind
@@ -40,7 +40,7 @@ func List(socket *netlink.Conn, family byte, table, chain string) ([]Rule, error
 	if err != nil {
 		return nil, err
 	}
-	// struct nfgenmsg: family, version 0, and no resource.
+	// Build the header, a struct nfgenmsg: the family, version 0, and a resource ID of zero.
 	head := []byte{family, unix.NFNETLINK_V0, 0, 0}
 	messages, err := socket.Execute(netlink.Message{
 		Header: netlink.Header{Type: unix.NFNL_SUBSYS_NFTABLES<<8 | unix.NFT_MSG_GETRULE, Flags: netlink.Request | netlink.Dump},

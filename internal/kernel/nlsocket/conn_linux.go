@@ -71,10 +71,11 @@ func (c *Conn) Close() error {
 	return transport.Close()
 }
 
-// Exchange sends one or more encoded requests in one datagram, and passes every reply to the callback, with the index
-// of its request. An NLMSG_ERROR reply is an error, or the acknowledgement of the last request. The kernel continues
-// after an error. All replies must fit into the receive buffer, by default 208 KiB. A message is valid only during the
-// callback.
+// Exchange sends one or more encoded requests in one datagram. It passes every reply to the callback, with the index of
+// the request that it answers. A reply is valid only during the callback.
+//
+// A reply of type NLMSG_ERROR reports a failed request, or acknowledges the last request. A failed request does not
+// stop the later ones. All replies together must fit into the socket's receive buffer, by default 208 KiB.
 func (c *Conn) Exchange(requests [][]byte, each func(index int, reply Message)) error {
 	return c.locked(func(buffer []byte) error {
 		first, last := c.sequence+1, len(requests)-1

@@ -38,8 +38,8 @@ func Open(pid int) (*Process, error) {
 	return hold(pid, fd)
 }
 
-// Peer returns the process that created the other end of the connection. It returns NotFound if that has exited, or is
-// not visible in our PID namespace.
+// Peer returns the process that created the other end of the connection. It returns NotFound if that process has
+// exited, or is not visible in our PID namespace.
 func Peer(conn *net.UnixConn) (*Process, error) {
 	raw, err := conn.SyscallConn()
 	if err != nil {
@@ -218,8 +218,8 @@ func BootID() (string, error) {
 	return strings.TrimSpace(string(text)), nil
 }
 
-// InUserNamespace reports whether this process runs in a user namespace other than the initial one. Root there controls
-// only what is inside it, and the kernel refuses machine-wide changes (user_namespaces(7)).
+// InUserNamespace reports whether this process runs in a user namespace other than the initial one. In such a
+// namespace, even root cannot make machine-wide changes (user_namespaces(7)).
 func InUserNamespace() bool {
 	const all = "0 0 4294967295" // the identity mapping of all UIDs
 	text, err := os.ReadFile("/proc/self/uid_map")
@@ -236,8 +236,8 @@ func Descriptors() int {
 	return int(min(limit.Cur, math.MaxInt32)) // it may be infinite
 }
 
-// Become replaces this process with another executable, with the same arguments, environment and output, and with input
-// as its stdin. It returns only on failure.
+// Become replaces this process with the executable at path. The new program keeps the arguments, environment, stdout
+// and stderr, and reads the given bytes from its stdin. Become returns only on failure.
 func Become(path string, input []byte) error {
 	fd, err := unix.MemfdCreate("input", unix.MFD_CLOEXEC)
 	if err != nil {

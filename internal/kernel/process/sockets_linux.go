@@ -14,8 +14,9 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// BoundSockets returns the IP sockets of a process that have a local port and no peer. It inspects the descriptors themselves,
-// because /proc/net omits TCP sockets that do not listen. That needs Linux 5.6 and the right to trace the process.
+// BoundSockets returns a process's IP sockets that have a local port and no peer. It inspects the process's file
+// descriptors, because /proc/net omits TCP sockets that are bound but not listening. BoundSockets needs Linux 5.6 and
+// permission to ptrace the process.
 func BoundSockets(pid int) ([]Socket, error) {
 	op, dir := fmt.Sprintf("list sockets of process %d", pid), fmt.Sprintf("/proc/%d/fd/", pid)
 	pidfd, err := unix.PidfdOpen(pid, 0)

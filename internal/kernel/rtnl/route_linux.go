@@ -15,7 +15,7 @@ type Route struct {
 	Gateway     netip.Addr
 	Metric      uint32
 	Protocol    uint8
-	// Unreachable marks a route that rejects packets. Only our own such routes are reported.
+	// Unreachable is true for a route that rejects packets. Other programs' routes of this type are not reported.
 	Unreachable bool
 }
 
@@ -29,8 +29,9 @@ func RemoveRoute(route Route) Request {
 	return Request{message: routeRequest(unix.RTM_DELROUTE, 0, route)}
 }
 
-// tableOf returns the table for our route to a destination. The kernel's own IPv6 multicast routes are in the local table, which is
-// consulted before the main one.
+// tableOf returns the routing table for our route to a destination: the local table for IPv6 multicast, and otherwise
+// the main table. The kernel's own IPv6 multicast routes are in the local table, and would override a route in the main
+// table.
 func tableOf(destination netip.Prefix) uint8 {
 	if destination.Addr().Is6() && destination.Addr().IsMulticast() {
 		return unix.RT_TABLE_LOCAL

@@ -37,8 +37,9 @@ func Bridged(ctx context.Context, host, container string) (out []BridgedLink, er
 			if link.Kind != "veth" || !link.HasPeerNamespace {
 				continue
 			}
-			// Check that the host link with the peer's index points back to this link. The real peer may be in a third
-			// namespace, and the same index on the host then belongs to an unrelated link, or to no link.
+			// Look up the peer's interface index on the host, and check that the link found has this link as its peer.
+			// The check is needed because the real peer may be in a third namespace. The index then matches an
+			// unrelated host link, or none.
 			if conn.Execute(ctx, rtnl.GetLinkByIndex(link.Peer, &port)) != nil || port.Kind != "veth" || port.Peer != link.Index || port.Master == 0 {
 				continue
 			}
@@ -86,8 +87,9 @@ func withConn(path string, do func(*rtnl.Conn) error) error {
 	})
 }
 
-// Exits returns the container's interfaces that lead to the host or beyond, each mapped to its veth peer on the host,
-// or to "" if it has none. Links that stay within the container's own namespaces are omitted.
+// Exits returns the container's interfaces that lead to the host or beyond. It maps each name to the name of the veth
+// peer on the host, or to "" if the interface is not a veth. Veth pairs with no end on the host are omitted, as are
+// loopback and other links that do not leave the container.
 func Exits(ctx context.Context, host, container string) (map[string]string, error) {
 	var links []rtnl.Link
 	if err := withConn(container, func(conn *rtnl.Conn) (err error) { links, err = conn.Links(ctx); return err }); err != nil {

@@ -37,7 +37,7 @@ func (r *Root) open(area string) (*os.File, error) {
 	return os.OpenFile(path+area, unix.O_PATH|unix.O_DIRECTORY, 0)
 }
 
-// try opens the directory in the private procfs instance, or returns nil if it cannot.
+// try opens the sysctl directory sys/AREA in the private procfs instance. It returns nil on failure.
 func (r *Root) try(area string) *os.File {
 	r.mu.Lock()
 	defer r.mu.Unlock()

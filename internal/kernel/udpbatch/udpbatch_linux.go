@@ -1,5 +1,6 @@
-// Package udpbatch gives a UDP socket segmentation and receive offload (UDP_SEGMENT and UDP_GRO in udp(7)) behind calls for single
-// datagrams. A burst then costs one system call and one trip through the network stack.
+// Package udpbatch sends and receives UDP datagrams in batches, using the kernel's segmentation and receive offloads
+// (UDP_SEGMENT and UDP_GRO in udp(7)). Callers still read and write one datagram at a time. A burst costs one system
+// call and one trip through the network stack.
 package udpbatch
 
 import (
@@ -50,7 +51,8 @@ type Conn struct {
 	*net.UDPConn
 
 	in, control []byte
-	// rest holds received datagrams that Receive has not returned yet, each restSize bytes long except the last.
+	// rest holds the received datagrams that Receive has not returned yet, back to back. Each is restSize bytes long,
+	// but the last may be shorter.
 	rest     []byte
 	restSize int
 	restPath Path
@@ -206,7 +208,7 @@ func (c *Conn) write(bytes []byte, b batch) {
 	}
 }
 
-// segmented returns the control message that has the kernel cut a datagram into segments of a size.
+// segmented returns a UDP_SEGMENT control message, which makes the kernel split a write into datagrams of size bytes.
 func segmented(size int) []byte {
 	message := make([]byte, unix.CmsgSpace(2))
 	header := (*unix.Cmsghdr)(unsafe.Pointer(&message[0])) //nolint:gosec // as package unix builds its own control messages

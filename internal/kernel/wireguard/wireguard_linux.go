@@ -119,8 +119,9 @@ func privateKey(e netstate.Encryption) (key wgtypes.Key) {
 	return key
 }
 
-// Steer calls decide with the session state of each of the link's peers, and applies the returned updates. It calls
-// decide on the caller's goroutine, so that a hung link cannot cause a call after Steer has returned.
+// Steer passes the session state of each of the link's peers to the decide callback, and applies the updates that the
+// callback returns. The callback runs on the caller's goroutine. It therefore never runs after Steer has returned, even
+// if a request to WireGuard hangs.
 func (e *Encrypter) Steer(ctx context.Context, link string, decide func(netstate.PublicKey, netstate.Session) netstate.Course) error {
 	peers, err := ofPeers(ctx, e, link, func(p *wgtypes.Peer) *wgtypes.Peer { return p })
 	if err != nil {
@@ -166,8 +167,8 @@ func follow(p *wgtypes.Peer, course netstate.Course) []wgtypes.PeerConfig {
 		}
 		return []wgtypes.PeerConfig{config}
 	}
-	// Restart the handshake by removing the peer and adding it again with keepalives on. Turning them on sends one at
-	// once, which starts the handshake.
+	// Restart the handshake by removing the peer and adding it again with keepalives on. WireGuard then sends a
+	// keepalive immediately, which starts the handshake.
 	config.AllowedIPs, config.PersistentKeepaliveInterval = p.AllowedIPs, new(cmp.Or(p.PersistentKeepaliveInterval, keepaliveTime))
 	changes := []wgtypes.PeerConfig{{PublicKey: p.PublicKey, Remove: true}, config}
 	if !course.Keepalive {
@@ -188,8 +189,7 @@ func (e *Encrypter) Received(ctx context.Context, link string) (map[netstate.Pub
 	return ofPeers(ctx, e, link, func(p *wgtypes.Peer) int64 { return p.ReceiveBytes })
 }
 
-// ofPeers returns a map from the public key of each of a link's peers to the value that the given function extracts
-// from that peer.
+// ofPeers calls the given function for each peer of a WireGuard link, and returns the results by the peer's public key.
 func ofPeers[T any](ctx context.Context, e *Encrypter, link string, what func(*wgtypes.Peer) T) (map[netstate.PublicKey]T, error) {
 	answer := make(chan map[netstate.PublicKey]T, 1)
 	err := e.ask(ctx, link, func(_ *wgctrl.Client, there *wgtypes.Device) error {
@@ -301,10 +301,9 @@ func difference(there *wgtypes.Device, want netstate.Encryption, sent map[netsta
 	return change, differs || len(change.Peers) > 0
 }
 
-// needsReset reports whether an unreachable peer must be removed and added again before a handshake can succeed. It
-// reports true if the last handshake lies in the future, which means that our clock was set back. The peer's clock may
-// have been set back too. WireGuard then rejects the peer's new handshakes as replays, until it forgets the last
-// handshake.
+// needsReset reports whether an unreachable peer must be removed and added again before a handshake can succeed. That
+// is assumed if the last handshake lies in the future, which means that our clock was set back. If the peer's clock was
+// set back too, WireGuard rejects the peer's new handshakes as replays. Removing the peer clears the stored timestamp.
 func needsReset(p netstate.WireGuardPeer, have *wgtypes.Peer) bool {
 	return p.Down && have.LastHandshakeTime.After(time.Now())
 }
@@ -322,8 +321,9 @@ func sameIPs(have, want []net.IPNet) bool {
 	})
 }
 
-// keepalive returns the keepalive interval that a peer should have, given its current interval (have). For a peer that
-// uses NAT traversal (Steered), it only preserves keepalives that Steer has turned on after finding a path.
+// keepalive returns the keepalive interval that a peer should have, or zero for none. The "have" parameter is the
+// current interval. A peer that uses NAT traversal keeps its keepalives if they are already on. Encrypter.Steer turns
+// them on once it has found a path.
 func keepalive(p netstate.WireGuardPeer, have time.Duration) time.Duration {
 	switch {
 	case p.Greet:

@@ -99,17 +99,17 @@ func replace(ctx context.Context, k keeper, is httpapi.Network, differs string) 
 		is.Name, differs, max(len(stays.Endpoints), 1))
 }
 
-// makeRoom is called when creating the network "want" has failed with the error "refused". It deletes the unused
-// networks that conflict with the wanted one. A nil error means that another attempt to create the network may succeed.
-// The boolean result reports whether any conflicting network was found.
+// makeRoom deletes the unused networks that conflict with a network that could not be created. The "want" parameter is
+// that network, and the "refused" parameter is the error from creating it. makeRoom reports whether it found any
+// conflicting network. If it returns a nil error, the caller should try to create the network again.
 func makeRoom(ctx context.Context, k keeper, want *network, refused error) (found bool, _ error) {
 	var inTheWay []func(httpapi.Network) bool
 	switch {
 	case errors.Is(refused, cnm.Exhausted):
 		inTheWay = append(inTheWay, func(s httpapi.Network) bool { return len(s.Endpoints) == 0 && createdConfig(s) != nil })
 	case errors.Is(refused, cnm.Exists), errors.Is(refused, cnm.Forbidden):
-		// Check for overlapping subnets first, and only then for a shared link. Two networks can share a parent link
-		// without being in conflict.
+		// Look for networks with overlapping subnets before networks that use the same link. A shared link is weaker
+		// evidence of a conflict, because two networks can validly share a parent link.
 		inTheWay = append(inTheWay, want.overlaps, want.sharesLink)
 	}
 	for _, is := range inTheWay {
@@ -152,8 +152,9 @@ func (n *network) sharesLink(is httpapi.Network) bool {
 	return false
 }
 
-// ready predicts the outcome of an ADD, for the STATUS command. It returns an error if n conflicts with one of the
-// given existing networks. Otherwise it returns the network's ID, or "" if the network has yet to be created.
+// ready implements the CNI STATUS command for network n, by checking whether a CNI ADD could succeed. It returns an
+// error if n conflicts with one of the given existing networks. Otherwise it returns n's ID, or "" if n does not exist
+// yet.
 func (n *network) ready(there []httpapi.Network) (id string, _ error) {
 	stays := func(is httpapi.Network) bool { return len(is.Endpoints) > 0 || createdConfig(is) == nil }
 	for _, is := range there {

@@ -93,8 +93,8 @@ func validID(id string) bool {
 	return id != ""
 }
 
-// validInterface reports whether the kernel accepts an interface name (dev_valid_name in net/core/dev.c) literally. It
-// would expand "eth%d" as a pattern.
+// validInterface reports whether the kernel would accept an interface name and use it unchanged (dev_valid_name in
+// net/core/dev.c). A name such as "eth%d" is rejected, because the kernel would expand it as a pattern.
 func validInterface(name string) bool {
 	// Reject invalid UTF-8 too, because the name is stored as JSON.
 	if name == "" || !utf8.ValidString(name) || name == "." || name == ".." || len(name) > longestInterface {

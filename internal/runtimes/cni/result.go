@@ -70,9 +70,9 @@ func ipNet(p netip.Prefix) net.IPNet {
 	return net.IPNet{IP: p.Addr().AsSlice(), Mask: net.CIDRMask(p.Bits(), p.Addr().BitLen())}
 }
 
-// addDNS fills in the empty DNS fields of a result. It uses the container's own DNS settings if there are any, and
-// otherwise the configuration's. With a daemon, the name server is instead the daemon's embedded resolver, which
-// forwards to the configured servers.
+// addDNS fills in the empty DNS fields of a CNI result. It uses the container's own DNS settings if there are any, and
+// otherwise those in the CNI configuration. If the plugin uses a dnet daemon, the name server is the daemon's embedded
+// resolver instead, which forwards to the configured servers.
 func (c *configuration) addDNS(out *types.DNS) {
 	wanted := c.nameResolution()
 	if len(out.Nameservers) == 0 {

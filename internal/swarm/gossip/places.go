@@ -134,7 +134,8 @@ func (n *Node) publish(ctx context.Context, running *Agent) error {
 	return errors.Join(errs...)
 }
 
-// withdrawTime is how long a task's record stays deleted before it is announced again. It covers several gossip rounds.
+// withdrawTime is the pause between announcing the deletion of a changed task's record and announcing the new record.
+// The pause covers several gossip rounds.
 const withdrawTime = time.Second
 
 // holdBack deletes from the given map the service tasks that must not be announced yet, because Docker Engine would

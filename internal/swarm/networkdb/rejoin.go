@@ -157,7 +157,7 @@ func (d *NetworkDB) missing() []target {
 	return append(pick(lost, few), pick(seeds, 1)...)
 }
 
-// pick shuffles from and returns up to n of its elements.
+// pick returns up to n targets, chosen at random. It shuffles the given slice in place.
 func pick(from []target, n int) []target {
 	rand.Shuffle(len(from), func(i, j int) { from[i], from[j] = from[j], from[i] })
 	return from[:min(n, len(from))]

@@ -18,9 +18,8 @@ import (
 // include/linux/namei.h).
 const mostLinks = 40
 
-// Resolve returns the absolute path of a file, which need not exist yet, with the symbolic links among its directories
-// resolved; /var/run is often such a link. It returns Invalid for a link owned by a user other than root and the
-// caller.
+// Resolve returns the absolute path of a file, which need not exist yet. It resolves symbolic links in the directory
+// part of the path, such as /var/run. It returns Invalid if such a link is owned by neither root nor the calling user.
 func Resolve(path string) (string, error) {
 	op := fmt.Sprintf("resolve the directory of %q", path)
 	absolute, err := filepath.Abs(path)

@@ -21,10 +21,10 @@ const (
 	// originalGrace is how long a clone waits before it takes over from the original host, once the original has
 	// stopped answering. The wait is longer than a reboot of the original.
 	originalGrace = 5 * time.Minute
-	// bootReadTimeout is the timeout for reading this host's recorded address from the cluster store after a boot.
+	// bootReadTimeout is the timeout for the check, after a boot, of which address the cluster store has for this host.
 	bootReadTimeout = time.Second
-	// addressCheck is how often a host that is kept out as a possible clone checks whether its cluster address has been
-	// configured, which may happen late in a boot.
+	// addressCheck is the interval at which a suspected clone checks whether its cluster address has appeared on an
+	// interface. The address may be configured late in a boot.
 	addressCheck = 250 * time.Millisecond
 )
 
@@ -35,18 +35,22 @@ func (m *Manager) recordBoot() {
 	}
 }
 
-// displaced reports whether this host may be a clone. It checks only after a boot, and returns true in two cases.
-// Either no interface has this host's address, or the cluster store records a different address for this host's ID. The
-// second case means that a copy of this host has replaced it, and the successor result is the copy's address. That case
-// is detected only if the store answers quickly, because a boot must not wait for the store.
+// displaced reports whether this host may be a clone. It checks only after a boot, and returns true in two cases:
+//
+//   - No interface has this host's address.
+//   - The cluster store has a different address for this host's ID, which means that a copy of this host has
+//     replaced it. The copy's address is then returned as "successor".
+//
+// The second case is detected only if the store answers quickly, because a boot must not wait for the store.
 func (m *Manager) displaced(host *membership.Host) (displaced bool, successor netip.Addr) {
 	if _, err := os.Stat(filepath.Join(m.ExecRoot, bootFile)); err == nil {
 		return false, successor
 	}
 	others := otherStores(host)
 	if !membership.IsLocal(m.Network, host.LinkAddress()) {
-		// Make an exception for a host behind 1:1 NAT that runs the cluster's only etcd member. Such a host has no peer
-		// to ask about clones. Even if it was cloned, the NAT decides which copy the other hosts reach.
+		// A missing address suggests a clone, unless the host is behind 1:1 NAT and runs the cluster's only etcd
+		// member. Such a host has no peer to ask about clones. Even if it was cloned, the NAT decides which copy the
+		// other hosts reach.
 		return !host.Translated() || len(others) > 0, successor
 	}
 	access, err := m.dir.Access(host)
@@ -108,8 +112,8 @@ func (m *Manager) setHeld(why error) {
 	}
 }
 
-// seekOriginal repeatedly asks peers whether another machine with this host's identity is running. Once the peers find
-// no such machine, this host is not a clone, and seekOriginal closes the cleared channel.
+// seekOriginal repeatedly asks peers whether another machine with this host's identity is running. If they find no such
+// machine, this host is not a clone. seekOriginal then closes the "cleared" channel and returns.
 func (m *Manager) seekOriginal(ctx context.Context, host *membership.Host, cleared chan<- struct{}) {
 	var seen time.Time
 	for {

@@ -18,8 +18,8 @@ func (m *Manager) Configure(c *engine.Config) (err error) {
 	case host == nil:
 		return nil
 	case held:
-		// This host may be a clone, so it must not start tunnels. The engine restores its cached tunnels if its address
-		// is unchanged, so do not give it this host's old address.
+		// This host may be a clone, so it must not start tunnels. The engine would restore its cached tunnels if it
+		// were configured with the host's old address, so do not use that address.
 		c.Address, c.Toward = successor, m.current.Toward
 	case host.Local.IsValid(): // behind NAT, no interface has the configured address
 		c.Address, c.Toward = netip.Addr{}, m.current.Toward

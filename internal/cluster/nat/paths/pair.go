@@ -12,11 +12,11 @@ import (
 // These durations are measured in ticks of the ping loop (tickTime each), not in clock time. A stall of this process
 // therefore does not make a path look dead.
 const (
-	// idleTicks is the pause between a reply and the next ping. A path is suspect after suspectTicks without a reply,
-	// and dead after deadTicks.
+	// idleTicks is the number of ticks between a reply and the next ping. A path with no reply for suspectTicks is
+	// suspected of having failed. A path with no reply for deadTicks is considered dead.
 	idleTicks, suspectTicks, deadTicks = 8, 12, 20
-	// burst is the number of pings that a new candidate endpoint gets in quick succession. After the burst, the ping
-	// interval is seekTicks if no path works, or betterTicks if another path does.
+	// burst is the number of pings that are sent to a new candidate endpoint at one per tick. After that, the candidate
+	// is pinged every seekTicks while no path to the peer works, and every betterTicks while another path works.
 	burst, seekTicks, betterTicks = 12, 4, 12
 	// A WireGuard handshake is restarted up to mostRestarts times, restartTicks apart. The two hosts alternate, because
 	// simultaneous handshakes both fail.
@@ -41,7 +41,7 @@ type candidate struct {
 	rank rank
 	// server is the relay's host ID, or empty for a direct candidate.
 	server string
-	// learned is true if the endpoint is not in the peer's record.
+	// learned is true if the endpoint is known from the peer's traffic, and is not listed in the peer's host record.
 	learned bool
 	// added, pinged and answered are the ticks at which the candidate was added, last pinged and last answered, or zero
 	// for never.
@@ -78,8 +78,8 @@ func (p *pair) find(at netip.AddrPort) *candidate {
 	return nil
 }
 
-// offer replaces the candidate endpoints that come from the peer's host record. A direct candidate that is no longer
-// offered but still works is kept, and marked as learned.
+// offer replaces the candidate endpoints that come from the peer's host record. If a direct candidate has left that
+// record but still answers pings, it is kept as though it had been learned from the peer's traffic.
 func (p *pair) offer(now int64, offered []candidate) {
 	for _, c := range p.candidates {
 		c.learned = c.learned || c.rank != relayed && c.alive(now)
@@ -125,8 +125,8 @@ func (p *pair) learn(now int64, at netip.AddrPort, r rank) *candidate {
 }
 
 // due returns the candidate endpoints to ping at this tick, and marks them as pinged. While the current path answers,
-// candidates that are no better than that path are skipped. If the recorded parameter is true, the endpoint from the
-// peer's host record is exempt from that rule.
+// the only other candidates pinged are those with a better rank. If the "recorded" parameter is true, the endpoint in
+// the peer's host record is also pinged, whatever its rank.
 func (p *pair) due(now int64, recorded bool) (out []*candidate) {
 	healthy := p.current.within(now, suspectTicks)
 	for _, c := range p.candidates {
@@ -217,7 +217,7 @@ func (p *pair) path() cluster.Path {
 	return cluster.Path{Endpoint: p.current.at}
 }
 
-// ports identifies a pair by this host's WireGuard port and the peer's.
+// ports identifies a pair of WireGuard links by their UDP ports: one on this host, and one on the peer.
 type ports struct{ own, other uint16 }
 
 func (a ports) compare(b ports) int {

@@ -13,8 +13,8 @@ import (
 // reportedLater reports whether a packet that was logged as it left a container will be logged again, by policy rules
 // further along its path that give the final verdict.
 func (f *Feature) reportedLater(s sighting) bool {
-	// For a routed non-TCP packet, the final verdict comes from the IP-layer rules and not from the bridge rules,
-	// because conntrack can recognize replies at the IP layer.
+	// A routed packet that is not TCP gets its final egress verdict from the IP-layer rules, which run after the bridge
+	// rules. The verdict is made there because conntrack can recognize replies at the IP layer.
 	if s.routed && s.Protocol != netstate.TCP && len(f.egress(s.at.Container, Dropped))+len(f.egress(s.at.Container, Audited)) > 0 {
 		if verdict := f.judge(s.at.sandboxID, s); !verdict.Allowed || !verdict.Selected() {
 			return true
@@ -54,8 +54,8 @@ func (f *Feature) deciding(s sighting) []string {
 	if verdict.By != "" {
 		return append([]string{verdict.By}, allowing...)
 	}
-	// If the container has exited since, the DNS answer that allowed the flow is no longer known. But if the container
-	// had only one enforced policy, that policy must have allowed the flow.
+	// The sending container may have exited since the packet was logged. The DNS answer that allowed the flow is then
+	// no longer known. But if the container had only one enforced policy, that policy must have allowed the flow.
 	if enforced := f.egress(sender.Container, Dropped); !verdict.Selected() && len(enforced) == 1 {
 		return append(enforced, allowing...)
 	}
@@ -97,8 +97,8 @@ func (f *Feature) inbound(s sighting) (selecting, allowing []string) {
 	v := f.Core.View()
 	var rules cnm.Rules
 	for _, m := range to.memberships {
-		// Use the policies of the destination's network. Traffic that arrives through a gateway link or a published port
-		// is subject to the policies of all the container's networks.
+		// Normally only the policies of the destination network apply. For traffic that arrives through a gateway link
+		// or a published port, the policies of all the container's networks apply.
 		if m.network == s.To.Network || s.inbound && (s.at.gateway || s.uncounted) {
 			rules = append(rules, cnm.RulesFor(v.Network(m.networkID), m.labels)...)
 		}

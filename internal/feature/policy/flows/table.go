@@ -92,12 +92,12 @@ func (t *table) add(owner string, f Flow, now time.Time) *entry {
 	return e
 }
 
-// describe replaces a container's old description (the was parameter) with its new one in all recorded flows. Call it
-// once the runtime has reported the container's name and labels. For flows that were dropped or audited before the
-// labels were known, the policies function must return the egress policies that were responsible.
+// describe updates a container's name and labels in all recorded flows, by replacing the description "was" with "is".
+// Call it once the runtime has reported them. Flows that were dropped or audited before then name no policies yet, so
+// describe asks the "policies" callback which egress policies were responsible.
 //
-// The old description is kept if the container has meanwhile left all its networks, or all its multi-host networks,
-// because filters would otherwise hide its flows.
+// describe does nothing if the container has meanwhile left all its networks, or all its multi-host networks. With the
+// new description, filters would no longer match the container's flows.
 func (t *table) describe(was, is *Container, policies func(*Container, Verdict) []string) {
 	if was.shared && !is.shared || len(is.memberships) == 0 {
 		return
@@ -151,8 +151,8 @@ func (t *table) remove(e *entry) {
 	}
 }
 
-// after returns up to one page of the flows that changed after the given sequence number and match the predicate
-// wanted, oldest change first.
+// after returns the flows that changed after the given sequence number, oldest change first. It includes only flows for
+// which the "wanted" callback returns true, and returns at most one page of them.
 func (t *table) after(sequence uint64, now time.Time, wanted func(*Flow) bool) (out []Flow) {
 	for t.all.Len() > 0 && now.Sub(t.all.Front().Value.(*entry).Last) > keepTime {
 		t.remove(t.all.Front().Value.(*entry))

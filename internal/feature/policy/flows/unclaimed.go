@@ -60,9 +60,9 @@ func (f *Feature) observeOther(p netstate.LoggedPacket, now time.Time) {
 	if !at.gateway || !covers(f.current(), at.Container) {
 		return
 	}
-	// The bridge port had no egress rules when this packet was logged, so compute the verdict now. Ignore the packet if
-	// an enforced policy forbids it. The firewall dropped such a packet because the port was still unknown, and the
-	// container will resend it.
+	// Compute the verdict now, because the bridge port had no egress rules yet when the packet was logged. If an
+	// enforced policy forbids the packet, do not record it. The firewall dropped the packet while the port's container
+	// was unknown, and the container will resend it.
 	switch verdict := f.Egress.Judge(at.sandboxID, p.Protocol, p.To); {
 	case verdict.Allowed:
 		p.Reason = netstate.LogSent
@@ -74,8 +74,8 @@ func (f *Feature) observeOther(p netstate.LoggedPacket, now time.Time) {
 	f.observe(p, now)
 }
 
-// claim processes the logged packets that were set aside because their bridge port's container was unknown, for each
-// port whose container is now known.
+// claim processes the backlog of each bridge port whose container has become known. A backlog holds the packets that
+// were logged while the port's container was unknown.
 func (f *Feature) claim() {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -80,9 +80,9 @@ func (c caller) alive(key string) bool {
 	return alive || err != nil
 }
 
-// sweep removes the endpoints that a killed Docker daemon left behind. An endpoint counts as left behind if it is older
-// than the Docker process making this request, and its container's namespace is gone. When Docker restarts, it forgets
-// such endpoints without telling plugins, and considers their addresses and ports free.
+// sweep removes the endpoints that a killed Docker daemon left behind. An endpoint counts as left behind if it predates
+// the Docker process that is now calling the plugin, and its container's namespace is gone. When Docker restarts, it
+// forgets such endpoints without telling plugins, and considers their addresses and ports free.
 func (s *Server) sweep(ctx context.Context) {
 	c, err := callerOf(ctx)
 	if err != nil {
@@ -104,9 +104,9 @@ func (s *Server) sweepFor(ctx context.Context, c caller) {
 		if rec.Labels[LabelPlugin] != s.Name || !rec.Created.Before(c.started) {
 			continue
 		}
-		// Keep the endpoint if its host veth exists, because the container is then alive. Skip this test for a
-		// container that uses our DNS server: the server's sockets keep the namespace and the veth in existence after
-		// the container has died.
+		// Keep the endpoint if its veth pair is still connected, which shows that the container is alive. That evidence
+		// is valid only if the container does not use our DNS server (DisableResolution). The server's sockets would
+		// keep the namespace and the veth pair in existence after the container died.
 		if rec.DisableResolution && connected(rec, s.controller.Parts(rec.Owner()), links) {
 			continue
 		}
@@ -124,9 +124,9 @@ func (s *Server) sweepFor(ctx context.Context, c caller) {
 	}
 }
 
-// sweeping calls the given function. If that fails with Exists, sweeping removes the endpoints that a killed Docker
-// daemon left behind, and calls the function once more. The cleanup at plugin activation can miss such endpoints,
-// because a container's namespace may take a moment to disappear.
+// sweeping runs an operation, and retries it once if it fails with an Exists error. Before the retry, it removes the
+// endpoints that a killed Docker daemon left behind. The cleanup at plugin activation can miss such endpoints, because
+// a container's namespace may take a moment to disappear.
 func (s *Server) sweeping(ctx context.Context, do func() error) error {
 	err := do()
 	if !errors.Is(err, cnm.Exists) {
@@ -166,7 +166,8 @@ func connected(rec *cnm.Endpoint, parts []netstate.Part, links map[string]bool) 
 	return false
 }
 
-// abandon deletes an endpoint that Docker has forgotten, and releases its addresses, which Docker will never do.
+// abandon deletes an endpoint that Docker has forgotten. It also releases the endpoint's addresses, because Docker will
+// never ask for their release.
 func (s *Server) abandon(ctx context.Context, rec *cnm.Endpoint) error {
 	release, err := s.locks.Acquire(ctx, "endpoint "+rec.Name)
 	if err != nil {

@@ -118,8 +118,8 @@ func subnet(data protocol.IPAMData, ipv6, onLink bool) (none engine.PoolConfig, 
 }
 
 // endpointDraft converts Docker's request to the endpoint that the engine should create. If Docker did not choose a MAC
-// address, the MAC address is derived from the IP address. A restarted container that gets its old IP address back then
-// also gets the MAC address that its neighbours have cached.
+// address, the MAC address is derived from the IP address. That keeps neighbours' caches valid when a container
+// restarts with the same IP address.
 func endpointDraft(n *engine.Network, given map[string]any, asked protocol.Interface) (engine.Endpoint, error) {
 	draft := engine.Endpoint{NetworkID: n.ID, Anonymous: true, DisableResolution: true, MACFromIP: true, Labels: make(map[string]string)}
 	address4, err := interfaceAddress(asked.Address, false)
@@ -162,8 +162,8 @@ func setEndpointOption(draft *engine.Endpoint, driver, key string, value any) er
 		_, err := portBindings(value)
 		return err
 	case protocol.LabelDNS:
-		// Keep the container's --dns servers. An egress policy redirects the container's queries from Docker's DNS
-		// server to ours, and our server then uses these servers as upstreams.
+		// Save the container's --dns addresses. Under an egress policy, the container's queries go to our DNS server
+		// instead of Docker's, and our server uses these addresses as its upstreams.
 		return redecode(value, &draft.DNS)
 	case protocol.LabelSysctls, protocol.LabelEndpointName:
 		// Ignore these options. Docker applies them itself, in the container's namespace.

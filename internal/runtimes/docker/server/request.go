@@ -69,9 +69,9 @@ func readBody(w http.ResponseWriter, req *http.Request) ([]byte, error) {
 	return text, nil
 }
 
-// decode parses a request body that holds one JSON object. An empty body counts as an empty object, for plugin methods
-// without arguments. Unknown JSON fields are ignored, because newer Docker versions may add fields. Unknown driver
-// options, in contrast, are rejected later.
+// decode parses a request body that holds one JSON object. An empty body counts as an empty object, because some plugin
+// methods have no arguments. Unknown JSON fields are ignored, because newer Docker versions may add fields. Driver
+// options are not checked here; unknown ones are rejected when the options are parsed.
 func decode(body []byte, into any) error {
 	if len(bytes.TrimSpace(body)) == 0 {
 		body = []byte("{}")

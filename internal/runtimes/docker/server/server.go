@@ -1,9 +1,10 @@
 // Package server lets Docker ("the engine") use this library's networks. It implements Docker's plugin protocol, as a
 // network driver and an IPAM driver.
 //
-// A Docker network is a controller network with the same ID. An endpoint is named by Docker's endpoint ID. A container
-// is a sandbox whose interfaces wait on the host until Docker moves them. All state is in the controller's records, so
-// it survives a restart of either side. The addresses that Docker requests are stored by package lease.
+// Each Docker network is stored as a network of this library, with the same ID. Each endpoint has Docker's endpoint ID
+// as its name. Each container is stored as a sandbox, whose interfaces stay on the host until Docker moves them into
+// the container. All state is in the library's records, so it survives a restart of Docker or of the plugin. Package
+// lease stores the addresses that Docker requests.
 //
 // Docker retries a request that got no reply, so requests are idempotent: deleting a missing object succeeds, and so
 // does creating an identical one again.

@@ -115,8 +115,8 @@ func (s BulkSync) Encode() []byte {
 	return gossip(TypeBulkSync, b)
 }
 
-// CompoundOverhead is the maximum number of framing bytes that a Compound adds to each message. CompoundHeader is the
-// maximum number of bytes that it adds once, provided that the Compound is at most 64 KiB long.
+// CompoundOverhead is the maximum size in bytes of the framing around each message in a Compound. CompoundHeader is the
+// maximum size in bytes of the header of the Compound itself, provided that the Compound is at most 64 KiB long.
 const (
 	CompoundOverhead = 8
 	CompoundHeader   = 8

@@ -131,13 +131,14 @@ type Step uint64
 
 // The steps of a digest exchange, in order.
 const (
-	// Offer carries a checksum for each network, and checksums of the member list and the attachments.
+	// Offer is the first step of a digest exchange. It carries a checksum of each network's entries, a checksum of the
+	// member list, and a checksum of which nodes have joined which networks.
 	Offer Step = 1
 	// Owners is the step that narrows down a mismatch in a network's checksum. For each such network, it carries one
 	// checksum per node that owns entries there.
 	Owners Step = 2
-	// Entries is the step that narrows down a mismatch in the checksum of one node's entries. It carries a Summary of
-	// every entry that the node owns.
+	// Entries is the step that follows when the checksums of one owner's entries differ. It carries a Summary of each
+	// of that owner's entries.
 	Entries Step = 3
 	// Want lists the entries that the sender lacks.
 	Want Step = 4
