@@ -17,7 +17,7 @@ const (
 	kvCertificate = "kv.certfile"
 	kvKey         = "kv.keyfile"
 	kvPath        = "kv.path"
-	// discoveryPrefix is the prefix of keys that are meant for the caller's discovery watcher.
+	// discoveryPrefix starts the option keys that are meant for the watcher passed to OptionDiscoveryWatcher.
 	discoveryPrefix = "discovery."
 )
 

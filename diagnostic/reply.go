@@ -62,7 +62,7 @@ func (r *HTTPResult) String() string {
 // CommandSucceed returns the result "OK". The details may be nil.
 func CommandSucceed(details StringInterface) *HTTPResult { return &HTTPResult{"OK", details} }
 
-// FailCommand returns the result "FAIL".
+// FailCommand returns the response for a command that failed. Its message is "FAIL", and its details hold err's text.
 func FailCommand(err error) *HTTPResult { return &HTTPResult{"FAIL", &ErrorCmd{err.Error()}} }
 
 // WrongCommand returns the result for a malformed request.

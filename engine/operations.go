@@ -280,7 +280,7 @@ func (e Inside) AddNames(ctx context.Context, ep *Endpoint, names ...string) (er
 	return named("name "+subject(core.OfEndpoint(ep)), err)
 }
 
-// Rename renames the endpoints of a sandbox.
+// Rename gives all endpoints of a sandbox the given name. Anonymous endpoints are not renamed.
 func (e Inside) Rename(ctx context.Context, sb *Sandbox, name string) (err error) {
 	defer e.begin("rename endpoints")(&err)
 	err = cnm.CheckPrintable(name)

@@ -15,7 +15,7 @@ import (
 type LegacyConfig struct {
 	// NodeID is unique in the cluster. The default is NodeName, or else a random ID.
 	NodeID, NodeName string
-	// Hostname appears in the log.
+	// Hostname is attached to the node's log messages. It has no other effect.
 	Hostname string
 	// BindAddr, AdvertiseAddr, BindPort, PacketBufferSize and Keys have the same meaning as the Config fields of those
 	// names.

@@ -5,7 +5,7 @@ package networkdb
 
 import "github.com/docker/libnetwork/internal/swarm/networkdb"
 
-// The default TCP and UDP port, and size limits in bytes.
+// DefaultPort is the default TCP and UDP port for gossip. The other constants are maximum lengths, in bytes.
 const (
 	DefaultPort    = networkdb.DefaultPort
 	MaxNameLength  = networkdb.MaxNameLength

@@ -57,7 +57,7 @@ func (k PrivateKey) Public() PublicKey {
 	return PublicKey(key.PublicKey().Bytes())
 }
 
-// Peer is a host's WireGuard public key and endpoint. A host has two during a key rotation.
+// Peer is a host's WireGuard public key and UDP endpoint. During a key rotation, a host has two Peers: one per key.
 type Peer struct {
 	// Node is the host's engine ID.
 	Node string    `json:"-"`
@@ -83,8 +83,8 @@ type Keys struct {
 	Own OwnKey `json:"own"`
 	// Next is the key that will replace Own. It is set while a rotation waits for all other hosts to learn it.
 	Next *OwnKey `json:"next,omitempty"`
-	// Last is the key that this host sent with before the current rotation. It is kept until the other hosts stop using
-	// it, and is nil otherwise. Last and Next are never both set.
+	// Last is the key that this host sent with before the current rotation. It is set only while the rotation waits for
+	// the other hosts to stop using the old key. Last and Next are never both set.
 	Last *OwnKey `json:"last,omitempty"`
 	// Rotation is the number of the latest cluster-wide key rotation request that this host has acted on. On a new host
 	// it is 0 until the host has learned the current number.

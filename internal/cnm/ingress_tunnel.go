@@ -8,7 +8,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// LastNetworkTunnelID is the highest VNI of a network. The two above it belong to the ingress tunnels.
+// LastNetworkTunnelID is the highest VNI that a network can have. The next two VNIs belong to the ingress tunnels.
 const LastNetworkTunnelID = netstate.LastTunnelID - 2
 
 // IngressTunnel is a VXLAN link between hosts. It carries connections to a published service, from the host that
@@ -30,7 +30,7 @@ type IngressPeer struct {
 	// Number identifies the peer host in conntrack marks, and starts at 1. It must not change while connections are open.
 	// It is zero if the tunnel carries only probes (IngressTunnel.Idle).
 	Number int `json:"number"`
-	// Address is the host's VTEP, and Sources are the addresses that it may send from.
+	// Address is the peer host's VTEP address. Sources lists the source addresses that the peer host may use.
 	Address netip.Addr   `json:"address"`
 	Sources []netip.Addr `json:"sources"`
 }
@@ -60,8 +60,8 @@ func (t IngressTunnel) Prefixes() (four, six netip.Prefix) {
 	return netip.MustParsePrefix("247.88.0.0/16"), netip.MustParsePrefix("fd48:abaf:7438::/64")
 }
 
-// Addresses returns the IPv4 and IPv6 addresses that represent the given peer host in this host's routes through the
-// tunnel. They lie within [IngressTunnel.Prefixes].
+// Addresses returns the IPv4 and IPv6 placeholder addresses for a peer host. This host's routes through the tunnel use
+// them to refer to that peer. They lie within [IngressTunnel.Prefixes].
 func (t IngressTunnel) Addresses(peer IngressPeer) (four, six netip.Addr) {
 	prefix4, prefix6 := t.Prefixes()
 	bytes4, bytes6 := prefix4.Addr().As4(), prefix6.Addr().As16()

@@ -46,7 +46,8 @@ func (n *Network) SetOption(key, value string) error {
 	return nil
 }
 
-// OptEncrypted is the overlay driver's option for encryption. An empty value means true.
+// OptEncrypted is the key of the overlay driver option that enables encryption. If the option is present with an empty
+// value, encryption is enabled.
 const OptEncrypted = "encrypted"
 
 // EncryptByDefault enables encryption in the draft of an overlay network, unless its options already say whether to
@@ -118,7 +119,8 @@ func (e *Endpoint) SetAddresses(ipv4, ipv6 netip.Addr, linkLocal []netip.Addr) {
 	}
 }
 
-// SetNamespace sets the draft's network namespace. It returns an error if a different kind was already chosen.
+// SetNamespace sets the network namespace of a sandbox draft. It returns an error if an earlier option has already
+// chosen a different Namespace.Kind.
 func (s *Sandbox) SetNamespace(n Namespace) error {
 	if had := s.Namespace.Kind; had != Own && had != n.Kind {
 		return invalid("namespace: kinds %q and %q conflict; omit one of the options", had, n.Kind)

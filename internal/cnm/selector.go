@@ -101,7 +101,8 @@ func (n *Network) PolicyWarnings(p *Policy, containers []map[string]string) (out
 	return out
 }
 
-// unlabelled counts the containers that the selector does not match, but might if their labels were available.
+// unlabelled counts the containers for which the selector is undecided. The labels of such a container could not be read
+// from the container runtime. Its known labels neither satisfy nor contradict the selector.
 func unlabelled(selector map[string]string, containers []map[string]string) (count int) {
 	for _, has := range containers {
 		if has[LabelRuntimeLabels] != LabelsUnavailable || Selected(selector, has) {

@@ -20,8 +20,8 @@ import (
 type Repair struct {
 	// DryRun reports the differences without changing anything.
 	DryRun bool
-	// Sandbox, if set, limits the repair to the sandbox with this ID and its networks. Objects without a record are then
-	// left alone.
+	// Sandbox, if set, limits the repair to the sandbox with this ID and its networks. Such a repair does not delete
+	// orphaned kernel objects, which no record accounts for.
 	Sandbox string
 	// Progress, if not nil, is called after each network and sandbox. Calls are never concurrent.
 	Progress func(done, total int, subject string)
@@ -36,7 +36,7 @@ type Repair struct {
 
 // Difference is a mismatch between the kernel state and the records.
 type Difference struct {
-	// Subject names the affected object, such as `network "web"`, or describes objects without a record.
+	// Subject names the affected object, such as `network "web"`, or describes orphaned kernel objects.
 	Subject string
 	// Changes describes the kernel changes that fix the mismatch, in order.
 	Changes []string
@@ -105,7 +105,7 @@ func (c *Core) Repair(ctx context.Context, r *Repair) error {
 	if err != nil {
 		return joinKinds(append(errs, err))
 	}
-	// Remove objects without a record first: they may hold a port or name that a record needs.
+	// First remove orphaned kernel objects, because they may hold a port or name that a record needs.
 	errs = append(errs, c.sweep(ctx, observed, changed, r))
 	return joinKinds(append(errs, c.repairAll(ctx, r, s, networks, sandboxes)))
 }
@@ -113,8 +113,8 @@ func (c *Core) Repair(ctx context.Context, r *Repair) error {
 // RepairSome reconciles the kernel with the records of the given networks and sandboxes only.
 func (c *Core) RepairSome(ctx context.Context, r *Repair, networks []*cnm.Network, sandboxes []*cnm.Sandbox) error {
 	defer c.underWay.follow()()
-	// Start with an empty snapshot, so that each object's kernel state is read later, under its lock. For a single object
-	// this is cheaper: the object is often being deleted, and then needs no read at all.
+	// Start with an empty snapshot, so that each network's or sandbox's kernel state is read later, under its lock. If
+	// there is only one to repair, this is cheaper: it is often being deleted, and then needs no read at all.
 	s := &observation{}
 	if len(networks)+len(sandboxes) > 1 {
 		if all, _, err := c.look(ctx, sandboxes); err == nil { // fails if a sandbox is terminating
@@ -124,8 +124,8 @@ func (c *Core) RepairSome(ctx context.Context, r *Repair, networks []*cnm.Networ
 	return c.repairAll(ctx, r, s, networks, sandboxes)
 }
 
-// RepairWith repairs a network, and commits in the same change any records that the edit callback adds to it. If edit
-// returns false, nothing is done.
+// RepairWith repairs a network. The edit callback may add records to the repair's change, and those records are
+// committed together with the repair. If edit returns false, nothing is done.
 func (c *Core) RepairWith(ctx context.Context, networkID string, edit func(*cnm.View, *cnm.Change) bool) error {
 	defer c.underWay.follow()()
 	return c.repairOne(ctx, &Repair{}, &observation{}, lockForRepair(networkID), func(v *cnm.View) *cnm.Change {
@@ -234,7 +234,7 @@ func Whole(v *cnm.View, sandboxID string) *cnm.Change {
 	return change
 }
 
-// All returns a change that lists every network and sandbox without modifying any of them.
+// All returns a no-op change that covers every network and sandbox.
 func All(v *cnm.View) *cnm.Change {
 	change := &cnm.Change{}
 	for _, n := range v.Networks() {
@@ -333,8 +333,8 @@ func subjectOf(change *cnm.Change) string {
 	return ""
 }
 
-// shows reports whether the snapshot can be used for the change, because the change's records are still the same as when
-// the snapshot was taken.
+// shows reports whether the kernel snapshot s is still valid for the change. It is valid if none of the change's records
+// has been modified since s was taken.
 func (s *observation) shows(change *cnm.Change) bool {
 	if s.found == nil {
 		return false
@@ -357,8 +357,8 @@ func (s *observation) shows(change *cnm.Change) bool {
 	return true
 }
 
-// deleteDead deletes the sandboxes whose namespace is gone, or that are not wanted any more, with
-// the endpoints in them.
+// deleteDead deletes each sandbox whose namespace is gone, and each sandbox for which r.Keep returns false. The
+// sandboxes' endpoints are deleted too.
 func (c *Core) deleteDead(ctx context.Context, r *Repair) error {
 	var errs []error
 	for _, sb := range c.View().Sandboxes() {
@@ -396,7 +396,7 @@ func (c *Core) sweep(ctx context.Context, observed []netstate.Part, since func()
 	var garbage []netstate.Part
 	for _, p := range observed {
 		shared := !whole && OwnerID("parent", p.Owner) != ""
-		// Keep a link that has no owner tag if an operation is running, because the operation may be creating it.
+		// While any operation is running, keep untagged links: the operation may have just created them.
 		made := len(changed) > 0 && strings.HasPrefix(p.Owner, netstate.Unmarked)
 		if p.Owner != "" && !known[p.Owner] && !shared && !made {
 			garbage = append(garbage, p)

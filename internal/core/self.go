@@ -21,8 +21,8 @@ func lockSelfAndTunneled(v *cnm.View) []Lock {
 	return locks
 }
 
-// lockForRepair returns the locks for repairing a network: its own and, for an overlay network, the lock of cnm.Self,
-// which guards the shared links.
+// lockForRepair returns a function that lists the locks needed to repair a network. The list has the network's own lock.
+// For an overlay network it also has the lock of cnm.Self, which guards the links that overlay networks share.
 func lockForRepair(networkID string) func(*cnm.View) []Lock {
 	return func(v *cnm.View) []Lock {
 		locks := lockNetwork(networkID)(v)
@@ -103,8 +103,9 @@ func (c *Core) SetUnderlay(ctx context.Context, edit func(*cnm.Self), entries ..
 	return errors.Join(err, learnErr)
 }
 
-// KeepWithSelf calls [Core.Keep] for tables on this host's tunnel links, while holding the lock of cnm.Self so that no
-// commit replaces those links meanwhile. A commit that changes Self already holds that lock, and calls Keep directly.
+// KeepWithSelf calls [Core.Keep] while holding the lock of this host's record (cnm.Self). Use it for kernel state on
+// this host's tunnel links, such as WireGuard peers: the lock prevents a commit from replacing those links meanwhile. A
+// commit that changes Self already holds the lock, and calls Keep directly.
 func (c *Core) KeepWithSelf(ctx context.Context, s Scope, describe func(*cnm.View) (Kept, error)) error {
 	release, err := c.locks.acquire(ctx, true, []Lock{ofSelf()})
 	if err != nil {

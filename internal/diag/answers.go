@@ -21,8 +21,8 @@ const (
 	probeTime = time.Second
 	// measuredFor is how long the result of a connectivity test is cached.
 	measuredFor = time.Second
-	// heardFor is how long after its last received packet another host still counts as able to reach this host. It is
-	// longer than the 5 s after which WireGuard retries an unanswered handshake (REKEY_TIMEOUT).
+	// heardFor is how long a received packet counts as proof that its sender can reach this host. It is longer than the 5
+	// s after which WireGuard retries an unanswered handshake (REKEY_TIMEOUT).
 	heardFor = 9 * time.Second
 )
 
@@ -147,8 +147,9 @@ func allOf(peers []cluster.Peer, is func(cluster.Peer) bool) bool {
 	return !slices.ContainsFunc(peers, func(p cluster.Peer) bool { return !is(p) })
 }
 
-// probe sends a datagram to each WireGuard peer that the given ping tests do not cover, and returns those peers. A peer
-// drops the datagram, but can tell that it arrived because WireGuard's count of received bytes grows.
+// probe sends a datagram to each WireGuard peer that the given ping tests do not cover, and returns those peers. The
+// receiving host discards the datagram. That host still detects the arrival, because its WireGuard counter of received
+// bytes grows.
 func (m *meter) probe(ctx context.Context, ways []pingTest) []cluster.Peer {
 	var others []cluster.Peer
 	var addresses []netip.Addr
@@ -180,8 +181,8 @@ func (m *meter) listen(ctx context.Context) {
 	m.received, m.listened = received, time.Now()
 }
 
-// hears reports whether this host has recently received WireGuard packets from the host that test c pings. If the
-// pinged host does not reply, hears counts only the packets received since the pings began to fail.
+// hears reports whether this host has recently received WireGuard packets from the target host of the ping test c. If
+// the target does not answer pings, only packets received since the pings began to fail count.
 func (m *meter) hears(c pingTest, start time.Time) bool {
 	if c.trip != 0 {
 		delete(m.failing, c.key)

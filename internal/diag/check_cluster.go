@@ -120,7 +120,7 @@ func (x *examination) checkQueue() (out []complaint) {
 	return out
 }
 
-// cluster adds the metrics of the cluster as this host sees it.
+// cluster adds cluster metrics to the sample, such as whether the store has a quorum and which other hosts are up.
 func (s *sample) cluster() {
 	h := healthOf(s.options.Engine.Inside())
 	s.put(metricFailed, float64(len(h.failures)))

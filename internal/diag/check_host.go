@@ -56,8 +56,8 @@ func (x *examination) checkResolvConf() []complaint {
 	return nil
 }
 
-// Thresholds for warnings about a nearly full file system: two for free bytes, and one for free inodes. For scale, a
-// record takes a few KiB, and the store is rewritten page by page.
+// Thresholds for reporting a nearly full file system. The first two are in free bytes, and littleFile is in free inodes.
+// The thresholds can be low, because a record takes only a few KiB and the store is rewritten page by page.
 const (
 	lowDiskBytes      = 64 << 20
 	criticalDiskBytes = 4 << 20

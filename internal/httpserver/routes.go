@@ -32,7 +32,7 @@ type route struct {
 	// stream is a handler that writes the response itself. If a route has both handlers, HTTP requests use stream, and
 	// in-process calls through [Inside] use handle.
 	stream func(*Server, *request) error
-	// content is the media type that stream writes.
+	// content is the media type of the response that the route's streaming handler (the stream field) writes.
 	content string
 	// lines is set if the route can respond with application/x-ndjson, and is nil otherwise. It holds a sample value,
 	// whose type is the type of each line.

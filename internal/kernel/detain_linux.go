@@ -12,8 +12,8 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/sys"
 )
 
-// Detains implements Container. It reports whether a route or the firewall in the namespace keeps UDP packets for the
-// destination from leaving through our links.
+// Detains implements Container. It reports whether the namespace blocks or diverts UDP packets to the destination. That
+// is the case if a route or the firewall rejects the packets, or if they are routed to another program's link.
 func (c container) Detains(ctx context.Context, namespace string, to netip.AddrPort) (bool, error) {
 	s, err := c.h.space(namespace)
 	if err != nil {
@@ -48,8 +48,8 @@ func (c container) Detains(ctx context.Context, namespace string, to netip.AddrP
 	return false, nil
 }
 
-// rejects reports whether the namespace's firewall refuses a UDP packet to the address. Only sending shows that, so it
-// sends an empty packet with a TTL of 1.
+// rejects reports whether the namespace's firewall refuses a UDP packet to the address. The only way to find out is to
+// try, so rejects sends an empty packet with a TTL of 1.
 func (s *openNamespace) rejects(to netip.AddrPort) (rejected bool, err error) {
 	family, level, option := unix.AF_INET6, unix.IPPROTO_IPV6, unix.IPV6_UNICAST_HOPS
 	address := unix.Sockaddr(&unix.SockaddrInet6{Port: int(to.Port()), Addr: to.Addr().As16()})

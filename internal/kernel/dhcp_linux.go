@@ -79,8 +79,8 @@ func (p ports) DHCP(ctx context.Context, link string, transaction uint32) (cnm.C
 	return s, nil
 }
 
-// findServed sets s.served to the links on which a DHCP server on this host may listen: the link itself, and the host's
-// macvlan links on top of it, through which the host reaches its containers.
+// findServed sets s.served to the links on which a DHCP server on this host may listen. These are the socket's own link
+// and the host's macvlan links on top of that link. The host uses such macvlan links to reach its containers.
 func (s *clientSocket) findServed(ctx context.Context, conn *rtnl.Conn, p ports) error {
 	servers, err := p.InUse(ctx, netstate.UDP, netstate.PortRange{First: dhcpServerPort, Last: dhcpServerPort})
 	if err != nil || len(servers) == 0 {
@@ -96,8 +96,8 @@ func (s *clientSocket) findServed(ctx context.Context, conn *rtnl.Conn, p ports)
 	return err
 }
 
-// listen returns a packet socket on the link, with the given BPF filter. Replies from a DHCP server on this host are
-// outgoing frames on the link. Only ETH_P_ALL sockets see outgoing frames, so listen binds to ETH_P_ALL.
+// listen returns a packet socket on the client's link, with the given BPF filter. The socket binds to ETH_P_ALL in order
+// to see outgoing frames too. If the DHCP server runs on this host, its replies appear as outgoing frames.
 func (s *clientSocket) listen(program []bpf.Instruction) (*os.File, error) {
 	return listenPackets(s.link, unix.ETH_P_ALL, program)
 }
@@ -113,7 +113,8 @@ func listenPackets(link rtnl.Link, etherType uint16, program []bpf.Instruction) 
 	for i, r := range raw {
 		filter[i] = unix.SockFilter{Code: r.Op, Jt: r.Jt, Jf: r.Jf, K: r.K}
 	}
-	// With protocol 0, the socket receives nothing until it is bound, after the filter is attached.
+	// Open the socket with protocol 0, so that it receives nothing until it is bound. No frame can then arrive before the
+	// filter is attached.
 	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
 	if err != nil {
 		return nil, fmt.Errorf("packet socket: %w", err)
@@ -197,8 +198,8 @@ func (s *clientSocket) Send(m cnm.ClientMessage) error {
 // firewall drops packets that arrive on a bridge with a host address as their source.
 var placeholderSource = netip.AddrFrom4([4]byte{0, 0, 0, 1})
 
-// sendByHost broadcasts a message on a link through the IP layer, so that the host's own sockets receive it. The
-// broadcast also leaves the host, so other hosts on the segment see the message twice.
+// sendByHost broadcasts a message on a link through the IP layer, so that a DHCP server on this host receives it. Other
+// hosts on the segment then see the message twice, because Send also transmits it on the packet socket.
 func (s *clientSocket) sendByHost(m cnm.ClientMessage, link int) error {
 	m.Source = cmp.Or(m.Source, placeholderSource)
 	packet, at := toServers(m), unix.PktInfo4(&unix.Inet4Pktinfo{Ifindex: int32(link)})

@@ -27,7 +27,8 @@ func (h *host) leftGroup(link rtnl.Link) bool {
 	return ours && link.Group != h.group && h.adoptedName(link) == "" && (link.Kind != string(netstate.Veth) || link.Master != 0)
 }
 
-// undoDrift resets the attributes that drift reports, except bridge port attributes, which every update sets anyway.
+// undoDrift resets the link attributes that another program has changed (see host.drift). It skips bridge port
+// attributes, because every update of the link sets those anyway.
 func (a *applier) undoDrift(c netstate.Change, existing rtnl.Link, want netstate.Link) {
 	if _, ours := a.h.owner(existing); !ours || a.space.name != "" || want.Kind == netstate.Adopted {
 		return
@@ -76,7 +77,7 @@ func (t *linkTracker) scan(ctx context.Context) error {
 	return nil
 }
 
-// followHooks records the links affected by the deletion of a fast path qdisc or filter.
+// followHooks handles the deletion of a fast path qdisc or filter. It adds the affected links to t.unhooked.
 func (t *linkTracker) followHooks(e rtnl.LinkEvent) {
 	if ours := t.h.fastPaths.blocks(rtnl.Link{}); e.Block == ours.Ingress || e.Block == ours.Egress {
 		maps.Copy(t.unhooked, t.links)

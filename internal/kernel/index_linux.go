@@ -12,8 +12,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// applyPackets applies rtnetlink changes: to links, and to the addresses, routes and neighbours on them, which need the
-// link's index.
+// applyPackets applies the changes that use rtnetlink: those to links, addresses, routes and neighbours. It first looks
+// up the links involved, because the requests need link indexes.
 func (a *applier) applyPackets(run netstate.Changes) error {
 	if err := a.lookUp(a.unknown(run)); err != nil {
 		return changeError(run[0], err)
@@ -80,7 +80,7 @@ func (a *applier) unknown(run netstate.Changes) []string {
 	return names
 }
 
-// lookUp adds those of the named links that exist to a.known.
+// lookUp reads the named links from the kernel, and caches them in a.known. Links that do not exist are skipped.
 func (a *applier) lookUp(names []string) error {
 	links, err := a.space.links(a.ctx, names)
 	if err != nil {

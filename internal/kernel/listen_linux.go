@@ -190,8 +190,8 @@ func (c container) redirect(ctx context.Context, backend string, want netstate.R
 	return nil
 }
 
-// closeLater calls closeSocket in the background, after a delay of freeTime. Closing the host cuts the delay short. A
-// nil closeSocket is ignored.
+// closeLater calls closeSocket in the background, after a delay of freeTime. If the kernel.Host is closed during the
+// delay, closeSocket is called at once. A nil closeSocket is ignored.
 func (c container) closeLater(closeSocket func() error) {
 	if closeSocket == nil {
 		return

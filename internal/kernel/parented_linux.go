@@ -24,8 +24,8 @@ func (a *applier) makeParented(link netstate.Link, attributes rtnl.Attributes) e
 		return err
 	}
 	defer host.release()
-	// Check whether the link already exists before checking its parent. If another program created the link, it may
-	// have no parent, and can still be used.
+	// Look for an existing link before checking the parent. A link that another program created is usable even if it has
+	// no parent.
 	if _, ok := a.known[a.key(link.Name)]; !ok {
 		if err := a.lookUp([]string{link.Name}); err != nil {
 			return err
@@ -94,7 +94,8 @@ func interimName(mark, name string) string {
 	return "lnw-" + hex.EncodeToString(sum[:5])
 }
 
-// unmakeInterim deletes the link that a process left behind if it was killed before renaming it.
+// unmakeInterim deletes our link with the given temporary name, if there is one. Such a link is left behind when a
+// process is killed between creating and renaming the link.
 func (a *applier) unmakeInterim(interim string) error {
 	left, err := a.space.links(a.ctx, []string{interim})
 	if err != nil {
@@ -127,7 +128,8 @@ func aboutParent(kind cnm.Kind, name, format string, values ...any) error {
 	return cnm.E("", kind, choiceError{fmt.Errorf("parent %q: "+format, append([]any{name}, values...)...)})
 }
 
-// explainParented turns the kernel's error into one that names the cause.
+// explainParented converts the kernel's error from creating a macvlan, ipvlan or VLAN link into an error that names the
+// likely cause.
 func explainParented(link netstate.Link, err error) error {
 	switch {
 	case errors.Is(err, unix.EOPNOTSUPP) && link.Mode == netstate.ModeL3S:
@@ -146,8 +148,8 @@ func explainParented(link netstate.Link, err error) error {
 	return errno.Wrap("", err)
 }
 
-// checkParent returns an error if the parent link cannot carry a child link of the kind load.Kind with the MTU
-// load.MTU.
+// checkParent returns an error if the parent link cannot support a child link. The load parameter gives the child's kind
+// and MTU.
 func (a *applier) checkParent(host *openNamespace, parent rtnl.Link, load netstate.Load) error {
 	refuse := func(kind cnm.Kind, format string, values ...any) error {
 		return aboutParent(kind, parent.Name, format, values...)

@@ -22,8 +22,8 @@ const (
 	diagCookie     = 48 // a cookie of all ones matches any socket
 )
 
-// resetSocket aborts a TCP connection in the calling thread's namespace. Its process gets an error, and the peer a
-// reset (RFC 9293 section 3.10.5). A connection that no longer exists is not an error.
+// resetSocket aborts a TCP connection in the calling thread's namespace. The process that owns the socket gets an error,
+// and the peer receives a reset (RFC 9293 section 3.10.5). A connection that no longer exists is not an error.
 func resetSocket(local, remote netip.AddrPort) error {
 	request := nl.NewNetlinkRequest(diagDestroy, unix.NLM_F_ACK)
 	body := make([]byte, diagRequestSize)

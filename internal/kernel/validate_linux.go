@@ -15,7 +15,8 @@ import (
 // maxAlias is the maximum length of a link alias in bytes (IFALIASZ in include/uapi/linux/if.h, minus the NUL).
 const maxAlias = 255
 
-// validate rejects, before anything is changed, changes that the kernel would refuse halfway through or misinterpret.
+// validate checks a list of changes before any of them is applied. It rejects changes that the kernel would
+// misinterpret, or would refuse halfway through the list.
 func (h *host) validate(changes netstate.Changes) error {
 	for _, c := range changes {
 		if err := h.validateChange(c); err != nil {

@@ -18,8 +18,8 @@ const (
 	// Update sets the MAC, MTU and Master of an existing Link, and marks it as belonging to Change.Owner. Unset fields
 	// are left unchanged. For a FastPath it sets TCPOnly and Direct.
 	Update Verb = "update"
-	// Raise brings a Link up (for a VLAN, also its Parent), after checking that it can support the child links
-	// described by Link.Carries.
+	// Raise brings a Link up. For a VLAN, it also brings up the Parent. Raise first checks that the link can support the
+	// child links that Link.Carries describes.
 	Raise Verb = "raise"
 	// Delete removes a Link that is marked as belonging to Change.Owner. A missing link is not an error, and a link
 	// without that mark is left alone.
@@ -153,7 +153,7 @@ func (l Link) String() string {
 	return b.String()
 }
 
-// String returns the load as "KIND[:MODE[:FLAG]][:alone][:mtuN]".
+// String returns the description of the child links as "KIND[:MODE[:FLAG]][:alone][:mtuN]".
 func (l Load) String() string {
 	text := string(l.Kind)
 	if l.Mode != "" {

@@ -34,8 +34,8 @@ func (t *table[K, T]) put(key K, row owned[T]) {
 	t.rows[key], t.byNamespace = row, nil
 }
 
-// near returns the keys of the objects in a namespace, in insertion order. The result may include other keys too: a
-// small table returns all of them, which is cheaper than building an index.
+// near returns a superset of the keys of the objects in a namespace, in insertion order. If t has only a few objects,
+// near returns the keys of all namespaces, which is cheaper than building an index.
 func (t *table[K, T]) near(namespace string) []K {
 	const small = 8
 	if len(t.keys) <= small {
@@ -178,8 +178,8 @@ func (x *index) add(p Part) {
 	}
 }
 
-// namespaces returns the sorted paths of the namespaces that have links or objects attached to links. The host ("")
-// comes first.
+// namespaces returns the sorted paths of the namespaces that contain a link or a per-link object, such as an address or
+// a route. The host ("") comes first.
 func (x *index) namespaces() []string {
 	set := make(map[string]bool)
 	collect(set, x.links)

@@ -6,8 +6,8 @@ import "net/netip"
 // rule is removed when the process that added it exits.
 const Trace IntentKind = "trace"
 
-// OtherPorts is the wildcard Link of a Trace rule that covers all bridge ports without a Trace rule of their own. Only
-// their traffic to or through the host is logged.
+// OtherPorts is a wildcard value for the Link of a Trace rule. The wildcard rule covers every bridge port that has no
+// Trace rule of its own. It logs only the traffic that those ports send to the host or through the host.
 const OtherPorts = "*"
 
 // LogReason says why the firewall logged a packet. It is the log prefix in the kernel.
@@ -37,8 +37,8 @@ const (
 // LoggedPacket is a packet that the firewall logged.
 type LoggedPacket struct {
 	Reason LogReason
-	// In and Out are the bridge ports on which the packet arrived and was to leave. They are empty for the host itself
-	// and for routed packets.
+	// In and Out are the packet's input and output bridge ports. Each is empty if that side of the packet's path is the
+	// host itself or is routed.
 	In, Out string
 	// Protocol is the packet's protocol. ICMPv6 is reported as ICMP.
 	Protocol Protocol

@@ -93,10 +93,11 @@ func (p *Plugin) session(ctx context.Context) (*session, error) {
 	}
 }
 
-// good reports whether the session can be reused. The plugin's socket or spec file must be unchanged, and no connection
-// may show that the plugin has restarted. The "found" parameter describes that file as it is now. Callers check this
-// before they send a request: if sending fails on a closed connection, they cannot tell whether the plugin read the
-// request.
+// good reports whether the session can be reused. The plugin's socket or spec file must be unchanged, and there must be
+// no sign that the plugin has restarted. The "found" parameter describes the current state of that file.
+//
+// Call good before sending a request. If a send fails on a closed connection, the caller cannot tell whether the plugin
+// read the request.
 func (s *session) good(found source) bool {
 	select {
 	case <-s.ready:
@@ -169,7 +170,7 @@ func (s *session) activate(ctx context.Context) error {
 	return nil
 }
 
-// require returns an Unsupported error if the plugin does not implement the type.
+// require returns an Unsupported error unless the plugin implements the given plugin type, such as "NetworkDriver".
 func (s *session) require(implements string) error {
 	if slices.Contains(s.implements, implements) {
 		return nil

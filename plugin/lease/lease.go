@@ -28,7 +28,7 @@ type (
 	Address = lease.Address
 )
 
-// Book implements cnm.IPAM, and stores what it allocates.
+// Book allocates subnets and addresses, and records each allocation in a store. It implements cnm.IPAM.
 type Book lease.Book
 
 func (b *Book) inner() *lease.Book { return (*lease.Book)(b) }

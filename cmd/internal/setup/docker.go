@@ -20,8 +20,9 @@ type Options struct {
 	Undo bool
 	// Config is the path of dnetd's configuration file, relative to the Root directory.
 	Config string
-	// DNS is the address of the dnet daemon's DNS server, to be configured as the name server of all Docker containers.
-	// If it is zero, Docker 28 or later gets no such setting, and older versions get docker0's address.
+	// DNS is the address of dnetd's DNS server, which setup configures as the name server of all Docker containers. If
+	// DNS is unset, setup uses docker0's address for Docker before version 28, and sets no name server for later
+	// versions.
 	DNS netip.Addr
 	// NoDNS removes dnetd's DNS server from Docker's settings. When it is set, setup makes no other change.
 	NoDNS bool

@@ -50,8 +50,8 @@ func (a *Agent) selfChanged() {
 	a.learnHosts()
 }
 
-// publish schedules the local endpoints that a commit has affected to be sent to the other hosts. They are sent through
-// the cluster store or by gossip.
+// publish schedules an update to the other hosts about the local endpoints that a commit has affected. The update
+// travels through the cluster store or by gossip.
 func (a *Agent) publish(v *cnm.View, c *cnm.Change) {
 	if slices.ContainsFunc(c.Networks, func(p cnm.Pair[cnm.Network]) bool { return isGlobal(p.Is) || isGlobal(p.Was) }) {
 		for _, table := range a.tables {
@@ -64,7 +64,7 @@ func (a *Agent) publish(v *cnm.View, c *cnm.Change) {
 		concerned = append(concerned, p.Was, p.Is)
 	}
 	// Also resend all endpoints of each affected container. An endpoint's shared record includes the container's labels
-	// and reachable IP families, which depend on its other networks.
+	// and reachable IP families. Both depend on the container's other networks.
 	for _, id := range c.SandboxIDs() {
 		concerned = append(concerned, v.Members(id)...)
 	}

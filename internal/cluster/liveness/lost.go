@@ -16,8 +16,8 @@ const LostAfter = 30 * time.Second
 // the ping that first finds the host down.
 const lostPings = 1 + int(LostAfter/PingInterval)
 
-// lostMisses returns the number of consecutive unanswered probes after which a path has been down for the duration
-// LostAfter.
+// lostMisses returns how many consecutive probes must go unanswered before a path counts as lost. A path is lost once it
+// has been down for [LostAfter].
 func lostMisses() int { return intervals.Get().Misses + 1 + int(LostAfter/intervals.Get().Probe) }
 
 // Lost reports whether a path has been down for at least [LostAfter]. Connections to the backends of a lost host are
@@ -39,7 +39,7 @@ func (m *Monitor) noteLost(p *path, out *Result) {
 }
 
 // countPings increments the count of unanswered pings for each of the given hosts, and resets the count for all other
-// hosts. It reports whether any host has just reached LostAfter.
+// hosts. It reports whether any host's count has just reached lostPings, the threshold at which a host counts as lost.
 func (m *Monitor) countPings(silent map[string]bool) (lost bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -9,10 +9,11 @@ import (
 	"github.com/docker/libnetwork/internal/util/intervals"
 )
 
-// AwaitRoom blocks until this host may join the cluster, or until ctx is done. The host may join if the store already
-// has its record, or if the number of hosts is below the limit given by the "most" parameter. Hosts that start at the
-// same moment can exceed the limit together. While the cluster is full, the table reports an outage and all writes fail.
-// Call AwaitRoom before Run.
+// AwaitRoom blocks until this host may join the cluster, or until ctx is done. Call it before Run.
+//
+// The host may join if the store already has the host's record, or if the number of hosts is below the maximum given in
+// the "most" parameter. Hosts that start at the same moment can exceed the maximum together. While the cluster is full,
+// the Table reports an outage and all its writes fail.
 func (t *Table) AwaitRoom(ctx context.Context, most int) {
 	defer t.refusal.Store(nil)
 	for {

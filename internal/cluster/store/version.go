@@ -21,8 +21,9 @@ func fieldsOf[R cnm.Network | cluster.Place](record *R) (out fields, err error) 
 	return out, err
 }
 
-// rewrite applies the differences between a network's old and new record to the stored JSON from which the old one was
-// decoded. Unchanged fields and policies keep their stored form, including anything that a newer release added.
+// rewrite updates a network's stored JSON from the old record ("was") to the new record ("is"). The old record must have
+// been decoded from that JSON. Unchanged fields and policies keep their stored form, which preserves any fields that a
+// newer release added.
 func rewrite(stored []byte, was, is *cnm.Network) (out fields, err error) {
 	const policiesField = "policies"
 	before, beforeErr := fieldsOf(was)
@@ -65,7 +66,8 @@ func rewriteFields(stored []byte, was, is *cluster.Place) (out fields, err error
 	return out, nil
 }
 
-// change applies the differences between before and after to f.
+// change edits the JSON object f to match an update from the "before" object to the "after" object. It deletes the
+// removed keys, and sets the new or changed keys.
 func (f fields) change(before, after fields) {
 	maps.DeleteFunc(f, func(key string, _ json.RawMessage) bool { return before[key] != nil && after[key] == nil })
 	for key, value := range after {

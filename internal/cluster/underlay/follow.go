@@ -10,10 +10,11 @@ import (
 	"github.com/docker/libnetwork/internal/util/intervals"
 )
 
-// keyUnderlay is the local store's key for storedMTU.
+// keyUnderlay is the key under which the local store saves the cluster's MTU (see storedMTU).
 const keyUnderlay = "underlay"
 
-// storedMTU keeps the cluster's MTU across a restart, until the other hosts are known again.
+// storedMTU is the record that saves the cluster's MTU on disk. After a restart, the saved MTU applies until this host
+// has read the other hosts' records again.
 type storedMTU struct {
 	// Version is the record's format version. The first version is 0, which is omitted.
 	Version int  `json:"version,omitempty"`
@@ -34,7 +35,8 @@ func loadMTU(ctx context.Context, disk cnm.Store) (stored storedMTU, err error) 
 	return stored, err
 }
 
-// Follow watches this host's address and the cluster's MTU, and commits changes to the core, until ctx is done.
+// Follow watches this host's address and the cluster's MTU until ctx is done. It commits each change to this host's own
+// record (cnm.Self).
 func (u *Underlay) Follow(ctx context.Context) {
 	u.Core.ResizeInterfaces()
 	for failed := false; ; {

@@ -108,7 +108,7 @@ func (s *Store) makeWritable() error {
 	if s.closed || !s.db.IsReadOnly() {
 		return nil
 	}
-	// Test for write access first, so that a failure leaves the database open.
+	// Check that the file is writable before closing the read-only database, which then stays open if the check fails.
 	attempt, err := os.OpenFile(s.path, os.O_RDWR, 0)
 	if err != nil {
 		return err
@@ -279,7 +279,7 @@ func (s *Store) run(op string, transaction func(*bbolt.DB, func(*bbolt.Tx) error
 	}
 	t := &tx{reading: true}
 	defer func() {
-		// Recover only panics in bbolt, not those in a caller's function.
+		// Recover from a panic only if bbolt raised it. A panic in a caller's function must propagate.
 		if t.reading {
 			if r := recover(); r != nil {
 				err = damaged(op, s.path, fmt.Sprint(r))

@@ -77,8 +77,9 @@ type watch struct {
 	// revision up to which those entries are current.
 	cluster  uint64
 	revision int64
-	// current is true while the watch's consumer is up to date. It is false before the first yield and after an error.
-	// In that state, the next listing of the prefix causes a yield even if nothing has changed.
+	// current is true while the watch's consumer is up to date. It is false until the consumer gets its first result, and
+	// again after an error. While current is false, the next listing of the prefix is reported to the consumer even if
+	// nothing has changed.
 	current bool
 }
 

@@ -21,11 +21,12 @@ type Server interface {
 	Head(ctx context.Context) (version uint64, value []byte, err error)
 	// Load returns all entries. They need not be a consistent snapshot.
 	Load(ctx context.Context) (map[string][]byte, error)
-	// Fetch returns the values of the given keys. The values must be at least as recent as the head that Head last
-	// returned.
+	// Fetch returns the values of the given keys. The values must be at least as recent as the version that the last call
+	// of Head returned.
 	Fetch(ctx context.Context, keys []string) (map[string][]byte, error)
-	// Commit atomically replaces the head and applies the writes, and returns the new head's version. If the head's
-	// version is no longer the given one, it changes nothing and returns remotestore.ErrLost.
+	// Commit atomically applies the writes and replaces the head, the entry that every commit writes. It returns the
+	// head's new version. If the head's current version differs from the version parameter, Commit changes nothing and
+	// returns remotestore.ErrLost.
 	Commit(ctx context.Context, version uint64, head []byte, writes []remotestore.Write) (uint64, error)
 	// Wait blocks until the version of the head entry is no longer the given version. It may also return without a
 	// change, so the caller must read the head again.
@@ -66,7 +67,8 @@ func (s *Store) ask(ctx context.Context, request func(context.Context) error) er
 	return s.options.Ask(ctx, s.name, request)
 }
 
-// askHead returns a state with the latest head and no entries.
+// askHead reads the head, the entry that every commit writes, from the server. It returns a snapshot that holds only the
+// head and its version.
 func (s *Store) askHead(ctx context.Context) (*state, error) {
 	out := &state{}
 	err := s.ask(ctx, func(ctx context.Context) (err error) {
@@ -83,8 +85,8 @@ func (s *Store) askHead(ctx context.Context) (*state, error) {
 // catchUpLimit is the maximum number of times that Store.current rereads entries that keep changing.
 const catchUpLimit = 100
 
-// current returns an up-to-date snapshot of the store. It rereads only the keys that changed since the cached one, if
-// possible.
+// current returns an up-to-date snapshot of the store. If possible, it starts from the cached snapshot and rereads only
+// the keys that have changed.
 func (s *Store) current(ctx context.Context) (*state, error) {
 	st := s.cached()
 	for range catchUpLimit {
@@ -106,8 +108,8 @@ func (s *Store) current(ctx context.Context) (*state, error) {
 	return nil, cnm.E(s.name, cnm.Conflict, errors.New("the store changes faster than it can be read; try again"))
 }
 
-// read returns the store's entries as of head h. The from parameter is an earlier snapshot, or nil. If possible, read
-// fetches only the keys that have changed since that snapshot.
+// read returns the store's entries as of the commit that wrote the head entry h. The "from" parameter is an earlier
+// snapshot, or nil. If possible, read fetches only the keys that have changed since that snapshot.
 func (s *Store) read(ctx context.Context, from *state, h head) ([]cnm.KeyValue, error) {
 	var keys []string
 	known := false
@@ -195,8 +197,8 @@ func (s *Store) Update(ctx context.Context, fn func(cnm.Tx) error) error {
 // Options.Timeout has passed.
 const failureLimit = 8
 
-// notMadeError is the error for a commit that timed out or found the servers unavailable, when a later check has
-// confirmed that the commit was not applied.
+// notMadeError is the error for a commit that is known not to have been applied. The commit first timed out or found the
+// servers unavailable, and a later check confirmed that nothing was written.
 type notMadeError struct{ cause error }
 
 // Error returns the text of the underlying error.
@@ -267,8 +269,8 @@ func (s *Store) findOutcome(ctx context.Context, st *state, id string) (made boo
 			return err
 		}
 		if version == st.version {
-			// The original commit may still be in flight. Advance the head with an empty commit, so that the original
-			// can no longer succeed.
+			// The original commit may still be in flight. Make an empty commit to advance the store's version, so that the
+			// original commit can no longer succeed.
 			_, err := s.server.Commit(ctx, version, fence, nil)
 			if !errors.Is(err, remotestore.ErrLost) {
 				return err
@@ -288,7 +290,7 @@ func (s *Store) findOutcome(ctx context.Context, st *state, id string) (made boo
 	return made, err
 }
 
-// Watch implements cnm.Watcher. Each time the head changes, it yields the differences under the prefix.
+// Watch implements cnm.Watcher. After commits to the store, it yields the changes to the keys under the prefix.
 func (s *Store) Watch(ctx context.Context, prefix string) iter.Seq2[[]cnm.StoreChange, error] {
 	return func(yield func([]cnm.StoreChange, error) bool) {
 		ctx, leave, err := s.gate.Enter(ctx, s.name)

@@ -103,8 +103,8 @@ func (l *upstreamConn) begin(e *exchange) error {
 func (l *upstreamConn) end(e *exchange) {
 	l.mu.Lock()
 	if l.pending[e.id] == e {
-		// The check above is needed because a query ID is freed as soon as its answer arrives. Another query may be
-		// using the ID by now.
+		// Delete the entry only if it still belongs to e. A query ID is freed as soon as its answer arrives, so another
+		// query may be using the ID by now.
 		delete(l.pending, e.id)
 	}
 	done := l.retired && len(l.pending) == 0

@@ -35,7 +35,8 @@ type Packets interface {
 	Exchange(answer func(out, msg []byte, from netip.AddrPort) []byte) error
 	// SetReadDeadline sets the time at which Exchange stops waiting.
 	SetReadDeadline(time.Time) error
-	// WriteToUDPAddrPort sends a delayed reply. It may be called from any goroutine.
+	// WriteToUDPAddrPort sends a reply outside Exchange, for a query that had to wait for an upstream server. It may be
+	// called from any goroutine.
 	WriteToUDPAddrPort(msg []byte, to netip.AddrPort) (int, error)
 	Close() error
 }

@@ -194,7 +194,8 @@ func (q *query) parse(msg []byte) error {
 	return q.parseRecords(msg, end+4, number)
 }
 
-// parseRecords parses the records after the question, and sets q.raw if there is more than a plain OPT record.
+// parseRecords parses the records after the question. If they are anything more than a plain OPT record, the query must
+// be forwarded unchanged, so parseRecords saves the whole message in q.raw.
 func (q *query) parseRecords(msg []byte, off int, number [4]int) error {
 	special := false
 	for section := 1; section < len(number); section++ {

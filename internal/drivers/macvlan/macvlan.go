@@ -44,8 +44,9 @@ func parse(n *cnm.Network) (network, error) {
 	return o, d.Err()
 }
 
-// Plan implements cnm.Driver. It validates the options. No gateway address is allocated unless the user specifies one,
-// and a network without a parent link is internal. With the host_shim option, the host gets an address too.
+// Plan implements cnm.Driver. It validates the network's options, and returns the network's addressing needs. A gateway
+// address is allocated only if the user specifies one. With the host_shim option, an address is also allocated for the
+// host. A network that names no parent link is internal.
 func (*Driver) Plan(n *cnm.Network) (cnm.Plan, error) {
 	o, err := parse(n)
 	segment := o.Segment(o.mode == netstate.ModePassthru)

@@ -26,7 +26,7 @@ type PeerStatus struct {
 	Handshake time.Time
 }
 
-// Peers returns this host's peers, sorted by name.
+// Peers returns the status of the WireGuard clients that are configured on this host, sorted by name.
 func (f *Feature) Peers(ctx context.Context) ([]PeerStatus, error) {
 	peers, err := f.load(ctx)
 	sandboxes := f.sandboxes(cnm.AccessPeer)

@@ -27,8 +27,8 @@ type backendSet struct {
 	affinity bool
 }
 
-// group holds a subset of a network's VIPs, with their backends. It is copied on write once it has been used for a
-// container's VIP rules.
+// group holds a subset of a network's VIPs, with their backends. Once a container's VIP rules have been built from a
+// group, the group is immutable, and changes are made to a copy.
 type group struct {
 	behind map[netip.Addr]backendSet
 	// shared holds the load-balancing tables, which map slots to backends, of the services without session affinity.
@@ -66,8 +66,7 @@ func (g *group) set(vip netip.Addr, is backendSet) {
 func (g *group) sticky() bool { return len(g.behind) > len(g.shared.Slots) }
 
 // of returns the group's load-balancing tables for the client that has the given endpoints. Each service with session
-// affinity gets a single backend. The function in the before parameter must return the backend that the client has used
-// for a VIP so far.
+// affinity gets a single backend. The callback must return the client's current backend for a VIP.
 func (g *group) of(own []*cnm.Endpoint, before func(vip netip.Addr) netip.Addr) *netstate.BalancerGroup {
 	out := &netstate.BalancerGroup{Slots: maps.Clone(g.shared.Slots)}
 	for vip, b := range g.behind {

@@ -34,7 +34,8 @@ func Dial() (*Conn, error) {
 // Close waits for the current exchange and closes the socket. Further calls do nothing.
 func (c *Conn) Close() error { return c.conn.Close() }
 
-// retry repeats an exchange while replies are lost, the table changes during a dump, or an abandoned dump is still running.
+// retry runs a netlink exchange, and repeats it a limited number of times after a transient failure. A failure is
+// transient if replies were lost, the table changed during a dump, or an abandoned dump is still running.
 func retry(ctx context.Context, exchange func() error) error {
 	var err error
 	for range attempts {

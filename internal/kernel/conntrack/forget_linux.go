@@ -97,8 +97,10 @@ const (
 	wholeDump  = 5
 )
 
-// affordable returns how many filtered deletions take no longer than one dump, given the number of entries in the table
-// and the dump's relative cost per entry. A deletion also has a fixed cost equal to scanning 600 entries, and a dump
-// 12,000; see the measurements in the package comment. Entries of other namespaces slow both equally, and are not
-// counted.
+// affordable returns the maximum number of filtered deletions that together take no longer than one dump of the
+// conntrack table. The count parameter is the number of entries in the table. The dump parameter is a dump's cost per
+// entry, relative to a deletion's.
+//
+// The constants are fixed costs, in units of one scanned entry: 600 for a deletion, and 12,000 for a dump. The package
+// comment has the measurements. Entries of other namespaces slow both methods equally, and are not counted.
 func affordable(count, dump int) int { return (12000 + dump*count) / (600 + count) }

@@ -63,8 +63,8 @@ func classifyCode(code string) (kind cnm.Kind, hint string) {
 	case code == codePanicMode:
 		return cnm.Unavailable, `end the panic mode with "firewall-cmd --panic-off"`
 	case code == codeCommandFailed:
-		// A firewalld that was killed restarts on top of its old rules, and then fails to delete some of them (seen
-		// with 1.3.3). Restarting it cleanly deletes them.
+		// After firewalld is killed, it restarts on top of its old rules, and then fails to delete some of them (seen with
+		// 1.3.3). A clean restart removes the old rules.
 		return cnm.Unavailable, `"systemctl restart firewalld" rebuilds its rules`
 	case code == codeAccessDenied, code == codeNotAuthorized:
 		return cnm.Forbidden, `firewalld is locked down: "firewall-cmd --lockdown-off", or put this program on the allow list, then "firewall-cmd --reload"`

@@ -47,12 +47,13 @@ const (
 // chainUser is the chain for operators' own rules, under the name that Docker gives it.
 const chainUser = "DOCKER-USER"
 
-// prefixLength is the maximum length of the instance's part of a chain name. A name has at most 28 bytes
+// prefixLength is the maximum length of the instance name within a chain name. A whole chain name has at most 28 bytes
 // (XT_EXTENSION_MAXNAMELEN in include/uapi/linux/netfilter/x_tables.h, minus the NUL).
 const prefixLength = 12
 
-// prefix returns the prefix of our chain names. It is never a prefix of another instance's, because instance names
-// contain neither '+' nor '.'.
+// prefix returns the prefix of our chain names: "LN-", the instance name and a dot. A long instance name is shortened to
+// three characters, '+' and a hash. Instance names contain neither '+' nor '.', so the prefix never matches another
+// instance's chains.
 func (o Options) prefix() string {
 	instance := o.Instance
 	if len(instance) > prefixLength {
@@ -222,8 +223,8 @@ func (o Options) translating(f family) []rule {
 		to(table, chainPublish, "", chainAny),
 		to(table, chainPublish, "", chainRange),
 		to(table, chainPost, "", chainSource),
-		// Masquerade hairpin traffic to published ports. It enters chainHome by a goto, and so skips our other source
-		// NAT rules.
+		// Masquerade hairpin traffic to published ports. Hairpin traffic enters chainHome by a goto, and so skips our
+		// other source NAT rules.
 		does(table, chainHome, matchTranslated, "MASQUERADE"),
 	)
 }
@@ -249,7 +250,7 @@ func (o Options) layout(f family) string {
 	return fmt.Sprintf("%x", hash.Sum(nil)[:4])
 }
 
-// staticMark is the beginning of the comments of our static rules, in all versions.
+// staticMark returns the prefix of the iptables comments on our static rules. The prefix is the same in every release.
 func (o Options) staticMark() string { return "libnetwork " + o.Instance + " layout " }
 
 // staticComment returns the iptables comment that our static rules carry. It ends in a hash of our chain layout.

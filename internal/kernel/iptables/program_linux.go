@@ -113,7 +113,7 @@ func (c *children) wait(command *exec.Cmd) error {
 	return err
 }
 
-// has reports whether the process is, or was a moment ago, one of ours.
+// has reports whether pid belongs to an iptables subprocess of ours that is running or has recently exited.
 func (c *children) has(pid uint32) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -124,7 +124,8 @@ func (c *children) has(pid uint32) bool {
 // lockSeconds is how long to wait for the xtables lock, which iptables-legacy takes for each change.
 const lockSeconds = "30"
 
-// run runs a command in the host's namespace, tracks it as our subprocess, and returns its output.
+// run runs a command in the host's namespace, and returns its output. It records the PID in f.children, so that the
+// command's nf_tables events are recognised as ours.
 func (f *Filter) run(ctx context.Context, input, program string, arguments ...string) (string, error) {
 	return execute(ctx, input, func(command *exec.Cmd) error {
 		err := f.inside(func() error { return f.children.start(command) })
@@ -141,7 +142,8 @@ func execute(ctx context.Context, input string, run func(*exec.Cmd) error, progr
 	var out, complaint bytes.Buffer
 	command := exec.CommandContext(ctx, program, arguments...)
 	command.Stdin, command.Stdout, command.Stderr = strings.NewReader(input), &out, &complaint
-	// A helper that loads a kernel module inherits the pipes, and is not killed with the command.
+	// Limit the wait for the output pipes to close. A helper process that loads a kernel module inherits the pipes, and
+	// is not killed with the command.
 	command.WaitDelay = time.Second
 	err := run(command)
 	if ctx.Err() != nil {
@@ -160,7 +162,7 @@ var errBusy = errors.New("the tables were changed concurrently")
 func explain(program, input, complaint string, err error) error {
 	var says []string
 	for l := range strings.Lines(complaint) {
-		// iptables' advice to run it with -h is left out.
+		// Skip the line in which iptables suggests running it with -h.
 		if l = strings.TrimSpace(l); l != "" && !strings.HasPrefix(l, "Try ") {
 			says = append(says, l)
 		}

@@ -8,7 +8,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// adopt takes a link from the host, without its addresses and routes.
+// adopt removes the link want.Source from the fake host namespace, and returns it under its new name. The link's
+// addresses and routes are not carried over.
 func (f *Fake) adopt(want netstate.Link) (*fakeLink, error) {
 	host := f.spaces[""]
 	source, ok := host.links[want.Source]
@@ -27,7 +28,7 @@ func (f *Fake) adopt(want netstate.Link) (*fakeLink, error) {
 	return &adopted, nil
 }
 
-// giveBack returns an adopted link to the host.
+// giveBack moves an adopted link from the namespace s back to the host, under its original name.
 func (f *Fake) giveBack(s *fakeSpace, link *fakeLink) {
 	s.delete(link.Name)
 	f.spaces[""].links[link.Source] = &fakeLink{Link: netstate.Link{Name: link.Source, Kind: link.was, MAC: link.MAC, MTU: link.MTU, Down: true}}

@@ -76,8 +76,8 @@ func Snapshot(t testing.TB, host kernel.Host, namespaces ...string) string {
 	return Picture(parts)
 }
 
-// Limit is the timeout for things that must happen in a test. Only a failing test waits that long, so it can be
-// generous for a busy machine. It is longer in the emulated guest, which is several times slower.
+// Limit is the maximum time that a test waits for an expected event. Only a failing test waits that long, so the limit
+// can be generous enough for a busy machine. It is longer in the emulated guest VM, which is several times slower.
 var Limit = func() time.Duration {
 	if inGuest() {
 		return 150 * time.Second

@@ -53,8 +53,9 @@ func ipvlanOn(parent string, mode, flag netstate.Mode) netstate.Link {
 	return netstate.Link{Kind: netstate.IPvlan, Parent: parent, Mode: mode, Flag: flag}
 }
 
-// attached tests that the wanted state can be added on top of base and removed again. It first goes one change at a
-// time, applying each twice to test idempotence. It then uses one Apply in each direction, and checks the result.
+// attached tests that the parts in "wanted" can be added on top of the parts in "base", and removed again. The first
+// round applies each change separately and twice, to test idempotence. The second round adds all parts in one Apply,
+// removes them in another, and checks the kernel state after each.
 func (w *world) attached(base, wanted []netstate.Part, namespaces ...string) {
 	w.Helper()
 	w.lead(nil, base)
@@ -181,7 +182,7 @@ func testVLAN(_ *testing.T, w *world) {
 	}, a, b)
 	first := []netstate.Part{segment(), vlanPart("phys0.10", 10), hanging("1", a, macvlanOn("phys0.10", netstate.ModeBridge), "192.0.2.2/24")}
 	w.lead(nil, first)
-	// A new VLAN ID replaces the link, so the links on it are re-created.
+	// Changing the VLAN ID replaces the VLAN link, so the macvlan link on top of it must be re-created too.
 	other := slices.Clone(first)
 	other[1] = vlanPart("phys0.10", 11)
 	w.lead(first, other)
@@ -193,8 +194,8 @@ func testVLAN(_ *testing.T, w *world) {
 	w.wantKind(netstate.Diff(nil, []netstate.Part{vlanPart("phys0.10", 10)}), cnm.NotFound)
 }
 
-// testAdoptVLAN checks that a VLAN cannot adopt a link of another network, but can adopt one that another program
-// created.
+// testAdoptVLAN checks what happens if a network needs a VLAN link that already exists. The request must fail if the
+// link belongs to another network. If another program created the link, the network must reuse it.
 func testAdoptVLAN(_ *testing.T, w *world) {
 	w.need(FeatureVLAN)
 	base := []netstate.Part{segment()}

@@ -33,8 +33,8 @@ type Options struct {
 	Tables Tables
 	// Namespace is a file descriptor of the network namespace. Zero means the calling thread's.
 	Namespace int
-	// AcceptMark and AcceptMask accept packets whose mark, masked with AcceptMask, equals AcceptMark. A zero mask
-	// disables this.
+	// AcceptMark and AcceptMask select packets that the firewall accepts by their mark. A packet is accepted if
+	// mark&AcceptMask == AcceptMark. A zero mask selects no packets.
 	AcceptMark, AcceptMask uint32
 	// LoopbackProxied skips DNAT for the host's loopback addresses, leaving them to a userland proxy.
 	LoopbackProxied bool

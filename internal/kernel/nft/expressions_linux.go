@@ -147,7 +147,8 @@ func mark(value, mask uint32) match {
 // toHost matches packets to an address of the host.
 func toHost() match { return isLocal(&expr.Fib{FlagDADDR: true}) }
 
-// isLocal matches if the address that lookup selects belongs to the host.
+// isLocal matches if a packet's address belongs to the host. The FIB expression selects the source or the destination
+// address.
 func isLocal(lookup *expr.Fib) match {
 	lookup.Register, lookup.ResultADDRTYPE = register1, true
 	return append(match{lookup}, equals(binary.NativeEndian.AppendUint32(nil, unix.RTN_LOCAL)...)...)

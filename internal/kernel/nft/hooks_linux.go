@@ -23,8 +23,8 @@ type chainID struct {
 
 // hooks is the state of the conditional chains, whose rules are installed only while the host needs them.
 type hooks struct {
-	// causes holds the installed firewall rules that make a conditional nftables rule necessary or unnecessary. An
-	// example is an overlay network's rule, which requires the rules that check VXLAN packets. See affectsNeeds.
+	// causes holds the installed intents that determine which conditional nftables rules are needed. For example, an
+	// overlay network's intent requires the rules that check VXLAN packets. See affectsNeeds.
 	causes map[entry]bool
 	// installed records which rules of each conditional chain are in the kernel. It is meaningless for tables that are
 	// missing or damaged.
@@ -70,9 +70,8 @@ func (c chain) reselect(conn *nftables.Conn, table *nftables.Table, from, to sel
 	}
 }
 
-// causesAfter returns h.causes as it will be after a change: the firewall rules that decide which conditional rules are
-// needed. The "gone" parameter lists the rules that the change removes, and "come" the rules that it adds. The h.causes
-// map itself is not modified.
+// causesAfter returns the intents that will determine which conditional rules are needed after a change. It starts from
+// h.causes, removes the intents in "gone", and adds the relevant intents in "come". It does not modify h.causes.
 func (h hooks) causesAfter(gone, come []entry) map[entry]bool {
 	if !slices.ContainsFunc(gone, affectsNeeds) && !slices.ContainsFunc(come, affectsNeeds) {
 		return h.causes
@@ -110,10 +109,11 @@ func (f *Filter) selections(n needs) map[chainID]selection {
 	return out
 }
 
-// widenUnseen queues the conditional rules that a change requires. It is used when the Filter has not read the kernel's
-// set elements, and so does not know which other conditions hold. It therefore never removes a rule that protects
-// containers. A later change removes unneeded rules, once the tables have been read. If a chain is damaged or was
-// written by another version, widenUnseen queues nothing and returns ENOENT.
+// widenUnseen queues the conditional rules that a change requires, for a Filter that has not read its tables yet. Such a
+// Filter cannot tell which rules the existing intents still need, so widenUnseen never removes a rule that protects
+// containers. A later change removes unneeded rules, once the tables have been read.
+//
+// If a chain is damaged or was written by another release, widenUnseen queues nothing and returns ENOENT.
 func (f *Filter) widenUnseen(gone, come []entry) error {
 	n := needsOf(slices.Values(come))
 	if slices.ContainsFunc(gone, func(e entry) bool { return e.intent.Kind == netstate.Guard }) {
@@ -151,10 +151,10 @@ const (
 	routingBySource
 )
 
-// SetSourceRouting tells the Filter whether any routing rule or route of the host selects by source address. If one
-// does, the Filter rewrites the source of replies from published ports to the host's address before they are routed.
-// Otherwise it leaves that step out. Until the first call, new tables assume source routing, and existing tables stay
-// as they are.
+// SetSourceRouting tells the Filter whether any routing rule or route of the host selects by source address. With source
+// routing, replies from published ports must have the host's source address before the route lookup. The Filter
+// therefore installs a rule that rewrites the address early, but only if bySource is true. Until the first call, new
+// tables assume source routing, and existing tables stay as they are.
 func (f *Filter) SetSourceRouting(bySource bool) (err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -27,7 +27,7 @@ const (
 	setAsking      = "asking"     // bridge port, with its rate of new flows
 )
 
-// Chains that others jump to.
+// Names of the inbound policy chains that are the targets of jumps from other chains.
 const (
 	chainAsks      = "asks"
 	chainAsksPorts = "asksports"
@@ -41,8 +41,8 @@ const (
 )
 
 const (
-	// answerTime is how long replies are accepted after the container's last packet. It is twice conntrack's timeout
-	// for unreplied UDP (nf_conntrack_udp_timeout).
+	// answerTime is how long the firewall accepts replies to a container's outgoing flow, after the container's last
+	// packet. It is twice conntrack's timeout for unreplied UDP (nf_conntrack_udp_timeout).
 	answerTime = time.Minute
 	// maxFlows is the maximum number of remembered flows per IP family, for all ports together. Each takes about 150
 	// bytes.
@@ -116,19 +116,20 @@ func (o Options) restrictions() layout {
 }
 
 // answerPriority is the packet priority that tags replies from published ports. The inet table identifies those replies
-// with conntrack and sets the tag, and the bridge table reads the tag. The value's low bits are the same as in ordinary
-// packets, and the value matches no qdisc class.
+// with conntrack and sets the tag, and the bridge table reads the tag. The value is chosen to leave queueing unaffected:
+// its low bits are zero, as in ordinary packets, and it matches no qdisc class.
 const answerPriority = 0xfffe << 16
 
-// CheckedPriority is the socket priority (SO_PRIORITY) that exempts a connection made by the host from network
-// policies. Setting this priority on the host requires CAP_NET_ADMIN or CAP_NET_RAW. A container cannot pass it in,
-// because a packet's priority is reset when it crosses a veth.
+// CheckedPriority is the socket priority (SO_PRIORITY) that exempts a connection made by the host from network policies.
+// Setting this priority on the host requires CAP_NET_ADMIN or CAP_NET_RAW. A container cannot use the exemption, because
+// a packet's priority is reset when the packet crosses a veth.
 const CheckedPriority = 0x7ffd << 16
 
-// published returns the layout of the policy table of family inet, which has two jobs. It enforces the client allow
-// lists of published ports. It also tags replies from a published port, so that the bridge table accepts them for a
-// client on the same bridge. With br_netfilter, the bridge forwards such a reply before its NAT is fully undone, so
-// without the tag the reply would match no remembered flow.
+// published returns the layout of the inet policy table, which enforces the client allow lists of published ports.
+//
+// The table also tags replies from published ports, so that the bridge policy table accepts them. The tag matters for a
+// client on the same bridge as the server. With br_netfilter, the bridge forwards a reply to such a client before NAT is
+// fully undone, so the reply matches none of the client's remembered flows.
 func (o Options) published() layout {
 	l := layout{
 		table: &nftables.Table{Name: o.Table + policySuffix, Family: tableFamily}, only: netstate.Intent.Restricts,
@@ -155,10 +156,12 @@ func policyAt(link expr.MetaKey, place int) match {
 	}, meta(link, behindOne))
 }
 
-// choose returns a rule that looks up one of the output bridge port's policies by index, and stores that policy's
-// number in the packet's priority. The rules from byPolicy read the number there. This detour is needed because the nft
-// program cannot list a rule that uses a map's result in another lookup. Overwriting the priority is safe, because no
-// qdisc has seen the packet yet.
+// choose returns a rule that selects one inbound policy of the output bridge port. The "place" parameter is an index
+// into the port's policies. The rule stores the policy's number in the packet's priority, where the rules from byPolicy
+// read it.
+//
+// The priority serves as a variable because the nft program cannot list a rule that uses a map's result in another
+// lookup. Overwriting the priority is safe, because no qdisc has seen the packet yet.
 func choose(place int) rule {
 	return static("select the port's next policy", policyAt(expr.MetaKeyOIFNAME, place), inMap(setPolicies), match{
 		&expr.Meta{Key: expr.MetaKeyPRIORITY, SourceRegister: true, Register: register1},
@@ -212,8 +215,8 @@ func forwarded() chain { return judge(chainForwarded, setNeighbour, goTo(chainPe
 // inbound policies. The packet is dropped if no policy permits it.
 func permitted() chain { return judge(chainPermitted, setPermitted, goTo(chainDenied)) }
 
-// denied returns the chain that drops a packet. It counts the drop for each of the port's policies, since none of them
-// allowed it.
+// denied returns the chain that drops a packet that no inbound policy allows. The chain counts the drop once for each
+// policy of the receiving bridge port.
 func denied(drops verdictLog) chain {
 	c := chain{name: chainDenied, rules: []rule{static("drop broadcasts and multicasts without logging", isMulticast(), drop())}}
 	for place := range netstate.MostPolicies {

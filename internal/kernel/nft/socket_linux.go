@@ -18,7 +18,7 @@ import (
 // socket is a netlink connection to a namespace's nftables.
 type socket struct {
 	conn *nftables.Conn
-	// raw is the connection under conn, for requests that the library cannot make.
+	// raw is the netlink connection that conn wraps. It is used for requests that the nftables library cannot make.
 	raw *netlink.Conn
 	// portID is the socket's netlink address. Notifications of changes made through this socket carry it.
 	portID uint32
@@ -58,15 +58,15 @@ func (s *socket) prepare() error {
 	return errors.Join(controlErr, err, s.raw.SetReadBuffer(socketBuffer), s.raw.SetWriteBuffer(socketBuffer))
 }
 
-// passthrough is a netlink.Socket that forwards the library's messages, and patches in features that the library cannot
-// express: see [verbatim], [setOriginalZone] and [ownTraceTable].
+// passthrough is a netlink.Socket that forwards the nftables library's messages to the kernel. It edits them to add
+// features that the library cannot express: see [verbatim], [setOriginalZone] and [ownTraceTable].
 //
-// It also turns off acknowledgements within a batch. The library requests one for each message, and in a user namespace
-// a few hundred of them overflow the receive buffer, after the kernel has committed the batch.
+// It also turns off acknowledgements within a batch. The library requests one for each message. In a user namespace, a
+// few hundred acknowledgements overflow the receive buffer, after the kernel has already committed the batch.
 type passthrough struct {
 	to *netlink.Conn
-	// acks is the number of acknowledgements that the nftables library has yet to read for a successful batch. The
-	// kernel sent none, so passthrough supplies them.
+	// acks is the number of acknowledgements that the nftables library still expects for a successful batch. This socket
+	// turned off the kernel's acknowledgements, so it must return that many synthetic ones.
 	acks int
 }
 

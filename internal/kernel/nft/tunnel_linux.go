@@ -49,7 +49,8 @@ func byTunnel(set string) match {
 	return all(transport(), equals(byte(netstate.UDP)), destinationPort(register1), loadTunnelID(behindOne), verdictMap(set))
 }
 
-// tunnelChains returns the chains for tunnel traffic, each before any chain that jumps to it.
+// tunnelChains returns the chains for tunnel traffic, in dependency order: a jump's target comes before the chain that
+// contains the jump.
 func (o Options) tunnelChains() []chain {
 	admitted := chain{name: chainAdmitted}
 	for _, f := range families() {

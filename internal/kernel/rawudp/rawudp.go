@@ -1,5 +1,6 @@
-// Package rawudp sends and receives UDP datagrams on ports that another socket has bound, such as WireGuard's. They
-// share that socket's NAT mappings and firewall rules, and that socket also gets a copy of each received datagram.
+// Package rawudp sends and receives UDP datagrams on a port that another socket, such as WireGuard's, has bound. The
+// datagrams use the same NAT mappings and firewall rules as the other socket's traffic. The other socket also gets a
+// copy of each received datagram.
 package rawudp
 
 import "net/netip"
@@ -12,10 +13,10 @@ type Datagram struct {
 	Payload []byte
 }
 
-// Filter selects datagrams.
+// Filter selects the UDP datagrams to receive, by local port and by the first bytes of the payload.
 type Filter struct {
 	// First and Last are the inclusive range of local ports to receive on.
 	First, Last uint16
-	// Magic is the first four bytes of the payload, in network order.
+	// Magic is the value that the first four bytes of a datagram's payload must have, read in network order.
 	Magic uint32
 }

@@ -11,8 +11,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// IFA_PROTO, since Linux 5.18 (include/uapi/linux/if_addr.h); older kernels ignore
-// it.
+// ifaProto is the address attribute IFA_PROTO (include/uapi/linux/if_addr.h). Kernels before 5.18 ignore it.
 const ifaProto = 11
 
 // Addr is an address as the kernel reports it.

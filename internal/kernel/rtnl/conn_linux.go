@@ -95,7 +95,8 @@ func (c *Conn) ExecuteAll(ctx context.Context, requests ...Request) ([]error, er
 	return errs, nil
 }
 
-// exchange sends one datagram and fills errs. offset is the index of its first request in the caller's list.
+// exchange sends the requests in one datagram, and stores each request's error in errs. The requests may be part of a
+// longer list. The offset parameter is the index of requests[0] in that list, for use in errors.
 func (c *Conn) exchange(requests []Request, offset int, errs []error) error {
 	encoded := make([][]byte, len(requests))
 	for i, r := range requests {
@@ -138,9 +139,9 @@ const (
 // turn serialises this process's changes to links, addresses and routes; see InTurn.
 var turn sync.Mutex
 
-// InTurn calls the given function with a process-wide mutex held. It is for functions that take the kernel's RTNL lock.
-// Waiting for that lock in the kernel takes CPU time from the thread that holds it, especially for sysctl writes, which
-// the kernel retries in a loop.
+// InTurn calls the given function with a process-wide mutex held. Use it for functions that take the kernel's RTNL lock,
+// so that our threads wait on the mutex instead. A thread that waits for RTNL in the kernel takes CPU time from the
+// lock's holder. Sysctl writes are the worst case, because the kernel retries them in a loop.
 func InTurn(do func() error) error {
 	turn.Lock()
 	defer turn.Unlock()
@@ -158,8 +159,8 @@ type turnTaker struct {
 // deletions.
 func (t turnTaker) Send(datagram []byte) error {
 	t.sends.Add(1)
-	// Reads and link deletions skip the mutex. Reads hold the kernel's RTNL lock only briefly, if at all, and a link
-	// deletion keeps waiting long after it has released that lock.
+	// Send reads and link deletions without taking InTurn's mutex. Reads hold the kernel's RTNL lock only briefly, if at
+	// all. A link deletion would block other senders needlessly, because it waits long after releasing RTNL.
 	if kind := nlsocket.FirstType(datagram); kind&kindMask == question || kind == unix.RTM_DELLINK {
 		return t.Transport.Send(datagram)
 	}

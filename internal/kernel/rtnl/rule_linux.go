@@ -19,9 +19,9 @@ type Rule struct {
 	Destination netip.Prefix
 	// Ours is set for a rule that AddRule added.
 	Ours bool
-	// Diverts is set if the rule sends packets from any sender to a table other than main, local or default. A rule
-	// that selects by source, fwmark, VRF or a link other than the loopback applies only to some senders. It does not
-	// count, unless it is inverted.
+	// Diverts is set if the rule applies to all senders, and selects a table other than main, local or default. A rule
+	// applies to only some senders if it matches on source, fwmark, VRF or a link other than the loopback. An inverted
+	// rule is always treated as applying to all senders.
 	Diverts bool
 	// BySource is set if the rule selects by source address.
 	BySource bool
@@ -38,8 +38,8 @@ func RemoveRule(priority uint32, destination netip.Prefix) Request {
 	return Request{message: ruleRequest(unix.RTM_DELRULE, 0, priority, destination)}
 }
 
-// ruleRequest builds a request about one of our routing rules. It uses struct rtmsg for struct fib_rule_hdr, whose
-// action is in the type field.
+// ruleRequest builds a request to add or delete one of our routing rules. It encodes struct fib_rule_hdr as a struct
+// rtmsg, which has the same layout. The rule's action goes in rtmsg's type field.
 func ruleRequest(kind, flags int, priority uint32, destination netip.Prefix) *nl.NetlinkRequest {
 	r := nl.NewNetlinkRequest(kind, flags)
 	r.AddData(&nl.RtMsg{RtMsg: unix.RtMsg{
@@ -101,7 +101,8 @@ func parseRule(body []byte) (rule Rule, ok bool) {
 	return rule, rule.Destination.IsValid()
 }
 
-// RoutesBySource reports whether a rule, or a source-specific IPv6 route of any table, selects by source address.
+// RoutesBySource reports whether routing in the namespace depends on the source address. That is the case if a routing
+// rule selects by source address, or if any table has a source-specific IPv6 route.
 func (c *Conn) RoutesBySource(ctx context.Context) (bool, error) {
 	rules, err := c.Rules(ctx)
 	if err != nil && !errors.Is(err, unix.EOPNOTSUPP) {

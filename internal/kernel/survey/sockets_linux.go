@@ -16,8 +16,8 @@ func addrFromIP(ip net.IP) (netip.Addr, bool) {
 	return address.Unmap(), ok
 }
 
-// instance is the kernel.Options.Instance used when the host is opened to list its ports. No link or rule gets this
-// name.
+// instance is the kernel.Options.Instance of the temporary kernel.Host that lists the host's ports. That Host creates no
+// links or rules, so the name never appears in the kernel.
 const instance = "survey"
 
 func (t *surveyor) sockets(ctx context.Context) (err error) {
@@ -30,14 +30,14 @@ func (t *surveyor) sockets(ctx context.Context) (err error) {
 		return err
 	}
 	for _, p := range t.options.Ports {
-		// A bound socket that does not listen appears in no list, so the only test is to bind the port.
+		// Test the port by binding it. The kernel's socket lists omit a TCP socket that is bound but not listening.
 		socket, err := host.Ports().Bind(ctx, p.Protocol, p.Address, false)
 		if err == nil {
 			t.report.Free = append(t.report.Free, p)
 			err = socket.Close()
 		}
-		// A port that is in use, has an unsupported protocol or is not on a host address is left out of the free ports,
-		// but is not an error.
+		// Three bind errors only mean that the port is not free, and do not fail the survey: the port is in use, the
+		// protocol is unsupported, or the address does not belong to the host.
 		if err != nil && !errors.Is(err, cnm.Exists) && !errors.Is(err, cnm.Unsupported) && !errors.Is(err, cnm.Invalid) {
 			return err
 		}

@@ -62,7 +62,7 @@ func parsePorts(list string) (out []netstate.PortRange) {
 	return out
 }
 
-// parseCondition translates an option of a rule with its value.
+// parseCondition converts one match option of an iptables rule, such as "-i eth0", into a function that tests a packet.
 func parseCondition(option, value string, negated bool) func(Packet) match {
 	holds := func(test func(Packet) bool) func(Packet) match {
 		return func(p Packet) match { return matchIf(test(p) != negated) }
@@ -105,7 +105,8 @@ func parseCondition(option, value string, negated bool) func(Packet) match {
 	return unknown
 }
 
-// inPrefix matches one of the packet's addresses against a prefix.
+// inPrefix returns a function that tests whether a packet's address lies in the CIDR prefix given in text. The address
+// callback selects the packet's source or destination.
 func inPrefix(negated bool, text string, address func(Packet) netip.Addr) func(Packet) match {
 	prefix, err := netip.ParsePrefix(text)
 	return func(p Packet) match {

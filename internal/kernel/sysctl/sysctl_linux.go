@@ -26,13 +26,14 @@ type Dir struct {
 	areas map[string]*os.File
 }
 
-// New returns a Dir for a namespace. The enter callback must run its argument on a thread in that namespace. With a nil
-// root the Dir uses /proc, which is fast enough for one namespace.
+// New returns a Dir for a namespace. The enter callback must run its argument on a thread in that namespace. The root
+// parameter is a private procfs instance in which to open the sysctls. If root is nil, the Dir uses /proc, which is fast
+// enough for one namespace.
 func New(root *Root, enter func(func() error) error) *Dir {
 	return &Dir{root: root, enter: enter, areas: make(map[string]*os.File)}
 }
 
-// Close closes the descriptors. The Dir can be used again afterwards.
+// Close closes the sysctl directories that the Dir has opened. The Dir can be used again afterwards.
 func (d *Dir) Close() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -44,7 +45,7 @@ func (d *Dir) Close() error {
 	return errors.Join(errs...)
 }
 
-// Check returns an error of kind Invalid for a key that does not lie below net.
+// Check returns an error of kind Invalid unless the key names a sysctl under /proc/sys/net.
 func Check(key string) error {
 	_, _, err := locate(key)
 	return err

@@ -28,7 +28,7 @@ const (
 	largestInput = 8 << 20
 )
 
-// The network and endpoint options that configuration keys map to.
+// Names of the network and endpoint options that the plugin sets from keys in the CNI configuration.
 const (
 	optMTU          = "com.docker.network.driver.mtu"
 	optBridge       = "com.docker.network.bridge.name"
@@ -52,7 +52,7 @@ type configuration struct {
 	// socket is the daemon's address, or empty if there is no daemon.
 	socket            string
 	dataDir, execRoot string
-	// lockTimeout is how long to wait for other operations, or for the daemon.
+	// lockTimeout is the maximum time to wait for a lock that another plugin call holds, or for the daemon to answer.
 	lockTimeout time.Duration
 	// firewall is the firewall backend. Empty leaves the choice to the library.
 	firewall   string
@@ -120,7 +120,7 @@ func decodeConfig(text []byte, r *request) (*configuration, error) {
 		return &configuration{version: answer}, err
 	}
 	c := &configuration{version: answer, dataDir: DefaultDataDir, execRoot: DefaultExecRoot, lockTimeout: defaultLockTimeout}
-	// GC and STATUS were added in 1.1.0.
+	// The GC and STATUS commands were added in version 1.1.0 of the CNI specification.
 	if newer := r.command == commandGC || r.command == commandStatus; newer && answer != "1.1.0" {
 		return c, fail(types.ErrIncompatibleCNIVersion, "%s with cniVersion %q: requires 1.1.0", r.command, answer)
 	}

@@ -15,9 +15,9 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// network returns the configured network's ID, and creates the network if it is missing. The fresh result is true if it
-// was created. The caller must call the returned release function. Until then, other plugin calls cannot delete the new
-// network for being empty.
+// network returns the configured network's ID, and creates the network if it is missing. The fresh result is true if the
+// network was created. The caller must call the returned release function. Until then, the new network is protected from
+// other plugin calls, which may delete networks that have no endpoints.
 func (b *backend) network(ctx context.Context) (id string, fresh bool, release func(), _ error) {
 	want := &b.conf.network
 	if is, err := b.find(ctx, want.Name); err != nil || is != nil && want.differs(*is) == "" {
@@ -52,7 +52,7 @@ func (b *backend) network(ctx context.Context) (id string, fresh bool, release f
 	return id, fresh, release, err
 }
 
-// find returns the network with exactly that name or ID, or nil.
+// find returns the network whose full name or ID equals the name parameter, or nil if there is none.
 func (b *backend) find(ctx context.Context, name string) (*httpapi.Network, error) {
 	n, err := b.getNetwork(ctx, name)
 	if err != nil || n.Name != name && n.ID != name { // the API also matches an ID prefix
@@ -61,8 +61,8 @@ func (b *backend) find(ctx context.Context, name string) (*httpapi.Network, erro
 	return &n, nil
 }
 
-// makeNetwork creates the network, unless it has appeared meanwhile. Conflicting networks from an earlier configuration
-// are deleted if nothing is attached to them.
+// makeNetwork creates the given network, unless another process has already created a matching one. If a network from an
+// earlier configuration conflicts with the new one and has nothing attached, makeNetwork deletes the old network.
 func (b *backend) makeNetwork(ctx context.Context, want *network) (id string, fresh bool, _ error) {
 	for patience := b.patience(longestCreation); ; {
 		is, err := b.find(ctx, want.Name)
@@ -102,9 +102,9 @@ func (b *backend) repairOthers(ctx context.Context) error {
 	return err
 }
 
-// labels returns the labels for a new network. A CNI network gets a label with its whole configuration. A podman
-// network gets only its name, since podman stores the configuration. Only a network with the configuration label may be
-// deleted to resolve a conflict.
+// labels returns the labels for a new network. For a CNI network, one label holds the whole configuration. For a podman
+// network, the label holds only podman's name for the network, since podman stores the configuration. The plugin may
+// delete a conflicting network only if that network has the configuration label.
 func (n *network) labels() map[string]string {
 	if n.podman != "" {
 		return map[string]string{labelPodman: n.podman}

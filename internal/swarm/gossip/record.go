@@ -15,7 +15,7 @@ const EndpointTable = "endpoint_table"
 
 // Endpoint is the record that describes an endpoint to other nodes.
 type Endpoint struct {
-	// Name is empty for an anonymous endpoint.
+	// Name is the endpoint's name. It is empty for an anonymous endpoint.
 	Name string
 	// ServiceName, ServiceID and VirtualIP describe the endpoint's service, if it is a task.
 	ServiceName, ServiceID string

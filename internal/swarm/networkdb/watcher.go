@@ -7,7 +7,7 @@ import (
 	"sync"
 )
 
-// subject identifies an entry across networks.
+// subject identifies a database entry by its network, table and key.
 type subject struct {
 	network string
 	entryID
@@ -46,7 +46,8 @@ func (w *watcher) matches(s subject) bool {
 	return (w.network == "" || w.network == s.network) && (w.table == "" || w.table == s.table) && (w.key == "" || w.key == s.key)
 }
 
-// offer queues a change of an entry's visible version, merging it with any pending change.
+// offer queues a notification that a database entry has changed from one version to another. A nil version means that
+// the entry is absent or hidden. If a notification for the entry is already queued, offer merges the two.
 func (w *watcher) offer(s subject, from, to *entry) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -1,5 +1,5 @@
-// Command manpages writes dnet's man pages into a directory, for `make install` and packages. It is separate because each linked
-// package slows the start of dnet.
+// Command manpages writes dnet's man pages into a directory, for `make install` and for distribution packages. It is a
+// separate program because every Go package linked into dnet slows dnet's startup.
 package main
 
 import (

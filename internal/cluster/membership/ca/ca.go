@@ -25,7 +25,7 @@ import (
 // certificate starts in 1970, and the CA certificate never expires.
 const HostLife = 365 * 24 * time.Hour
 
-// ClockSkew is how far the clocks of two hosts may differ before one counts as wrong.
+// ClockSkew is the maximum tolerated difference between the clocks of two hosts.
 const ClockSkew = 24 * time.Hour
 
 // noEnd returns the NotAfter time of a certificate that never expires (RFC 5280 section 4.1.2.5).
@@ -39,7 +39,7 @@ type Authority struct {
 
 // Host is the identity in a host certificate.
 type Host struct {
-	// ID is the daemon's engine ID.
+	// ID is the ID of the host's engine, which identifies the host in the cluster.
 	ID string
 	// Address is the address at which other hosts reach this host.
 	Address netip.Addr
@@ -56,7 +56,7 @@ func New() (*Authority, error) {
 	if err != nil {
 		return nil, cnm.E("create cluster CA", cnm.Internal, err)
 	}
-	// The CA key also signs TLS handshakes, so that a joining host can verify that the join server holds it.
+	// The CA key also signs TLS handshakes, so that a joining host can verify that the join server has the CA key.
 	template := &x509.Certificate{
 		Subject: pkix.Name{CommonName: "dnet cluster"}, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageDigitalSignature,
 		IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true,

@@ -23,7 +23,7 @@ const (
 
 // Etcd runs and connects to the cluster's etcd. Tests replace it with one in memory.
 type Etcd interface {
-	// Installed returns an error if this host cannot run a member.
+	// Installed returns an error if this host cannot run an etcd member.
 	Installed() error
 	// Run runs the etcd member configured in dir, until the member exits or ctx is done. It calls the ready callback
 	// once the member answers requests.

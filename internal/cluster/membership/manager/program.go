@@ -23,9 +23,9 @@ import (
 const (
 	// programName is the program that runs an etcd member. It is installed beside the daemon.
 	programName = "dnet-store"
-	// killTimeout is how long the program may take to exit before it is killed.
+	// killTimeout is how long dnet-store may take to exit before it is killed.
 	killTimeout = 10 * time.Second
-	// maxLine is the maximum length of a line of the program's log, in bytes.
+	// maxLine is the maximum length of a line of dnet-store's log, in bytes.
 	maxLine = 64 << 10
 )
 

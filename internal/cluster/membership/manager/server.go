@@ -91,10 +91,11 @@ func (m *Manager) newJoinServer() (*membership.JoinServer, error) {
 	return server, err
 }
 
-// listen opens the join port, after closing any previous listener. The port serves join requests. If the server
-// parameter is nil, the port only completes TLS handshakes, which prove this host's identity. A join server also
-// listens on the other IP family, so that hosts with only that family can join, unless the user chose this host's
-// address.
+// listen closes any previous listener and opens the join port, unless this host is behind NAT.
+//
+// If server is nil, the port only completes TLS handshakes, which prove this host's identity. Otherwise the port serves
+// join requests. In that case listen opens the port in both IP families, so that single-stack hosts can join. If the
+// user chose this host's address, only the family of that address is served.
 func (r *reconciler) listen(ctx context.Context, server *membership.JoinServer, host *membership.Host) {
 	r.stopListening()
 	if host.NAT {

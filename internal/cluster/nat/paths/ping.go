@@ -24,7 +24,7 @@ const tagBytes = 16
 type ping struct {
 	Magic  uint32
 	Answer bool
-	// From is the sender, and Port the WireGuard port that it sends from, before any NAT.
+	// From identifies the sending host. Port is the sender's WireGuard source port, before any NAT.
 	From relay.HostID
 	Port uint16
 	// Run, Tick and Target are echoed in the reply. They identify the sending process, the time of the request and its

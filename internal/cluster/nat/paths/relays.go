@@ -77,8 +77,8 @@ func (s *search) serve(c *relay.Config) {
 	c.Servers[s.self.ID] = relay.Server{Name: s.self.Address, Addresses: []netip.Addr{loopback}, Password: own.password}
 }
 
-// addRoute assigns a loopback address to a route. The address is a hash of the route, so it stays the same across
-// daemon restarts.
+// addRoute assigns a loopback address to r, a path through a relay server, and stores r in routes under that address.
+// The address is derived from a hash of r, so it stays the same across daemon restarts.
 func addRoute(routes map[netip.Addr]relay.Route, r relay.Route) {
 	for sum := sha256.Sum256(fmt.Append(nil, r)); ; sum = sha256.Sum256(sum[:]) {
 		address := netip.AddrFrom4([4]byte{127, 128 | sum[0]&0x3f, sum[1], sum[2]})

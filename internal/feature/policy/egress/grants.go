@@ -17,10 +17,11 @@ import (
 // maximum is exceeded, one eighth of the pairs are dropped, starting with those that expire soonest.
 const mostGrants = 1 << 15
 
-// commit updates the firewall entries of addresses that DNS answers have allowed. The next parameter maps each address
-// to its new state, and commit may add entries to it. If the container's bridge ports have changed, all other allowed
-// addresses are moved to the new ports too. With the rewrite flag, entries that the firewall should already have are
-// written again. The caller holds c.writing.
+// commit updates the firewall entries of the addresses that DNS answers have allowed. The caller holds c.writing.
+//
+// The "next" map gives each address's new state, and commit may add addresses to the map. If the container's bridge
+// ports have changed, commit also moves all other allowed addresses to the new ports. If rewrite is true, commit writes
+// even the entries that the firewall should already have.
 func (c *container) commit(ctx context.Context, r *rules, next map[netip.Addr]grant, rewrite bool) error {
 	if !slices.Equal(c.links, r.links) {
 		c.reconsider(r, next)
@@ -51,9 +52,9 @@ func (c *container) commit(ctx context.Context, r *rules, next map[netip.Addr]gr
 	return nil
 }
 
-// after returns the firewall update for an address that a DNS answer has allowed. The "was" parameter is the address's
-// old state, and g is its new state. The "differs" result is false if no update is needed, or if g allows no ports. If
-// rewrite is true, the update also includes the ports that are already open.
+// after returns the firewall update that takes an allowed address from its old state, "was", to its new state, g. If
+// rewrite is true, the update also repeats the ports that are already allowed. The "differs" result reports whether the
+// update must be applied. It is always false if g allows no ports.
 func (g grant) after(was grant, rewrite bool, now time.Time) (out netstate.Grant, differs bool) {
 	if len(g.ports) == 0 {
 		return out, false
@@ -106,9 +107,9 @@ func (c *container) decide(r *rules, address netip.Addr, all holders) grant {
 	return r.grantOf(all)
 }
 
-// evict enforces the container's limit of mostGrants allowed (address, port) pairs. The "next" map holds the pending
-// updates. If they would exceed the limit, evict adds updates that close the addresses that expire soonest. Addresses
-// that already have a pending update are evicted last.
+// evict limits the container to mostGrants allowed (address, port) pairs. The "next" map holds the pending firewall
+// updates. If those would exceed the limit, evict adds updates that revoke addresses, in order of expiry. Addresses that
+// already have a pending update are revoked last.
 func (c *container) evict(next map[netip.Addr]grant) {
 	size := c.size
 	for address, is := range next {
@@ -129,8 +130,9 @@ func (c *container) evict(next map[netip.Addr]grant) {
 	}
 }
 
-// applyGrants closes the DNS-allowed addresses that a sandbox's policies no longer allow. With an empty id, it
-// reconciles the whole firewall instead. It is the queue handler for kindGrants.
+// applyGrants rechecks the addresses that DNS answers have allowed for the sandbox with the given ID. It revokes those
+// that the sandbox's policies no longer allow. With an empty ID, it reconciles the firewall for all sandboxes. It is the
+// handler for background work of kind kindGrants.
 func (f *Feature) applyGrants(ctx context.Context, id string) error {
 	if id == "" {
 		return f.adopt(ctx)
@@ -151,8 +153,8 @@ func (f *Feature) applyGrants(ctx context.Context, id string) error {
 	return err
 }
 
-// adopt takes over the DNS-allowed addresses that an earlier process left in the firewall, closes those that no policy
-// allows, and restores those that the firewall has lost.
+// adopt reconciles the firewall's entries for addresses that DNS answers have allowed. It takes over the entries that an
+// earlier process left, removes entries that no policy allows, and restores entries that the firewall has lost.
 func (f *Feature) adopt(ctx context.Context) error {
 	if !f.now.Load().used() {
 		return nil

@@ -14,8 +14,8 @@ const (
 	// longestTTL is the maximum TTL that is honoured in a DNS answer. The TTL sets how long the firewall keeps allowing
 	// an address that gets no traffic.
 	longestTTL = 24 * time.Hour
-	// slack is added to the lifetime of each open address, so that repeated answers within that time need no firewall
-	// update.
+	// slack is extra time for which the firewall allows an address from a DNS answer. If the answer is repeated within
+	// this time, the firewall needs no update.
 	slack = 10 * time.Second
 	// mostHolders is the maximum number of DNS names that are remembered for one IP address or CNAME alias.
 	mostHolders = 16
@@ -28,7 +28,8 @@ type holder struct {
 	// used is the time of the last DNS answer for the name, or of the last packet to the address. It is zero if there
 	// has been neither since this process started. valid is the time at which the answer's TTL ends.
 	used, valid time.Time
-	// forgeable is true if the container could have forged the answer. Such an answer counts only in audit mode.
+	// forgeable is true if the container could have forged the DNS answer. Policies trust such an answer only in audit
+	// mode.
 	forgeable bool
 }
 
@@ -60,7 +61,8 @@ func (r *rules) lastOf(all holders) (until time.Time) {
 	return until
 }
 
-// keepOpen returns the longest KeepOpen among the policies that allow name, and at least GrantIdleTime.
+// keepOpen returns the longest KeepOpen duration among the policies that allow a DNS name. The result is never less than
+// netstate.GrantIdleTime.
 func (r *rules) keepOpen(name string) time.Duration {
 	longest := netstate.GrantIdleTime
 	for _, x := range r.indexes {
@@ -71,8 +73,8 @@ func (r *rules) keepOpen(name string) time.Duration {
 	return longest
 }
 
-// covers reports whether the list already has an up-to-date entry for h's DNS name, so that h need not be added. An
-// entry is up to date if its timestamps lag behind h's by no more than the constant slack.
+// covers reports whether the list already has an up-to-date entry for h's DNS name, in which case h need not be added.
+// An entry is up to date if its timestamps lag behind h's by at most 10 s (see slack).
 func (all holders) covers(h holder) bool {
 	return slices.ContainsFunc(all, func(has holder) bool {
 		return has.name == h.name && has.forgeable == h.forgeable && !has.used.Add(slack).Before(h.used) && !has.valid.Add(slack).Before(h.valid)
@@ -103,7 +105,7 @@ func (all holders) with(h holder) holders {
 	return out[:mostHolders]
 }
 
-// without returns a copy of the list without the entries for which the predicate gone is true.
+// without returns a filtered copy of the list. It omits each entry for which the callback returns true.
 func (all holders) without(gone func(holder) bool) holders {
 	return slices.DeleteFunc(slices.Clone(all), gone)
 }
@@ -123,7 +125,7 @@ func (all holders) trusted() (names []string) {
 // is closed.
 type grant struct {
 	holders holders
-	// ports are the open ports, sorted.
+	// ports are the destination ports that the firewall allows at the address, sorted.
 	ports []netstate.GrantPort
 	until time.Time
 }

@@ -47,7 +47,8 @@ type Feature struct {
 	// entry changes only under the sandbox's lock, so that a change computes its "before" state from the rules that the
 	// kernel really has.
 	applied sync.Map
-	// stop stops the log reader; nil if none is running. Only the queue's handler uses it.
+	// stop stops the reader of the kernel's packet log. It is nil if no reader is running. Only the background job
+	// Feature.apply uses this field.
 	stop func()
 	// broken holds the error with which the log reader failed.
 	broken atomic.Pointer[error]
@@ -119,9 +120,9 @@ func (f *Feature) Reserve(_ context.Context, u *undo.Stack, v *cnm.View, c *cnm.
 	}
 	current := f.current()
 	for _, id := range c.SandboxIDs() {
-		// Switch the sandbox to the current flow recordings only if that is safe. In a repair it is always safe,
-		// because a repair compares against the kernel's actual state. Any other change compares against the previous
-		// desired state, so the switch is safe only if it leaves the sandbox's logging rules unchanged.
+		// Switch the sandbox to the current flow recordings in two cases only. The first is a repair, which compares the
+		// new rules with the kernel's actual state. The second is a switch that leaves the sandbox's logging rules
+		// unchanged. Other switches are unsafe, because an ordinary commit compares only with the previous desired state.
 		if was := f.appliedTo(id); len(was)+len(current) > 0 && (c.Found != nil && c.Repair || !f.outdated(v, id, current)) {
 			f.setApplied(id, current)
 			u.Push("roll back the flow recording", func(context.Context) error { f.setApplied(id, was); return nil })

@@ -105,8 +105,8 @@ func (s *Server) makeEndpoint(ctx context.Context, r *protocol.CreateEndpointReq
 		return err
 	})
 	if errors.Is(err, cnm.Exists) && draft.MAC.IsZero() {
-		// The conflict is usually over the IP address, but may be over the MAC address derived from it. Retry with a
-		// random MAC address.
+		// The endpoint conflicts with an existing one. The cause is usually the IP address, but may be the MAC address
+		// that was derived from the IP address. Retry with a random MAC address.
 		draft.MACFromIP = false
 		ep, err = s.controller.CreateEndpoint(ctx, draft)
 	}
@@ -189,8 +189,8 @@ func (s *Server) join(ctx context.Context, r *protocol.JoinRequest) (*protocol.J
 		if _, err := publishedPorts(r.Options); err != nil {
 			return err // fail before anything needs a rollback
 		}
-		// If the endpoint is still in a sandbox, remove it from there first. Docker does not know of that earlier join,
-		// either because the reply was lost or because Docker was killed together with the container.
+		// If the endpoint is still in a sandbox from an earlier Join, remove it from that sandbox first. This happens if
+		// Docker never got our reply to the earlier Join, or if Docker was killed together with the container.
 		if err := s.leaveSandbox(context.WithoutCancel(ctx), ep); err != nil {
 			return err
 		}
@@ -215,9 +215,9 @@ func (s *Server) join(ctx context.Context, r *protocol.JoinRequest) (*protocol.J
 	return out, err
 }
 
-// resolvesInside reports whether our DNS server should run in the network namespace of an endpoint's container. It
-// returns false if the namespace does not exist yet; since Docker 28, it exists when the endpoint joins. On a network
-// that Docker created, Docker resolves all names, so our server runs only if the network has egress policies.
+// resolvesInside reports whether our DNS server should run in the network namespace of an endpoint's container. The
+// result is false if the namespace does not exist yet. Docker 28 and later create the namespace before Join. On a
+// network that Docker created, Docker resolves all names, so our server runs only if the network has egress policies.
 func (s *Server) resolvesInside(n *engine.Network, ep *engine.Endpoint, namespace string) bool {
 	if wanted := ep.Labels[LabelNetwork] != "" || n.HasEgress() && s.EngineSocket != ""; !wanted || namespace == "" {
 		return false
@@ -248,7 +248,7 @@ func (s *Server) sandboxFor(ctx context.Context, r *protocol.JoinRequest) (*engi
 			continue
 		}
 		// A container can have several sandboxes, because older versions of this plugin created one for each local
-		// network. Prefer the sandbox that is on a joined dnet network, since policies apply to that sandbox.
+		// network. Prefer a sandbox on a dnet network that Docker uses but did not create, since policies apply there.
 		if found == nil || slices.ContainsFunc(v.Members(sb.ID), func(ep *engine.Endpoint) bool { return ep.Labels[LabelNetwork] != "" }) {
 			found = sb
 		}
@@ -275,7 +275,7 @@ func (s *Server) newSandbox(ctx context.Context, r *protocol.JoinRequest) (*engi
 	if !errors.Is(err, cnm.Exists) {
 		return sb, err
 	}
-	// The sandbox already exists, because an interrupted join left it behind, empty. Delete it and try again.
+	// An interrupted Join has left an empty sandbox for this container. Delete that sandbox and try again.
 	for _, left := range s.controller.View().Sandboxes() {
 		if left.ContainerID == draft.ContainerID {
 			if err := ignoreNotFound(s.controller.DeleteSandbox(ctx, left)); err != nil {
@@ -363,10 +363,11 @@ func (s *Server) leave(ctx context.Context, r *protocol.EndpointRequest) (*proto
 	return &protocol.Empty{}, nil
 }
 
-// expectGateway keeps an egress policy in force when a container is about to lose the endpoint with its default route.
-// Docker will then connect the container to docker_gwbridge, through a bridge port that the daemon does not know yet.
-// expectGateway marks the container's overlay endpoints as waiting for labels. That blocks traffic on the new bridge
-// port until the daemon has found the port.
+// expectGateway keeps a container's egress policy in force when the endpoint that provides its default route leaves.
+// Docker then connects the container to docker_gwbridge, through a new bridge port that the daemon does not know yet.
+//
+// To block traffic on that port until the daemon has found it, expectGateway marks the container's overlay endpoints as
+// pending (see awaitLabels).
 func (s *Server) expectGateway(ctx context.Context, leaving *engine.Endpoint) error {
 	sb, v := s.sandboxOf(leaving), s.controller.View()
 	if sb == nil || leaving.SeeksGateway || !slices.ContainsFunc(v.Members(sb.ID), func(ep *engine.Endpoint) bool { return ep.SeeksGateway }) {

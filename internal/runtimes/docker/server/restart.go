@@ -29,8 +29,8 @@ const (
 	reclaimTime = 2 * time.Second
 )
 
-// vacancy records the endpoint that a stopped container had on a cluster network, so that it can get the same addresses
-// if it restarts.
+// vacancy records the endpoint that a stopped container had on a cluster network, so that the container can get the same
+// addresses if it restarts.
 type vacancy struct {
 	endpoint  *engine.Endpoint
 	container string
@@ -79,8 +79,9 @@ func (s *Server) noteVacancy(n *engine.Network, ep *engine.Endpoint) {
 // such container, or if its addresses do not become available within reclaimTime.
 func (s *Server) reclaim(ctx context.Context, draft engine.Endpoint) *engine.Endpoint {
 	there := s.controller.View().Elsewhere(draft.NetworkID)
-	// Do not reuse the old addresses if Docker chose addresses itself, or if a host is down. A host that is down cannot
-	// acknowledge that an address is free, and reusing the address would cut that host off from the network.
+	// Do not reuse a stopped container's addresses if Docker has chosen addresses itself, or if a cluster host is down. A
+	// down host cannot acknowledge that an address is free. Reusing the address would then cut that host off from the
+	// network.
 	if draft.IPv4.IsValid() || draft.IPv6.IsValid() || there != nil && hasDownHost(there) {
 		return nil
 	}
@@ -91,8 +92,8 @@ func (s *Server) reclaim(ctx context.Context, draft engine.Endpoint) *engine.End
 		if !found {
 			break
 		}
-		// Skip this candidate if its addresses are in use again. Also skip it if Docker has removed its container,
-		// because a removed container cannot be restarting.
+		// Skip this stopped container if its addresses are in use again. Also skip it if Docker has removed it, because a
+		// removed container cannot be restarting.
 		if s.inUse(one.endpoint, there) || !s.HasContainer(ctx, one.container) {
 			continue
 		}

@@ -125,9 +125,12 @@ func optionValue(key, text string) string {
 	return text
 }
 
-// findOrCreate returns the wanted network, creating it if it is missing and the request names a driver. Hosts that
-// bring up one Compose file at the same time all try to create it. One succeeds; the others get a name or subnet
-// conflict and wait for its network to appear. A worker host, which may not create networks, waits too.
+// findOrCreate returns the requested network. If the network is missing and the request names a driver, findOrCreate
+// creates it.
+//
+// Several hosts may try to create the same network at once, for example from one Compose file. One host succeeds. The
+// others get a name or subnet conflict, and wait for the network to appear. A worker host, which may not create
+// networks, waits too.
 func (s *Server) findOrCreate(ctx context.Context, want wanted) (*engine.Network, error) {
 	known := func() *engine.Network {
 		v := s.controller.View()
