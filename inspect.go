@@ -107,7 +107,8 @@ func (c *controller) RepairWith(ctx context.Context, options RepairOptions) ([]D
 	return differences, published(err)
 }
 
-// Mend is the former name of RepairWith. Adding it to Inspector would break other implementations of that interface.
+// Mend is the former name of RepairWith. Mend is not part of the Inspector interface, because a new method would break
+// other implementations of Inspector.
 func (c *controller) Mend(ctx context.Context, options RepairOptions) ([]Difference, error) {
 	return c.RepairWith(ctx, options)
 }

@@ -85,8 +85,8 @@ type ClusterJoined struct {
 // ClusterRotation is the response of POST /cluster/keys, which asks all hosts to replace their keys for encrypted
 // networks.
 type ClusterRotation struct {
-	// Number identifies the rotation, and is higher than all earlier ones. A host has finished when its Host.Rotation
-	// is at least Number and its Host.Keys is 1.
+	// Number identifies the key rotation, and is higher than the numbers of all earlier rotations. A host has finished
+	// this rotation when it reports a Host.Rotation of at least Number, and has only one key left (Host.Keys is 1).
 	Number int `json:"number"`
 }
 

@@ -81,7 +81,7 @@ func typeName(t reflect.Type) string {
 	return t.String()
 }
 
-// NoSuchFieldError is the error for an option that the model has no field for.
+// NoSuchFieldError is returned by GenerateFromModel for an option whose name matches no field of the model struct.
 type NoSuchFieldError struct {
 	Field string
 	Type  string

@@ -16,7 +16,8 @@ import (
 	"github.com/docker/libnetwork/internal/legacy/unwrap"
 )
 
-// Options configure a Server. Routes whose function or handler is nil return an error.
+// Options configure a Server. An API route that depends on one of the function or handler fields returns an error if
+// that field is nil.
 type Options struct {
 	// Controller is the controller to serve. It is required, and must be a value returned by libnetwork.New, or your
 	// own wrapper around one.

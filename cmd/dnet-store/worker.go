@@ -48,9 +48,9 @@ func (g *gate) serveWorker(ctx context.Context, w worker.Worker, method string, 
 	if !ok || method != txnMethod {
 		return nil, errWorker
 	}
-	// Collect the records that the transaction writes. Only the success branch may write records. A write in the
-	// failure branch could not be authorized safely: this method adds its own revision comparisons, and the failure
-	// branch also runs when one of those fails.
+	// Collect the records that the etcd transaction writes, and refuse writes in its failure branch. Such writes cannot
+	// be authorized safely: serveWorker adds its own revision comparisons to the transaction, and the failure branch
+	// also runs when one of those comparisons fails.
 	writes, plain := recordWrites(w, txn.Success)
 	if onFailure, plainToo := recordWrites(w, txn.Failure); !plain || !plainToo || len(onFailure) > 0 {
 		return nil, errWorker
@@ -76,10 +76,10 @@ func (g *gate) serveWorker(ctx context.Context, w worker.Worker, method string, 
 	return nil, status.Error(codes.PermissionDenied, verdict.Error())
 }
 
-// recordWrites returns the record puts and deletes in a worker's etcd operations, including nested transactions.
+// recordWrites returns the puts and deletes of records in a worker's etcd operations, including nested transactions.
 //
-// It returns plain == false if an operation is of a kind that the daemon never sends, such as a write to a key range or
-// a write with a lease. It does the same if a written key is neither a record nor one of the worker's own commit
+// The second result is false if an operation is of a kind that the daemon never sends, such as a write to a key range
+// or a write with a lease. It is also false if the worker writes a key other than a record or one of its own commit
 // markers.
 func recordWrites(w worker.Worker, operations []*pb.RequestOp) (writes []remotestore.Write, plain bool) {
 	for _, op := range operations {

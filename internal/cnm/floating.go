@@ -10,11 +10,12 @@ import (
 // FloatingFormat is the record format version that added PortBinding.Floating.
 const FloatingFormat = 5
 
-// Candidacy is one host's status in the election for a floating address on its LAN segment. Hosts share it so that each
-// can show which host has the address. The election itself does not depend on it.
+// Candidacy is one host's status in the election that decides which host on a LAN segment holds a floating address.
+// Hosts share their status only to show users which host holds the address. The election does not use the shared
+// status.
 type Candidacy struct {
 	Address netip.Addr `json:"address"`
-	// MAC is the address of the host's link to the segment.
+	// MAC is the MAC address of the host's interface on the floating address's LAN segment.
 	MAC  netstate.MAC `json:"mac,omitzero"`
 	Held bool         `json:"held,omitempty"`
 	// Problem says why the host cannot take the address.
@@ -45,7 +46,8 @@ func FloatingAddresses(ports []PortBinding) (out []netip.Addr) {
 	return slices.Compact(out)
 }
 
-// checkFloating rejects floating addresses that are not global unicast, or are not on a service's published port.
+// checkFloating validates the endpoint's floating addresses. Each must be a global unicast address, and must belong to
+// a service's published port.
 func (e *Endpoint) checkFloating() error {
 	if len(FloatingAddresses(e.PortBindings)) > 0 {
 		return invalid("floating: applies only to the published ports of a service")

@@ -40,8 +40,8 @@ type Lease struct {
 	Gateway netip.Addr `json:"gateway,omitzero"`
 	// Routes are the classless static routes (option 121, RFC 3442), except the default route, which is in Gateway.
 	Routes []StaticRoute `json:"routes,omitempty"`
-	// MTU is the interface MTU from option 26 (RFC 2132 section 5.1), in bytes. It is zero unless it is lower than the
-	// MTU of the host interface.
+	// MTU is the interface MTU from DHCP option 26 (RFC 2132 section 5.1), in bytes. It is set only if the value is
+	// lower than the MTU of the host interface.
 	MTU int `json:"mtu,omitempty"`
 	// Server is the DHCP server identifier.
 	Server netip.Addr `json:"server,omitzero"`
@@ -91,7 +91,8 @@ type ClientSocket interface {
 	// Probe sends an ARP request for address and returns the MAC address that answers, or the zero MAC if none does
 	// within wait.
 	Probe(ctx context.Context, address netip.Addr, wait time.Duration) (netstate.MAC, error)
-	// Send sends a message to UDP port 67 of its Server, or broadcasts it on the segment, including to this host.
+	// Send sends a message to UDP port 67 of ClientMessage.Server. If that address is zero, Send broadcasts the message
+	// on the segment, and this host receives it too.
 	Send(ClientMessage) error
 	// Receive returns the next message to UDP port 68, or Timeout if none arrives before until. The socket is unusable
 	// once ctx is done.

@@ -26,7 +26,8 @@ const (
 type Named struct {
 	// ID is the endpoint ID. Host is the engine ID of the endpoint's host, and empty for this host.
 	ID, Host string
-	// Names resolve to Addresses. Reverse lookups return the first name.
+	// Names are the DNS names that resolve to the IP addresses in the Addresses field. Reverse lookups return the first
+	// name.
 	Names     []string
 	Addresses []netip.Addr
 	Service   bool
@@ -34,7 +35,8 @@ type Named struct {
 	// Withheld holds, by service name, the reason why that service currently sends this endpoint no new connections.
 	// These service names are omitted from Names.
 	Withheld map[string]string
-	// Ended is true once the endpoint has been drained, so clients must delete their conntrack entries for it.
+	// Ended is true once the endpoint has finished draining. Service clients must then delete their conntrack entries
+	// for the endpoint.
 	Ended bool
 	// Down is true if the endpoint's host is unreachable. Bypassed is true if the endpoint was removed from services
 	// for that reason.
@@ -131,9 +133,9 @@ func (v *View) Names(networkID string) (out Names) {
 	return out
 }
 
-// bypassDownHosts removes the aliases and service names from endpoints on unreachable hosts, so that they get no
-// traffic. A name is left in place if no reachable endpoint has it: probes that report every backend as down are
-// probably wrong, and there would be no other backend to use anyway.
+// bypassDownHosts stops traffic to endpoints on unreachable hosts, by removing those endpoints' aliases and service
+// names. It removes a name only if a reachable endpoint also has that name. If all backends of a name appear to be
+// down, the probes are probably wrong, and there is no other backend to use anyway.
 func (all Names) bypassDownHosts() {
 	if !slices.ContainsFunc(all, func(one Named) bool { return one.Down }) {
 		return
@@ -162,8 +164,8 @@ func (all Names) bypassDownHosts() {
 	}
 }
 
-// NamesOf returns the DNS names, addresses and service state of one of this host's endpoints. It returns false if the
-// endpoint is neither in a sandbox nor a service.
+// NamesOf returns the DNS names, addresses and service state of one of this host's endpoints. The second result is true
+// if the endpoint is a service or is attached to a sandbox.
 func NamesOf(v *View, ep *Endpoint) (out Named, is bool) {
 	out = Named{ID: ep.ID, Addresses: Addresses(ep)}
 	if ep.Balanced {
@@ -201,8 +203,8 @@ func serviceNames(service *Endpoint) []string {
 	return append([]string{service.Name}, service.MyAliases...)
 }
 
-// withheld returns the reason why a service sends the backend no new connections, or "" if it is ready. An alias that
-// is not a service's name is never withheld.
+// withheld returns the reason why the named service sends no new connections to the endpoint, or "" if the endpoint is
+// ready. It also returns "" if the name is a plain alias rather than a service.
 func withheld(v *View, ep *Endpoint, sb *Sandbox, service string) string {
 	if ep.Disabled || sb.Runtime.Health != "" {
 		_, exists := ServiceCheck(v, ep.NetworkID, service)

@@ -57,7 +57,8 @@ func (p *planner) containers(attachments []foundEndpoint) {
 
 func (p *planner) added(a cnm.Addition) bool { return a.Owner == p.Owner }
 
-// container plans the replacement of the labels and ports that this declaration previously added to a sandbox.
+// container plans the update of one sandbox's declared labels and ports. The labels and ports in c replace the ones
+// that this declaration added earlier.
 func (p *planner) container(step Step, sb *cnm.Sandbox, was cnm.Addition, c DeclaredContainer) {
 	is := cnm.Addition{Owner: p.Owner, Source: p.sourceAfter(was.Source), Labels: make(map[string]string)}
 	if p.Add || !p.controls(is.Source) {
@@ -107,8 +108,8 @@ func (p *planner) container(step Step, sb *cnm.Sandbox, was cnm.Addition, c Decl
 	}
 }
 
-// missingPorts returns the bindings in the wanted list that add at least one new port. A port is new unless an existing
-// binding (the has parameter) or an earlier wanted binding publishes it.
+// missingPorts returns each wanted binding that would publish at least one new port. Ports do not count as new if the
+// existing bindings (has), or earlier wanted bindings, already publish them.
 func missingPorts(has, wanted []cnm.PortBinding) (out []cnm.PortBinding) {
 	seen := make(map[cnm.PortBinding]bool)
 	for i, b := range slices.Concat(has, wanted) {

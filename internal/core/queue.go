@@ -37,9 +37,9 @@ const (
 	lastRetry  = 5 * time.Second
 )
 
-// Queue runs background work that no caller waits for, caused by other hosts' changes, health checks and kernel drift.
-// Each work item is identified by a [Scope]. An item that is added while it is running runs again, and a failed one is
-// retried with backoff. It is safe for concurrent use.
+// Queue runs background work, such as reacting to other hosts' changes, to health checks and to kernel drift. Each work
+// item is identified by a [Scope]. An item that is added during its own run is run again afterwards. A failed item is
+// retried with backoff. A Queue is safe for concurrent use.
 type Queue struct {
 	log   *slog.Logger
 	group sync.WaitGroup
@@ -85,8 +85,8 @@ func (q *Queue) HandleTogether(kind string, apply func(ctx context.Context, ids 
 	q.handle(kind, handler{apply: apply})
 }
 
-// Handle registers the handler for a kind of work item. It runs in a separate goroutine for each ID, so that one
-// stalled item delays no other.
+// Handle registers the handler for a kind of work item. The handler runs in a separate goroutine for each item ID, so a
+// stalled item does not delay the others.
 func (q *Queue) Handle(kind string, apply func(ctx context.Context, id string) error) {
 	q.handle(kind, handler{apart: true, apply: func(ctx context.Context, ids []string) map[string]error {
 		return map[string]error{ids[0]: apply(ctx, ids[0])}

@@ -18,8 +18,8 @@ const (
 )
 
 const (
-	// dropsReported is how long doctor keeps reporting a container after the per-container connection limit last caused
-	// a dropped connection.
+	// dropsReported is how long doctor keeps reporting that a container has hit its connection limit, counted from the
+	// last dropped connection.
 	dropsReported = time.Hour
 	// dropsCurrent is how long a container counts as being at its connection limit after one of its connections was
 	// dropped for exceeding the limit. During that time, the container's number of conntrack entries is ignored.
@@ -31,8 +31,8 @@ const (
 // connectionUse is how close containers are to the limit on tracked connections.
 type connectionUse struct {
 	netstate.ConnectionLimit
-	// bySource counts tracked connections by source address. It is nil if the conntrack table has too few entries for
-	// any container to be near the limit.
+	// bySource counts tracked connections by source address. It is nil if the whole conntrack table holds so few
+	// entries that no container can be near its connection limit.
 	bySource map[netip.Addr]int
 	err      error
 }

@@ -18,7 +18,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/apiconn"
 )
 
-// examination holds all inputs of Doctor's checks, which are pure functions of it.
+// examination holds the data that Doctor collects before it runs its checks. Each check is a pure function of this
+// data.
 type examination struct {
 	*scene
 	instance    string // the engine's name in its links' aliases
@@ -41,10 +42,10 @@ type examination struct {
 	floating  []engine.FloatingAddress
 	// attempts are the results of test connections to published services.
 	attempts []attempt
-	// serviceRanges are the port ranges that services publish. They get no test connections, since few of their ports
-	// have a listener.
+	// serviceRanges are the port ranges that services publish. Doctor makes no test connections to these ranges,
+	// because few ports in a range have a listener.
 	serviceRanges []engine.ServiceRange
-	// unmatched describes the selectors of policies that match no container.
+	// unmatched has a warning for each policy selector that matches no container.
 	unmatched []cnm.Warning
 	// unconfined describes the containers whose egress policies are not enforced as they are written.
 	unconfined []string

@@ -38,9 +38,9 @@ func (s *sample) floating() {
 	}
 }
 
-// toFloating handles a packet for a floating address, which is an address that moves between hosts. It reports whether
-// the trace continues on this host. The trace can continue if this host holds the address, and always does if the
-// destination is not a floating address.
+// toFloating traces a packet to a floating address, an address that moves between hosts. It reports whether the trace
+// continues on this host. The result is true if this host holds the address, and the packet is ICMP or is for a
+// published service. It is also true if the destination is not a floating address.
 func (w *walk) toFloating() bool {
 	i := slices.IndexFunc(w.floating, func(a engine.FloatingAddress) bool { return a.Address == w.destination })
 	if i < 0 {

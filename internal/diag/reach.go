@@ -35,8 +35,8 @@ func Reach(ctx context.Context, o Options, hosts []httpapi.ReachHost) (httpapi.C
 	return out, cnm.Wrap("query other hosts", err)
 }
 
-// gather sends question q to the hosts whose IDs are in the to parameter, or to all hosts if that list is empty. It
-// returns the combined result, and the individual answers by host ID.
+// gather sends the question q to cluster hosts, and returns both the combined result and each answer by host ID. The
+// "to" parameter lists the IDs of the hosts to ask; an empty list means all hosts.
 func (o Options) gather(ctx context.Context, q hostQuestion, hosts []httpapi.ReachHost, to []string) (httpapi.ClusterReach, map[string]measurement, error) {
 	out := httpapi.ClusterReach{Hosts: hosts, Pairs: []httpapi.ReachPair{}, Problems: []httpapi.ReachProblem{}}
 	var expected []string
@@ -74,8 +74,8 @@ func (o Options) gather(ctx context.Context, q hostQuestion, hosts []httpapi.Rea
 			out.Pairs = append(out.Pairs, p.ReachPair)
 		}
 	}
-	// Drop the results of one-way probes (those without a network) if the receiving host did not report on them. Only
-	// the receiver knows whether a probe arrived.
+	// Drop the result of a one-way probe if the receiving host did not report on it, because only the receiver knows
+	// whether the probe arrived. One-way probes are the results whose Network field is empty.
 	out.Pairs = slices.DeleteFunc(out.Pairs, func(p httpapi.ReachPair) bool {
 		_, known := hears[[2]string{p.To, p.From}]
 		return p.Network == "" && !known
@@ -138,9 +138,9 @@ func (f *faults) checkDaemon(h httpapi.ReachHost) {
 	}
 }
 
-// find blames each failed connectivity test on one host or on a pair of hosts. The "fails" callback reports whether a
-// test has failed. A single host is blamed if it was tested with at least two peers, and failed with all of them; find
-// then calls the "host" callback. For every other pair of hosts with a failed test, find calls the "pair" callback.
+// find attributes each failed connectivity test to one host or to a pair of hosts. The "fails" callback decides whether
+// a test has failed. The "host" callback is called for each host that was tested with at least two peers and failed
+// with all of them. The "pair" callback is called for each remaining pair of hosts with a failed test.
 func (f *faults) find(fails func(httpapi.ReachPair) bool, host func(id string, example httpapi.ReachPair, others int), pair func(p, back httpapi.ReachPair)) {
 	failed := func(a, b string) (p httpapi.ReachPair, tried, bad bool) {
 		there, is := f.pairs[[2]string{a, b}]

@@ -120,7 +120,8 @@ func (s *Server) listFlows(r *request) (any, error) {
 	return out, nil
 }
 
-// cursorKey shortens a host ID for use in a cursor, which lists every host.
+// cursorKey shortens a host ID to at most 12 characters. This keeps the pagination cursor of a flow report short, as
+// the cursor has an entry for every host.
 func cursorKey(hostID string) string { return hostID[:min(len(hostID), 12)] }
 
 func checkRecording(in httpapi.FlowRecording) error {
@@ -165,8 +166,8 @@ func (s *Server) tellFlows(r *request, asked flowRequest) (any, error) {
 // containers in cluster networks, because it may come from a worker, which is less trusted.
 func (s *Server) serveFlows(ctx context.Context, asked flowRequest, remote bool) (reply flowReply) {
 	feature := s.engine.Flows
-	// Add a suffix to the names of recordings that other hosts request, so that they cannot replace or stop this host's
-	// own.
+	// If the request comes from another host, add a suffix to the recording's name. Other hosts then cannot replace or
+	// stop a recording that was started locally.
 	name := func(text string) string {
 		if remote {
 			return text + remoteRecording

@@ -99,7 +99,8 @@ func (s *Server) pruneNetworks(r *request) (any, error) {
 	return report, nil
 }
 
-// connect creates an endpoint and joins it to a container's sandbox. On failure it leaves neither behind.
+// connect creates an endpoint and joins it to a container's sandbox. On failure it deletes the endpoint, and also the
+// sandbox if this request created it.
 func (s *Server) connect(r *request) (_ any, err error) {
 	in := r.body.(*httpapi.NetworkConnect)
 	n, err := s.findNetwork(r.Context(), r.PathValue("network"))

@@ -50,9 +50,11 @@ func (s *Server) createSandbox(r *request) (any, error) {
 	return sb.ID, nil
 }
 
-// makeSandbox creates a sandbox. If the sandbox must be deleted when a process exits, that process is recorded in the
-// sandbox's labels, in case the daemon exits before responding. If the joins parameter is true, the sandbox is not
-// stored until an endpoint joins it.
+// makeSandbox creates a sandbox. If the "joins" parameter is true, storing the sandbox is deferred until an endpoint
+// joins it.
+//
+// If the sandbox's lifetime is tied to a process, makeSandbox names that process in the sandbox's labels. The tie then
+// survives even if the daemon exits before it responds.
 func (s *Server) makeSandbox(ctx context.Context, in *httpapi.SandboxCreate, joins bool) (*engine.Sandbox, error) {
 	draft, err := sandboxDraft(in)
 	if err != nil {

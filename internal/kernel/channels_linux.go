@@ -23,9 +23,9 @@ import (
 // inFlightTime is an upper bound on the time between the kernel selecting an SA for a packet and encrypting the packet.
 const inFlightTime = 10 * time.Millisecond
 
-// ipsec returns the namespace's XFRM netlink socket, and opens it on first use. Set "asked" before adding SAs, to force
-// the socket to be opened. If "asked" is false and no process has an XFRM socket in the namespace, ipsec returns nil.
-// No SAs can exist in that case, and opening a socket would needlessly load a kernel module.
+// ipsec returns the namespace's XFRM netlink socket, and opens it on first use. A caller that adds SAs must pass
+// asked=true, which forces the socket open. Otherwise ipsec returns nil if no process has an XFRM socket in the
+// namespace. No SAs can exist in that case, and opening a socket would needlessly load a kernel module.
 func (h *host) ipsec(s *openNamespace, asked bool) (conn *rtnl.Conn, err error) {
 	s.ipsecMu.Lock()
 	defer s.ipsecMu.Unlock()
@@ -83,7 +83,7 @@ func (h *host) watchIPsec(socket *os.File) error {
 	return nil
 }
 
-// hasIPsec reports whether the kernel supports IPsec and firewall rules can match on it.
+// hasIPsec reports whether the kernel supports IPsec and is new enough (Linux 5.0) for firewall rules to match on SAs.
 func (s *openNamespace) hasIPsec() bool {
 	_, err := s.sysctls.Read("net/core/xfrm_acq_expires")
 	return err == nil && atLeast(Release(), 5, 0)
@@ -101,8 +101,8 @@ func hasSocket(protocol int) bool {
 	return err != nil // if the list is unreadable, assume that there is one
 }
 
-// outboundReqID returns the reqid that identifies our outbound SAs. It equals the interface group number of our links.
-// Our inbound SAs use the next number.
+// outboundReqID returns the IPsec reqid of our outbound SAs, which is the interface group number of our links. The
+// reqid of our inbound SAs is one higher.
 func (h *host) outboundReqID() uint32 { return h.group }
 func (h *host) inboundReqID() uint32  { return h.group + 1 }
 
@@ -182,8 +182,8 @@ func (t ipsecTables) channels() (out []netstate.Channel) {
 	return out
 }
 
-// channels applies changes to IPsec channels. New SAs are installed before the host sends with them, and old SAs are
-// deleted only once no packet uses them.
+// channels applies changes to the IPsec SAs and policies between this host and others. It installs new SAs before
+// outgoing traffic switches to them, and deletes old SAs only once no packet uses them.
 func (a *applier) channels(run netstate.Changes) error {
 	conn, err := a.h.ipsec(a.space, slices.ContainsFunc(run, func(c netstate.Change) bool { return c.Verb == netstate.Add }))
 	if err != nil {
@@ -278,8 +278,8 @@ func (p *channelPlan) addStates(change netstate.Change, wanted, there []rtnl.Sta
 		}
 		for _, all := range [][]rtnl.State{p.there.sends, p.there.takes, p.there.others} {
 			if slices.ContainsFunc(all, func(o rtnl.State) bool { return sameState(o, s) }) {
-				// Replace the existing SA that has the same destination and SPI. The SPI is derived from our key, so
-				// the existing SA must be left over from an earlier engine on this host.
+				// Replace the existing SA that has the same destination and SPI. The SPI is derived from our key, so an
+				// earlier run of this library on this host must have left that SA behind.
 				p.comes = append(p.comes, step{change: change, request: rtnl.RemoveState(s), tolerate: gone})
 			}
 		}
@@ -290,8 +290,8 @@ func (p *channelPlan) addStates(change netstate.Change, wanted, there []rtnl.Sta
 // sameState reports whether two SAs have the same destination and SPI. The kernel can hold only one of two such SAs.
 func sameState(a, b rtnl.State) bool { return a.To == b.To && a.SPI == b.SPI }
 
-// leave plans the deletion of obsolete SAs and policies between the channel's two hosts. It keeps the outbound SAs in
-// the "sends" list, the inbound SAs in the "takes" list, and the policy for the given port.
+// leave plans the deletion of the IPsec SAs and policies between the channel's two hosts, except those still wanted.
+// The wanted ones are the outbound SAs in "sends", the inbound SAs in "takes", and the policy for the given port.
 func (p *channelPlan) leave(change netstate.Change, c netstate.Channel, sends, takes []rtnl.State, port uint16) {
 	for _, policy := range p.there.policies {
 		if policy.From == c.Local && policy.To == c.Remote && policy.Port != port {

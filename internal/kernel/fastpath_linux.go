@@ -15,16 +15,16 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// fastPaths manages the host's eBPF fast path, which forwards frames directly between bridge ports. Each port has a
-// clsact qdisc with two shared tc blocks, which hold the programs. A bridge has only the egress block, which keeps the
-// BPF map alive while there are no ports and no daemon is running.
+// fastPaths manages the host's eBPF fast path, which forwards frames directly between bridge ports. The eBPF programs
+// are attached to two shared tc blocks, ingress and egress. Each port's clsact qdisc uses both blocks. The bridge
+// itself uses the egress block, so that the BPF map survives even with no ports and no running daemon.
 type fastPaths struct {
 	h *host
 
 	mu sync.Mutex // guards the fields below; held for a few system calls at most
 	// table is the fast path's BPF map. It is nil until an existing one is found or a new one is created.
 	table *fastpath.Table
-	// looked is set once the kernel has been searched for an existing table.
+	// looked is true once the kernel has been searched for a fast path BPF map that an earlier process left behind.
 	looked bool
 	// unable is the reason why this host cannot use the fast path, once that is known.
 	unable error
@@ -149,8 +149,8 @@ func (a *applier) applyFastPath(c netstate.Change, want netstate.FastPath) error
 	if !newPort {
 		return a.addToLink(requests, entries, link, bridge)
 	}
-	// Queue the requests in the same netlink datagram that brings the port up, and ignore their errors. If they fail,
-	// the port's traffic goes through the bridge and firewall as usual until a repair tries again.
+	// Attach the eBPF programs in the same netlink datagram that brings the port up, and ignore errors. If attaching
+	// fails, the port's traffic goes through the bridge and firewall as usual until a repair tries again.
 	for _, r := range requests {
 		a.add(step{change: c, request: r, tolerate: func(error) bool { return true }}, false)
 	}
@@ -204,8 +204,8 @@ func (f *fastPaths) attachment(ctx context.Context, conn *rtnl.Conn, link rtnl.L
 	return append(out, rtnl.SetProgram(blocks.Ingress, forwarder.FD, fastpath.Version)), err
 }
 
-// attach runs the requests that attach the programs to a link. It reports false if the kernel lacks support or another
-// program's qdisc is in the way.
+// attach sends the netlink requests that attach the fast path's eBPF programs to a link. It reports false if the kernel
+// lacks support, or if other software has already installed a conflicting qdisc on the link.
 func (f *fastPaths) attach(ctx context.Context, conn *rtnl.Conn, link rtnl.Link, requests []rtnl.Request) (attached bool, err error) {
 	if err = conn.Execute(ctx, requests[0]); errors.Is(err, unix.EEXIST) {
 		var all map[int]rtnl.Blocks

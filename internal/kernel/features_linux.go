@@ -57,7 +57,8 @@ func probe(ctx context.Context, conn *rtnl.Conn, feature Feature) (bool, error) 
 	case FeatureDummy, FeatureIFB:
 		requests = append(requests, rtnl.NewPlain("p-"+string(feature), none, netstate.Kind(feature)))
 	case FeatureMacvlan, FeatureIPvlan, FeatureVLAN:
-		// Without a parent the request fails anyway, but the error shows whether the kernel knows the link kind.
+		// Try to create the link without a parent. That always fails, but the error shows whether the kernel supports
+		// this link kind.
 		requests = append(requests, rtnl.NewPlain("p-"+string(feature), none, netstate.Kind(feature)))
 	case FeatureVXLAN:
 		requests = append(requests, rtnl.NewVXLAN("p-vxlan", none, netstate.Tunnel{ID: 1, Port: 1, Local: netip.AddrFrom4([4]byte{127, 0, 0, 1})}))

@@ -23,17 +23,19 @@ type Host interface {
 	// documents, so the caller may apply the list again, or apply its reverse. When Apply returns, deleted links are no
 	// longer listed, though the kernel may still be freeing them.
 	Apply(context.Context, netstate.Changes) error
-	// Compare checks the [netstate.Table] objects of the desired state, such as load-balancing rules and WireGuard
-	// peers, against the kernel. It returns an Add change for each table that is missing. If deep is true, it also
-	// returns one for each table whose entries differ.
+	// Compare finds the wanted [netstate.Table] objects that the kernel lacks, and returns an Add change for each.
+	// Examples of such tables are load-balancing rules and WireGuard peers. If deep is true, Compare also returns an
+	// Add change for each table that exists but has different entries.
 	Compare(ctx context.Context, wanted []netstate.Part, deep bool) (netstate.Changes, error)
 	// Steer updates the peers of a WireGuard link on the host, for NAT traversal. For each peer it calls decide with
 	// the peer's key and session state, and applies the update that decide returns.
 	Steer(ctx context.Context, link string, decide func(netstate.PublicKey, netstate.Session) netstate.Course) error
-	// Watch calls notify, from one goroutine, whenever one of our links, addresses or routes disappears from the host's
-	// namespace, until ctx is done. It returns once the watch is set up. The callback gets the [netstate.Part.Owner] of
-	// each link that was deleted, or that was changed while up. It gets an empty string for a lost address or route.
-	// Removals by Apply are reported too, and a burst may be reported once.
+	// Watch reports the loss of our links, addresses and routes in the host's namespace, until ctx is done. It returns
+	// once the watch is set up, and then calls notify from one goroutine. Removals by Apply are reported too, and a
+	// burst may be reported once.
+	//
+	// The argument of notify lists the [netstate.Part.Owner] of each link that was deleted, or was changed while up. An
+	// empty string in the list stands for a lost address or route.
 	Watch(ctx context.Context, notify func(owners []string)) error
 	// Firewall returns the host's firewall.
 	Firewall() Firewall
@@ -53,10 +55,12 @@ type Firewall interface {
 	// Watch calls notify, from one goroutine, whenever another program changes our rules, until ctx is done. A burst
 	// may be reported once.
 	Watch(ctx context.Context, notify func()) error
-	// Restore puts back firewall rules that another program has removed or changed, and returns the number of changes
-	// that it made. The desired rules are those that the first call of Host.Observe found, plus all changes applied
-	// since. Restore also restores the table for published service ports. It waits only for other firewall operations,
-	// never for a slow Apply or Observe of a container's namespace.
+	// Restore puts back our firewall rules, including the table for published service ports, if another program has
+	// removed or changed them. It returns the number of changes made. The rules to restore are those that the first
+	// Host.Observe call found, with all later changes applied.
+	//
+	// Restore waits only for other firewall operations. A slow Apply or Observe of a container's namespace does not
+	// block it.
 	Restore(ctx context.Context) (int, error)
 	// Grant adds, renews or revokes grants, in order. A grant lets a container with an egress policy reach an address
 	// from a DNS answer. All grants are lost when the last egress policy is removed, and Restore does not restore them.
@@ -64,8 +68,8 @@ type Firewall interface {
 	// Granted returns the addresses that DNS answers have allowed containers to reach, as the firewall currently has
 	// them.
 	Granted(ctx context.Context) ([]netstate.Grant, error)
-	// GrantsInUse returns those DNS-allowed addresses that a container has sent a packet to within the last
-	// netstate.GrantIdleTime. Each result's Life field is the time left until the address has been idle for that long.
+	// GrantsInUse returns the grants (see Grant) whose address a container has sent a packet to within the last
+	// netstate.GrantIdleTime. In each result, Life is the time that remains of that idle period.
 	GrantsInUse(ctx context.Context) ([]netstate.Grant, error)
 	// Hold drops traffic from new ports of another program's bridge until their containers are identified. The host has
 	// at most one such hold. A call with a non-nil argument starts or updates the hold, and a call with nil ends it.
@@ -120,7 +124,8 @@ type (
 	Prober = sys.Prober
 )
 
-// OpenWireGuard returns a WireGuard for one namespace. inside must run its argument on a thread in that namespace.
+// OpenWireGuard returns an implementation of the [WireGuard] interface for one network namespace. The "inside" callback
+// must run the function that it is given on a thread in that namespace.
 type OpenWireGuard func(inside func(func() error) error) WireGuard
 
 // WireGuard configures the WireGuard links of a namespace.
@@ -168,8 +173,8 @@ type FirewallOptions struct {
 	Bus string
 	// LoopbackProxied turns off DNAT for ports published on the host's loopback, because a userland proxy serves them.
 	LoopbackProxied bool
-	// Brief is set by a process that exits after one operation, such as the CNI plugin. Such a process assumes that the
-	// rules of earlier processes are still in place, and does not warn about other programs' rules that drop our
-	// packets. If our tables are missing, Apply returns NotFound until Observe is called or a network is added.
+	// Brief indicates a process that exits after one operation, such as the CNI plugin. The firewall then assumes that
+	// earlier processes' rules are still installed. It also does not warn when other programs' rules drop our packets.
+	// If our tables turn out to be missing, Apply returns NotFound until Observe is called or a network is added.
 	Brief bool
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/sysctl"
 )
 
-// GrowNeighborTables raises those size limits of the ARP and NDP tables that are still at the kernel's default, and
-// returns the sysctls that it changed. Limits that the administrator has set are left alone.
+// GrowNeighborTables raises the size limits of the ARP and NDP tables, and returns the sysctls that it changed. It
+// changes only limits that still have the kernel's default value, not those that the administrator has set.
 //
 // Each table is shared by all network namespaces, and only the initial namespace has its sysctls
 // (net/core/neighbour.c). If hostNamespace is a different namespace, nothing changes.

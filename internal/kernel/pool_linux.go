@@ -16,14 +16,14 @@ const (
 	// poolPause is how long refilling waits after a namespace was taken, so that it does not compete for CPU with a
 	// burst of container starts.
 	poolPause = 20 * time.Millisecond
-	// serverIdle is how long pre-opened DNS sockets stay open if Listen does not claim them. Until they close, a
-	// container without a DNS server sees timeouts instead of refusals.
+	// serverIdle is how long a namespace's pre-opened DNS sockets stay open if Listen does not claim them. While
+	// unclaimed sockets are open, the container's queries to them time out instead of being refused.
 	serverIdle = 5 * time.Second
 )
 
-// pool holds namespaces prepared for containers: the loopback is up, and the DNS server's sockets and redirect exist.
-// This saves each container the 3 ms that creating one takes. They are not bind-mounted, so they disappear with the
-// process.
+// pool holds network namespaces that were created in advance, which saves each container about 3 ms. In each one, the
+// loopback is up, and the DNS server's sockets and redirect rule exist. The namespaces are not bind-mounted, so they
+// disappear when the process exits.
 type pool struct {
 	h    *host
 	size int

@@ -31,8 +31,8 @@ func newResident(h *host) *resident {
 	return &resident{h: h, calls: make(chan call), ended: make(chan struct{})}
 }
 
-// do runs fn on the thread. fn must not block. If the host's namespace is the process's own, fn runs on the calling
-// goroutine.
+// do runs fn on the thread that stays in the host's network namespace. If the process itself is in that namespace, fn
+// runs on the calling goroutine instead. fn must not block.
 func (r *resident) do(fn func() error) error {
 	if r.h.path == "" && r.h.ctx.Err() == nil {
 		return fn()

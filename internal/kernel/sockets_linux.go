@@ -41,8 +41,9 @@ const (
 	lengthOfBytecode = 16
 )
 
-// socketsAt lists the sockets in the calling thread's namespace that are bound to one of the ports. The kernel does the
-// filtering, since there may be many others. A kernel without SCTP has no SCTP sockets.
+// socketsAt lists the sockets in the calling thread's namespace that are bound to one of the ports. The kernel filters
+// by port, because there may be many other sockets. If the kernel lacks SCTP, a query for SCTP returns an empty list
+// rather than an error.
 func socketsAt(protocol netstate.Protocol, ports netstate.PortRange) ([]boundSocket, error) {
 	var all []boundSocket
 	for _, family := range []uint8{unix.AF_INET, unix.AF_INET6} {
@@ -76,8 +77,9 @@ func socketDump(family uint8, protocol netstate.Protocol, states uint32) *nl.Net
 	return request
 }
 
-// portFilter returns inet_diag bytecode that matches local ports in the range. Each of its two comparisons is followed
-// by a word with the port. A jump to 4 bytes past the end rejects the socket.
+// portFilter returns inet_diag bytecode that matches sockets whose local port is in the range. The bytecode has two
+// comparison instructions, each followed by a 4-byte operand that holds the port. A failed comparison jumps to 4 bytes
+// past the end of the bytecode, which rejects the socket.
 func portFilter(ports netstate.PortRange) []byte {
 	out := make([]byte, 0, lengthOfBytecode)
 	for i, op := range []struct {
@@ -122,8 +124,8 @@ func socketEnd(message []byte, addressAt, portAt int) netip.AddrPort {
 	return netip.AddrPortFrom(address.Unmap(), binary.BigEndian.Uint16(message[portAt:]))
 }
 
-// holder describes the process that holds the socket with that inode, or returns "another process" if it cannot be
-// found.
+// holder returns the name and PID of the process that holds the socket with the given inode number, for a message. It
+// returns "another process" if no such process is found.
 func holder(inode uint32) string {
 	const unknown = "another process"
 	target := "socket:[" + strconv.FormatUint(uint64(inode), 10) + "]"

@@ -26,8 +26,8 @@ func (f *firewall) Track(ctx context.Context, namespace string, addresses []neti
 		return err
 	}
 	f.connections.wait() // wait until the entries left behind by the fast path are deleted
-	// Open the namespace directly instead of through the host's cache: it may belong to another container engine, and
-	// must not be kept open.
+	// Bypass the host's cache of open namespaces. This namespace may belong to another container engine, so it must not
+	// be kept open.
 	container, err := netns.Open(namespace)
 	if err != nil {
 		return err
@@ -53,8 +53,8 @@ func (f *firewall) Track(ctx context.Context, namespace string, addresses []neti
 	})
 }
 
-// bridgeFiltered keeps only the addresses for whose IP family br_netfilter passes bridged traffic to conntrack. For the
-// other addresses, conntrack would never see a connection end.
+// bridgeFiltered returns the addresses whose bridged traffic conntrack can see. That depends on whether br_netfilter is
+// enabled for the address's IP family. For the other addresses, conntrack would never see a connection end.
 func (f *firewall) bridgeFiltered(addresses []netip.Addr) ([]netip.Addr, error) {
 	s, err := f.h.space("")
 	if err != nil {

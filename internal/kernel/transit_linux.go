@@ -13,12 +13,13 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// transit holds the state of the firewall tables that keep the host from routing non-container traffic. The tables are
-// needed when IP forwarding was enabled only for container networks. The only record of that mode is the value
-// netstate.ForwardingForContainers in the forwarding sysctl; see docs/internals/decisions/0039-forwarding.md.
+// transit holds the state of the transit tables: firewall tables that stop the host from routing non-container traffic.
+// They are needed if IP forwarding was enabled only for container networks. That fact is recorded only in the
+// forwarding sysctl, as the value netstate.ForwardingForContainers; see docs/internals/decisions/0039-forwarding.md.
 type transit struct {
 	mu sync.Mutex // held while the sysctls or the tables change
-	// limited records, for IPv4 and IPv6, whether the sysctl was netstate.ForwardingForContainers when last read.
+	// limited records whether the IPv4 and IPv6 forwarding sysctls, when last read, enabled forwarding for containers
+	// only (netstate.ForwardingForContainers).
 	limited [2]atomic.Bool
 }
 
@@ -50,7 +51,7 @@ func (f *firewall) enableForwarding(ctx context.Context, s *openNamespace, setti
 	} else if setting.Warning, err = f.enableLimited(ctx, s, setting); err != nil {
 		return err
 	}
-	// In a user namespace all links serve containers, so no warning is needed.
+	// In a user namespace, do not warn that forwarding was turned on: all links there serve containers.
 	if err != nil || process.InUserNamespace() {
 		return err
 	}
@@ -58,10 +59,11 @@ func (f *firewall) enableForwarding(ctx context.Context, s *openNamespace, setti
 	return f.syncTransitFamily(ctx, s, setting.Key, false)
 }
 
-// forwardingValue returns the sysctl value that enables forwarding, normally netstate.ForwardingForContainers. It
-// returns 1 in a user namespace. It returns 1 if our firewall filters no link of the sysctl's IP family, as when the
-// operator has disabled filtering. It also returns 1 inside Docker Engine, which treats any other value as off and
-// would print a warning for every container.
+// forwardingValue returns the value to write to a forwarding sysctl to enable forwarding. The value is normally
+// netstate.ForwardingForContainers. It is "1" in three cases:
+//   - The process runs in a user namespace.
+//   - Our firewall filters no link of the sysctl's IP family, for example because the operator has disabled filtering.
+//   - The process is Docker Engine, which treats any other value as off and would warn for every container.
 func (f *firewall) forwardingValue(ctx context.Context, key string) (string, error) {
 	if insideDocker || process.InUserNamespace() {
 		return "1", nil
@@ -85,8 +87,9 @@ func (f *firewall) enableLimited(ctx context.Context, s *openNamespace, setting 
 	return warning, f.switchForwarding(ctx, s, setting.Key, netstate.ForwardingForContainers)
 }
 
-// applyTransit writes this instance's links into one IP family's transit table, which drops forwarded packets that
-// involve none of the listed links. It returns the number of links that all instances have there.
+// applyTransit writes this instance's links into the transit table of one IP family. That table drops a forwarded
+// packet unless it enters or leaves by a listed link. applyTransit returns the total number of links that the table
+// lists for all instances of this library.
 func (f *firewall) applyTransit(ctx context.Context, s *openNamespace, key string) (total int, err error) {
 	inbound, err := f.inbound(ctx)
 	if err != nil {
@@ -103,7 +106,8 @@ func (f *firewall) applyTransit(ctx context.Context, s *openNamespace, key strin
 	return total, err
 }
 
-// linkForwardingKey returns the sysctl that enables forwarding for one link alone. IPv6 has had one since Linux 6.17.
+// linkForwardingKey returns the name of the sysctl that enables forwarding on a single link. The IPv6 sysctl exists
+// only since Linux 6.17.
 func linkForwardingKey(key, link string) string {
 	if key == netstate.Forwarding6 {
 		return "net/ipv6/conf/" + link + "/force_forwarding"
@@ -148,16 +152,19 @@ func (f *firewall) switchForwarding(ctx context.Context, s *openNamespace, key, 
 	return errors.Join(errs...)
 }
 
-// syncTransit updates the transit tables, which limit forwarding to container traffic, to match the forwarding sysctls
-// and the networks. If the release parameter is true, it also turns forwarding off, provided that no instance has a
-// network left and no other program has enabled forwarding.
+// syncTransit updates the transit tables to match the forwarding sysctls and the current networks. These tables limit
+// forwarding to container traffic.
+//
+// If the "release" parameter is true, syncTransit also turns forwarding off once no instance of this library has a
+// network. Forwarding stays on if another program has enabled it.
 func (f *firewall) syncTransit(ctx context.Context, release bool) error {
 	return f.eachForwarding(func(s *openNamespace, key string) error { return f.syncTransitFamily(ctx, s, key, release) })
 }
 
-// cleanTransit cleans up after a process that was killed while it deleted the last network. If no network is left, it
-// removes the transit table and turns forwarding off. If the table is missing, forwarding stays on, because only the
-// table shows whether other instances have networks.
+// cleanTransit finishes the cleanup of a process that was killed while deleting the last network. If no network is
+// left, it turns forwarding off and removes the transit table, which limits forwarding to container traffic. If that
+// table is already gone, forwarding stays on: only the table shows whether other instances of this library have
+// networks.
 func (f *firewall) cleanTransit(ctx context.Context) error {
 	return f.eachForwarding(func(s *openNamespace, key string) error {
 		var present bool
@@ -171,8 +178,8 @@ func (f *firewall) cleanTransit(ctx context.Context) error {
 	})
 }
 
-// liftTransit stops limiting forwarding to container traffic in each IP family for which another program has enabled
-// forwarding, by removing that family's transit table. It is the cheap part of syncTransit.
+// liftTransit removes the transit table of each IP family in which another program has enabled forwarding. Forwarding
+// in that family is then no longer limited to container traffic. liftTransit is the cheap part of syncTransit.
 func (f *firewall) liftTransit() error {
 	return f.eachForwarding(func(s *openNamespace, key string) error {
 		if f.limits(s, key) {
@@ -193,7 +200,8 @@ func (f *firewall) eachForwarding(do func(s *openNamespace, key string) error) e
 	return errors.Join(do(s, netstate.Forwarding4), do(s, netstate.Forwarding6))
 }
 
-// limits reports whether forwarding is enabled for containers only.
+// limits reads the forwarding sysctl named by key, and reports whether its value enables forwarding for containers
+// only. It also saves the result in f.transit.limited.
 func (f *firewall) limits(s *openNamespace, key string) bool {
 	value, _ := s.sysctls.Read(key) // a kernel without IPv6 lacks the key
 	keys := forwardingKeys()

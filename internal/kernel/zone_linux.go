@@ -42,7 +42,7 @@ func (f *firewall) openZone(ctx context.Context, filter filter) (*zone, error) {
 			held = append(held, netstate.Change{Verb: netstate.Add, Owner: p.Owner, Object: i})
 		}
 	}
-	// Only log the error if firewalld refuses to add the links to the zone, because the rest of the firewall still
+	// If firewalld refuses to add the links to the zone, log the error and continue: the rest of the firewall still
 	// works.
 	if err := z.follow(ctx, held); err != nil {
 		z.log.Error("firewalld rejects traffic to containers", "error", err)

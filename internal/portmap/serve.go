@@ -11,13 +11,13 @@ import (
 	"github.com/docker/libnetwork/internal/portmap/proxy"
 )
 
-// ClientCheck reports whether the ingress policies allow a proxy's client to reach a container port. In the port
-// parameter, only the fields Protocol, IP and Port are set. The "restricted" result is true if any policy applies to
-// the port.
+// ClientCheck reports whether the ingress policies allow a client of the userland proxy to reach a container port. The
+// second result is true if any policy applies to the port. The port is identified by its Protocol, IP and Port fields;
+// its other fields are zero.
 type ClientCheck func(port cnm.PortBinding, client netip.Addr) (allowed, restricted bool)
 
-// route returns the function for proxy.Options.Route, which applies r.Check to each client of one container port and
-// picks its dialer.
+// route returns the proxy.Options.Route callback for one container port. The callback checks a client with r.Check, and
+// returns the dialer to use for that client, or nil if the client is refused.
 func (r *Reservation) route(protocol netstate.Protocol, target netip.AddrPort) func(netip.Addr) proxy.Dialer {
 	if r.Check == nil {
 		return func(netip.Addr) proxy.Dialer { return r.mapper.sockets.Dial }
@@ -78,7 +78,8 @@ func (r *Reservation) serve(key proxyKey, socket *os.File, target netip.AddrPort
 	}
 	r.proxies[key] = proxy.Start(listener, target, proxy.Options{
 		Route: route, Log: r.mapper.log,
-		// Limit one port to half the budget, so that other ports seldom have to evict its connections.
+		// Give one port at most half of the connection budget that all proxies share. Other ports then seldom have to
+		// evict this port's connections.
 		Quota: r.quota, MaxConnections: max(1, r.mapper.budget.Size()/2),
 	})
 	return nil

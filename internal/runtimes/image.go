@@ -63,9 +63,9 @@ func (f *follower) fromImage(ctx context.Context, r *runtime, c listed) ([]strin
 // inherited returns the sorted keys of the labels that a container got from its image. A label counts as inherited if
 // one of the given images has it with the same value.
 //
-// Docker Compose sets its project, service and version labels on both images and containers, so these three are omitted
-// for a container that Compose created. Such a container is recognised by a config-hash label that is not itself
-// inherited. An image therefore cannot fake it.
+// Docker Compose sets its project, service and version labels on both images and containers. These three labels do not
+// count as inherited if Compose created the container. The sign of a Compose container is a config-hash label that does
+// not come from the image, so an image cannot pose as one.
 func inherited(labels map[string]string, images ...map[string]string) []string {
 	const compose = "com.docker.compose."
 	keys := slices.DeleteFunc(slices.Sorted(maps.Keys(labels)), func(key string) bool {
@@ -79,8 +79,9 @@ func inherited(labels map[string]string, images ...map[string]string) []string {
 	})
 }
 
-// imageRecord returns a cnm.ImageLabels that says which of a container's labels came from its image. The "keys"
-// parameter lists the inherited labels. The "known" parameter is true if the image could be read.
+// imageRecord builds the record of which container labels came from the container's image. The "keys" parameter lists
+// those labels. "known" is true if the image could be read, and "distrusted" is true if the image's labels must not
+// grant access in policies.
 func imageRecord(labels map[string]string, keys []string, known, distrusted bool) cnm.ImageLabels {
 	if len(labels) == 0 {
 		return cnm.ImageLabels{}

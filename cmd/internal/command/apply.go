@@ -140,10 +140,9 @@ func (a *app) approve(ctx context.Context, c *client.Client, declared httpapi.Ap
 
 // sendDeclaration sends a declaration (the desired networks and services) to the daemon.
 //
-// An older daemon does not record which file each object came from, and might delete objects that another file
-// declared. With such a daemon, sendDeclaration first does a dry run, and fails if the dry run lists any deletion. The
-// exception is when the user gave --owner and no objects need protecting (declared.Keep is empty): deletions are then
-// allowed.
+// An older daemon does not record which file declared each object, so it might delete another file's objects. With such
+// a daemon, sendDeclaration first does a dry run, and fails if anything would be deleted. Deletions are allowed only if
+// the user gave --owner and declared.Keep, the list of protected objects, is empty.
 func sendDeclaration(ctx context.Context, c *client.Client, declared httpapi.Apply, dryRun bool) (httpapi.ApplyReport, error) {
 	report, err := c.Apply(ctx, declared, dryRun)
 	if !errors.Is(err, cnm.Invalid) || !strings.Contains(err.Error(), "json: unknown field") {

@@ -111,8 +111,8 @@ type flagged struct {
 	// arg is the command-line argument as cobra expects it, with two dashes before a long flag. It is empty if the
 	// argument was only -d or --daemon.
 	arg string
-	// daemon is true if the argument contained -d or --daemon and came before any subcommand. The flag is then omitted
-	// from the arg field.
+	// daemon is true if the command-line argument contained -d or --daemon and came before any subcommand. That flag is
+	// then removed from the rewritten argument (flagged.arg).
 	daemon bool
 	// takesNext says that the next argument is the flag's value.
 	takesNext bool

@@ -32,9 +32,9 @@ type dockerd struct {
 	detached []string
 }
 
-// findDockerd returns the version and settings of this host's Docker daemon. It always reads the command line and
-// working directory of the dockerd process. It then queries Docker's API or, if the query fails, inspects the installed
-// binary. This second step is skipped if o.Root is not "/", or if o.Undo or o.NoDNS is set.
+// findDockerd returns the version and settings of this host's Docker daemon. It reads the command line and working
+// directory of the dockerd process. If o.Root is not "/", or o.Undo or o.NoDNS is set, it stops there. Otherwise it
+// also queries Docker's API, and inspects the installed binary if the query fails.
 func findDockerd(ctx context.Context, o Options) (d dockerd) {
 	pid, _ := os.ReadFile(filepath.Join(o.Root, "/run/docker.pid")) // ignore errors: Docker may not be running
 	process := filepath.Join(o.Root, "/proc", strings.TrimSpace(string(pid)))

@@ -9,9 +9,9 @@ import (
 	"github.com/docker/libnetwork/internal/ipams/shared"
 )
 
-// ReleaseHost frees the addresses of a removed host. That host's endpoints must already be gone from the cluster store.
-// Addresses in overlay networks are first transferred to this host, which keeps them unused until the other hosts
-// acknowledge their release.
+// ReleaseHost frees the IP addresses of a host that was removed from the cluster. That host's endpoints must already be
+// gone from the cluster store. Addresses in overlay networks are first transferred to this host. They stay unused until
+// the remaining hosts acknowledge that the addresses were released.
 func (k *Keeper) ReleaseHost(ctx context.Context, node string) error {
 	defer k.Verify() // Verify adds the inherited claims to the ledger
 	for poolID, n := range k.sharedPools(ctx) {
@@ -25,8 +25,8 @@ func (k *Keeper) ReleaseHost(ctx context.Context, node string) error {
 	return k.ReleaseNode(ctx, node)
 }
 
-// inherit transfers a removed host's allocated addresses in a pool to this host. It skips the addresses that the host
-// only kept in reserve, which other hosts have never seen in use.
+// inherit transfers to this host the addresses that a removed host had allocated from a pool. It skips the removed
+// host's spare addresses, because other hosts have never seen those in use.
 func (k *Keeper) inherit(ctx context.Context, n *cnm.Network, poolID, node string) error {
 	claims, err := k.Claims(ctx, poolID)
 	if err != nil {
@@ -42,9 +42,9 @@ func (k *Keeper) inherit(ctx context.Context, n *cnm.Network, poolID, node strin
 			if err != nil {
 				return err
 			}
-			// Before an address is reused, the other hosts must acknowledge that its old endpoint is gone. No such
-			// check covers this host. So remove the departed host's endpoints from the local kernel now, and save that
-			// state to disk.
+			// Delete the removed host's endpoints from the local kernel now, and save that state to disk. Other hosts
+			// must acknowledge that an old endpoint is gone before its address is reused, but nothing waits for such an
+			// acknowledgement from this host.
 			if err := errors.Join(k.applyFences(ctx, n.ID), k.Table.Save(ctx)); err != nil {
 				return err
 			}
@@ -64,9 +64,9 @@ func (k *Keeper) inherit(ctx context.Context, n *cnm.Network, poolID, node strin
 	return nil
 }
 
-// inheritFence handles a fence whose address release can no longer be acknowledged, because the host that released the
-// address has left the cluster. Such a fence would block its target host forever. inheritFence makes f wait for a new
-// release by this host instead, and returns true. For any other fence it returns false.
+// inheritFence keeps a fence from lasting forever. A fence blocks another host's traffic until that host acknowledges
+// an address release. No acknowledgement can come if the releasing host has left the cluster. In that case,
+// inheritFence makes f wait for a new release by this host, and returns true. Otherwise it returns false.
 func (k *Keeper) inheritFence(ctx context.Context, f fence) (bool, error) {
 	if f.Node == k.Node || k.Core.View().Network(f.NetworkID) == nil {
 		return false, nil

@@ -16,18 +16,18 @@ import (
 	"github.com/docker/libnetwork/internal/util/intervals"
 )
 
-// Durations, counted in probe intervals.
+// These durations are in ticks. One tick is one probe interval.
 const (
 	// idleTicks is the number of ticks between probes to a host that is up, if this host uses none of that host's
 	// service backends.
 	idleTicks = 12
-	// The first probe on a new path is delayed, so that container traffic rather than a probe starts the WireGuard
-	// handshake. The delay is firstTicks if this host uses a service backend on the remote host, and firstIdleTicks
-	// otherwise. Of the two hosts, the one with the higher ID adds staggerTicks, because simultaneous handshakes both
-	// fail and are retried only after 5 s.
+	// These constants delay the first probe to a remote host, so that container traffic, not a probe, starts the
+	// WireGuard handshake. firstTicks applies if this host uses a service backend on the remote host, and
+	// firstIdleTicks otherwise. This host adds staggerTicks if its ID is the higher of the two, because simultaneous
+	// handshakes both fail and are retried only after 5 s.
 	firstTicks, firstIdleTicks, staggerTicks = 4, 25, 2
-	// downTicks is the number of ticks between WireGuard handshake checks while a path is down. The monitor asks its
-	// caller for each check by setting Result.Unanswered.
+	// downTicks is the number of ticks between checks of the WireGuard handshake while a path is down. The caller of
+	// Monitor.Tick does the check whenever Result.Unanswered is true.
 	downTicks = 2
 )
 
@@ -69,7 +69,8 @@ type Monitor struct {
 	view  *cnm.View
 	ports sys.Ports
 	log   *slog.Logger
-	// Only Tick and Close use these fields. sockets is keyed by whether the tunnel is encrypted.
+	// sockets holds the probe sockets; the key is true for the encrypted tunnel. Only Tick and Close use the fields
+	// sockets, byMAC and ticks.
 	sockets map[bool]sys.ProbeSocket
 	byMAC   map[netstate.MAC]*path
 	ticks   int
@@ -78,7 +79,7 @@ type Monitor struct {
 	paths map[Path]*path
 	// silent is the set of hosts that do not support liveness probes and that Ping has found to be down.
 	silent map[string]bool
-	// unanswered counts the consecutive unanswered pings of each host in silent.
+	// unanswered counts the consecutive unanswered pings of each host that is listed in Monitor.silent.
 	unanswered map[string]int
 }
 

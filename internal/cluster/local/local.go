@@ -1,6 +1,6 @@
-// Package local sits between this host's records and the mechanisms that share records with other hosts: the cluster
-// store and gossip (see [cluster.Table]). It builds the records that this host sends to the others, and queues work for
-// the cluster agent when theirs have changed. Those mechanisms therefore need no reference to the agent.
+// Package local connects this host's records to the cluster store and to gossip, which share records between hosts (see
+// [cluster.Table]). It builds the records that this host publishes. It also queues work for the cluster agent when
+// other hosts' records change, so the store and gossip need no reference to the agent.
 package local
 
 import (
@@ -15,16 +15,18 @@ import (
 	"github.com/docker/libnetwork/internal/registry/providers"
 )
 
-// Kinds of background work that are queued when the cluster's state changes, and that package agent handles.
+// These constants name the background tasks that are queued when the cluster's state changes. Package agent runs them.
 const (
-	// KindLearn copies other hosts' state into this host's in-memory records. It is queued with a network ID, or with an
-	// empty ID if hosts or their liveness have changed.
+	// KindLearn is the task that copies other hosts' state into this host's in-memory records. It is queued with the ID
+	// of the network that changed, or with an empty ID if the hosts or their liveness changed.
 	KindLearn = "the records of other hosts"
-	// KindNetworks makes this host's copies of networks match the store.
+	// KindNetworks is the task that updates this host's copies of the cluster's networks from the cluster store.
 	KindNetworks = "the cluster's networks"
-	// KindClaims frees released addresses in the cluster store, and claims spare addresses.
+	// KindClaims is the task that frees released IP addresses in the cluster store, and reserves spare ones for this
+	// host.
 	KindClaims = "address claims"
-	// KindResync compares this host's networks and address claims with the cluster store, which may have lost records.
+	// KindResync is the task that compares this host's networks and reserved IP addresses with the cluster store, in
+	// case the store has lost records.
 	KindResync = "the comparison with the cluster store"
 	// KindAdopt is the task that stores a service transferred to this host. It is queued with an ID of the form
 	// "NETWORK-ID/SERVICE-ID".
@@ -102,8 +104,8 @@ func (h *Host) Endpoint(networkID, id string) *cnm.Remote {
 	return h.remote(v, n, ep)
 }
 
-// remote builds the record of a local endpoint that is published to other hosts. Agent.Follow must detect every change
-// to the data used here, or the published record goes stale.
+// remote builds the record that this host publishes to other hosts for a local endpoint. Agent.Follow must detect every
+// change to the data that this method reads, or the published record goes stale.
 func (h *Host) remote(v *cnm.View, n *cnm.Network, ep *cnm.Endpoint) *cnm.Remote {
 	r := &cnm.Remote{Schema: cluster.RecordVersion, Node: v.Self().ID, NetworkID: n.ID, Name: ep.Name}
 	if ep.Yielded {

@@ -26,7 +26,8 @@ const identityName = "host.dnet.invalid"
 // identity.
 const probeTime = 30 * time.Second
 
-// probeReply is the answer to a host that asks whether another instance of it is running.
+// probeReply is the result of a clone check, in which a host asks a peer whether another machine with the same host
+// identity is running.
 type probeReply struct {
 	// Address is the cluster address of the host that requested the clone check, as recorded by the cluster.
 	Address netip.Addr `json:"address"`
@@ -91,8 +92,8 @@ func (c Client) FindOriginal(ctx context.Context, host *Host) (netip.Addr, error
 		return netip.Addr{}, nil
 	case c.Answers(ctx, ca.Host{ID: host.ID, Address: host.Address}):
 		return host.Address, nil
-	// The peer runs an older release that cannot check for clones. Its reply still shows that this host's network
-	// works. Nothing answered at this host's cluster address either, so no other instance of this host is running.
+	// The peer runs an older release that cannot check for clones, but its reply proves that this host's network works.
+	// The previous case found no machine at this host's cluster address, so conclude that no clone is running.
 	case errors.Is(err, cnm.Unsupported):
 		return netip.Addr{}, ctx.Err()
 	}

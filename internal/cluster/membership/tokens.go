@@ -26,8 +26,8 @@ const (
 
 // storedToken is the stored form of a join token: the hash of its secret, and its expiry.
 type storedToken struct {
-	// Exactly one of Sum and WorkerSum is set. Worker tokens use a separate field so that an older release does not
-	// accept them as administrator tokens.
+	// Sum is the hash of an administrator token's secret, and WorkerSum the hash of a worker token's. Exactly one is
+	// set. The fields are separate so that an older release cannot mistake a worker token for an administrator token.
 	Sum       []byte    `json:"sum"`
 	WorkerSum []byte    `json:"worker_sum,omitempty"`
 	Expires   time.Time `json:"expires"`

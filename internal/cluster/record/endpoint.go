@@ -23,7 +23,7 @@ type State interface {
 	Get(key string) []byte
 	// Worker reports whether a host has only the permissions of the worker role.
 	Worker(node string) bool
-	// Contested reports whether an endpoint on a host other than node has the address.
+	// Contested reports whether the address is used by an endpoint on any host other than the given one.
 	Contested(networkID string, address netip.Addr, node string) bool
 }
 
@@ -38,12 +38,14 @@ func unconfirmed(format string, args ...any) error {
 	return &UnconfirmedError{fmt.Sprintf(format, args...)}
 }
 
-// CheckEndpoint validates the endpoint record p, stored at key. The "was" parameter is the previous valid version of the
-// record, or nil.
+// CheckEndpoint validates the endpoint record p, stored at key. The "was" parameter is the previous valid version of
+// the record, or nil.
 //
-// A worker's names and addresses must be reserved by claim records in the store. A restore from a backup can lose
-// claims, so a name or address that the previous version already had needs a claim only if another endpoint also has it.
-// An administrator's records are not compared with the claims, because an administrator could write any claim.
+// An endpoint on a worker host needs claim records in the store, which reserve its names and addresses. There is one
+// exception, because a restore from a backup can lose claims. A name or address from the previous version needs a claim
+// only if another endpoint also uses it.
+//
+// Endpoints on administrator hosts need no claims, because an administrator could write any claim.
 func CheckEndpoint(state State, key string, p, was *cluster.Place) error {
 	networkID, id, _ := strings.Cut(strings.TrimPrefix(key, Endpoints), "/")
 	if p.NetworkID != networkID || cnm.CheckID(networkID) != nil || cnm.CheckID(id) != nil {
@@ -76,7 +78,8 @@ func CheckEndpoint(state State, key string, p, was *cluster.Place) error {
 	return checkName(state, id, p, was)
 }
 
-// checkForwarding rejects addresses that the kernel would refuse in a forwarding or neighbour entry.
+// checkForwarding returns an error unless the endpoint's MAC address, tunnel address and IP addresses are all unicast.
+// The kernel would refuse other addresses in an FDB or neighbour entry.
 func checkForwarding(p *cluster.Place) error {
 	const group = 1 // bit of the first byte (IEEE 802 section 8.2)
 	if p.MAC[0]&group != 0 {
@@ -93,9 +96,11 @@ func checkForwarding(p *cluster.Place) error {
 	return nil
 }
 
-// checkSubnets rejects endpoint addresses outside the subnets of network n. It does nothing if n is nil. If IPAM
-// allocates no addresses of an IP family, a network plugin may choose any address of that family. Such an address is
-// harmless, because it gets no forwarding entry and appears in no policy.
+// checkSubnets returns an error if an endpoint has an address outside the subnets of network n. It does nothing if n is
+// nil.
+//
+// In a network without a tunnel, an IP family for which IPAM allocates no addresses is exempt, because a network plugin
+// may choose any address. Such an address is harmless: it gets no forwarding entry and appears in no policy.
 func checkSubnets(n *cnm.Network, p *cluster.Place) error {
 	if n == nil {
 		return nil
@@ -113,8 +118,8 @@ func checkSubnets(n *cnm.Network, p *cluster.Place) error {
 	return nil
 }
 
-// checkOptions rejects fields that a worker's daemon never publishes. A worker may own a declared service, because an
-// administrator can transfer one to it.
+// checkOptions returns an error if a worker's endpoint record has settings that a worker's daemon would never publish.
+// Declared services are accepted, because an administrator can transfer a service to a worker.
 func checkOptions(p *cluster.Place) error {
 	switch {
 	case strings.HasPrefix(p.HealthCheck, cnm.CheckByProgram):
@@ -139,8 +144,8 @@ func checkOptions(p *cluster.Place) error {
 	return nil
 }
 
-// checkClaim returns an error unless the host node has reserved the address in the cluster store. Addresses from DHCP
-// servers and IPAM plugins have no such reservation, and are exempt.
+// checkClaim returns an error unless the given host has reserved the address in the cluster store. Addresses from DHCP
+// servers and IPAM plugins are never reserved there, and are exempt.
 func checkClaim(state State, n *cnm.Network, node string, address netip.Addr) error {
 	if slices.ContainsFunc(slices.Concat(n.Subnets4, n.Subnets6), func(s cnm.Subnet) bool { return s.Gateway.Addr() == address }) {
 		return fmt.Errorf("its address %s is the network's gateway", address)
@@ -157,8 +162,8 @@ func hasTunnelAddress(state State, node string, address netip.Addr) bool {
 	return err == nil && (h.Address == address || slices.ContainsFunc(h.Keys, func(p cluster.Peer) bool { return p.Key.Address() == address }))
 }
 
-// checkName rejects a name that is not reserved for the endpoint in the cluster store. A container whose name was taken
-// over by another host gets a generated name, which needs no reservation.
+// checkName returns an error unless the endpoint's name is reserved for it in the cluster store. No reservation is
+// needed for the fallback name (cnm.YieldedName) that a container gets when another host takes over its name.
 func checkName(state State, id string, p, was *cluster.Place) error {
 	kept := was.Node != "" && was.Name == p.Name
 	if !p.Service && (kept || strings.HasSuffix(p.Name, cnm.YieldedName("", id))) {

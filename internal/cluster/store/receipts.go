@@ -22,8 +22,8 @@ type receipt struct {
 	// Published is the sequence number (cluster.Place.Published) of the latest endpoint record that the acknowledging
 	// host has applied.
 	Published int64 `json:"published,omitempty"`
-	// Released is the value of the other host's address release counter that the acknowledging host has applied and
-	// saved to disk.
+	// Released acknowledges the other host's address releases up to this value of that host's release counter. The
+	// acknowledging host has applied those releases and saved the result to disk.
 	Released int64 `json:"released,omitempty"`
 }
 
@@ -38,7 +38,8 @@ func decodeReceipt(value []byte) (r receipt) {
 	return r
 }
 
-// toReceipts converts this host's acknowledgements, by network ID, to receipts, by store key.
+// toReceipts converts this host's acknowledgements to receipt records. The argument is keyed by network ID, and the
+// result by store key.
 func (a *Acks) toReceipts(networks map[string]known) map[string]receipt {
 	out := make(map[string]receipt)
 	for networkID, k := range networks {
@@ -93,10 +94,10 @@ func (a *Acks) writeReceipts(ctx context.Context, wanted map[string]receipt) err
 	return nil
 }
 
-// usesReceipts reports whether all hosts support receipts, the acknowledgement records with one key per pair of hosts.
-// Until they do, each host writes all its acknowledgements to one record (keyKnown) instead, because an etcd member of
-// an older release would reject a worker's receipts. If hosts briefly disagree on which form to use, acknowledgements
-// are only delayed.
+// usesReceipts reports whether all hosts support receipts. A receipt holds one host's acknowledgements for one other
+// host. Until all hosts support them, each host writes all its acknowledgements to a single record (keyKnown), because
+// an older etcd member would reject a worker's receipts. A brief disagreement between hosts about the format only
+// delays acknowledgements.
 func (a *Acks) usesReceipts() bool {
 	a.table.mu.Lock()
 	defer a.table.mu.Unlock()
@@ -108,8 +109,7 @@ func (a *Acks) usesReceipts() bool {
 	return true
 }
 
-// receiptFor builds the record with which this host acknowledges the given host's endpoints and address releases. It
-// takes the values from k.
+// receiptFor extracts from k the acknowledgement of the given host's endpoints and address releases.
 func (k known) receiptFor(node string) receipt {
 	return receipt{Schema: cluster.FirstVersion, Published: k[node], Released: k[knownReleased+node]}
 }

@@ -10,13 +10,14 @@ import (
 	"github.com/docker/libnetwork/internal/datastore/remotestore"
 )
 
-// Limits on the commit history in the head, the entry that every commit writes.
+// These constants limit the size of the store's commit history. The history is kept in the head, a special entry that
+// every commit rewrites.
 const (
 	mostCommits = 64
 	// mostKeys limits the total number of keys in the head's commit history. A commit whose keys do not fit is recorded
 	// without them, which forces readers to reload the whole store.
 	mostKeys = 128
-	// mostKeyBytes is the maximum total length in bytes of the keys in the head's commit history.
+	// mostKeyBytes is the maximum total length, in bytes, of all keys that the store's commit history lists.
 	mostKeyBytes = 16 << 10
 )
 
@@ -123,9 +124,9 @@ func (h head) since(earlier head) ([]string, bool) {
 	return keys, ok
 }
 
-// made reports whether the commit with the given ID has been applied, judging by h's commit history. The "earlier"
-// parameter is the head on which the commit was based. The second result is false if the outcome cannot be determined.
-// That happens if the history lacks the commit and is too short to reach the earlier head.
+// made reports whether the commit with the given ID was applied, according to h's commit history. The "earlier"
+// parameter is the head that the commit was based on. If the history has no such commit and does not reach back to that
+// head, the outcome is unknown, and the second result is false.
 func (h head) made(id string, earlier head) (made, known bool) {
 	for _, c := range h.Commits {
 		if c.ID == id {

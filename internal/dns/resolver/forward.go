@@ -54,13 +54,14 @@ type Upstream struct {
 	Uncached bool
 	// Stream makes all queries to the server use TCP.
 	Stream bool
-	// Timeout is how long clients wait for an answer (the timeout option of resolv.conf(5)); 0 means 5 seconds. If
-	// Timeout is above 5 seconds, the time limits in ForwarderOptions grow in proportion. The forwarder waits at most
-	// half of Timeout for this upstream before it queries the next one.
+	// Timeout is how long DNS clients wait for an answer (the timeout option of resolv.conf(5)); 0 means 5 seconds. A
+	// value above 5 seconds scales up the time limits in ForwarderOptions proportionally. The forwarder moves on to the
+	// next upstream after at most half of Timeout.
 	Timeout time.Duration
 }
 
-// stretch returns the factor, at least 1, by which the longest client timeout of these upstreams exceeds the default.
+// stretch returns the factor by which to scale the forwarder's time limits: the longest Upstream.Timeout divided by the
+// default client timeout. The factor is at least 1.
 func stretch(upstreams []Upstream) float64 {
 	longest := clientTimeout
 	for _, u := range upstreams {
@@ -88,11 +89,11 @@ type ForwarderOptions struct {
 	// client. The upstream query continues after the error. Most clients retry, and then get any answer that has
 	// arrived meanwhile.
 	Wait time.Duration
-	// Deadline limits the total time of an upstream query; 0 means twice Wait.
+	// Deadline is the maximum total duration of an upstream query; 0 means twice the value of the Wait field.
 	Deadline time.Duration
-	// MaxInFlight limits the distinct upstream queries in flight; 0 means 4096. Each takes a goroutine and a few KiB.
-	// One Server is limited to 16 queries or half of the free capacity, whichever is more. Queries beyond the limit
-	// fail.
+	// MaxInFlight is the maximum number of distinct upstream queries in flight; 0 means 4096. Each query takes a
+	// goroutine and a few KiB. A single Server may have 16 queries in flight, or half of the unused capacity if that is
+	// more. A query that would exceed either limit fails.
 	MaxInFlight int
 	// MaxSockets limits the total number of sockets to upstreams; 0 means 1024. Even at the limit, each upstream may
 	// have one UDP and one TCP socket.

@@ -11,9 +11,9 @@ import (
 	"github.com/docker/libnetwork/internal/util/undo"
 )
 
-// pendingSubnets holds the subnets of networks that are not committed yet. Automatic subnets avoid them, because an
-// IPAM driver prevents overlaps only within one address space, and a container may be on both a local and a global
-// network.
+// pendingSubnets holds the subnets of networks that are not committed yet. Automatic subnet allocation must avoid these
+// subnets. The IPAM driver alone is not enough: it prevents overlaps only within one address space, and a container may
+// be on both a local and a global network.
 type pendingSubnets struct {
 	mu sync.Mutex
 	of map[*cnm.Change][]netip.Prefix

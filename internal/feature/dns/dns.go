@@ -50,7 +50,8 @@ type Feature struct {
 	// forwarder queries upstream servers on behalf of all sandboxes' DNS servers.
 	forwarder *resolver.Forwarder
 	upstreams atomic.Pointer[readUpstreams]
-	// hostDomains are the names of the networks with host access. Writers hold mu.
+	// hostDomains holds the lower-case names of the networks that the host itself can reach (cnm.Network.HostAccess).
+	// Writers hold mu.
 	hostDomains atomic.Pointer[[]string]
 	// commits counts the commits that changed this host's records.
 	commits atomic.Uint64
@@ -73,7 +74,7 @@ type Feature struct {
 	askedAt time.Time
 }
 
-// New returns the feature.
+// New returns the DNS feature, with one forwarder that all sandboxes share.
 func New(options Options) *Feature {
 	return &Feature{
 		Options: options, forwarder: resolver.NewForwarder(resolver.ForwarderOptions{Log: options.Log}),
@@ -148,8 +149,8 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 		case p.Was.Namespace.Kind == p.Is.Namespace.Kind:
 			u.Push("roll back the files", func(ctx context.Context) error { return b.write(ctx, v, p.Was) })
 			c.Then(func(ctx context.Context) error {
-				// Do not fail the change if a file exceeds the size limit: only the container itself can have caused
-				// that. The next write logs the error.
+				// Do not fail the change if the container's hosts or resolv.conf file exceeds the size limit. Only the
+				// container itself can have made the file so large. The next write logs the error.
 				err := b.write(ctx, v.With(c), p.Is)
 				if errors.Is(err, atomicfile.ErrTooLarge) {
 					return nil

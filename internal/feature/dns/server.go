@@ -54,8 +54,8 @@ type sandboxDNS struct {
 	containerFiles
 }
 
-// listen starts the sandbox's DNS server concurrently with the change. The returned channel is closed once the server
-// listens or has failed to; it is nil if the server was already running.
+// listen starts the sandbox's DNS server in the background while the change c is being committed. It returns a channel
+// that is closed once the server is listening or has failed to start. It returns nil if the server was already running.
 func (b *sandboxDNS) listen(ctx context.Context, u *undo.Stack, c *cnm.Change, sb *cnm.Sandbox) <-chan struct{} {
 	if b.server.Load() != nil {
 		return nil
@@ -78,8 +78,8 @@ func (b *sandboxDNS) listen(ctx context.Context, u *undo.Stack, c *cnm.Change, s
 	return done
 }
 
-// serves reports whether the sandbox has a DNS server whose start has been committed and can no longer be rolled back.
-// Code that writes resolv.conf outside a commit must check this, or the file could name a server that is then stopped.
+// serves reports whether the sandbox has a DNS server whose start can no longer be rolled back. Call serves before
+// writing resolv.conf outside a commit. Otherwise the file could name a server that a rollback then stops.
 func (b *sandboxDNS) serves() bool {
 	server := b.server.Load()
 	return server != nil && !b.provisional.Load() && b.server.Load() == server
@@ -128,13 +128,13 @@ func (b *sandboxDNS) serve(sb *cnm.Sandbox, packets net.PacketConn, streams net.
 	b.server.Store(resolver.Serve(datagram.New(packets), streams, options))
 }
 
-// detained returns a function that reports whether the sandbox's own firewall or VPN route blocks queries to server, in
-// which case the host must not send them on its behalf. The zero address means any external server. A failed check
-// counts as blocked.
+// detained returns a function that reports whether the sandbox's own firewall or VPN route blocks DNS queries to the
+// given server. The host must not send blocked queries on the sandbox's behalf. A zero server address means any
+// external server. If the check itself fails, the function reports true.
 func (b *sandboxDNS) detained(sb *cnm.Sandbox, server netip.Addr) func(context.Context) bool {
 	return func(ctx context.Context) bool {
-		// Skip the check under an egress policy: the host then sends all upstream queries anyway, and a policy in audit
-		// mode would record the check's probe packet.
+		// Treat queries as not blocked if the sandbox has an egress policy. The host then sends all upstream queries
+		// anyway. Also, a policy in audit mode would record the probe packet that Detains sends.
 		v := b.f.Core.View()
 		if now := v.Sandbox(b.id); now != nil && cnm.EgressOf(v, now).Selected() {
 			return false
@@ -172,8 +172,8 @@ func (f *Feature) ServerAddresses(sandboxID string) (udp, tcp netip.AddrPort) {
 	return udp, tcp
 }
 
-// Resume restarts the DNS servers of existing sandboxes. It runs before the first change, because containers are
-// waiting for answers. A server that cannot be started is started when its sandbox is repaired.
+// Resume restarts the DNS servers of existing sandboxes. It runs at startup, before any change is committed, because
+// running containers are waiting for answers. If a server fails to start, the repair of its sandbox tries again.
 func (f *Feature) Resume(ctx context.Context) {
 	f.readHostDomains()
 	f.takeOutside()
@@ -212,8 +212,8 @@ func (b *sandboxDNS) resume(ctx context.Context, v *cnm.View, sb *cnm.Sandbox) {
 	b.serve(sb, packets, streams)
 }
 
-// takeSockets returns the sandbox's DNS sockets that an earlier daemon process kept open, and on which queries may be
-// waiting. It returns nil if there are none that can be used.
+// takeSockets returns the sandbox's DNS sockets from the previous daemon process. Queries may be waiting on them. It
+// returns nil if no usable sockets were kept.
 func (b *sandboxDNS) takeSockets(ctx context.Context, sb *cnm.Sandbox) (net.PacketConn, net.Listener) {
 	if b.f.Sockets == nil {
 		return nil, nil
@@ -261,8 +261,8 @@ func (b *sandboxDNS) nameServers() []resolver.Upstream {
 	return nil
 }
 
-// place describes the container, so that package resolvconf can choose its DNS servers. The result has the container's
-// address families, and functions that tell whether a DNS server's address is on this host.
+// place returns the facts that package resolvconf needs to choose a container's DNS servers. They are the container's
+// IP families, and functions that report whether a DNS server's address is on this host.
 func (b *sandboxDNS) place(v *cnm.View) resolvconf.Container {
 	place := resolvconf.Container{Local: b.f.hasAddress, Ours: b.f.servesHost}
 	for _, ep := range v.Members(b.id) {
@@ -303,9 +303,9 @@ func (f *Feature) askAddress(address netip.Addr) bool {
 	return err == nil && from.Addr().Unmap() == address.Unmap()
 }
 
-// setNameServers sets the DNS server's upstreams to the servers of the sandbox's original resolv.conf. Answers received
-// in a container's namespace, where it could forge them, are cached for that container only; answers received by the
-// host are shared.
+// setNameServers makes the sandbox's DNS server forward to the name servers in the sandbox's original resolv.conf. A
+// container can forge answers that arrive in its own namespace, so those are cached for that container only. Answers
+// that arrive in the host's namespace are cached for all containers.
 func (b *sandboxDNS) setNameServers(v *cnm.View, sb *cnm.Sandbox, outside resolvconf.Outside) {
 	if sb.Access.Kind != "" {
 		return

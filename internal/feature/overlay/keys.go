@@ -14,8 +14,8 @@ import (
 // keyEncryption is the local store's key for this host's WireGuard keys.
 const keyEncryption = "encryption"
 
-// LoadKeys reads this host's WireGuard keys from the local store into its own record (cnm.Self). If WireGuard is
-// unavailable, it records the reason instead. The first call creates a key.
+// LoadKeys copies this host's WireGuard keys from the local store into the host's record (cnm.Self). It generates a key
+// if none is stored. If WireGuard is unavailable, it puts the reason in the record instead.
 func (f *Feature) LoadKeys(ctx context.Context, disk cnm.Store) {
 	var err error
 	if f.rotation.kernel, err = f.Host.WireGuard(""); err != nil {

@@ -215,8 +215,9 @@ func (f *Feature) refresh(ctx context.Context, id string) (err error) {
 			},
 		})
 	case created || hosts == nil || hosts.Live:
-		// Reconcile with the kernel only if the tunnel is new or the list of remote endpoints is current. A list from
-		// the cluster snapshot on disk may be older than the entries that an earlier process left in the kernel.
+		// Repair the kernel's forwarding entries only if the tunnel is new or the list of remote endpoints is up to
+		// date. A list from the on-disk cluster snapshot may be older than the entries that the previous process
+		// installed.
 		err = f.Core.RepairWith(ctx, id, edit)
 	}
 	if err == nil && pair.Is == nil && f.Core.View().Network(id) != nil {

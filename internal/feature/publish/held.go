@@ -11,11 +11,12 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// leaveToRuntime adapts the driver's bindings for a host port that the container runtime binds itself. It omits the
-// bindings that need the userland proxy, because the proxy cannot listen on the same port. It returns an error if no
-// binding remains, except in a change that takes an endpoint out of its sandbox, because such a change must not fail.
+// leaveToRuntime adjusts the port bindings for a host port that the container runtime binds itself. It drops the
+// bindings that need the userland proxy, because the proxy cannot listen on the runtime's port. It returns an error if
+// all bindings are dropped. The error is suppressed if the change detaches an endpoint, because detaching must not
+// fail.
 //
-// If no host address is given, the runtime binds IPv4 only (podman 5), or both families with one socket (podman 6).
+// If no host address is given, podman 5 binds IPv4 only, and podman 6 binds both families with one socket.
 func (f *Feature) leaveToRuntime(ctx context.Context, c *cnm.Change, n *cnm.Network, ep *cnm.Endpoint, asked cnm.PortBinding, group []cnm.PortBinding) ([]cnm.PortBinding, error) {
 	var out []cnm.PortBinding
 	for _, b := range group {

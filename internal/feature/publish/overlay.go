@@ -7,8 +7,9 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// The host has no address on an overlay network, so an overlay endpoint's ports are published like the sandbox's own:
-// through the endpoint that has the default route. They are unpublished when the overlay endpoint leaves.
+// The host has no address on an overlay network, so it cannot publish ports through an overlay endpoint. It publishes
+// that endpoint's ports through whichever endpoint has the sandbox's default route. The ports are unpublished when the
+// overlay endpoint leaves the sandbox.
 
 func onOverlay(v *cnm.View, ep *cnm.Endpoint) bool {
 	n := v.Network(ep.NetworkID)
@@ -47,9 +48,9 @@ func portsChanged(v, after *cnm.View, was, is *cnm.Endpoint) bool {
 		!slices.Equal(without(is.PortBindings, overlayPorts(v, is.SandboxID)), without(is.PortBindings, overlayPorts(after, is.SandboxID)))
 }
 
-// noteOverlayChange reports whether a change alters the ports that a sandbox's overlay endpoints request. The sandbox or
-// its endpoints may have to give up host ports as a result. Each such record is added to the leaves map, with its owner
-// tag (such as "endpoint/ID") as the key and the sandbox ID as the value.
+// noteOverlayChange reports whether a change alters the ports that a sandbox's overlay endpoints request. If so, it
+// adds an entry to the "leaves" map for each sandbox or endpoint that may have to release host ports. The entry's key
+// is the owner tag, such as "endpoint/ID", and its value is the sandbox ID.
 func noteOverlayChange(v, after *cnm.View, sandboxID string, leaves map[string]string) bool {
 	sb := v.Sandbox(sandboxID)
 	if sb == nil || slices.Equal(overlayPorts(v, sandboxID), overlayPorts(after, sandboxID)) {
@@ -66,8 +67,8 @@ func noteOverlayChange(v, after *cnm.View, sandboxID string, leaves map[string]s
 	return true
 }
 
-// checkOverlays returns an error if an overlay endpoint requests ports that could not be published. v must include the
-// whole change.
+// checkOverlays returns an error if an overlay endpoint requests ports that cannot be published. The view v must show
+// the records as they will be after the pending change.
 func checkOverlays(v *cnm.View, endpoints []*cnm.Endpoint) error {
 	for _, ep := range endpoints {
 		if err := checkOverlay(v, ep); err != nil {

@@ -19,9 +19,9 @@ type client struct {
 	// departed holds the addresses of former backends to which the sandbox may still have connections that must be
 	// ended. Feature.mu guards it.
 	departed sys.Departed
-	// sticky holds this client's own backend choices for the groups of VIPs that include a service with session
-	// affinity. It is nil until the client's earlier choices have been read from the kernel. Only Feature.describe uses
-	// it.
+	// sticky holds the backends that this sandbox uses for session affinity. It has an entry for each VIP group in
+	// which a service has session affinity. It is nil until the sandbox's existing backends have been read from the
+	// kernel. Only Feature.describe uses this field.
 	sticky map[*group]*netstate.BalancerGroup
 }
 
@@ -29,8 +29,8 @@ type client struct {
 // own nftables blocks one writer.
 const maxWriters = 32
 
-// wake queues an update of the sandboxes' VIP rules, and the deletion of their conntrack entries to the addresses in
-// departed.
+// wake queues an update of each sandbox's VIP rules. The update also deletes the sandbox's conntrack entries for the
+// given addresses of former backends.
 func (f *Feature) wake(sandboxes []string, departed sys.Departed) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -49,7 +49,7 @@ func (f *Feature) wake(sandboxes []string, departed sys.Departed) {
 // stall its own nftables.
 const clientTime = 5 * time.Second
 
-// awaitClients waits until this host's containers in a network have the VIP rules for the current records.
+// awaitClients waits until the VIP rules of this host's containers in a network are up to date, for at most clientTime.
 func (f *Feature) awaitClients(ctx context.Context, networkID string) {
 	ctx, cancel := context.WithTimeout(ctx, clientTime)
 	defer cancel()
@@ -72,8 +72,8 @@ func (f *Feature) writeVIPsLimited(ctx context.Context, sandboxID string) error 
 	return f.writeVIPs(ctx, sandboxID)
 }
 
-// writeVIPs installs and monitors the VIP rules of a sandbox's networks in its namespace, and then ends its connections
-// to backends that have gone.
+// writeVIPs installs the VIP rules of a sandbox's networks in the sandbox's namespace, and has the core keep them in
+// place. It then ends the sandbox's connections to former backends.
 func (f *Feature) writeVIPs(ctx context.Context, sandboxID string) error {
 	var sb *cnm.Sandbox
 	var departed sys.Departed
@@ -102,9 +102,9 @@ func (f *Feature) writeVIPs(ctx context.Context, sandboxID string) error {
 	return cnm.Wrap(fmt.Sprintf("container %q", sb.ContainerID), err)
 }
 
-// client returns a sandbox's load-balancing state, or nil if it needs no VIP rules and had none. It also moves the
-// state's list of former backend addresses into *departed. The caller must delete the conntrack entries for those
-// addresses.
+// client returns a sandbox's load-balancing state, or nil if the sandbox has no VIP rules to install or remove. It also
+// moves the pending addresses of former backends from that state to *departed. The caller must delete the conntrack
+// entries for those addresses.
 func (f *Feature) client(id string, sb *cnm.Sandbox, own []*cnm.Endpoint, departed *sys.Departed) *client {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -126,8 +126,8 @@ func (f *Feature) client(id string, sb *cnm.Sandbox, own []*cnm.Endpoint, depart
 	return c
 }
 
-// exceptServing removes from a list of former backend addresses each address that now belongs to a ready backend. New
-// connections to such an address must not be reset. The old connections need no reset either, because the new backend
+// exceptServing filters a list of former backends' addresses, dropping each address that a ready backend has reused.
+// New connections to a reused address must not be reset. Old connections to it need no reset, because the new backend
 // rejects them itself.
 func (f *Feature) exceptServing(own []*cnm.Endpoint, addresses []netip.Addr) []netip.Addr {
 	f.catalogMu.Lock()

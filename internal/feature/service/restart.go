@@ -18,9 +18,9 @@ func (f *Feature) Load(v *cnm.View) {
 	}
 }
 
-// rewriteInherited queues a one-time rewrite of the VIP rules that a previous daemon process may have left in a
-// network's containers, even if the network has no service or backend any more. The caller holds catalogMu, and has
-// brought the network's service index up to date.
+// rewriteInherited queues a one-time rewrite of the VIP rules in a network's containers. The previous daemon process
+// may have left rules there, so the rewrite is needed even if the network now has no services or backends. The caller
+// must hold catalogMu, and must first update the network's service index.
 func (f *Feature) rewriteInherited(networkID string) {
 	if !f.inherited[networkID] {
 		return
@@ -39,8 +39,9 @@ func (f *Feature) rewriteInherited(networkID string) {
 	f.wake(sandboxes, sys.Departed{})
 }
 
-// catalogLastView builds the service indexes from the cluster snapshot on disk, without waiting for the cluster store.
-// The store's first update then reveals which backends left while the daemon was stopped.
+// catalogLastView builds each network's index of services and backends from the on-disk cluster snapshot, without
+// waiting for the cluster store. The first update from the store then shows which backends left while the daemon was
+// stopped.
 func (f *Feature) catalogLastView() {
 	v := f.Core.View()
 	for _, n := range v.Networks() {

@@ -134,8 +134,8 @@ func (o Options) accepts(f family, saved string, want DockerAccepts) string {
 	return s.String()
 }
 
-// dropsForDocker reports whether Docker appears to have set the FORWARD policy to DROP. It assumes so if the policy is
-// DROP and FORWARD jumps to no chain of the ufw firewall, which sets the same policy.
+// dropsForDocker reports whether the FORWARD policy is DROP and Docker appears to have set it. The ufw firewall sets
+// the same policy, so the result is false if FORWARD jumps to a ufw chain.
 func dropsForDocker(saved string, forward []line) bool {
 	_, filter, _ := strings.Cut(saved, "*"+tableFilter+"\n")
 	filter, _, _ = strings.Cut(filter, "\nCOMMIT")
@@ -172,8 +172,8 @@ func (s *script) acceptServices(user []line, target string) {
 	}
 }
 
-// acceptLinks keeps ACCEPT rules for the links at the end of FORWARD, where they override only the chain's policy and
-// not any other rule.
+// acceptLinks makes our ACCEPT rules in the FORWARD chain match the given links. New rules go at the end of the chain,
+// so they override only the chain's policy, and no other rule.
 func (s *script) acceptLinks(forward []line, links []string) {
 	comment := commentPrefix + s.options.Instance + " network"
 	var missing []string

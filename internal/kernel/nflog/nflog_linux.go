@@ -59,8 +59,8 @@ func Open(group uint16) (*Reader, error) {
 	config.Uint32(configTimeout, batchTime)
 	config.Uint16(configFlags, flagSequence)
 	attributes, err := config.Encode()
-	// Turn off ENOBUFS reporting, with which the kernel would discard all packets after an overrun until the buffer is
-	// empty. Gaps in the sequence numbers reveal losses instead.
+	// Turn off ENOBUFS reporting. While it is on, an overrun makes the kernel discard all packets until the buffer is
+	// empty. Losses are detected from gaps in the sequence numbers instead.
 	if err = errors.Join(err, conn.SetReadBuffer(socketBuffer), conn.SetOption(netlink.NoENOBUFS, true)); err == nil {
 		_, err = conn.Execute(netlink.Message{
 			Header: netlink.Header{Type: messageConfig, Flags: netlink.Request | netlink.Acknowledge},

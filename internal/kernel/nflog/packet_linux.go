@@ -12,8 +12,8 @@ import (
 // Sizes of the fixed headers (RFC 791 section 3.1, RFC 8200 section 3).
 const header4, header6 = 20, 40
 
-// parse reads the addresses, protocol and ports from the start of an untrusted IP packet. It reports false if that is
-// malformed, or is a fragment other than the first.
+// parse reads the addresses, protocol and ports from the start of an untrusted IP packet into p. It reports false if
+// the packet is malformed, or is a fragment other than the first.
 func parse(packet []byte, p *netstate.LoggedPacket) bool {
 	var from, to netip.Addr
 	var protocol byte

@@ -23,9 +23,10 @@ const (
 	floatingSolicitation, floatingAdvertisement = 135, 136
 )
 
-// GuardFloating replaces the table that closes floating addresses to all but published services, in the namespace of
-// the calling thread. Without addresses it deletes the table. The returned closeSocket function may take 10 ms, so
-// callers run it in the background; it is nil if there is an error.
+// GuardFloating replaces the nftables table that protects floating addresses, in the calling thread's namespace. The
+// table restricts those addresses to serving published services. If want has no addresses, the table is deleted.
+//
+// The returned closeSocket function may take 10 ms, so callers run it in the background. It is nil on error.
 func GuardFloating(table string, want netstate.Floating) (closeSocket func() error, err error) {
 	opened, err := dial(Options{})
 	if err != nil {
@@ -58,9 +59,9 @@ func GuardsFloating(table string, want netstate.Floating) (bool, error) {
 	return found == rules, errno.Wrap("nftables: read the rules for floating addresses", ignoreAbsent(err))
 }
 
-// floatingLayout returns the table that drops traffic to floating addresses, unless it is for a published service. The
-// ingress table runs first. It marks the connections to published services, and either DNATs them or forwards them to
-// another host.
+// floatingLayout returns the nftables table that drops traffic to floating addresses, except traffic for published
+// services. This table relies on the ingress table, which runs earlier. The ingress table marks each connection to a
+// published service, and either DNATs the connection or forwards it to another host.
 func floatingLayout(table string, want netstate.Floating) layout {
 	input := base(chainFloatingInput, nftables.ChainHookInput, nftables.ChainPriorityFilter, nftables.ChainTypeFilter)
 	translations := chain{name: chainFloatingNAT}

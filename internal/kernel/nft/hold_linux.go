@@ -19,10 +19,12 @@ const (
 	knownPriority = 0xfffc << 16
 )
 
-// holding returns two tables that together drop traffic from a bridge's ports whose containers are not identified yet.
-// Two tables are needed because not every kernel can match on the bridge that a port belongs to. The table of family
-// bridge tags frames from identified ports. The table of family inet drops untagged packets from the given bridge. Both
-// tables run after the bridge-family egress table and before the inet egress table.
+// holding returns two nftables tables that together drop a bridge's traffic from containers not yet identified. The
+// first table, of family bridge, tags frames from the ports of identified containers. The second, of family inet, drops
+// untagged packets from the given bridge. One table would not do, because some kernels cannot match on the bridge that
+// a port belongs to.
+//
+// Both tables run after the egress policies' bridge-family table, and before their inet table.
 func (o Options) holding(bridge string) (frames, packets layout) {
 	priority := func(value uint32) match { return all(meta(expr.MetaKeyPRIORITY, register1), equals(native(value)...)) }
 	frames = layout{
@@ -40,8 +42,9 @@ func (o Options) holding(bridge string) (frames, packets layout) {
 	return frames, packets
 }
 
-// Hold starts or updates a hold, which drops traffic from a bridge's unknown ports. A nil want argument ends the hold.
-// When a hold starts, Hold calls the ports callback to list the bridge's existing ports, which count as known.
+// Hold installs or updates the rules that drop traffic from a bridge's unknown ports. If want is nil, Hold removes the
+// rules. When it first installs them, it calls the "ports" callback to list the bridge's existing ports, and treats
+// those ports as known.
 func (f *Filter) Hold(want *netstate.Hold, ports func() ([]string, error)) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -19,8 +19,8 @@ import (
 type needs uint8
 
 const (
-	// needLoopback is set if a bridge has route_localnet on, which lets containers reach the host's loopback addresses,
-	// and the guard (anti-spoofing) table does not already block that.
+	// needLoopback is set if containers on some bridge could reach the host's loopback addresses. That is the case if
+	// the bridge has route_localnet on and is not protected by the guard (anti-spoofing) table.
 	needLoopback needs = 1 << iota
 	needTunnels
 	needIsolation
@@ -44,8 +44,8 @@ func strict(ipv6 bool) needs {
 	return needStrict4
 }
 
-// needOf returns the conditions, such as needTunnels, that hold while the given firewall rule is installed. It ignores
-// the effect of other firewall rules.
+// needOf returns the flags, such as needTunnels, for the optional nftables rules that one firewall intent requires. It
+// ignores the effect of other intents.
 func needOf(i netstate.Intent) needs {
 	switch i.Kind {
 	case netstate.Loopback:
@@ -73,7 +73,8 @@ func needOf(i netstate.Intent) needs {
 // affectsNeeds reports whether an entry can influence which conditional rules are installed.
 func affectsNeeds(e entry) bool { return needOf(e.intent) != 0 || e.intent.Kind == netstate.Guard }
 
-// needsOf returns the conditions, such as needTunnels, that hold while all the given firewall rules are installed.
+// needsOf returns the flags, such as needTunnels, for the optional nftables rules that the given entries require
+// together.
 func needsOf(entries iter.Seq[entry]) (out needs) {
 	var loopbacks []string
 	guarded := make(map[string]bool)
@@ -112,8 +113,8 @@ func (r rule) exceptFor(n needs) rule {
 // index i. Zero means that the chain does not exist.
 type selection uint64
 
-// conditions returns the union of the conditions that decide whether the chain's rules are installed. Zero means that
-// all of its rules are always installed.
+// conditions returns all flags, such as needTunnels, that enable or disable any rule of the chain. Zero means that all
+// of the chain's rules are always installed.
 func (c chain) conditions() (out needs) {
 	for _, r := range c.rules {
 		out |= r.when | r.unless
@@ -121,7 +122,7 @@ func (c chain) conditions() (out needs) {
 	return out
 }
 
-// wanted reports whether the rule should be installed while the given conditions hold.
+// wanted reports whether the rule should be installed when the flags in n, such as needTunnels, are set.
 func (r rule) wanted(n needs) bool { return (r.when == 0 || r.when&n != 0) && r.unless&n == 0 }
 
 // selectFor returns a bit set of the chain's rules that should be installed while the given conditions hold.
@@ -134,9 +135,9 @@ func (c chain) selectFor(n needs) (out selection) {
 	return out
 }
 
-// widen takes a bit set of the chain's installed rules, and returns it with the fewest changes that the given
-// conditions demand. It adds the rules that those conditions require, and removes the rules that they forbid. It keeps
-// all other installed rules, because other conditions may require them.
+// widen updates s, the bit set of the chain's installed rules, for the flags in n, and returns the result. It adds the
+// rules that those flags require, and removes the rules that they forbid. All other installed rules stay, because flags
+// outside n may require them.
 func (c chain) widen(s selection, n needs) selection {
 	for i, r := range c.rules {
 		switch {

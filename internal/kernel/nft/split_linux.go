@@ -9,9 +9,9 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// onlyAllows reports whether a firewall rule can only let more packets through, never fewer. These are the only rules
-// that come in thousands. [Filter.commitInSteps] may spread them over several batches, but applies all other rules in
-// one atomic batch.
+// onlyAllows reports whether a firewall rule can only let more packets through, never fewer. Only such allow rules can
+// number in the thousands. [Filter.commitInSteps] may split allow rules over several batches, but applies all other
+// rules in one atomic batch.
 func onlyAllows(e entry) bool {
 	switch e.intent.Kind {
 	case netstate.Reach, netstate.Permit, netstate.PermitPorts, netstate.AllowClients, netstate.Sender, netstate.Admit, netstate.Publish, netstate.Open:
@@ -20,10 +20,12 @@ func onlyAllows(e entry) bool {
 	return false
 }
 
-// commitInSteps applies changes that are too large for one netlink datagram. In a user namespace, net.core.wmem_max
-// limits a datagram's size. It first removes the old allow rules, then changes everything else in one transaction, and
-// then adds the new allow rules. So no packet passes that both the old and the new state would drop. To keep allowed
-// traffic flowing, a policy that is not yet in force is filled first, and one that is being removed is emptied last.
+// commitInSteps applies changes that are too large for one netlink datagram. (In a user namespace, net.core.wmem_max
+// limits the datagram size.) There are three steps: remove the old allow rules, change all other rules in one
+// transaction, and add the new allow rules. This order never passes a packet that both the old and the new rules drop.
+//
+// Two exceptions keep allowed traffic flowing. The allow rules of a new policy are added before the policy takes
+// effect, and those of a deleted policy are removed last.
 //
 // After an error, some steps may have been applied. Applying the reverse changes undoes them.
 func (f *Filter) commitInSteps(gone, come []entry) error {
@@ -44,9 +46,9 @@ func (f *Filter) commitInSteps(gone, come []entry) error {
 		after[e.intent.PolicyNumber] = true
 	}
 	last, revoked := partition(revoked, func(e entry) bool { return e.intent.PolicyNumber != 0 && !after[e.intent.PolicyNumber] })
-	// Add the allow rules of new policies first, ahead of the atomic batch that puts those policies in force. Skip this
-	// step if another version may have left a policy table in the kernel (f.remnant). The first batch replaces that
-	// table, so its policies would not be enforced until the atomic batch ran.
+	// Add the allow rules of new policies before the atomic batch that puts those policies in force. Do not do so if
+	// another version of this library may have left a policy table in the kernel (f.remnant). An early batch would
+	// replace that table, leaving its policies unenforced until the atomic batch ran.
 	ahead, granted := partition(granted, func(e entry) bool { return e.intent.PolicyNumber != 0 && !before[e.intent.PolicyNumber] && !f.remnant })
 
 	remove := func(some []entry) error { return f.commitBatch(some, nil) }

@@ -37,7 +37,8 @@ type Subscription struct {
 	Groups uint32
 	// Buffer is the size of the receive buffer, in bytes. After an overrun, one read fails with ENOBUFS.
 	Buffer int
-	// Ignore is the port ID of a socket whose changes are not reported; zero for none.
+	// Ignore is the netlink port ID of another socket. Notifications caused by that socket's requests are dropped. Zero
+	// drops none.
 	Ignore uint32
 }
 
@@ -55,8 +56,9 @@ func Subscribe(s Subscription) (*Socket, error) {
 	})
 }
 
-// ignoreSender has the kernel drop the notifications that a socket causes, so that they wake no thread. The filter reads only the
-// first message, since a datagram holds the notifications of one batch.
+// ignoreSender attaches a socket filter to fd that drops the notifications caused by the netlink socket with the given
+// port ID. Those notifications then wake no thread. The filter checks only the first message of a datagram, because all
+// its messages come from one batch of requests.
 func ignoreSender(fd int, portID uint32) error {
 	program := []unix.SockFilter{
 		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: offsetSender}, // as a big-endian number

@@ -26,10 +26,10 @@ const (
 
 // Link describes a link's DNS server and routing domains.
 type Link struct {
-	// Namespace is the path of the network namespace in which the link has Index.
+	// Namespace is the path of the link's network namespace. Index is the link's interface index in that namespace.
 	Namespace string
 	Index     int
-	// Server is an IPv4 address. It gets the queries for Domains, and no others.
+	// Server is the IPv4 address of the link's DNS server. It receives only the queries for names under Domains.
 	Server  netip.Addr
 	Domains []string
 }
@@ -50,7 +50,8 @@ func Route(ctx context.Context, link Link) error {
 	return nil
 }
 
-// connect connects to the system bus until ctx is done. It returns nil if there is no bus.
+// connect opens a connection to the system bus, and returns nil if there is no bus. The connection closes when ctx is
+// done.
 func connect(ctx context.Context) (*dbus.Conn, error) {
 	conn, err := dbus.Connect(cmp.Or(os.Getenv("DBUS_SYSTEM_BUS_ADDRESS"), systemBus), dbus.WithContext(ctx))
 	if errors.Is(err, syscall.ENOENT) || errors.Is(err, syscall.ENOTDIR) || errors.Is(err, syscall.ECONNREFUSED) {
@@ -59,9 +60,9 @@ func connect(ctx context.Context) (*dbus.Conn, error) {
 	return conn, err
 }
 
-// Watch calls the callback each time systemd-resolved starts, and once if the bus goes away. It watches until the
-// returned stop function is called or ctx is done. Without a bus it watches nothing. The stop function waits for a
-// running callback, and is never nil.
+// Watch calls the "lost" callback each time systemd-resolved starts, and once if the system bus goes away. It does
+// nothing if there is no system bus. The watch ends when ctx is done or the returned stop function is called. That
+// function is never nil, and waits for a running callback to return.
 func Watch(ctx context.Context, lost func()) (stop func(), _ error) {
 	const bus = "org.freedesktop.DBus"
 	ctx, cancel := context.WithCancel(ctx)
@@ -121,7 +122,7 @@ func route(ctx context.Context, conn *dbus.Conn, link Link) error {
 	if err := resolver.CallWithContext(ctx, manager+"SetLinkDomains", 0, index, domains).Err; err != nil {
 		return err
 	}
-	// Container names are not signed, and the server has no TLS.
+	// Turn off DNSSEC and DNS over TLS for the link: container names are not signed, and our DNS server has no TLS.
 	for _, setting := range []string{"SetLinkDNSSEC", "SetLinkDNSOverTLS"} {
 		if err := resolver.CallWithContext(ctx, manager+setting, 0, index, "no").Err; err != nil {
 			return err

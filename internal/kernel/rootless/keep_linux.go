@@ -191,9 +191,9 @@ func hold() error {
 // connect starts pasta for the network namespace of a process, and waits until the namespace has a route. The returned
 // channel is closed when pasta exits.
 func connect(pid int) (command *exec.Cmd, ended chan struct{}, err error) {
-	// By default pasta lets containers reach the machine's loopback, both at the gateway's address and by port
-	// forwarding; these options turn that off. UDP ports are not forwarded either: the daemon relays them itself,
-	// because older versions of pasta scan for them only once.
+	// Stop containers from reaching the machine's loopback. By default pasta allows that, both through the gateway's
+	// address and by port forwarding. Also turn off forwarding of UDP ports, because older versions of pasta scan for
+	// them only once. The daemon relays UDP ports itself.
 	command = exec.Command("pasta", "--config-net", "--foreground", "--quiet", "--no-map-gw", "--tcp-ns", loopbackForwarding(), "--udp-ns", "none",
 		"--tcp-ports", "auto", "--udp-ports", "none", strconv.Itoa(pid))
 	ended = make(chan struct{})
@@ -217,10 +217,11 @@ func connect(pid int) (command *exec.Cmd, ended chan struct{}, err error) {
 	return nil, nil, fmt.Errorf("pasta has not connected the namespaces within %s", connectTime)
 }
 
-// loopbackForwarding returns the value for pasta's --tcp-ns option: "none", or "auto" for an old pasta such as Debian
-// 12's. Without "auto", an old pasta detects no new listeners in either direction. As a side effect, "auto" forwards
-// the machine's ports to the namespace's loopback, which only containers on the host network can reach. An old pasta
-// may report no version number, so we recognise it by its lack of the --map-host-loopback option.
+// loopbackForwarding returns the value for pasta's --tcp-ns option. It is "none", except for an old pasta such as
+// Debian 12's. An old pasta needs "auto", or it detects no new listeners in either direction. As a side effect, "auto"
+// forwards the machine's ports to the namespace's loopback, which only containers on the host network can reach.
+//
+// An old pasta may report no version number, so it is recognised by the missing --map-host-loopback option.
 func loopbackForwarding() string {
 	help, _ := exec.Command("pasta", "--help").CombinedOutput() // old versions exit with an error
 	if strings.Contains(string(help), "--tcp-ns") && !strings.Contains(string(help), "--map-host-loopback") {

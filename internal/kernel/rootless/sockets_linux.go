@@ -25,8 +25,8 @@ const (
 // Active reports whether this process is a rootless daemon.
 func Active() bool { return os.Getenv(socketsVariable) != "" }
 
-// serveSockets listens on a Unix socket, and creates sockets in this namespace for its clients until the listener is
-// closed.
+// serveSockets starts a server on a Unix socket in the given directory. For each client, the server creates a socket in
+// this process's network namespace and passes it back. Closing the result stops the server.
 func serveSockets(folder string) (io.Closer, error) {
 	path := filepath.Join(folder, socketsFile)
 	_ = os.Remove(path) // left by a keeper that was killed; Listen reports any remaining problem
@@ -95,7 +95,8 @@ func Socket(family, kind, _ int) (int, error) {
 	return -1, unix.EMFILE // the kernel drops a descriptor that does not fit
 }
 
-// announceSockets sets socketsVariable, which tells the daemon that is about to start where the keeper process listens.
+// announceSockets puts the path of the keeper process's Unix socket in the environment (socketsVariable). The daemon,
+// which starts next, reads the path from there.
 func announceSockets(folder string) error {
 	path := filepath.Join(folder, socketsFile)
 	if _, err := os.Stat(path); errors.Is(err, os.ErrNotExist) {

@@ -21,8 +21,9 @@ const (
 	inet6AddrGenMode = 8 // IFLA_INET6_ADDR_GEN_MODE
 )
 
-// addrGenModePlace is DEVCONF_ADDR_GEN_MODE, an index into IFLA_INET6_CONF. It is needed because kernels from before
-// April 2025 omit IFLA_INET6_ADDR_GEN_MODE from a dump without statistics.
+// addrGenModePlace is DEVCONF_ADDR_GEN_MODE, the index of addr_gen_mode in the IFLA_INET6_CONF array. The setting is
+// read from that array because kernels from before April 2025 omit IFLA_INET6_ADDR_GEN_MODE from link dumps that skip
+// statistics.
 const addrGenModePlace = 47
 
 // linkSettings lists the per-link sysctls to read, each with its index in the kernel's array of settings. For IPv4 the

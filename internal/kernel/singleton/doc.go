@@ -1,2 +1,3 @@
-// Package singleton runs one instance of a program that outlives the process that starts it.
+// Package singleton runs a background program, and ensures that only one instance of it is running. The program keeps
+// running after the calling process exits.
 package singleton

@@ -19,8 +19,8 @@ import (
 // tablePrefix is the name prefix of the tables that package kernel/nft creates.
 const tablePrefix = "libnetwork-"
 
-// Rules returns a text listing of all instances' nftables tables: the comments of each chain's rules and of each set's
-// elements. It runs no external command.
+// Rules returns a text listing of the nftables tables that any instance of this library has created. The listing shows
+// the comments of each chain's rules and of each set's elements. Rules runs no external command.
 func Rules(ctx context.Context, path string) (string, error) {
 	const op = "read libnetwork's tables"
 	namespace, err := netns.Open(path)

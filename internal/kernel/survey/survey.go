@@ -17,8 +17,8 @@ import (
 type Options struct {
 	// HostNamespace is the path of the network namespace to treat as the host. Empty means the process's own.
 	HostNamespace string
-	// Bus is the D-Bus address on which to look for the host's services. Empty means the system bus if the host is the
-	// process's own namespace, and no bus otherwise.
+	// Bus is the D-Bus address on which to look for the host's services. If Bus is empty, the system bus is used, but
+	// only when HostNamespace is the process's own network namespace. Otherwise no bus is used.
 	Bus string
 	// Folders are the directories whose file systems to inspect.
 	Folders []string
@@ -50,7 +50,7 @@ type Report struct {
 	Sysctls map[string]string
 	// Chains are the firewall's base chains, including other programs'.
 	Chains []Chain
-	// Hints name programs whose chains were found, such as "ufw" and "docker".
+	// Hints lists the programs, such as "ufw" and "docker", that were recognised by their firewall chains.
 	Hints []string
 	// UserRules counts the rules in DOCKER-USER, except ours and those that have no effect.
 	UserRules int
@@ -247,6 +247,6 @@ type BridgedLink struct {
 	MAC netstate.MAC
 	// Addresses are the container's addresses in the bridge's subnets.
 	Addresses []netip.Addr
-	// Default is set if a default route uses the interface.
+	// Default is true if one of the container's default routes goes through this interface.
 	Default bool
 }

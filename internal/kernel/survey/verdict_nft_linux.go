@@ -26,8 +26,8 @@ type tableReader struct {
 	links []Link
 }
 
-// complete copies the rules and the policy of the base chain c into the "out" parameter. For a chain in one of our own
-// tables, it reads no rules.
+// complete fills in *out with the rules and the default policy of the base chain c. It skips reading the rules if the
+// chain is in one of this library's own tables.
 func (t *tableReader) complete(out *Chain, c *nftables.Chain, rules []nftrules.Rule) {
 	if !strings.HasPrefix(out.Table, "libnetwork-") {
 		t.read(c.Name, rules)
@@ -57,7 +57,8 @@ func (t *tableReader) decode(e nftrules.Expression, to expr.Any) bool {
 	return expr.Unmarshal(byte(t.table.Family), e.Data, to) == nil
 }
 
-// translate converts an nftables rule into one rule or, if it has a verdict map, into one rule per map element.
+// translate converts an nftables rule to the form that this package evaluates. The result is a single rule, unless the
+// input has a verdict map; then there is one rule per map element.
 func (t *tableReader) translate(in nftrules.Rule) []rule {
 	r := rule{handle: in.Handle}
 	var loaded register
@@ -191,8 +192,8 @@ func (p Packet) header(want *expr.Payload) []byte {
 	return nil
 }
 
-// mask evaluates the nftables bitwise expression e. It returns a register that holds the value of the "loaded" register
-// after masking, or nil if that value is unknown.
+// mask evaluates the nftables bitwise expression e, with the "loaded" parameter as its input register. It returns the
+// output register, or nil if the input value is unknown.
 func (t *tableReader) mask(previous, e nftrules.Expression, loaded register) register {
 	bits, meta := new(expr.Bitwise), new(expr.Meta)
 	if !t.decode(e, bits) {
@@ -292,7 +293,8 @@ func (t *tableReader) lookup(l *expr.Lookup, loaded register) func(Packet) match
 // size.
 const longestMap = 1024
 
-// verdictMap returns a copy of the rule for each element of the map.
+// verdictMap expands a rule that looks up an nftables verdict map. It returns one copy of r for each map element, with
+// that element's key as an added condition and with that element's verdict.
 func (t *tableReader) verdictMap(r rule, l *expr.Lookup, loaded register) (out []rule) {
 	elements, intervals, ok := t.elements(l.SetName)
 	if !ok || len(elements) > longestMap {

@@ -37,9 +37,9 @@ type Container interface {
 	// address on the link, so that neighbours learn it (RFC 5227 section 3,
 	// RFC 4861 section 7.2.6).
 	Announce(ctx context.Context, namespace, link string, addresses []netip.Addr) error
-	// AnnounceOnBridge sends a gratuitous ARP or neighbour advertisement for each IP-to-MAC pair in macs to all
-	// containers on a host bridge. It also deletes the host's own neighbour entries for the addresses, unless they are
-	// permanent.
+	// AnnounceOnBridge tells all containers on a host bridge about the given IP-to-MAC mappings. It sends a gratuitous
+	// ARP or a neighbour advertisement for each mapping. It also deletes the host's own neighbour entries for those IP
+	// addresses, except permanent entries.
 	AnnounceOnBridge(ctx context.Context, bridge string, macs map[netip.Addr]netstate.MAC) error
 	// Statistics returns the counters of the named links; missing ones are left out.
 	Statistics(ctx context.Context, namespace string, links []string) (map[string]Statistics, error)
@@ -60,9 +60,9 @@ type Container interface {
 	// by another process. It returns Invalid if the sockets belong to another namespace, or cannot be used with the
 	// current firewall backend.
 	Resume(ctx context.Context, namespace string, address netip.AddrPort, packets net.PacketConn, streams net.Listener) error
-	// ListenAhead opens the UDP and TCP sockets of a DNS server that intercepts queries meant for the container
-	// engine's own DNS server. It installs no firewall rule. To intercept the queries, the caller must apply a
-	// [netstate.Redirect] whose Mode is set.
+	// ListenAhead opens UDP and TCP sockets for our DNS server in a namespace where the container engine already runs
+	// its own DNS server. It installs no firewall rule. To divert queries from the engine's server to these sockets,
+	// the caller must apply a [netstate.Redirect] with a non-zero Mode.
 	ListenAhead(ctx context.Context, namespace string, address netip.Addr) (net.PacketConn, net.Listener, error)
 	// DialBehind connects from the namespace as Dial does, but bypasses a DNS redirect in mode RedirectAhead, and so
 	// reaches the container engine's own DNS server.
@@ -84,12 +84,13 @@ type Container interface {
 	// Dial connects to an IP address and port from the namespace; network is "tcp" or
 	// "udp".
 	Dial(ctx context.Context, namespace, network, address string) (net.Conn, error)
-	// Detains reports whether the namespace keeps UDP packets for a destination from leaving through our links, as a
-	// VPN inside the container would. It reports true if the namespace's firewall drops the packets, if a route rejects
-	// them, or if their route uses a link that is not ours. It reports false if there is no route.
+	// Detains reports whether the namespace stops UDP packets to a destination from leaving through our links, as a VPN
+	// inside the container would. The packets count as stopped if the namespace's firewall drops them, a route rejects
+	// them, or they are routed over a link that is not ours. They do not count as stopped if there is no route. To find
+	// out, Detains may send an empty datagram with a TTL of 1.
 	//
-	// A destination without an address stands for the internet. In that case, a route through another container
-	// network's link is treated like a route through one of ours. Detains may send an empty datagram with a TTL of 1.
+	// A destination with a zero address means the internet. For that destination, the links of other container networks
+	// count as ours.
 	Detains(ctx context.Context, namespace string, to netip.AddrPort) (bool, error)
 	// HasIPv6 reports whether IPv6 works in the namespace: whether its loopback, once
 	// up, has the address ::1.

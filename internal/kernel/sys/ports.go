@@ -39,18 +39,18 @@ type Ports interface {
 	Probes(ctx context.Context, link string) (ProbeSocket, error)
 	// Segments gives access to the host's Ethernet segments. It is used for floating (failover) addresses.
 	Segments
-	// ClientSockets opens DHCP client sockets. It returns Unavailable if the link is down.
+	// ClientSockets opens DHCP client sockets. Opening a socket on a link that is down fails with Unavailable.
 	cnm.ClientSockets
 }
 
 // ProbeSocket sends liveness probes through a tunnel. If the remote end of the tunnel has netstate.ProbeAddress, the
-// remote kernel answers the probes, even while no daemon runs there. It is not safe for concurrent use.
+// remote kernel answers the probes, even while no daemon runs there. A ProbeSocket is not safe for concurrent use.
 type ProbeSocket interface {
 	// Send sends a probe to the host with the given tunnel MAC address. The synced flag tells that host's daemon that
 	// this daemon can reach the cluster store. An error means that the link is gone or down.
 	Send(to netstate.MAC, synced bool) error
-	// Receive returns, without waiting, the MAC addresses of the hosts that have answered a probe, and of the hosts
-	// that have probed us with the synced flag set.
+	// Receive returns two lists of hosts' MAC addresses, without blocking. The first list has the hosts that answered
+	// our probes. The second has the hosts whose own probes said that they can reach the cluster store.
 	Receive() (answered, synced []netstate.MAC)
 	Close() error
 }

@@ -15,8 +15,8 @@ import (
 	"github.com/docker/libnetwork/internal/runtimes/hook"
 )
 
-// Send the library's log output to the engine's log, and register the setkey hook: the engine re-executes itself to
-// report a container's namespace.
+// init sends this library's log output to Docker Engine's log. It also registers the setkey hook, which runs when
+// Docker Engine re-executes itself to report a container's network namespace.
 func init() {
 	slog.SetDefault(slog.New(dockertypes.LogHandler()))
 	dockertypes.OnStart(hook.SetKeyName, func() {

@@ -8,8 +8,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Engine returns the engine behind a libnetwork.NetworkController. If the controller is the caller's own wrapper type,
-// which hides the engine, Engine gets it from the libnetwork.Inspector instead.
+// Engine returns the *engine.Engine inside a libnetwork.NetworkController. A caller's own wrapper around a controller
+// hides that value. In that case it is taken from the inspector argument, a libnetwork.Inspector.
 func Engine(controller, inspector any) (*engine.Engine, error) {
 	for _, candidate := range []any{controller, inspector} {
 		if c, ok := candidate.(interface{ Inside() engine.Inside }); ok {

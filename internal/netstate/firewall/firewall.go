@@ -62,8 +62,8 @@ type Network struct {
 	Trusted []string
 	// Loopback lets the host reach published ports by its IPv4 loopback addresses.
 	Loopback bool
-	// Guarded stops containers from spoofing the host's addresses, and routes replies from published ports through the
-	// uplink that the request arrived on.
+	// Guarded enables two features. Containers cannot spoof the host's addresses. And a reply from a published port
+	// leaves through the uplink on which its request arrived.
 	Guarded bool
 }
 
@@ -98,9 +98,9 @@ func (n Network) Intents() []netstate.Intent {
 	return out
 }
 
-// IsolatesByRule reports whether containers must be isolated from each other by a firewall rule on each bridge port
-// (netstate.Isolate). The rule is used instead of the kernel's port isolation, which would block hairpin NAT. If the
-// result is true, the inbound policy must drop the packets that containers route to each other.
+// IsolatesByRule reports whether the network isolates its containers from each other with a firewall rule on each
+// bridge port (netstate.Isolate). The alternative, the kernel's port isolation, would block hairpin NAT. If the result
+// is true, the network's inbound policy must also drop routed packets between its containers.
 func (n Network) IsolatesByRule() bool {
 	return n.Hairpin && !n.InterContainer && n.Guarded && n.IPv4.onlyPublished() && n.IPv6.onlyPublished()
 }

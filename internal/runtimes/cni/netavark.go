@@ -125,8 +125,8 @@ func decodeContainer(text []byte) (in netavarkContainer, _ error) {
 	return in, nil
 }
 
-// teardown detaches a container from a network. It needs only the container, its interface and the daemon, so it works
-// even if the network was deleted or changed.
+// teardown detaches a container from a network. It identifies the attachment by container ID and interface name alone,
+// so it works even if the network was deleted or changed.
 func teardown(ctx context.Context, text []byte) error {
 	in, err := decodeContainer(text)
 	if err != nil {

@@ -40,7 +40,8 @@ type key struct{ container, ifname string }
 const (
 	labelContainer = cnm.LabelCNIContainer
 	labelInterface = "cni.interface"
-	// labelNetwork is the key of the label that holds the CNI configuration that a network was created with.
+	// labelNetwork is the key of a network label. The label's value is the CNI configuration used to create the
+	// network.
 	labelNetwork = "cni.network"
 )
 

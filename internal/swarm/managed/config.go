@@ -13,8 +13,8 @@ import (
 
 // Config describes a managed cluster, as reported by the external program that joined this host to it.
 type Config struct {
-	// Plugin is the plugin name of the external program that joined this host to the cluster. The plugin looks up the
-	// cluster's networks and gets their addresses from the manager.
+	// Plugin is the name of a plugin provided by the external program that joined this host to the cluster. The plugin
+	// looks up the cluster's networks, and gets their addresses from the cluster manager.
 	Plugin string
 	// Address is this host's address in the cluster.
 	Address netip.Addr

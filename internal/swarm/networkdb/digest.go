@@ -15,8 +15,9 @@ import (
 const (
 	maxSummaries   = 1 << 16
 	maxRepairBytes = 1 << 20
-	// exchangePause is the minimum time between two exchanges of the full member list that a checksum mismatch
-	// triggers. The limit is needed because the nodes' member lists differ for a few seconds whenever a node fails.
+	// exchangePause rate-limits the exchanges of the full member list that follow a checksum mismatch: it is the
+	// minimum time between two of them. The limit is needed because member lists differ for a few seconds whenever a
+	// node fails.
 	exchangePause = 2 * time.Second
 	// offerPackets is the maximum number of Offer packets that start an exchange. Each holds the checksums of at least
 	// 15 networks.
@@ -162,8 +163,8 @@ func (s *state) repairs(peer *node, events [][]byte) []sending {
 			break
 		}
 	}
-	// Attach a digest that holds only this node's name. It tells the receiver that the events are repairs: entries that
-	// a digest exchange found the receiver to be missing.
+	// Mark the message as a repair, by attaching a digest that holds only this node's name. A repair carries entries
+	// that the receiver lacked in a digest exchange.
 	mark := &message.Digest{Node: s.self}
 	if len(events) > 0 && size > roundPackets*s.config.packet() {
 		return []sending{{to: peer.member, data: message.Compound{Messages: events, Digest: mark}.Encode(), reliable: true}}

@@ -60,10 +60,10 @@ func (s *state) tableEvent(e message.TableEvent, from source, now time.Time) {
 	}
 }
 
-// fits reports whether the database stays within MaxBytes if an old entry is replaced with a new version.
+// fits reports whether the database would stay within MaxBytes if the old entry were replaced by the new version.
 //
-// Deleting an existing entry always fits. To ensure this, fits may modify the new version: a tombstone that is larger
-// than the old entry is given the old entry's value.
+// Deleting an existing entry is always allowed. If the tombstone is larger than the old entry, fits shrinks the
+// tombstone by giving it the old entry's value.
 func (s *state) fits(version, old *entry) bool {
 	growth := version.size()
 	if old != nil {
@@ -104,8 +104,8 @@ func (s *state) versionOf(id entryID, e message.TableEvent, old *entry, from sou
 		return newEntry(id, e.Node, e.Time, bytes.Clone(e.Value))
 	}
 	if old == nil && from != byGossip && e.Residual <= 0 {
-		// Ignore a resent deletion of an unknown entry if the sender does not give the tombstone's remaining lifetime.
-		// Each such message would create the tombstone anew, so that it would never expire.
+		// Ignore a resent deletion of an unknown entry if the sender omits the tombstone's remaining lifetime.
+		// Otherwise each resend would recreate the tombstone, and the tombstone would never expire.
 		return nil
 	}
 	remember := s.config.TombstoneTime

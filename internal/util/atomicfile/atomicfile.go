@@ -36,9 +36,9 @@ import (
 // ErrTooLarge is wrapped by the error for a file that exceeds the size limit.
 var ErrTooLarge = errors.New("is too large")
 
-// Write replaces a file's contents with line-based text in which blank lines do not matter. A new file gets exactly the
-// given mode, regardless of the umask, and an existing one keeps its own. Missing directories are created with mode
-// 0755.
+// Write replaces a file's contents. The file's format must ignore blank lines, because Write may briefly pad the
+// contents with newlines. A new file gets exactly the given mode, regardless of the umask; an existing file keeps its
+// mode. Missing directories are created with mode 0755.
 //
 // The error is Forbidden for missing permission or a read-only file system, Exhausted for lack of space, Invalid if the
 // path cannot be a file, Unavailable while a process has a lease on the file, and otherwise Internal.
@@ -194,8 +194,8 @@ func readAll(file *os.File, limit int) ([]byte, error) {
 	return content.Bytes(), nil
 }
 
-// mostCovered limits how many bytes of a file's old contents are overwritten with newlines before it is truncated. The
-// limit is needed because a container can turn its file into a sparse file of any length.
+// mostCovered is the maximum number of bytes of a file's old contents that a rewrite overwrites with newlines before
+// truncating the file. A limit is needed because a container can turn its file into a sparse file of any length.
 const mostCovered = 1 << 20
 
 func overwrite(file *os.File, content []byte, size int64) error {

@@ -96,9 +96,9 @@ func (l *Log[E]) start(after uint64) uint64 {
 	return after + 1
 }
 
-// from returns the stored entries whose sequence number is at least the given number. It also returns the sequence
-// number of the first returned entry. If there are no such entries, the caller can wait on the returned channel for a
-// new entry. In that case the channel is nil if the log is closed.
+// from returns the stored entries from the given sequence number onwards, and the sequence number of the first one
+// returned. It also returns a channel on which to wait for a new entry. The channel is nil if the log is closed and
+// there are no entries to return.
 func (l *Log[E]) from(number uint64) (batch []E, first uint64, grown <-chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -21,8 +21,8 @@ import (
 const tunnelTimeout = 15 * time.Second
 
 // checkRolesEnforced returns an error unless all voting etcd members enforce the restrictions of the worker role.
-// Non-voting members (learners) are not checked, because they serve no writes. Also, once the cluster has a worker, the
-// leader removes learners that run an older release.
+// Non-voting members (learners) need no check, for two reasons. They serve no writes, and the leader removes learners
+// of an older release once the cluster has a worker.
 func (c *clusterClient) checkRolesEnforced(ctx context.Context) error {
 	host, access := c.current.Credentials()
 	if host == nil {

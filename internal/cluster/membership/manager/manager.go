@@ -56,8 +56,8 @@ type Options struct {
 	ServiceMask uint32
 	Log         *slog.Logger
 
-	// HostName defaults to this machine's host name. Network defaults to the machine's TCP stack. Etcd defaults to
-	// running the dnet-store program.
+	// HostName is this host's name in the cluster; the default is the machine's host name. If Network is nil, the
+	// machine's TCP stack is used. If Etcd is nil, etcd runs as the dnet-store program.
 	HostName string
 	Network  membership.Network
 	Etcd     Etcd
@@ -78,7 +78,7 @@ type Manager struct {
 	joining bool
 
 	mu sync.Mutex // guards what follows, and is held while the current membership is replaced
-	// server is nil on a host without the CA key.
+	// server admits new hosts to the cluster. It is nil if this host does not have the CA key.
 	server *membership.JoinServer
 	// member is nil on a host that is not an etcd member.
 	member *localMember

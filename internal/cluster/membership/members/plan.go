@@ -38,9 +38,9 @@ type change struct {
 	promote []uint64
 }
 
-// Settled reports whether the etcd member list needs no change by Lead. That is the case if the list has the target
-// size, and all its members vote and run on administrator hosts. The administrators parameter lists the addresses of
-// those hosts.
+// Settled reports whether the etcd member list is complete, leaving [Client.Lead] nothing to change. The list must have
+// the target size, and every member must vote and run on an administrator host. The administrators parameter lists the
+// addresses of the administrator hosts.
 func Settled(members []Member, administrators []netip.Addr) bool {
 	want := 1
 	if len(administrators) >= Enough {

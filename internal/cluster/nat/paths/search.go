@@ -31,8 +31,8 @@ const (
 type peer struct {
 	cluster.Host
 	secret secret
-	// steered is true if this host chooses the peer's WireGuard endpoint. Other peers are pinged only during this
-	// host's connectivity test.
+	// steered is true if this host chooses the peer's WireGuard endpoint. If it is false, the peer is pinged only while
+	// this host runs a connectivity test.
 	steered bool
 	pairs   map[ports]*pair
 }
@@ -47,7 +47,7 @@ type search struct {
 	run uint64
 	// now is the current tick.
 	now int64
-	// socket is nil while no host needs pings.
+	// socket is the raw UDP socket for sending and receiving pings. It is nil while no host needs pings.
 	socket *rawudp.Conn
 
 	self    cluster.Host
@@ -61,8 +61,8 @@ type search struct {
 	tested int64
 }
 
-// Run pings the candidate endpoints of the hosts in table, answers their pings, and points WireGuard at the best path
-// to each, until ctx is done.
+// Run performs NAT traversal until ctx is done. It pings the candidate endpoints of the hosts in the table, answers
+// those hosts' pings, and points WireGuard at the best path to each host.
 func (f *Finder) Run(ctx context.Context, self *local.Host, table *store.Table, host kernel.Host) {
 	s := &search{Finder: f, local: self, table: table, kernel: host, run: rand.Uint64(), now: 1, peers: make(map[relay.HostID]*peer)} //nolint:gosec // pings are authenticated
 	defer func() { _ = s.listen(false) }()
@@ -269,7 +269,8 @@ func (s *search) send(to *peer, at netip.AddrPort, p ping) {
 	}
 }
 
-// receive answers a ping request or records a reply. It reports whether a pair's current path has changed.
+// receive answers a peer's ping, or records a peer's reply to one of ours. It reports whether the selected path to that
+// peer has changed.
 func (s *search) receive(d rawudp.Datagram) (changed bool) {
 	m, ok := parse(d.Payload)
 	p := s.peers[m.From]
@@ -282,8 +283,8 @@ func (s *search) receive(d rawudp.Datagram) (changed bool) {
 		if pair == nil || !p.steered {
 			return false
 		}
-		// The request has opened a NAT mapping for the return path. Ping the request's source endpoint, because the request
-		// may have been replayed and only a reply proves that the peer is there.
+		// The peer's ping has opened a NAT mapping for the return path. Send a ping back to its source endpoint. The
+		// peer's ping may have been replayed, so only a reply to ours proves that the peer is there.
 		if c := pair.learn(s.now, d.From, s.links.rank(d.From.Addr())); c != nil && !c.within(s.now, suspectTicks) && c.pinged != s.now {
 			c.pinged, c.misses = s.now, 1
 			s.send(p, c.at, ping{Port: d.Port, Run: s.run, Tick: s.now, Target: pack(c.at)})
@@ -301,7 +302,8 @@ func (s *search) receive(d rawudp.Datagram) (changed bool) {
 	return pair.choose(s.now)
 }
 
-// steer sets WireGuard's peer endpoints to the current paths, and then calls publish.
+// steer points each WireGuard peer's endpoint at the path that is currently selected for that peer. It then updates
+// this host's published NAT traversal data.
 func (s *search) steer(ctx context.Context) {
 	defer s.publish()
 	type link struct {

@@ -27,7 +27,8 @@ type Recording struct {
 type Selection struct {
 	// Container selects a container by its name, its ID, or an ID prefix of at least 12 digits.
 	Container string
-	// Labels selects containers that have these labels in one of their networks.
+	// Labels selects the containers that have all these labels. A container's labels can differ between its networks; a
+	// match in one network is enough.
 	Labels map[string]string
 	// Shared restricts the selection to containers that are on a multi-host network. It is set for requests from other
 	// hosts.

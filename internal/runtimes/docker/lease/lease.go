@@ -1,5 +1,6 @@
-// Package lease is a persistent IPAM driver. It stores each allocation before it answers, and reloads them all after a
-// restart. It serves callers that keep no records for it, such as Docker on the other side of a plugin socket.
+// Package lease is a persistent IPAM driver. It stores each allocation before it answers, and reloads all allocations
+// after a restart. It is meant for callers that do not repeat their allocations when the driver restarts, such as
+// Docker calling an IPAM plugin.
 //
 // Package ipams/builtin chooses the pools and addresses.
 package lease
@@ -49,8 +50,8 @@ type Book struct {
 	// networks maps Docker's network IDs to the daemon's networks that they stand for.
 	networks map[string]Network
 	// These two maps hold the allocations whose reply may not have reached the caller. Each maps an allocation's store
-	// key to the time at which it was made. The open map has this process's allocations, until PoolAnswered or
-	// AddressAnswered removes them. The replayable map has the allocations loaded from before a restart.
+	// key to its allocation time. Book.open has the allocations of this process, until PoolAnswered or AddressAnswered
+	// confirms them. Book.replayable has the allocations from before a restart.
 	open, replayable map[string]time.Time
 }
 
@@ -58,7 +59,7 @@ type Book struct {
 type Pool struct {
 	ID     string
 	Prefix netip.Prefix
-	// SubPool is where automatic addresses come from; zero means anywhere.
+	// SubPool is the part of the pool from which addresses are allocated automatically. Zero means the whole pool.
 	SubPool netip.Prefix
 	// Serial is set if addresses are allocated in sequence, so that recently used ones are avoided.
 	Serial  bool
@@ -230,8 +231,9 @@ func (b *Book) ReleasePool(ctx context.Context, poolID string) error {
 	return b.manager.ReleasePool(context.WithoutCancel(ctx), poolID)
 }
 
-// RequestAddress implements cnm.IPAM. It allocates an address and saves it in the store. A request for a specific
-// address that is repeated after a restart gets the same reply, within ReplayTime.
+// RequestAddress implements cnm.IPAM. It allocates an address and saves the allocation in the store. After a restart, a
+// caller may retry an unanswered request for a specific address. The retry succeeds if it comes within ReplayTime of
+// the allocation.
 func (b *Book) RequestAddress(ctx context.Context, r cnm.AddressRequest) (cnm.Address, error) {
 	release, err := b.acquire(ctx)
 	if err != nil {
@@ -316,14 +318,15 @@ func (b *Book) commit(ctx context.Context, chosen bool, key string, allocated ti
 	return err
 }
 
-// PoolAnswered records that the caller has received the reply for a pool, so that an identical request is no longer
-// treated as a retry. It does nothing for an automatic pool.
+// PoolAnswered records that the caller has received the reply to its request for a pool. An identical request is then
+// no longer treated as a retry. PoolAnswered does nothing if the driver, rather than the caller, chose the pool.
 func (b *Book) PoolAnswered(ctx context.Context, poolID string) error {
 	return b.answered(ctx, keyPool(poolID))
 }
 
-// AddressAnswered records that the caller has received the reply for an address, so that an identical request is no
-// longer treated as a retry. It does nothing for an automatic address.
+// AddressAnswered records that the caller has received the reply to its request for an address. An identical request is
+// then no longer treated as a retry. AddressAnswered does nothing if the driver, rather than the caller, chose the
+// address.
 func (b *Book) AddressAnswered(ctx context.Context, poolID string, address netip.Addr) error {
 	return b.answered(ctx, keyAddress(poolID, address))
 }

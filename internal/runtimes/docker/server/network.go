@@ -47,7 +47,8 @@ func (s *Server) discover(context.Context, *protocol.DiscoveryNotification) (*pr
 	return &protocol.Empty{}, nil
 }
 
-// network returns a network that Docker has created or joined. It returns Forbidden for any other.
+// network returns the network that has the given Docker network ID. Docker must have created or joined the network
+// through this plugin; otherwise the error is Forbidden.
 func (s *Server) network(ctx context.Context, id string) (*engine.Network, error) {
 	joined, err := s.joined(ctx)
 	if err != nil {
