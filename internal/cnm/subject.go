@@ -17,7 +17,7 @@ type ErrNoSuchNetwork string
 // Error implements error.
 func (nsn ErrNoSuchNetwork) Error() string { return fmt.Sprintf("network %q: not found", string(nsn)) }
 
-// NotFound marks the error as one of types.NotFoundError.
+// NotFound marks the error as a types.NotFoundError.
 func (nsn ErrNoSuchNetwork) NotFound() {}
 
 // Is makes errors.Is(err, NotFound) true.
@@ -32,7 +32,7 @@ func (dsni ErrDataStoreNotInitialized) Error() string {
 	return fmt.Sprintf("networks of %s scope need a cluster or a shared store: run \"dnet cluster init\", or configure a store, such as etcd, for the global scope", string(dsni))
 }
 
-// NotImplemented marks the error as one of types.NotImplementedError.
+// NotImplemented marks the error as a types.NotImplementedError.
 func (dsni ErrDataStoreNotInitialized) NotImplemented() {}
 
 // Is makes errors.Is(err, Unsupported) true.
@@ -47,7 +47,7 @@ func (mr ManagerRedirectError) Error() string {
 	return fmt.Sprintf("network %q: cluster networks are created by the cluster's manager; create it there", string(mr))
 }
 
-// Maskable marks the error as one of types.MaskableError.
+// Maskable marks the error as a types.MaskableError.
 func (mr ManagerRedirectError) Maskable() {}
 
 // Is makes errors.Is(err, Forbidden) true.
@@ -61,7 +61,7 @@ func (nse ErrNoSuchEndpoint) Error() string {
 	return fmt.Sprintf("endpoint %q: not found", string(nse))
 }
 
-// NotFound marks the error as one of types.NotFoundError.
+// NotFound marks the error as a types.NotFoundError.
 func (nse ErrNoSuchEndpoint) NotFound() {}
 
 // Is makes errors.Is(err, NotFound) true.
@@ -75,7 +75,7 @@ func (ind ErrInvalidNetworkDriver) Error() string {
 	return fmt.Sprintf("network type %q: not a name; name a driver such as \"bridge\"", string(ind))
 }
 
-// BadRequest marks the error as one of types.BadRequestError.
+// BadRequest marks the error as a types.BadRequestError.
 func (ind ErrInvalidNetworkDriver) BadRequest() {}
 
 // Is makes errors.Is(err, Invalid) true.
@@ -87,7 +87,7 @@ type ErrNoContainer struct{}
 // Error implements error.
 func (nc ErrNoContainer) Error() string { return "endpoint: in no sandbox" }
 
-// Maskable marks the error as one of types.MaskableError.
+// Maskable marks the error as a types.MaskableError.
 func (nc ErrNoContainer) Maskable() {}
 
 // Is makes errors.Is(err, NotFound) true.
@@ -101,7 +101,7 @@ func (ii ErrInvalidID) Error() string {
 	return fmt.Sprintf("id %q: must not be empty or longer than 255 characters, and may hold letters, digits, '.', '_' and '-' only", string(ii))
 }
 
-// BadRequest marks the error as one of types.BadRequestError.
+// BadRequest marks the error as a types.BadRequestError.
 func (ii ErrInvalidID) BadRequest() {}
 
 // Is makes errors.Is(err, Invalid) true.
@@ -115,7 +115,7 @@ func (in ErrInvalidName) Error() string {
 	return fmt.Sprintf("name %q: must not be empty or blank, or hold control characters", string(in))
 }
 
-// BadRequest marks the error as one of types.BadRequestError.
+// BadRequest marks the error as a types.BadRequestError.
 func (in ErrInvalidName) BadRequest() {}
 
 // Is makes errors.Is(err, Invalid) true.
@@ -129,7 +129,7 @@ func (id InvalidContainerIDError) Error() string {
 	return fmt.Sprintf("container id %q: must not be empty or blank", string(id))
 }
 
-// BadRequest marks the error as one of types.BadRequestError.
+// BadRequest marks the error as a types.BadRequestError.
 func (id InvalidContainerIDError) BadRequest() {}
 
 // Is makes errors.Is(err, Invalid) true.
@@ -143,7 +143,7 @@ func (nt NetworkTypeError) Error() string {
 	return fmt.Sprintf("network type %q: no such driver", string(nt))
 }
 
-// NotFound marks the error as one of types.NotFoundError.
+// NotFound marks the error as a types.NotFoundError.
 func (nt NetworkTypeError) NotFound() {}
 
 // Is makes errors.Is(err, NotFound) true.
@@ -157,7 +157,7 @@ func (nnr NetworkNameError) Error() string {
 	return fmt.Sprintf("network %q: the name is in use; choose another or delete that network", string(nnr))
 }
 
-// Forbidden marks the error as one of types.ForbiddenError.
+// Forbidden marks the error as a types.ForbiddenError.
 func (nnr NetworkNameError) Forbidden() {}
 
 // Is makes errors.Is true for both Exists and Forbidden.
@@ -173,7 +173,7 @@ func (une *UnknownNetworkError) Error() string {
 	return fmt.Sprintf("network %q (%s): does not exist any more", une.Name, une.ID)
 }
 
-// NotFound marks the error as one of types.NotFoundError.
+// NotFound marks the error as a types.NotFoundError.
 func (une *UnknownNetworkError) NotFound() {}
 
 // Is makes errors.Is(err, NotFound) true.
@@ -188,7 +188,7 @@ func (uee *UnknownEndpointError) Error() string {
 	return fmt.Sprintf("endpoint %q (%s): does not exist any more", uee.Name, uee.ID)
 }
 
-// NotFound marks the error as one of types.NotFoundError.
+// NotFound marks the error as a types.NotFoundError.
 func (uee *UnknownEndpointError) NotFound() {}
 
 // Is makes errors.Is(err, NotFound) true.
@@ -205,7 +205,7 @@ func (aee *ActiveEndpointsError) Error() string {
 	return fmt.Sprintf("delete network %q: has active endpoints %q; delete them first", aee.Name, aee.Endpoints)
 }
 
-// Forbidden marks the error as one of types.ForbiddenError.
+// Forbidden marks the error as a types.ForbiddenError.
 func (aee *ActiveEndpointsError) Forbidden() {}
 
 // Is makes errors.Is(err, Forbidden) true.
@@ -219,7 +219,7 @@ func (ace *ActiveContainerError) Error() string {
 	return fmt.Sprintf("delete endpoint %q: is in the sandbox of container %q; leave it first, or delete it with --force", ace.Name, ace.ContainerID)
 }
 
-// Forbidden marks the error as one of types.ForbiddenError.
+// Forbidden marks the error as a types.ForbiddenError.
 func (ace *ActiveContainerError) Forbidden() {}
 
 // Is makes errors.Is(err, Forbidden) true.
