@@ -15,8 +15,9 @@ import (
 // This host is on no segment, so only the other host in the view can take an address.
 func TestAddressNeedsAHostOnItsSegment(t *testing.T) {
 	log := slog.New(slog.DiscardHandler)
-	records := core.New(nil, nil, log)
-	f := New(Options{Core: records, Segments: kerneltest.NewFake().Ports(), Log: log})
+	host := kerneltest.NewFake()
+	records := core.New(host, nil, log)
+	f := New(Options{Core: records, Segments: host.Ports(), Log: log})
 	other := cnm.Node{ID: "2", Name: "other-host", Address: netip.MustParseAddr("192.0.2.2"), Segments: []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")}}
 	records.Learn(&cnm.Change{
 		Networks: []cnm.Pair[cnm.Network]{{Is: &cnm.Network{ID: "cluster", Name: "cluster", Scope: cnm.Global}}, {Is: &cnm.Network{ID: "local", Name: "local"}}},
