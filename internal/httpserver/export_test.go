@@ -7,7 +7,7 @@ import (
 	"github.com/docker/libnetwork/engine"
 )
 
-// SetWriteTime shortens how long a client may take for a piece of an answer.
+// SetWriteTime sets how long a client may take for a piece of an answer.
 func (s *Server) SetWriteTime(limit time.Duration) { s.writeTime = limit }
 
 // SetRepair puts another repair in the place of the engine's.

@@ -211,6 +211,7 @@ func dialDeaf(t *testing.T, client *http.Client, number int) {
 // are full, slow neither operations nor those who read; and Close ends the streams of both.
 func TestDeafClientsSlowNobody(t *testing.T) {
 	d := newDaemon(t)
+	d.handler.SetWriteTime(24 * time.Hour) // the write timeout must not end the blocked streams, however slow the machine is
 	client := d.serve(t)
 	const networks, deaf = 25, 20
 	timed := func(prefix string, reader *follower) time.Duration {
