@@ -308,7 +308,7 @@ func TestExternalKeyOfABareNamespace(t *testing.T) {
 	external(t, c, n, "mine")
 	process := exec.Command("sleep", "60")
 	process.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Pdeathsig: syscall.SIGKILL}
-	fixture.OK(t, process.Start())
+	fixture.OK(t, kerneltest.StartChild(process))
 	defer func() { _, _ = process.Process.Kill(), process.Wait() }()
 	namespace := fmt.Sprintf("/proc/%d/ns/net", process.Process.Pid)
 	fixture.OK(t, libnetwork.ExternalKey{ControllerID: c.ID(), ContainerID: "mine", Key: namespace, ExecRoot: s.Run}.Set(t.Context()))

@@ -192,7 +192,7 @@ func BenchmarkGoalNoFalseRemoval(b *testing.B) {
 		for range *spinners {
 			spinner := exec.CommandContext(ctx, "sh", "-c", "while :; do :; done")
 			spinner.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-			if err := spinner.Start(); err != nil {
+			if err := kerneltest.StartChild(spinner); err != nil {
 				b.Fatal(err)
 			}
 			b.Cleanup(func() { _ = spinner.Wait() })

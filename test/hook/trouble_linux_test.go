@@ -35,7 +35,7 @@ func newFirst(t *testing.T, id string, annotations string) *first {
 	t.Helper()
 	command := exec.Command("sleep", "60")
 	command.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Pdeathsig: syscall.SIGKILL}
-	ok(t, command.Start())
+	ok(t, kerneltest.StartChild(command))
 	bundle := t.TempDir()
 	ok(t, os.WriteFile(filepath.Join(bundle, "config.json"), []byte(`{"root":{"path":"rootfs"}}`), 0o600))
 	f := &first{t: t, command: command, bundle: bundle, state: fmt.Sprintf(

@@ -100,7 +100,7 @@ func TestClaimsOfManyProcesses(t *testing.T) {
 		commands[i].Env = append(os.Environ(), fmt.Sprintf("%s=%s node%d %s %d", claimer, server.Address, i, pool.ID, count/processes))
 		commands[i].Stdout, commands[i].Stderr = &outputs[i], os.Stderr
 		commands[i].SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-		if err := commands[i].Start(); err != nil {
+		if err := kerneltest.StartChild(commands[i]); err != nil {
 			t.Fatal(err)
 		}
 	}

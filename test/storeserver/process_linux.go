@@ -12,6 +12,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 )
 
 // startLimit is how long a server may take to start, on a busy machine.
@@ -102,7 +104,7 @@ func (s *Server) begin() {
 	s.command.Stdout, s.command.Stderr = log, log
 	// A server must not outlive a test that is killed.
 	s.command.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if err := s.command.Start(); err != nil {
+	if err := kerneltest.StartChild(s.command); err != nil {
 		s.t.Fatal(err)
 	}
 	s.done = make(chan struct{})

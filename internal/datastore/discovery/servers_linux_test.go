@@ -63,7 +63,7 @@ func startMember(t *testing.T, address, name string) *exec.Cmd {
 	command.Env = append(os.Environ(), fmt.Sprintf("%s=%s %s", member, address, name))
 	command.Stderr = os.Stderr
 	command.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if err := command.Start(); err != nil {
+	if err := kerneltest.StartChild(command); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { // for a test that failed

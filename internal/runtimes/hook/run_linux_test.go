@@ -19,6 +19,7 @@ import (
 
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/internal/kernel/process"
 	"github.com/docker/libnetwork/internal/runtimes/hook"
 )
@@ -151,7 +152,7 @@ func sleeper(t *testing.T) (pid int, bundle string) {
 	}
 	command := exec.Command("sleep", "60")
 	command.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Pdeathsig: syscall.SIGKILL}
-	if err := command.Start(); err != nil {
+	if err := kerneltest.StartChild(command); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _, _ = command.Process.Kill(), command.Wait() })
