@@ -19,11 +19,21 @@ func (c *Client) BalancedService(ctx context.Context, service string) (httpapi.B
 
 // CreateBalancedService creates a load-balanced service and returns its ID.
 func (c *Client) CreateBalancedService(ctx context.Context, service httpapi.BalancedServiceCreate) (id string, err error) {
+	if service.Floating {
+		if err := c.requireField(ctx, "BalancedServiceCreate", "floating"); err != nil {
+			return "", err
+		}
+	}
 	return ask[string](ctx, c, post(service, "balanced-services"))
 }
 
 // UpdateBalancedService changes a service, which keeps its addresses.
 func (c *Client) UpdateBalancedService(ctx context.Context, service string, update httpapi.BalancedServiceUpdate) error {
+	if update.Floating != nil && *update.Floating {
+		if err := c.requireField(ctx, "BalancedServiceUpdate", "floating"); err != nil {
+			return err
+		}
+	}
 	return c.execute(ctx, post(update, "balanced-services", service, "update"))
 }
 

@@ -33,6 +33,11 @@ func (c *Client) CreatePolicy(ctx context.Context, policy httpapi.PolicyCreate) 
 	if policy.Egress == nil {
 		return ask[string](ctx, c, post(policy, "policies"))
 	}
+	if policy.Egress.KeepOpen != "" {
+		if err := c.requireField(ctx, "EgressRule", "keep_open"); err != nil {
+			return "", err
+		}
+	}
 	name, err = ask[string](ctx, c, post(policy, "egress-policies"))
 	if errors.Is(err, cnm.NotFound) {
 		if _, route := ask[[]httpapi.Policy](ctx, c, get("egress-policies")); errors.Is(route, cnm.NotFound) {
