@@ -48,13 +48,43 @@ func TestDisconnectedBackendResetsConnections(t *testing.T) {
 	ok(t, backend.Disconnect(ctx, n))
 	kerneltest.WaitIdle(t, e.Inside())
 	for _, conn := range open {
-		ok(t, conn.SetDeadline(time.Now().Add(kerneltest.Limit)))
-		_, err := io.WriteString(conn, "?")
-		if err == nil {
-			_, err = conn.Read(make([]byte, 1))
-		}
-		if !errors.Is(err, syscall.ECONNRESET) {
-			t.Errorf("%s: got %v, want a reset", conn.RemoteAddr(), err)
-		}
+		wantReset(t, conn)
+	}
+}
+
+// Connections outlive their service, and must still be reset when the backend goes.
+func TestBackendOfDeletedServiceResetsConnections(t *testing.T) {
+	e := openEngine(t)
+	ctx := t.Context()
+	n := must[*engine.Network](t)(e.EnsureNetwork(ctx, "app"))
+	service := must[*engine.Endpoint](t)(e.Inside().CreateEndpoint(ctx, engine.Endpoint{NetworkID: n.ID, Name: "web", Balanced: true}))
+	client := must[*engine.Container](t)(e.AddContainer(ctx, "client", engine.WithNetwork(n)))
+	backend := must[*engine.Container](t)(e.AddContainer(ctx, "backend", engine.WithNetwork(n, engine.WithAlias("web"))))
+	var listener net.Listener
+	ok(t, kerneltest.Do(backend.Namespace(), func() (err error) { listener, err = net.Listen("tcp", ":80"); return err }))
+	defer listener.Close() //nolint:errcheck // the kernel completes the handshake
+	kerneltest.WaitIdle(t, e.Inside())
+
+	var conn net.Conn
+	vip := netip.AddrPortFrom(e.Services(ctx, n.ID)[0].Addresses[0], 80)
+	ok(t, kerneltest.Do(client.Namespace(), func() (err error) { conn, err = net.DialTimeout("tcp", vip.String(), kerneltest.Limit); return err }))
+	defer conn.Close() //nolint:errcheck // it is reset
+	ok(t, e.Inside().DeleteEndpoint(ctx, service, false))
+	kerneltest.WaitIdle(t, e.Inside())
+	ok(t, backend.Disconnect(ctx, n))
+	kerneltest.WaitIdle(t, e.Inside())
+	wantReset(t, conn)
+}
+
+// wantReset sends a segment, and expects a reset in answer.
+func wantReset(t *testing.T, conn net.Conn) {
+	t.Helper()
+	ok(t, conn.SetDeadline(time.Now().Add(kerneltest.Limit)))
+	_, err := io.WriteString(conn, "?")
+	if err == nil {
+		_, err = conn.Read(make([]byte, 1))
+	}
+	if !errors.Is(err, syscall.ECONNRESET) {
+		t.Errorf("%s: got %v, want a reset", conn.RemoteAddr(), err)
 	}
 }

@@ -26,6 +26,9 @@ type catalog struct {
 	// holders counts the endpoints that have each IP address. Clients' conntrack entries for an address are kept as long
 	// as any endpoint has it.
 	holders map[netip.Addr]int
+	// former is the set of IDs of the containers whose service was deleted, or lost the alias that they have. They may
+	// still serve connections to its VIP, which must be reset when they leave.
+	former map[string]bool
 	// groups holds the backends of each VIP. The VIPs are divided into groups so that a change copies only one group. An
 	// empty group is nil.
 	groups [groupCount]*group
@@ -53,7 +56,7 @@ func (x index) remove(name, id string) {
 func newCatalog() *catalog {
 	return &catalog{
 		named: make(map[string]cnm.Named), called: make(index), services: make(index), within: make(map[string]string),
-		sandboxes: make(map[string]int), holders: make(map[netip.Addr]int),
+		sandboxes: make(map[string]int), holders: make(map[netip.Addr]int), former: make(map[string]bool),
 	}
 }
 
@@ -161,11 +164,25 @@ func (u *update) noteEnd(was, is cnm.Named) {
 // containers that were not backends, because searching a client's connections takes milliseconds.
 func (u *update) endedBackends() (out []netip.Addr) {
 	for _, one := range u.ended {
-		if slices.ContainsFunc(allNames(one), func(name string) bool { return u.retired[name] || len(u.services[name]) > 0 }) {
+		if u.former[one.ID] || slices.ContainsFunc(allNames(one), func(name string) bool { return u.retired[name] || len(u.services[name]) > 0 }) {
 			out = append(out, one.Addresses...)
 		}
 	}
 	return out
+}
+
+// noteFormer adds the backends of retired service names to u.former, and drops the containers that have left. Call it
+// after endedBackends.
+func (u *update) noteFormer() {
+	for name := range u.retired {
+		if len(u.services[name]) == 0 {
+			maps.Copy(u.former, u.called[name])
+		}
+	}
+	maps.DeleteFunc(u.former, func(id string, _ bool) bool {
+		one, known := u.named[id]
+		return !known || one.Ended
+	})
 }
 
 // serves reports whether the address belongs to a reachable backend that gets new connections.
@@ -272,8 +289,8 @@ type pending struct {
 }
 
 // with updates a network's catalog of services and backends, and then passes the catalog to the "do" callback. The
-// callback gets nil if the network has no services. If the update affects containers' VIP rules, those rules are
-// rewritten in the background.
+// callback gets nil if the network has neither services nor former backends. If the update affects containers' VIP
+// rules, those rules are rewritten in the background.
 func (f *Feature) with(networkID string, do func(*catalog)) {
 	f.catalogMu.Lock()
 	defer f.catalogMu.Unlock()
@@ -332,7 +349,7 @@ func (f *Feature) look(networkID string, due *pending) {
 	if departed := (sys.Departed{Released: gone, Unreachable: u.bypassed, Reset: u.endedBackends()}); changed || len(gone)+len(departed.Reset) > 0 {
 		f.wake(slices.Collect(maps.Keys(c.sandboxes)), departed)
 	}
-	if len(c.services) == 0 {
+	if u.noteFormer(); len(c.services)+len(c.former) == 0 {
 		delete(f.catalogs, networkID)
 		f.hasServices(networkID, false)
 	}
