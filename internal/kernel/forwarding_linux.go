@@ -53,10 +53,8 @@ func forwardedLinks(parts []netstate.Part) netstate.LinkPatterns {
 
 // forwardingAdvice returns the advice that is appended to the warning about having enabled IP forwarding.
 func (h *host) forwardingAdvice(ctx context.Context) string {
-	var parts []netstate.Part
-	if filter, err := h.firewall.use(ctx); err == nil {
-		parts, _ = filter.Observe(ctx) // on error, the advice lists only the built-in link names
-	}
+	inbound, _ := h.firewall.inbound(ctx) // on error, the advice lists only the built-in link names
+	parts := []netstate.Part{{Intents: inbound}}
 	return "; to let it forward for containers only in any case (dnet doctor reports bridges that the rule misses): " + forwardedLinks(parts).ForwardOnly()
 }
 

@@ -73,7 +73,7 @@ func (f *firewall) syncDocker(ctx context.Context) error {
 	}
 	f.docker.mu.Lock()
 	defer f.docker.mu.Unlock()
-	f.docker.rules.Options = f.iptables("")
+	f.docker.rules.Options, f.docker.rules.CloseLater = f.iptables(""), container{f.h}.closeLater
 	return f.docker.rules.Sync(ctx, func() (want iptables.DockerAccepts, err error) {
 		// Ask the kernel whether any services are published. A daemon that has just started has no other way to know,
 		// until it has heard from the other hosts.

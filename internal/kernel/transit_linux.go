@@ -26,7 +26,7 @@ type transit struct {
 func forwardingKeys() [2]string { return [2]string{netstate.Forwarding4, netstate.Forwarding6} }
 
 func (f *firewall) transitTable(key string) nft.Transit {
-	return nft.Transit{IPv6: key == netstate.Forwarding6, Instance: f.instance}
+	return nft.Transit{IPv6: key == netstate.Forwarding6, Instance: f.instance, CloseLater: container{f.h}.closeLater}
 }
 
 // enableForwarding turns on forwarding for one IP family, and logs a warning if forwarding was off.

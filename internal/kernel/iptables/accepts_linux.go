@@ -31,6 +31,8 @@ type DockerAccepts struct {
 // Docker's chains. It is not safe for concurrent use.
 type DockerRules struct {
 	Options Options
+	// CloseLater, if set, closes a netlink socket in the background. Closing can block for an RCU grace period.
+	CloseLater func(closeSocket func() error)
 	// clean records the iptables variants (nft, legacy) that are known to hold none of our accept rules.
 	clean map[string]bool
 }
@@ -41,7 +43,7 @@ func (d *DockerRules) Sync(ctx context.Context, want func() (DockerAccepts, erro
 	const op = "iptables: pass Docker's rules"
 	var variants []string
 	if err := d.Options.Run(func() (err error) {
-		variants, err = dockerVariants()
+		variants, err = d.variants()
 		return err
 	}); err != nil || len(variants) == 0 {
 		return errno.Wrap(op, err)
@@ -65,9 +67,9 @@ func (d *DockerRules) Sync(ctx context.Context, want func() (DockerAccepts, erro
 	return cnm.Wrap(op, errors.Join(errs...))
 }
 
-// dockerVariants returns the variants of iptables that have the chain DOCKER-USER.
-func dockerVariants() (out []string, err error) {
-	inNFT, err := presentNFT(chainUser)
+// variants returns the variants of iptables that have the chain DOCKER-USER.
+func (d *DockerRules) variants() (out []string, err error) {
+	inNFT, err := presentNFT(chainUser, d.CloseLater)
 	if inNFT {
 		out = append(out, VariantNFT)
 	}

@@ -23,7 +23,8 @@ func Present(options Options) (bool, error) {
 	if err := options.check(); err != nil {
 		return false, cnm.E(op, cnm.Invalid, err)
 	}
-	for variant, look := range map[string]func(prefix string) (bool, error){VariantNFT: presentNFT, VariantLegacy: presentLegacy} {
+	inNFT := func(prefix string) (bool, error) { return presentNFT(prefix, nil) }
+	for variant, look := range map[string]func(prefix string) (bool, error){VariantNFT: inNFT, VariantLegacy: presentLegacy} {
 		if options.Variant != "" && options.Variant != variant {
 			continue
 		}
@@ -34,15 +35,24 @@ func Present(options Options) (bool, error) {
 	return false, nil
 }
 
-func presentNFT(prefix string) (bool, error) {
-	conn, err := nftables.New()
-	if err != nil {
+// presentNFT reports whether nftables has a chain whose name starts with prefix. If closeLater is nil, it closes its
+// socket itself.
+func presentNFT(prefix string, closeLater func(func() error)) (bool, error) {
+	conn, err := nftables.New(nftables.AsLasting())
+	if errors.Is(err, unix.EPROTONOSUPPORT) { // the kernel lacks netfilter
+		return false, nil
+	} else if err != nil {
 		return false, err
+	}
+	if closeLater == nil {
+		defer conn.CloseLasting() //nolint:errcheck // nothing was written
+	} else {
+		defer closeLater(conn.CloseLasting)
 	}
 	for _, family := range []nftables.TableFamily{nftables.TableFamilyIPv4, nftables.TableFamilyIPv6} {
 		chains, err := conn.ListChainsOfTableFamily(family)
-		// These errors mean that the kernel lacks netfilter, nf_tables or the family.
-		if errors.Is(err, unix.EPROTONOSUPPORT) || errors.Is(err, unix.EINVAL) || errors.Is(err, unix.EAFNOSUPPORT) {
+		// These errors mean that the kernel lacks nf_tables or the family.
+		if errors.Is(err, unix.EINVAL) || errors.Is(err, unix.EAFNOSUPPORT) {
 			continue
 		}
 		if err != nil {

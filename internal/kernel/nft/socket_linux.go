@@ -58,6 +58,24 @@ func (s *socket) prepare() error {
 	return errors.Join(controlErr, err, s.raw.SetReadBuffer(socketBuffer), s.raw.SetWriteBuffer(socketBuffer))
 }
 
+// hasChain reports whether a chain exists in the socket's namespace.
+func (s socket) hasChain(family byte, table, chain string) (bool, error) {
+	attributes, err := netlink.MarshalAttributes([]netlink.Attribute{
+		{Type: unix.NFTA_CHAIN_TABLE, Data: []byte(table + "\x00")}, {Type: unix.NFTA_CHAIN_NAME, Data: []byte(chain + "\x00")},
+	})
+	if err != nil {
+		return false, err
+	}
+	_, err = s.raw.Execute(netlink.Message{
+		Header: netlink.Header{Type: unix.NFNL_SUBSYS_NFTABLES<<8 | unix.NFT_MSG_GETCHAIN, Flags: netlink.Request},
+		Data:   append([]byte{family, unix.NFNETLINK_V0, 0, 0}, attributes...),
+	})
+	if errors.Is(err, unix.ENOENT) {
+		return false, nil
+	}
+	return err == nil, cause(err)
+}
+
 // passthrough is a netlink.Socket that forwards the nftables library's messages to the kernel. It edits them to add
 // features that the library cannot express: see [verbatim], [setOriginalZone] and [ownTraceTable].
 //

@@ -29,6 +29,9 @@ const transitMark = 0x4000000
 type Transit struct {
 	IPv6     bool
 	Instance string
+	// CloseLater closes a netlink socket in the background. Closing blocks until the kernel has freed the objects that
+	// recent transactions deleted, which takes an RCU grace period.
+	CloseLater func(closeSocket func() error)
 }
 
 // layout returns the table that drops transit traffic: forwarded packets that involve no container network.
@@ -65,7 +68,16 @@ func (t Transit) layout() layout {
 
 // Present reports whether the table exists.
 func (t Transit) Present() (bool, error) {
-	there, err := hasChain(byte(t.layout().table.Family), TransitTable, chainTransit)
+	opened, err := dial(Options{})
+	if err != nil {
+		return false, ignoreAbsent(err)
+	}
+	defer t.CloseLater(opened.conn.CloseLasting)
+	return t.present(opened)
+}
+
+func (t Transit) present(opened socket) (bool, error) {
+	there, err := opened.hasChain(byte(t.layout().table.Family), TransitTable, chainTransit)
 	return there, ignoreAbsent(err)
 }
 
@@ -78,13 +90,14 @@ func (t Transit) Apply(links []string, routed func() ([]string, error)) (total i
 	if err != nil {
 		return 0, err
 	}
-	defer func() { err = errno.Wrap(op, errors.Join(err, opened.conn.CloseLasting())) }()
+	defer t.CloseLater(opened.conn.CloseLasting)
+	defer func() { err = errno.Wrap(op, err) }()
 	l := t.layout()
 	sets := make(map[string]*nftables.Set)
 	for id, shape := range l.shapes {
 		sets[shape.name] = shape.set(l.table, uint32(id+1))
 	}
-	before, err := t.links(opened.conn, sets[setTransitLinks])
+	before, err := t.links(opened, sets[setTransitLinks])
 	if err != nil {
 		return 0, err
 	}
@@ -129,15 +142,15 @@ func (t Transit) create(conn *nftables.Conn, sets map[string]*nftables.Set, rout
 }
 
 // links reads the table's set of container links. Each element's comment names the instance that added the link.
-func (t Transit) links(conn *nftables.Conn, set *nftables.Set) (elements, error) {
-	if there, err := t.Present(); !there {
+func (t Transit) links(opened socket, set *nftables.Set) (elements, error) {
+	if there, err := t.present(opened); !there {
 		return nil, err
 	}
-	sets, err := conn.GetSets(set.Table)
+	sets, err := opened.conn.GetSets(set.Table)
 	if err != nil || !slices.ContainsFunc(sets, func(s *nftables.Set) bool { return s.Name == set.Name }) {
 		return nil, err
 	}
-	list, err := conn.GetSetElements(set)
+	list, err := opened.conn.GetSetElements(set)
 	out := make(elements)
 	for _, e := range list {
 		out.add(nftables.SetElement{Comment: strings.TrimRight(e.Comment, "\x00")}, [][]byte{e.Key})
@@ -148,17 +161,18 @@ func (t Transit) links(conn *nftables.Conn, set *nftables.Set) (elements, error)
 // Delete removes the table, if there is one.
 func (t Transit) Delete() error {
 	const op = "nftables: stop limiting forwarding"
-	if there, err := t.Present(); !there {
-		return errno.Wrap(op, err)
-	}
 	opened, err := dial(Options{})
 	if err != nil {
-		return err
+		return ignoreAbsent(err)
+	}
+	defer t.CloseLater(opened.conn.CloseLasting)
+	if there, err := t.present(opened); !there {
+		return errno.Wrap(op, err)
 	}
 	table := t.layout().table
 	opened.conn.AddTable(table) // another instance may have deleted it meanwhile
 	opened.conn.DelTable(table)
-	return errno.Wrap(op, errors.Join(opened.conn.Flush(), opened.conn.CloseLasting()))
+	return errno.Wrap(op, opened.conn.Flush())
 }
 
 // ignoreAbsent returns nil if err means that the kernel lacks nftables, and err otherwise. Such a kernel cannot have
