@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"time"
@@ -53,10 +54,15 @@ const clientTime = 5 * time.Second
 func (f *Feature) awaitClients(ctx context.Context, networkID string) {
 	ctx, cancel := context.WithTimeout(ctx, clientTime)
 	defer cancel()
-	f.with(networkID, func(*catalog) {}) // queues the clients
-	for _, ep := range f.Core.View().EndpointsOf(networkID) {
-		if f.Core.Queue.Busy(kindClient, ep.SandboxID) {
-			f.Core.Queue.Wait(ctx, kindClient, ep.SandboxID)
+	var sandboxes []string
+	f.with(networkID, func(c *catalog) { // by now, the updates of the sandboxes' rules are queued
+		if c != nil {
+			sandboxes = slices.Collect(maps.Keys(c.sandboxes))
+		}
+	})
+	for _, id := range sandboxes {
+		if f.Core.Queue.Busy(kindClient, id) {
+			f.Core.Queue.Wait(ctx, kindClient, id)
 		}
 	}
 }
@@ -78,8 +84,10 @@ func (f *Feature) writeVIPs(ctx context.Context, sandboxID string) error {
 	var sb *cnm.Sandbox
 	var departed sys.Departed
 	err := f.Core.Keep(ctx, core.Scope{Kind: kindClient, ID: sandboxID}, func(v *cnm.View) (core.Kept, error) {
-		sb = v.Sandbox(sandboxID)
-		own := v.Members(sandboxID)
+		var own []*cnm.Endpoint
+		if sb = v.Sandbox(sandboxID); sb != nil && sb.NamespacePath() != "" {
+			own = v.Members(sandboxID)
+		}
 		c := f.client(sandboxID, sb, own, &departed)
 		if c == nil {
 			return core.Kept{}, nil
