@@ -8,7 +8,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Apply applies a declaration atomically. With dryRun it only reports the steps that it would take.
+// Apply atomically makes the daemon's networks, services and attachments match a declaration of the desired state. With
+// dryRun it only reports the steps that it would take.
 func (c *Client) Apply(ctx context.Context, declaration httpapi.Apply, dryRun bool) (httpapi.ApplyReport, error) {
 	r := post(declaration, "apply")
 	if dryRun {

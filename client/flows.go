@@ -47,7 +47,7 @@ func (r request) local(local bool) request {
 // Flows fetches all pages of the report. The result's More field is therefore true only if new flows arrive faster than
 // they can be read.
 func (c *Client) Flows(ctx context.Context, f FlowFilter) (httpapi.FlowReport, error) {
-	const mostPages = 100 // more pages than a host's full flow table needs
+	const mostPages = 100 // a safety limit, high enough to fetch a host's whole flow table
 	all := []httpapi.Flow{}
 	for page := 1; ; page++ {
 		report, err := c.flowPage(ctx, f)
@@ -82,8 +82,8 @@ func (c *Client) StopRecordingFlows(ctx context.Context, name string, local bool
 }
 
 const (
-	// followLease is the duration, in seconds, of the recording that FollowFlows keeps renewing. If the client is
-	// killed, the hosts stop recording within this time.
+	// followLease is the duration, in seconds, of each flow recording that FollowFlows requests. FollowFlows renews the
+	// recording while it runs. If the client is killed, the hosts stop recording within this time.
 	followLease = 20
 	// followPause is how often FollowFlows polls a single host. In a cluster the interval is four times as long,
 	// because reports pass through the cluster store.

@@ -85,7 +85,7 @@ func (f cliCommand) run(args []string, do func() error) error {
 	return do()
 }
 
-// cliTable prints a list whose first column is an ID.
+// cliTable holds the --quiet and --no-trunc flags of a list command, and prints the list. The first column is an ID.
 type cliTable struct{ quiet, whole *bool }
 
 func (f cliCommand) table() cliTable {

@@ -17,7 +17,7 @@ func (c *Client) Policies(ctx context.Context, network string) ([]httpapi.Policy
 // the daemon is too old to support them.
 func (c *Client) EgressPolicies(ctx context.Context, network string) ([]httpapi.Policy, error) {
 	found, err := ask[[]httpapi.Policy](ctx, c, get("egress-policies").where("network", network))
-	if errors.Is(err, cnm.NotFound) { // an older daemon lacks this API path; an unknown network would give an empty list, not NotFound
+	if errors.Is(err, cnm.NotFound) { // NotFound can only mean an older daemon without this API path, because an unknown network gives an empty list
 		return []httpapi.Policy{}, nil
 	}
 	return found, err

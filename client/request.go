@@ -16,7 +16,8 @@ import (
 )
 
 const (
-	// errorLimit is the maximum number of bytes read from an error response or a discarded response.
+	// errorLimit is the maximum number of bytes read from the body of an error response, or from a body that is being
+	// discarded.
 	errorLimit = 64 << 10
 	// jsonType is the API's media type.
 	jsonType = "application/json"

@@ -146,7 +146,7 @@ func (e opening) setAgent(ctx context.Context) error {
 		return err
 	}
 	e.providers.IPAMs = map[string]cnm.IPAM{address.Default: local, "null": null.New()}
-	if open := registry.DHCP(); open != nil && !e.config.Transient && !e.portable() { // leases need a long-running process to renew them
+	if open := registry.DHCP(); open != nil && !e.config.Transient && !e.portable() { // DHCP needs a long-running process to renew leases
 		e.providers.IPAMs[cnm.DHCP] = open(e.host.Ports())
 	}
 	e.agent, err = agent.New(ctx, agent.Options{

@@ -47,7 +47,7 @@ func (e Inside) Declare(ctx context.Context, d Declared, dryRun bool) (_ []Decla
 	if err := e.takeServices(ctx, &d, v, change); err != nil {
 		return nil, err
 	}
-	d.Warn = nil // avoid duplicate warnings: the plan is computed again under locks
+	d.Warn = nil // avoid duplicate warnings: core.Declare computes the same changes again, under locks
 	return e.core.Declare(ctx, &d)
 }
 

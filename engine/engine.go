@@ -115,7 +115,8 @@ type Engine struct {
 
 	providers *providers.Set
 	agent     *agent.Agent
-	// shared is the agent's view of the hosts, networks and endpoints in the cluster store; nil without such a store.
+	// shared is this host's cached copy of the hosts, networks and endpoints in the cluster store. It is nil without a
+	// cluster store.
 	shared *store.Table
 	// member is this host's membership in a gossip cluster; nil without gossip.
 	member   cluster.Member

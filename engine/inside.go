@@ -142,7 +142,8 @@ func (e Inside) Discard(ctx context.Context, addresses []netip.Addr) error {
 const discardPort = 9
 
 // Publishing returns the endpoint to which the sandbox's published ports are forwarded. That is the endpoint that
-// provides the IPv4 default route or, failing that, the IPv6 default route. It returns nil if there is neither.
+// provides the IPv4 default route or, if there is none, the one that provides the IPv6 default route. It returns nil if
+// the sandbox has no default route.
 func (e Inside) Publishing(sandboxID string) *Endpoint {
 	v := e.View()
 	return core.Publishing(v, v.Members(sandboxID))

@@ -92,8 +92,8 @@ func (e *Engine) AddressUse(networkID string) ([]SubnetUse, error) {
 type RepairOptions struct {
 	// DryRun reports the differences without changing anything.
 	DryRun bool
-	// Sandbox, if set, is the ID of the only sandbox to repair, together with its networks. In that case Repair does
-	// not delete kernel objects that have no record.
+	// Sandbox, if set, limits the repair to the sandbox with this ID and its networks. Such a repair does not delete
+	// kernel objects that have no record.
 	Sandbox string
 	// Controller, if set, is the first 12 characters of the ID of another controller whose records are lost. Repair
 	// then deletes everything that the other controller left on the host, which disconnects its containers.

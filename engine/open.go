@@ -125,7 +125,7 @@ func (e opening) assemble(ctx context.Context) error {
 		return err
 	}
 	e.agent.Load(ctx, messages)
-	e.dns.Resume(ctx) // start DNS first: containers are waiting for answers
+	e.dns.Resume(ctx) // restart the DNS servers early, because running containers are waiting for answers
 	e.outbox.Load(messages)
 	e.identity.Load(e.View())
 	e.attach.Load(e.View())
@@ -156,7 +156,7 @@ func (e opening) start(ctx context.Context) {
 	if err := e.host.Firewall().Clean(ctx); err != nil && !errors.Is(err, cnm.Unsupported) {
 		e.log.Error("restore: cannot remove the rules of another firewall backend", "error", err)
 	}
-	if e.config.Machine == nil && defaultpath.ResolvConf != "" { // a fake kernel has no runtime hooks, and must not follow the real resolv.conf
+	if e.config.Machine == nil && defaultpath.ResolvConf != "" { // with a fake kernel (tests), serve no runtime hooks and do not watch the real resolv.conf
 		names := dns.HostNames()
 		e.serveSetKey()
 		e.background.run(func(ctx context.Context) { e.dns.FollowHost(ctx, names) })

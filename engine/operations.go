@@ -99,7 +99,7 @@ func (e *Engine) setScope(ctx context.Context, n *Network) error {
 		}
 	}
 	switch {
-	case n.Scope == "" || n.Scope == scope, n.Dynamic && !spans: // a swarm-scoped bridge is a separate local network on each host
+	case n.Scope == "" || n.Scope == scope, n.Dynamic && !spans: // a swarm network of a single-host driver, such as bridge, is a local network on each host
 		n.Scope = scope
 	case n.Scope == cnm.Local:
 		return invalid("scope %q: networks of driver %q are of scope %q", n.Scope, n.Driver, scope)
@@ -172,8 +172,8 @@ func (e Inside) Join(ctx context.Context, a Attachment) (err error) {
 	return named(fmt.Sprintf("join %s on %s to %s", subject(core.OfEndpoint(a.Endpoint)), networkOf(e.View(), a.Endpoint), subject(core.OfSandbox(a.Sandbox))), err)
 }
 
-// Attach creates a sandbox and an endpoint from drafts and joins them, in one commit. The endpoint's name defaults to
-// the container ID.
+// Attach creates a sandbox and an endpoint with the given settings, and attaches the endpoint to the sandbox, all in
+// one transaction. The endpoint's name defaults to the container ID.
 func (e Inside) Attach(ctx context.Context, sandbox Sandbox, endpoint Endpoint) (*Sandbox, *Endpoint, error) {
 	sb, err := e.DraftSandbox(ctx, sandbox)
 	if err != nil {

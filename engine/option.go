@@ -82,7 +82,8 @@ func WithLabel(key, value string) NetworkOption {
 	}
 }
 
-// EndpointOption configures a container's attachment to a network by editing the draft endpoint.
+// EndpointOption configures a container's attachment to a network. It edits the endpoint's record before the endpoint
+// is created.
 type EndpointOption func(draft *Endpoint) error
 
 // WithAddress requests a static IP address in the network, at most one each for IPv4 and IPv6. By default a free
@@ -153,7 +154,8 @@ type ContainerDraft struct {
 	Replace bool
 }
 
-// ContainerOption configures a container for AddContainer by editing its draft.
+// ContainerOption configures a container for AddContainer. It edits the container's settings before the container is
+// created.
 type ContainerOption func(draft *ContainerDraft) error
 
 // WithNetwork connects the container to a network. If several of the container's networks have external connectivity,
@@ -172,7 +174,8 @@ func Replace() ContainerOption {
 	return func(draft *ContainerDraft) error { draft.Replace = true; return nil }
 }
 
-// newEndpointDraft returns the draft endpoint that attaches a container to n, with the options applied.
+// newEndpointDraft returns the settings for a new endpoint that attaches a container to n, with the options applied. It
+// does not create the endpoint.
 func newEndpointDraft(containerID string, n *Network, options []EndpointOption) (Endpoint, error) {
 	if n == nil {
 		return Endpoint{}, invalid("network: is nil; create one with EnsureNetwork")

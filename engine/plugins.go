@@ -36,7 +36,7 @@ const kindReplay = "the addresses of an IPAM plugin"
 func (e opening) replayPlugins() {
 	byName := make(map[string][]*cnm.Network)
 	e.core.Queue.Handle(kindReplay, func(ctx context.Context, name string) error {
-		_, manager, _ := e.providers.Manager(name) // the lookup succeeded when this was queued
+		_, manager, _ := e.providers.Manager(name) // ignore the error: the same lookup succeeded when the task was queued
 		if required, err := manager.RequiresReplay(ctx); err != nil || !required {
 			return err
 		}

@@ -23,8 +23,8 @@ type (
 	ServicePort = cnm.ServicePort
 )
 
-// Services returns the services of a network on all hosts, sorted by name. It counts the connections to local backends,
-// so its cost grows with the number of connections.
+// Services returns a network's services, including those of other hosts, sorted by name. It counts the connections to
+// local backends, so its cost grows with the number of connections.
 func (e *Engine) Services(ctx context.Context, networkID string) []ServiceStatus {
 	return e.service.Services(ctx, networkID, "")
 }

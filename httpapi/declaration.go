@@ -7,7 +7,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// LabelOwner is the label of networks and endpoints that were declared. Its value is the owner of the declaration.
+// LabelOwner is the key of the label on networks and endpoints that were created by applying a Declaration. The label's
+// value is the declaration's name, Apply.Owner.
 const LabelOwner = cnm.LabelOwner
 
 // Declaration describes the desired networks and services, and the networks that containers should be attached to. Its
@@ -46,7 +47,7 @@ type DeclaredNetwork struct {
 	Labels map[string]string `json:"labels,omitempty"`
 	// Policies are the network's ingress and egress policies, by name.
 	Policies map[string]DeclaredPolicy `json:"policies,omitempty"`
-	// External declares only the policies of a network that already exists.
+	// External is true if the network already exists, and the declaration manages only its policies.
 	External bool `json:"external,omitempty"`
 	// HostAccess lets the processes of all hosts reach an overlay network.
 	HostAccess bool `json:"host_access,omitempty"`
@@ -61,7 +62,7 @@ type DeclaredPolicy struct {
 	// Ports lists the allowed ports, such as "80/tcp". If omitted, all are allowed.
 	Ports  []string          `json:"ports,omitempty"`
 	Labels map[string]string `json:"labels,omitempty"`
-	// Egress makes it an egress policy, which has no to, from or ports.
+	// Egress, if set, makes this an egress policy. To, From and Ports must then be empty.
 	Egress *EgressRule `json:"egress,omitempty"`
 }
 
@@ -75,8 +76,8 @@ type EgressRule struct {
 	Allow []string `json:"allow"`
 	// Audit logs what the policy would drop, and drops nothing.
 	Audit bool `json:"audit,omitempty"`
-	// KeepOpen is how long the address of an allowed name stays open after the last DNS answer or packet, from "5m" to
-	// "720h". The default is "5m".
+	// KeepOpen is how long an IP address stays allowed after an allowed DNS name has resolved to it. The time counts
+	// from the last DNS answer or packet. It can be from "5m" to "720h", and the default is "5m".
 	KeepOpen string `json:"keep_open,omitempty"`
 }
 
@@ -118,7 +119,8 @@ type DeclaredService struct {
 	// Ports are published on all hosts, or only on those named in PublishOn. An example is "8080:80".
 	Ports     []string `json:"ports,omitempty"`
 	PublishOn []string `json:"publish_on,omitempty"`
-	// Floating makes the addresses of Ports floating addresses.
+	// Floating enables failover for the host IP addresses in Ports. Each address is assigned to one live host, and
+	// moves to another if that host fails.
 	Floating bool              `json:"floating,omitempty"`
 	Labels   map[string]string `json:"labels,omitempty"`
 }
@@ -129,7 +131,8 @@ type DeclaredContainer struct {
 	Networks map[string]DeclaredAttachment `json:"networks"`
 	// Labels are added to those that the container was started with, and apply in all its networks.
 	Labels map[string]string `json:"labels,omitempty"`
-	// Ports are published on this host through the network that has the container's default route, as "8080:80".
+	// Ports are the ports to publish on this host, such as "8080:80". They are published through the network that
+	// provides the container's default route.
 	Ports []string `json:"ports,omitempty"`
 }
 
@@ -150,17 +153,21 @@ type DeclaredAttachment struct {
 	Priority   int               `json:"priority,omitempty"`
 	DriverOpts map[string]string `json:"driver_opts,omitempty"`
 	Labels     map[string]string `json:"labels,omitempty"`
-	// ServicePorts are published on all hosts for Service, as "8080:80".
+	// ServicePorts are the ports to publish on all hosts, such as "8080:80". They belong to the service named in the
+	// Service field.
 	ServicePorts []string `json:"service_ports,omitempty"`
-	// Links are aliases that only this container resolves, as "db:database".
+	// Links are DNS aliases for other containers, in the form container:alias, such as "db:database". Only this
+	// container can resolve them.
 	Links []string `json:"links,omitempty"`
 }
 
 // Apply is the body of POST /apply.
 type Apply struct {
-	// Owner names the declaration. Objects that were declared under this name before and are now missing are deleted.
+	// Owner is the declaration's name. Objects that an earlier declaration with the same name created are deleted if
+	// this declaration omits them.
 	Owner string `json:"owner"`
-	// Add keeps the owner's objects that are missing from this declaration, instead of deleting them.
+	// Add turns off deletion: objects from earlier declarations with the same Owner are kept even if this declaration
+	// omits them.
 	Add bool `json:"add,omitempty"`
 	Declaration
 	// Places maps paths in the declaration, such as "networks/web", "services/db" or "containers/www/networks/web", to
@@ -171,9 +178,11 @@ type Apply struct {
 	ConfirmSeconds float64 `json:"confirm_seconds,omitempty"`
 	// Source is the absolute path of the declaration's file. It is recorded on the declared objects.
 	Source string `json:"source,omitempty"`
-	// DefaultOwner says that Owner was derived from a file's name. Then only objects with the same Source are deleted.
+	// DefaultOwner is true if Owner was derived from the file's name, and not chosen by the user. Objects that the
+	// declaration omits are then deleted only if they came from the same file (Source).
 	DefaultOwner bool `json:"default_owner,omitempty"`
-	// Keep lists omitted objects that are not deleted, as "networks/web", "networks/web/policies/db", "services/db" or "containers/www".
+	// Keep lists objects that must not be deleted even though the declaration omits them. Each is a path such as
+	// "networks/web", "networks/web/policies/db", "services/db" or "containers/www".
 	Keep []string `json:"keep,omitempty"`
 }
 
@@ -195,7 +204,7 @@ type ApplyStep struct {
 	Kind    string `json:"kind"`
 	Name    string `json:"name"`
 	Network string `json:"network,omitempty"`
-	// Details say what is changed, as "ports: 8080:80/tcp, now 8081:80/tcp".
+	// Details describe each changed setting with its old and new value, as in "ports: 8080:80/tcp, now 8081:80/tcp".
 	Details []string `json:"details,omitempty"`
 	// Disruptive says that the step disconnects a container or removes a policy.
 	Disruptive bool `json:"disruptive,omitempty"`

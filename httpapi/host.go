@@ -74,8 +74,8 @@ const (
 type ClusterReach struct {
 	// Hosts are sorted by name.
 	Hosts []ReachHost `json:"hosts"`
-	// Pairs has two results for each pair of hosts, one per direction. It covers the pairs that have containers in a
-	// common overlay network. In a small cluster with encrypted networks, it covers the other pairs too.
+	// Pairs has two results for each tested pair of hosts, one per direction. A pair is tested if both hosts have
+	// containers in the same overlay network. In a small cluster with encrypted networks, all pairs are tested.
 	Pairs []ReachPair `json:"pairs"`
 	// Problems say what is wrong, the worst first.
 	Problems []ReachProblem `json:"problems"`

@@ -25,8 +25,8 @@ type PortMapping struct {
 	// one free port in that range is chosen.
 	HostPortEnd uint16 `json:"host_port_end,omitempty"`
 	// Held is true if the caller binds the host port itself, as podman and nerdctl do. The daemon then neither binds
-	// nor proxies the port. HostPort must be set. If HostIP is zero, the caller is assumed to hold the IPv4 port; the
-	// IPv6 port counts as held only if a dual-stack socket is already bound to it.
+	// nor proxies the port. HostPort must be set. If HostIP is zero, the daemon assumes that the caller has bound the
+	// IPv4 port. It assumes the same for the IPv6 port only if a dual-stack socket is already bound to that port.
 	Held bool `json:"held,omitempty"`
 }
 
