@@ -65,7 +65,7 @@ type session struct {
 }
 
 func (s *session) close() {
-	_ = s.socket.Close() // the server frees the TURN allocation when this host requests a new one
+	_ = s.socket.Close() // no need to release the TURN allocation: the server frees it when this host requests a new one
 	s.turn.Close()
 }
 
@@ -228,7 +228,7 @@ func (c *client) send(ctx context.Context, s *session) {
 		case <-ctx.Done():
 			return
 		case f := <-c.queue:
-			_, _ = s.allocation.WriteTo(f, hub) // the keepalive detects lasting errors
+			_, _ = s.allocation.WriteTo(f, hub) // ignore the error: if it persists, the keepalive check makes the client reconnect
 		}
 	}
 }

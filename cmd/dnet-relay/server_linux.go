@@ -34,7 +34,7 @@ func (s *server) configure(c *relay.Config) (first error) {
 	s.hub.admit(c.Passwords)
 	for address, one := range s.at {
 		if !slices.Contains(c.Listen, address) {
-			_ = one.Close() // its sockets are closed in any case
+			_ = one.Close() // ignore the error: the TURN server's sockets are closed even if Close fails
 			delete(s.at, address)
 		}
 	}
@@ -66,7 +66,7 @@ func (s *server) listen(at string, folder membership.Directory) (*turn.Server, e
 	}
 	onlyHub := func(_ net.Addr, peer net.IP) bool { return peer.Equal(hubAddress().IP) }
 	one, err := turn.NewServer(turn.ServerConfig{
-		Realm: realm, AuthHandler: s.hub.authenticate, StrictAddressFamily: true, // the hub's address is IPv4 even for clients that connect over IPv6
+		Realm: realm, AuthHandler: s.hub.authenticate, StrictAddressFamily: true, // relayed addresses are IPv4, even for clients that connect over IPv6
 		LoggerFactory:     silent(),
 		PacketConnConfigs: []turn.PacketConnConfig{{PacketConn: udp, RelayAddressGenerator: s.hub, PermissionHandler: onlyHub}},
 		ListenerConfigs: []turn.ListenerConfig{

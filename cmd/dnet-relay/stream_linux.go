@@ -31,7 +31,7 @@ func (s stream) Write(data []byte) (int, error) {
 	return n, err
 }
 
-// streams is a TLS listener whose connections have the wrapper type stream. The wrapper is needed because pion/turn
+// streams is a TLS listener that wraps each accepted connection in a stream. The wrapper is needed because pion/turn
 // does not close a bare tls.Conn after a failed handshake.
 type streams struct {
 	net.Listener

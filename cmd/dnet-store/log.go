@@ -17,7 +17,7 @@ func harmless() []string {
 		"simple token is not cryptographically signed",
 		"Failed to detect schema version",
 		"failed to update storage version",
-		"prober detected unhealthy status", // logged until the first probe; the Raft streams already report unreachable members
+		"prober detected unhealthy status", // etcd logs this until its first peer probe; its Raft streams already report unreachable members
 	}
 }
 

@@ -125,8 +125,9 @@ func (d *peerDoor) pass(to, from net.Conn, host netip.Addr) {
 
 // keeps reports whether a host is an etcd member, according to the local copy of the member list.
 //
-// The local copy may be stale after this host was down, but it still includes the current leader. The reason is that
-// while one of three members is down, the other two cannot add a member. They can only remove the member that is down.
+// The local copy may be stale after the local member was down, but it still includes the current leader. That is
+// because no member can have been added meanwhile: while one of three members is down, the only membership change that
+// the other two can make is to remove it.
 func (d *peerDoor) keeps(host netip.Addr) bool {
 	url := at(host, membership.PeerPort)[0].String()
 	for _, m := range d.member.Cluster().Members() {

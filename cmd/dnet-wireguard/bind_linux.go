@@ -21,7 +21,7 @@ func (b fragmenting) Send(packets [][]byte, to conn.Endpoint) error {
 		return nil
 	}
 	unpinned, parseErr := b.ParseEndpoint(to.DstToString())
-	if parseErr != nil || errors.As(err, new(conn.ErrUDPGSODisabled)) { // ErrUDPGSODisabled reports that wireguard-go has already retried, not a failure
+	if parseErr != nil || errors.As(err, new(conn.ErrUDPGSODisabled)) { // ErrUDPGSODisabled needs no retry: wireguard-go has already resent without GSO
 		return err
 	}
 	return b.send(packets, unpinned)

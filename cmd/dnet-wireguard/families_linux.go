@@ -14,7 +14,7 @@ import (
 // Once a buffer has held an IPv4 address, only four bytes of an IPv6 address are copied into it. The IPv6 packet then
 // goes to the wrong host.
 type families struct {
-	conn.Bind // for the methods that need no socket
+	conn.Bind // never opened; it only supplies the conn.Bind methods that need no socket
 	open      atomic.Pointer[[2]conn.Bind]
 }
 

@@ -54,8 +54,8 @@ func newLink(device tun.Device, offloads uintptr) (*link, error) {
 	return l, err
 }
 
-// Read implements tun.Device. It blocks until a packet arrives, and then returns as many queued packets as fit.
-// Returning only one packet per call would cost 30% more.
+// Read implements tun.Device. It blocks until a packet arrives, and then returns as many queued packets as fit in the
+// buffers. Returning only one packet per call would be 30% more expensive.
 func (l *link) Read(packets [][]byte, sizes []int, offset int) (count int, err error) {
 	headerSize := plainHeaderSize
 	if l.offload {

@@ -12,7 +12,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// declarationFlags are the flags that select a declaration.
+// declarationFlags are the flags of commands such as "dnet apply" that read a declaration, a file that describes the
+// desired networks and services.
 type declarationFlags struct {
 	files   []string
 	owner   string

@@ -128,8 +128,8 @@ In a cluster created by "dnet cluster init", STORE shows which hosts are etcd me
 // rotationPause is the polling interval while waiting for a key rotation.
 const rotationPause = 300 * time.Millisecond
 
-// quietTime is the maximum age of a host's last heartbeat. Beyond it, a command that follows a key rotation stops
-// waiting for the host. The oldest dnet release sends a heartbeat every 30 seconds.
+// quietTime is how long a host may go without a heartbeat before dnet stops waiting for it to finish a key rotation.
+// For comparison, the oldest dnet release sends a heartbeat every 30 seconds.
 const quietTime = 90 * time.Second
 
 func (a *app) clusterRotateCommand() *cobra.Command {

@@ -42,7 +42,7 @@ connected. If an etcd member survives, use "dnet cluster recover" there instead.
 		if err != nil {
 			return err
 		}
-		path, err := filepath.Abs(args[0]) // the daemon opens the file, and has another working directory
+		path, err := filepath.Abs(args[0]) // the daemon opens the file, and its working directory differs from ours
 		if err != nil {
 			return cnm.E("find "+args[0], cnm.Invalid, err)
 		}

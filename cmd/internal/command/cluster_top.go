@@ -151,7 +151,8 @@ func reachHosts(r httpapi.ClusterReach, width int) []string {
 	return lines
 }
 
-// reached formats how many other hosts a host reaches, and the range of its round-trip times.
+// reached formats two table cells for the host with the given ID: the number of other hosts that it can reach, and the
+// range of its round-trip times to them.
 func reached(r httpapi.ClusterReach, id string) (hosts, trips string) {
 	tried, answered := 0, 0
 	var shortest, longest int64

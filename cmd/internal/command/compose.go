@@ -48,7 +48,7 @@ func (a *app) avoidInternal(ctx context.Context, c *client.Client, project httpa
 	}
 	for _, id := range slices.Sorted(maps.Keys(project.Containers)) {
 		container, reachable := project.Containers[id], false
-		container.Networks = maps.Clone(container.Networks) // replicas share the map
+		container.Networks = maps.Clone(container.Networks) // copy before editing: a service's replicas share one map
 		for name, attachment := range container.Networks {
 			reachable = reachable || !internal[name] && !project.Networks[name].Internal
 			if internal[name] {

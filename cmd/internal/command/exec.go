@@ -114,7 +114,7 @@ func findProgram(name string) (string, error) {
 // "docker run IMAGE COMMAND". notStarted then suggests omitting the image name.
 func (a *app) notStarted(err error, follows []string) error {
 	if errors.Is(err, cnm.Invalid) {
-		return err // a mistake in dnet's own flags
+		return err // dnet's own flags are invalid; this is not a failure of the program to be run
 	}
 	a.notef("dnet: %s\n", err)
 	if errors.Is(err, cnm.NotFound) && len(follows) > 0 {

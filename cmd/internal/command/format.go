@@ -146,7 +146,7 @@ func (f *formatter) execute(out io.Writer, value any) error {
 		}
 		f = &of
 	}
-	if f.app.outTerminal && !strings.Contains(f.text, "\x1b") { // a template may have colours of its own
+	if f.app.outTerminal && !strings.Contains(f.text, "\x1b") { // escape control characters, unless the template has its own colour codes
 		out = escaping{out}
 	}
 	if err := f.template.Execute(out, value); err != nil {

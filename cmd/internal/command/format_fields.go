@@ -10,7 +10,7 @@ import (
 
 // fieldNames returns the field names that a template can use on a type.
 func fieldNames(t reflect.Type) []string {
-	if t.Kind() == reflect.Interface { // values of several types, which all have an ID
+	if t.Kind() == reflect.Interface { // the concrete type varies, but every such type has an ID field
 		return []string{"ID"}
 	}
 	var names []string

@@ -125,7 +125,7 @@ func (n *normalizer) flag(arg string) flagged {
 	name, value, given := strings.Cut(strings.TrimLeft(arg, "-"), "=")
 	long := flags.Lookup(name)
 	if long == nil && !n.command.HasParent() {
-		long = daemonFlag(n.command, name) // a later -d may still select the daemon
+		long = daemonFlag(n.command, name) // try the "daemon" command's flags too, because a later -d may select that command
 	}
 	if strings.HasPrefix(arg, "--") || long != nil && len(name) > 1 {
 		if !strings.HasPrefix(arg, "--") {

@@ -68,7 +68,7 @@ func (a *app) policyCreateCommand() *cobra.Command {
 			return invalid("policy", args[0], "specify the allowed sources: --from app=web, --from 10.0.0.0/8, --from all or --from none")
 		}
 		if slices.Equal(create.From, []string{cnm.PolicyNobody}) {
-			create.From = []string{} // send an empty list, which daemons of all releases accept
+			create.From = []string{} // send "--from none" as an empty list, which daemons of all releases accept
 		}
 		made, err := c.CreatePolicy(ctx, create)
 		if err != nil {

@@ -63,7 +63,7 @@ func (f *processFlags) process(name string) (p process, err error) {
 		if key == "" {
 			return p, invalid("environment", text, "want key=value")
 		}
-		if given { // a key without a value is inherited, so it is set already
+		if given { // skip a bare KEY: the command inherits that variable from dnet's environment
 			p.env = append(p.env, text)
 		}
 	}
@@ -85,7 +85,7 @@ func (a *app) backgroundPipe() *os.File {
 	if os.Getenv(backgroundVariable) == "" {
 		return nil
 	}
-	_ = os.Unsetenv(backgroundVariable) // the command must not inherit it
+	_ = os.Unsetenv(backgroundVariable) // the detached command must not inherit this variable
 	keepFromPrograms(backgroundDescriptor)
 	return os.NewFile(backgroundDescriptor, "background")
 }
@@ -93,10 +93,10 @@ func (a *app) backgroundPipe() *os.File {
 // released writes the container's name to the pipe, to tell the foreground dnet process that the detached command has
 // started. The foreground process then prints the name and exits.
 func (a *app) released(pipe *os.File, name string) {
-	_, _ = io.WriteString(pipe, name+"\n") // the foreground process may have been killed
+	_, _ = io.WriteString(pipe, name+"\n") // ignore the error: the foreground process may have been killed
 	_ = pipe.Close()
 	if nowhere, err := os.OpenFile(os.DevNull, os.O_WRONLY, 0); err == nil {
-		a.Stderr = nowhere // the foreground process, which relayed errors, exits now
+		a.Stderr = nowhere // discard later errors: the foreground process that relayed them is about to exit
 	}
 }
 
@@ -122,7 +122,7 @@ func (a *app) toBackground() error {
 		Stderr: complain, ExtraFiles: []*os.File{running}, SysProcAttr: ownSession(),
 	}
 	err = command.Start()
-	_, _ = running.Close(), complain.Close() // the child has its own copies
+	_, _ = running.Close(), complain.Close() // close our write ends of the pipes; the child has its own copies
 	if err != nil {
 		return cnm.E(op, cnm.Internal, err)
 	}

@@ -183,7 +183,7 @@ func findPair(ctx context.Context, c *client.Client, args []string) (httpapi.San
 	}
 	sandbox, err := c.Sandbox(ctx, args[0])
 	if errors.Is(err, cnm.NotFound) && service.Host != "" && isPrefix(service.Container, args[0]) {
-		return httpapi.Sandbox{ID: args[0]}, service, nil // pass the argument on: the service's host will look up the container
+		return httpapi.Sandbox{ID: args[0]}, service, nil // the container is on another host, which will resolve the argument
 	}
 	return sandbox, service, err
 }

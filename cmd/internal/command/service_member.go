@@ -133,7 +133,8 @@ open after --for are reset. Draining continues if this command is interrupted.`,
 	return cmd
 }
 
-// awaitDrained waits until a backend is drained, and prints the number of open connections whenever it changes.
+// awaitDrained waits until a service backend has finished draining its connections. It prints the number of open
+// connections whenever that number changes.
 func (a *app) awaitDrained(ctx context.Context, c *client.Client, e httpapi.Endpoint) error {
 	const look = 50 * time.Millisecond
 	name, said := e.Name+"."+e.Network, 0

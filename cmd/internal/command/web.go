@@ -69,7 +69,7 @@ func (a *app) serveWeb(ctx context.Context, c *client.Client, listener net.Liste
 	if !address.Addr().Unmap().IsLoopback() {
 		who = " The connection is not encrypted."
 	}
-	if address.Addr().IsUnspecified() { // the URL needs a specific address for the Host header
+	if address.Addr().IsUnspecified() { // print a loopback URL, because a wildcard address cannot serve as the Host header
 		address = netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), address.Port())
 	}
 	secret := "/" + rand.Text()

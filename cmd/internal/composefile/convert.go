@@ -294,7 +294,7 @@ func (c *converter) attachment(service types.ServiceConfig, key string) httpapi.
 func (c *converter) ports(service types.ServiceConfig) (out []string) {
 	for _, port := range service.Ports {
 		text := fmt.Sprint(port.Target)
-		if port.Published == "0" { // any free port
+		if port.Published == "0" { // in Compose, host port 0 means any free port
 			port.Published = ""
 		}
 		if port.HostIP != "" || port.Published != "" {

@@ -64,10 +64,10 @@ func unread(services types.Services) (notes []string, err error) {
 		if service.Deploy != nil {
 			deploy := *service.Deploy
 			if deploy.Replicas = nil; reflect.ValueOf(deploy).IsZero() {
-				service.Deploy = nil // it has only replicas, which dnet reads
+				service.Deploy = nil // do not report "deploy" as ignored: its only key is "replicas", which dnet reads
 			}
 		}
-		service.Ports = nil // skip the ports: the loader expands a range into thousands of entries
+		service.Ports = nil // avoid marshalling the ports: the Compose loader expands a range into thousands of entries
 		text, err := yaml.Marshal(service)
 		if err != nil {
 			return nil, err
@@ -79,7 +79,7 @@ func unread(services types.Services) (notes []string, err error) {
 		for key := range keys {
 			switch key {
 			case "networks", "ports", "container_name", "scale", "mac_address", "network_mode", "profiles", "extends", "expose", "labels", "hostname", "links", "external_links":
-			case "depends_on": // the loader adds it even where the file has none
+			case "depends_on": // not reported, because the Compose loader adds this key even if the file lacks it
 			case "dns", "dns_search", "dns_opt", "domainname", "extra_hosts":
 				found[ofContainer] = append(found[ofContainer], key)
 			default:

@@ -68,7 +68,7 @@ func (s *sources) prepare() error {
 	for i, file := range s.Files {
 		nodes, err := s.inspect(file, s.projectDirectory())
 		if err == nil && len(nodes) == 1 && json.Valid(file.Text) {
-			s.Files[i].Text, err = yaml.Marshal(nodes[0]) // the loader refuses some valid JSON
+			s.Files[i].Text, err = yaml.Marshal(nodes[0]) // convert JSON to YAML, because the Compose loader rejects some valid JSON
 		}
 		if err != nil {
 			return err
@@ -117,7 +117,7 @@ func (s *sources) readEnvironment(directory string) error {
 	if len(paths) == 0 {
 		paths = commaList(os.Getenv("COMPOSE_ENV_FILES"))
 	}
-	off, _ := strconv.ParseBool(os.Getenv(consts.ComposeDisableDefaultEnvFile)) // unset is false
+	off, _ := strconv.ParseBool(os.Getenv(consts.ComposeDisableDefaultEnvFile)) // ignore the error: an unset variable means false
 	if info, err := os.Stat(filepath.Join(directory, ".env")); len(paths) == 0 && !off && err == nil && !info.IsDir() {
 		paths = []string{filepath.Join(directory, ".env")}
 	}

@@ -126,7 +126,7 @@ func (r *reader) selector(node *yaml.Node, path string) (out map[string]string) 
 		}
 		for _, e := range r.entries(item, path) {
 			switch value := inputfile.Resolved(e.value); {
-			case value.Tag == "!!null": // {app=db} is a key without a value
+			case value.Tag == "!!null": // YAML parses {app=db} as the key "app=db" with a null value
 				parse(e.key)
 			case value.Kind == yaml.ScalarNode:
 				add(e.key, e.key.Value, value.Value)

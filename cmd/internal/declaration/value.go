@@ -89,7 +89,7 @@ func (r *reader) entries(node *yaml.Node, path string) (out []entry) {
 // value decodes a YAML node into a Go value. The path argument locates the node in the document, as in "networks/web".
 func (r *reader) value(node *yaml.Node, into reflect.Value, path string) {
 	if node = inputfile.Resolved(node); node.Tag == "!!null" {
-		return // as in "web:", which declares a network with default settings
+		return // a key without a value keeps the defaults; for example, "web:" declares a network with default settings
 	}
 	if text, is := into.Addr().Interface().(encoding.TextUnmarshaler); is {
 		if node.Kind != yaml.ScalarNode || text.UnmarshalText([]byte(node.Value)) != nil {
@@ -186,7 +186,7 @@ func (r *reader) fields(node *yaml.Node, into reflect.Value, path string) {
 			r.value(e.value, into.Field(i), joined(path, e.key.Value))
 		case path == "" && e.key.Value == ExtensionKey && hasSection(e.value):
 			r.refuse(e.key, path, "%s is for Compose files; move its content to the top level", ExtensionKey)
-		case path == "" && (strings.HasPrefix(e.key.Value, "x-") || e.key.Value == "$schema"): // reserved for YAML anchors and editors
+		case path == "" && (strings.HasPrefix(e.key.Value, "x-") || e.key.Value == "$schema"): // ignore these top-level keys, which hold YAML anchors and editor settings
 		default:
 			r.refuse(e.key, path, "key %q: want one of %s", e.key.Value, strings.Join(names, ", "))
 		}

@@ -58,7 +58,7 @@ func (n *network) docker(text []byte) error {
 	}
 	for _, key := range slices.Sorted(maps.Keys(in.Options)) {
 		switch {
-		case key == "com.docker.network.driver.overlay.vxlanid_list": // each engine allocates its own VNIs
+		case key == "com.docker.network.driver.overlay.vxlanid_list": // drop this option: dnet allocates its own VNIs
 		case key == "encrypted" && in.Options[key] == "": // drop it: dnet encrypts overlay networks by default
 		default:
 			n.DriverOpts[key] = in.Options[key]

@@ -67,7 +67,7 @@ func (n *network) netavark(text []byte) error {
 			n.DriverOpts[optMTU] = value
 		case key == "mode" && in.Driver != "bridge":
 			n.DriverOpts[in.Driver+"_mode"] = value
-		case key == "isolate": // dnet always isolates networks
+		case key == "isolate": // drop this option: dnet always isolates networks from each other
 		case key == optParent, strings.HasPrefix(key, "com.docker.network."):
 			n.DriverOpts[key] = value
 		default:
@@ -285,7 +285,7 @@ func (n *network) routes(p plugin) {
 	}
 	switch {
 	case p.Type != "bridge":
-	case n.IPAM.Driver == ipamDHCP: // the server provides the gateway
+	case n.IPAM.Driver == ipamDHCP: // the DHCP server provides the gateway
 		n.DriverOpts[optBridge] = cmp.Or(p.Bridge, "cni0")
 	case !out:
 		n.Internal = true

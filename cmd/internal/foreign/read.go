@@ -172,7 +172,7 @@ func (n *network) subnet(subnet, gateway, first, last string) error {
 	pool = pool.Masked()
 	out := httpapi.DeclaredSubnet{Subnet: pool}
 	if gateway != "" {
-		gateway, _, _ = strings.Cut(gateway, "/") // old Docker versions add the prefix length
+		gateway, _, _ = strings.Cut(gateway, "/") // strip the prefix length that old Docker versions append to the gateway
 		if out.Gateway, err = netip.ParseAddr(gateway); err != nil {
 			return n.refuse("gateway %q: want an IP address", gateway)
 		}

@@ -106,7 +106,7 @@ func (c Change) write(content string) error {
 		err = os.Rename(file.Name(), path)
 	}
 	if err != nil {
-		_ = os.Remove(file.Name()) // the first error is the one that matters
+		_ = os.Remove(file.Name()) // remove the temporary file; ignore a failure, so as to return the original error
 	}
 	return err
 }

@@ -43,7 +43,7 @@ func findDockerd(ctx context.Context, o Options) (d dockerd) {
 	}
 	if process != filepath.Join(o.Root, "/proc") {
 		d.arguments = argumentsOf(process)
-		d.directory, _ = os.Readlink(process + "/cwd") // ignore errors: only a relative --config-file path needs it
+		d.directory, _ = os.Readlink(process + "/cwd") // ignore errors: the directory is needed only to resolve a relative --config-file path
 	}
 	if !o.live() || o.Undo || o.NoDNS {
 		return d
@@ -60,7 +60,7 @@ func processes(o Options, program string) (out []string) {
 		return nil
 	}
 	own, _ := os.Readlink("/proc/self/ns/net")     // ignore errors: without /proc, no process is found anyway
-	names, _ := filepath.Glob("/proc/[0-9]*/comm") // the pattern is valid
+	names, _ := filepath.Glob("/proc/[0-9]*/comm") // Glob fails only on a malformed pattern
 	for _, name := range names {
 		if text, err := os.ReadFile(name); err != nil || string(text) != program+"\n" {
 			continue

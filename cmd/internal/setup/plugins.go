@@ -31,7 +31,7 @@ func errNotInstalled(what string) error {
 func Podman(o Options) (*Plan, error) {
 	p := &Plan{Activate: [][]string{{"systemctl", "daemon-reload"}}}
 	if !o.Undo {
-		// These are podman's default netavark_plugin_dirs.
+		// Look for dnet's netavark plugin in the directories that podman searches by default (netavark_plugin_dirs).
 		if o.installed("/usr/local/libexec/netavark/dnet", "/usr/libexec/netavark/dnet", "/usr/local/lib/netavark/dnet", "/usr/lib/netavark/dnet") == "" {
 			return nil, errNotInstalled("the netavark plugin")
 		}
@@ -69,7 +69,7 @@ func Containerd(o Options, networks []Network) (*Plan, error) {
 	p, dir := &Plan{}, filepath.Join(o.Root, "/etc/cni/net.d")
 	for _, name := range []string{"dnet-cni", "dnet-cni-client"} {
 		sources, path := []string{"/usr/local/lib/cni/" + name, "/usr/lib/cni/" + name}, filepath.Join(o.Root, "/opt/cni/bin", name)
-		target, _ := os.Readlink(path) // empty unless it is a link
+		target, _ := os.Readlink(path) // target is empty if path is not a symbolic link
 		if o.Undo && slices.Contains(sources, target) {
 			p.Changes = append(p.Changes, Change{Path: path, Was: target, Link: true})
 		}
@@ -100,7 +100,7 @@ func Containerd(o Options, networks []Network) (*Plan, error) {
 // configured returns the networks for which Containerd has written a CNI configuration in dir. It recognises the files
 // by their name and structure.
 func configured(dir string) (out []Network) {
-	paths, _ := filepath.Glob(filepath.Join(dir, "dnet-*.conflist")) // the pattern is valid
+	paths, _ := filepath.Glob(filepath.Join(dir, "dnet-*.conflist")) // Glob fails only on a malformed pattern
 	for _, path := range paths {
 		var list struct {
 			Name    string

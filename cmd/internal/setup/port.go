@@ -18,7 +18,7 @@ func portTaken(address netip.Addr) bool {
 	at := netip.AddrPortFrom(address, 53).String()
 	packets, udpErr := net.ListenPacket("udp", at)
 	if udpErr == nil {
-		_ = packets.Close() // nothing was sent
+		_ = packets.Close() // ignore the error: the socket was opened only to test the port
 	}
 	streams, tcpErr := net.Listen("tcp", at)
 	if tcpErr == nil {
@@ -44,7 +44,7 @@ func holdsPort53(process, sockets string, address netip.Addr) bool {
 	}
 	const inodeField = 9
 	local := fmt.Sprintf("%08X:0035", binary.NativeEndian.Uint32(address.AsSlice()))
-	descriptors, _ := filepath.Glob(process + "/fd/*") // the pattern is valid
+	descriptors, _ := filepath.Glob(process + "/fd/*") // Glob fails only on a malformed pattern
 	for line := range strings.Lines(sockets) {
 		if fields := strings.Fields(line); len(fields) > inodeField && fields[1] == local {
 			return slices.ContainsFunc(descriptors, func(fd string) bool {

@@ -54,8 +54,8 @@ type builder struct {
 	// set holds the DNS names that the suggested policies allow so far. The "notes" set holds messages for the user.
 	audits, named, notes set
 	// keepOpen holds the KeepOpen setting for each network's suggested egress policy. KeepOpen is how long an address
-	// from a DNS answer stays allowed. The value is the maximum over the existing audit policies that the suggestion
-	// includes.
+	// from a DNS answer stays allowed. The value is the longest KeepOpen among the existing audit-mode policies whose
+	// destinations were copied into the suggestion.
 	keepOpen map[string]time.Duration
 }
 
@@ -163,7 +163,7 @@ func portText(f httpapi.Flow) string {
 // policies cannot express.
 func portsOf(f httpapi.Flow) (cnm.PolicyPorts, bool) {
 	ports, err := cnm.ParsePolicyPorts(portText(f))
-	return ports, err == nil && ports.Port == f.Port // a bare protocol number would be parsed as a port
+	return ports, err == nil && ports.Port == f.Port // compare the ports, because a bare IP protocol number would be misread as a port
 }
 
 const dnsPort = 53
@@ -197,7 +197,7 @@ func (b *builder) outbound(home string, f httpapi.Flow) {
 		}
 		if _, public := cnm.PublicAddress(to.Address); !byName || !public || to.IsHost {
 			b.permit(home, address)
-		} else if f.Protocol == "udp" { // a UDP sender gets no error, and often never resolves the name again
+		} else if f.Protocol == "udp" { // a UDP sender does not notice dropped packets, so it may never repeat the DNS lookup that would allow them
 			b.note("restart %s after you apply this, unless it resolves %s again: earlier DNS answers open no address", f.From.Name, to.Name)
 		}
 	}
@@ -298,7 +298,7 @@ func (b *builder) ingress(network string) map[string]httpapi.DeclaredPolicy {
 
 // Name derives a policy name from the values of a label selector, such as "web" for app=web.
 func Name(selector map[string]string) string {
-	const longest = 48 // leaves room for the suffixes
+	const longest = 48 // leaves room in a policy name for a suffix such as "-ingress"
 	var words []string
 	for _, key := range sorted(selector) {
 		words = append(words, strings.FieldsFunc(strings.ToLower(selector[key]), func(r rune) bool { return (r < 'a' || r > 'z') && (r < '0' || r > '9') })...)

@@ -13,8 +13,9 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Overview is a Topology with health and policies added, and the gateway networks hidden. It has no constantly changing
-// fields, so two successive overviews are equal unless something has changed.
+// Overview is a Topology with health and policies added. It hides the gateway networks, which exist only to give
+// containers a default route. It has no constantly changing fields, so two successive overviews are equal unless
+// something has changed.
 type Overview struct {
 	Topology
 	// LastView is true if the cluster store does not answer, and the overview shows the last data read from the store.

@@ -49,7 +49,7 @@ func (o *Overview) problems(health httpapi.Health, unlisted error) []Problem {
 			out = append(out, p)
 		}
 	}
-	slices.SortStableFunc(out, func(a, b Problem) int { return cmp.Compare(a.Level, b.Level) }) // "error" < "warning"
+	slices.SortStableFunc(out, func(a, b Problem) int { return cmp.Compare(a.Level, b.Level) }) // errors first: "error" sorts before "warning"
 	return out
 }
 

@@ -237,7 +237,7 @@ func (b *builder) places() []Host {
 		one := Host{ID: h.ID, Name: cmp.Or(h.Name, short(h.ID)), Address: h.Address, Away: !h.Self && time.Since(h.Seen) > quietTime, Networks: []Network{}, Apart: []Container{}}
 		if h.Self {
 			own = one
-		} else if !known(one.Name) { // endpoints identify hosts only by name
+		} else if !known(one.Name) { // list each name once, because endpoints identify their host only by name
 			others = append(others, one)
 		}
 	}

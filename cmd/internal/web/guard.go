@@ -17,7 +17,7 @@ import (
 // rebinding, it also requires the Host header to be an IP address, "localhost" or the given name.
 func guard(next http.Handler, name string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(writeTime)) // test recorders have no deadlines
+		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(writeTime)) // fails only with httptest's recorder, which has no deadlines
 		for name, value := range map[string]string{
 			"Cache-Control": "no-store", "Content-Security-Policy": policy, "Cross-Origin-Opener-Policy": "same-origin",
 			"Cross-Origin-Resource-Policy": "same-origin", "Referrer-Policy": "no-referrer", "X-Content-Type-Options": "nosniff",

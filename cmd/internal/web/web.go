@@ -49,7 +49,7 @@ func Handler(ctx context.Context, c *client.Client, name string) http.Handler {
 	s := &server{client: c, asking: make(chan struct{}, atOnce), following: make(chan struct{}, streams)}
 	page, err := fs.Sub(files, "page")
 	if err != nil {
-		panic(err) // only an invalid path is an error
+		panic(err) // unreachable: fs.Sub fails only for an invalid path
 	}
 	mux := http.NewServeMux()
 	mux.Handle("GET /", http.FileServerFS(page))
@@ -90,7 +90,7 @@ func fail(w http.ResponseWriter, err error) {
 func reply(w http.ResponseWriter, status int, value any) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(value) // the browser may have gone
+	_ = json.NewEncoder(w).Encode(value) // ignore the error: the browser may have disconnected
 }
 
 // counter holds the total bytes that a container's interface has received and sent.
@@ -136,7 +136,7 @@ func (s *server) events(ctx context.Context, w http.ResponseWriter, r *http.Requ
 	control := http.NewResponseController(w)
 	w.Header().Set("Content-Type", "text/event-stream")
 	send := func(text string) {
-		_ = control.SetWriteDeadline(time.Now().Add(writeTime)) // test recorders have no deadlines
+		_ = control.SetWriteDeadline(time.Now().Add(writeTime)) // fails only with httptest's recorder, which has no deadlines
 		if _, err := w.Write([]byte(text)); err != nil || control.Flush() != nil {
 			cancel()
 		}
@@ -148,7 +148,7 @@ func (s *server) events(ctx context.Context, w http.ResponseWriter, r *http.Requ
 	send(": events\n\n")
 	for event, err := range s.client.Events(asked, options) {
 		if err != nil {
-			return // the browser reconnects
+			return // end the stream; the browser will reconnect
 		}
 		text, err := json.Marshal(event)
 		if err != nil {

@@ -37,7 +37,7 @@ func write(folder, stamp string) error {
 	}
 	root := command.Root(command.Options{Version: stamp})
 	root.DisableAutoGenTag = true
-	root.InitDefaultCompletionCmd() // cobra otherwise adds it only when a command runs
+	root.InitDefaultCompletionCmd() // add the "completion" command now; cobra otherwise adds it only when a command runs
 	header := &doc.GenManHeader{Title: "DNET", Section: "8", Source: "dnet " + stamp, Manual: "libnetwork"}
 	return doc.GenManTree(root, header, folder)
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/docker/libnetwork/internal/dns/resolver"
 )
 
-// Thresholds of the DNS health check, which reports a problem if all upstream queries in an observation window have
-// failed.
+// Thresholds of the DNS health check. The check reports a problem if all queries to upstream DNS servers have failed
+// during a period of time, the observation window.
 const (
 	// fewQuestions is the minimum number of upstream DNS queries that must fail in one observation window before the
 	// health check reports a problem.

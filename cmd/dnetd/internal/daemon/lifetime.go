@@ -118,7 +118,7 @@ func (l *lifetimes) Follow(sandboxID string, owner httpserver.Owner) error {
 		if p != nil {
 			return p.Close()
 		}
-		return nil // the next daemon resumes the watch from the sandbox's record
+		return nil // this daemon is stopping; the next one reads the sandbox's record and watches the owner process
 	}
 	ctx, cancel := context.WithCancel(l.ctx)
 	l.followed[sandboxID] = cancel

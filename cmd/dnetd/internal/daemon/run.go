@@ -124,11 +124,11 @@ func (d *daemon) start(ctx context.Context) error {
 // close closes the engine, and leaves networks and containers in place.
 func (d *daemon) close() error {
 	if d.hurried {
-		return nil // the interruption has been reported already
+		return nil // a second signal has interrupted the shutdown, and that error was already reported
 	}
 	return d.unlessHurried(func() {
 		d.gate.close()
-		d.cluster.Stop() // after the engine, which needs the store
+		d.cluster.Stop() // stop the cluster store last, because the engine needs it until it has closed
 	})
 }
 

@@ -15,8 +15,7 @@ import (
 )
 
 // These are the timeouts and the maximum header size for reading API requests. Headers are small and a body is at most
-// 1 MiB, so only a stalled client reaches a timeout. The limits do not apply to writing responses, which is limited
-// separately.
+// 1 MiB, so only a stalled client reaches a timeout. Writing a response has a separate limit.
 const (
 	headTime = 5 * time.Second
 	bodyTime = 30 * time.Second

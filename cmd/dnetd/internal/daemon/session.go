@@ -22,7 +22,7 @@ type session struct {
 	handler *httpserver.Server
 	// stopPlugin stops the Docker plugin.
 	stopPlugin func()
-	// stopGoingBack stops the goroutine that rolls back declarations which were applied but not confirmed in time.
+	// stopGoingBack stops the goroutine that rolls back each "dnet apply" that the user does not confirm in time.
 	stopGoingBack func()
 }
 
@@ -146,7 +146,7 @@ func (d *daemon) Reopen(ctx context.Context, change func(context.Context) error)
 	}
 	ctx = context.WithoutCancel(ctx)
 	g := &d.gate
-	_ = g.current.Load().handler.Close() // ends the streams, whose clients reconnect
+	_ = g.current.Load().handler.Close() // end streaming responses, such as events; their clients will reconnect
 	g.requests.Lock()
 	defer g.requests.Unlock()
 	g.mu.Lock()
