@@ -34,7 +34,7 @@ func Channels(local netip.Addr, others []netip.Addr, port uint16, keys []Key) ([
 	for _, remote := range others {
 		remote = remote.Unmap()
 		if !remote.Is4() || remote == local {
-			continue // hosts of encrypted networks have an IPv4 address
+			continue // skip this host, and hosts without IPv4, which cannot be in an encrypted network
 		}
 		c := netstate.Channel{Local: local, Remote: remote, Port: port, Sends: association(local, remote, keys[min(1, len(keys)-1)])}
 		for _, key := range keys {

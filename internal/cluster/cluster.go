@@ -25,8 +25,9 @@ const (
 	RecordVersion = 3
 	// EgressVersion is the record version of a network with egress policies.
 	EgressVersion = 4
-	// Reads is the highest version of shared records that this release can read. Each host advertises it, so that new
-	// options are refused until all hosts support them; see [cnm.Requirement].
+	// Reads is the highest format version of shared records that this release can read. Each host advertises its value
+	// to the others. An option that needs a newer format is refused until all hosts can read that format; see
+	// [cnm.Requirement].
 	Reads = cnm.EgressOptionsFormat
 )
 
@@ -63,7 +64,8 @@ type Host struct {
 	// Segments are the subnets of the host's Ethernet links. The host can take over only floating addresses that lie in
 	// one of these subnets.
 	Segments []netip.Prefix `json:"segments,omitempty"`
-	// Candidacies describe the host's part in the elections that decide which host gets each floating address.
+	// Candidacies describe the host's candidacy for floating addresses. A floating address is a virtual IP that fails
+	// over between hosts, which elect one host to own it.
 	Candidacies []cnm.Candidacy `json:"floating,omitempty"`
 	// Keys are the host's WireGuard public keys and endpoints. A host without WireGuard has none, and a host has two
 	// during a key rotation.
@@ -99,8 +101,8 @@ type Host struct {
 }
 
 // Current reports whether the host runs a release that supports egress policies (commit 52b1347 or later). Such a host
-// answers liveness probes, and acknowledges address releases and policy changes. It also gives up a name or service
-// when another host takes that name or service over.
+// answers liveness probes, and acknowledges address releases and policy changes. It also stops using a name or service
+// that another host has taken over.
 func (h Host) Current() bool { return h.Reads >= EgressVersion }
 
 // Question is a request from one host to others, sent through the cluster store.

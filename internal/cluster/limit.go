@@ -14,7 +14,7 @@ const defaultMarkBits = 8
 // published services may use. Those bits must encode a host and a direction for each connection. A mask that is zero or
 // narrower than the default gives the default limit.
 func MostHosts(serviceMask uint32) int {
-	const widest = 30 // fits a 32-bit int
+	const widest = 30 // cap on the number of mark bits, so that the result fits a 32-bit int
 	return 1 << (min(max(bits.OnesCount32(serviceMask), defaultMarkBits), widest) - 1)
 }
 

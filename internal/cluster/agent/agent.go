@@ -1,6 +1,6 @@
-// Package agent connects this host to a cluster. It opens the local copies of other hosts' state (see [cluster.Table]),
-// feeds them into this host's in-memory records, and sends this host's endpoints to the other hosts. As a stage of the
-// commit pipeline, it also reserves the names of cluster networks and their endpoints in the cluster store.
+// Package agent connects this host to a cluster. It keeps local copies of the other hosts' state (see [cluster.Table]),
+// and loads that state into this host's in-memory records. It sends this host's endpoints to the other hosts. When a
+// cluster network or one of its endpoints is created, the agent also reserves its name in the cluster store.
 package agent
 
 import (
@@ -75,7 +75,7 @@ type Agent struct {
 	claims  *ipam.Keeper
 	monitor *liveness.Monitor
 
-	learning sync.Mutex    // held while the tables are read and copied into the core's view
+	learning sync.Mutex    // held while other hosts' state is copied into this host's in-memory records
 	adopting keylock.Mutex // held while a service is taken over from another host
 
 	// matched is closed once this host has first copied all networks from the store.
@@ -85,8 +85,8 @@ type Agent struct {
 	// The "left" flag is true once this host has left the cluster. The agent then stops copying networks from the
 	// store.
 	left bool
-	// unsettled holds outbox messages left by the previous run of the daemon. Each describes a network change that was
-	// not completed in the cluster store.
+	// unsettled holds the messages that the previous run of the daemon left in the outbox, its persistent retry queue.
+	// Each describes a network change that was not completed in the cluster store.
 	unsettled []*cnm.Message
 }
 
@@ -121,7 +121,7 @@ func (a *Agent) openStore(ctx context.Context) (err error) {
 	table := store.Options{Store: o.Shared, Local: a.Local, Liveness: a.monitor, Log: o.Log}
 	if !o.Transient {
 		table.Spares = ledger
-		if _, onServers := o.Disk.(cnm.Watcher); !onServers { // a remote local store may be down together with the cluster store
+		if _, onServers := o.Disk.(cnm.Watcher); !onServers { // cache only in a local store: a remote one may be down together with the cluster store
 			table.Disk = o.Disk
 		}
 	}
@@ -147,9 +147,10 @@ func (a *Agent) openStore(ctx context.Context) (err error) {
 	return nil
 }
 
-// Load restores the cached cluster view and the address claims from disk. Call Load after the core has loaded its
-// records. The messages parameter must hold the stored outbox messages. Data that cannot be read from disk is fetched
-// from the cluster store later.
+// Load restores from disk the cached copy of the cluster store, and the list of addresses that this host has reserved
+// in the cluster. Call Load after core.Core has loaded its records. The messages parameter must hold the stored
+// messages of the outbox, the persistent retry queue. Data that cannot be read from disk is fetched from the cluster
+// store later.
 func (a *Agent) Load(ctx context.Context, messages []*cnm.Message) {
 	if a.Table == nil {
 		return

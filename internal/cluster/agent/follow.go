@@ -20,7 +20,7 @@ func (a *Agent) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 		a.followSelf(c.Self)
 		a.awaitOthers(v, c)
 	}
-	for _, p := range c.Networks { // create and delete the record of remote endpoints together with the network
+	for _, p := range c.Networks { // when a cluster network is created or deleted, do the same to the record of its remote endpoints
 		if n := cmp.Or(p.Is, p.Was); (p.Was == nil || p.Is == nil) && isGlobal(n) {
 			a.learn(false, []*cnm.Network{n})
 		}

@@ -21,7 +21,7 @@ func (a *Agent) probe(ctx context.Context) {
 			a.Table.Heard(node)
 		}
 		if len(result.Changed) > 0 {
-			a.Local.HostsChanged() // this also repairs a tunnel that has lost the host's key
+			a.Local.HostsChanged() // the resulting refresh also repairs a tunnel that is missing the other host's key
 		}
 		if result.Unanswered || rotating(a.core.View()) {
 			a.core.Queue.Add(kindHandshakes, "")
@@ -53,7 +53,7 @@ func (a *Agent) handleHandshakes() {
 	}
 	handshakes := &liveness.Handshakes{WireGuard: links, Steer: a.options.Host.Steer}
 	a.core.Queue.Handle(kindHandshakes, func(ctx context.Context, _ string) error {
-		if err := handshakes.Check(ctx, a.core.View().Self().WireGuard); err != nil { // link repair reports this error
+		if err := handshakes.Check(ctx, a.core.View().Self().WireGuard); err != nil { // only log the error: repairing the link reports it too
 			a.options.Log.Debug("check WireGuard handshakes", "error", err)
 		}
 		return nil
@@ -100,10 +100,11 @@ func (a *Agent) lost(n *cnm.Network, node string) bool {
 	return a.monitor.Lost(liveness.Path{Node: node, Encrypted: a.options.Drivers.PlanOf(n).Encrypted})
 }
 
-// Fences reports whether this host blocks another host from a network. The node parameter is the other host's ID.
+// Fences reports whether this host blocks another host's traffic in a network. The node parameter is the other host's
+// ID.
 //
-// Hosts acknowledge the deletion of an endpoint before its address is reused. If this host reuses an address without
-// another host's acknowledgement, it blocks that host.
+// An endpoint's address is normally reused only after the other hosts have acknowledged that the endpoint was deleted.
+// If this host reuses the address before some host has done so, it blocks that host's traffic.
 func (a *Agent) Fences(networkID, node string) bool { return a.claims.Fences(networkID, node) }
 
 // Peer is another host's record, with its reachability from this host.

@@ -32,8 +32,8 @@ func (a *Agent) learnQueued(_ context.Context, ids []string) map[string]error {
 	return nil
 }
 
-// learnHosts updates the core's records of the other hosts, and of the remote endpoints in all cluster networks and in
-// any networks passed as arguments.
+// learnHosts refreshes this host's in-memory records of the other hosts and their endpoints. It covers all known
+// cluster networks, and any further networks passed as arguments.
 func (a *Agent) learnHosts(more ...*cnm.Network) {
 	a.learn(true, append(slices.DeleteFunc(a.core.View().Networks(), func(n *cnm.Network) bool { return !isGlobal(n) }), more...))
 	a.Underlay.Look()
@@ -53,7 +53,7 @@ func (a *Agent) learn(hosts bool, networks []*cnm.Network) {
 	for _, n := range networks {
 		pair := cnm.Pair[cnm.Elsewhere]{Was: v.Elsewhere(n.ID), Is: a.remote(n.ID, v.Network(n.ID))}
 		if pair.Was == nil && pair.Is == nil {
-			pair.Was = &cnm.Elsewhere{NetworkID: n.ID} // so that features are still notified about the network
+			pair.Was = &cnm.Elsewhere{NetworkID: n.ID} // use a placeholder, so that each cnm.Feature is still notified about this network
 		}
 		change.Elsewhere = append(change.Elsewhere, pair)
 	}
@@ -67,7 +67,7 @@ func (a *Agent) remote(id string, n *cnm.Network) *cnm.Elsewhere {
 	out := &cnm.Elsewhere{NetworkID: id, Down: make(map[string]bool), Fenced: make(map[string]bool), Lost: make(map[string]bool)}
 	clustered := n != nil && a.Table != nil
 	if clustered {
-		out.Cursor = a.Table.Acks.Cursor(id) // read first, so that the endpoints are at least as new
+		out.Cursor = a.Table.Acks.Cursor(id) // read the cursor before the endpoints, so that it never covers a change that they lack
 	}
 	if out.Endpoints = a.Places(id); out.Endpoints == nil || n == nil && len(out.Endpoints) == 0 {
 		return nil

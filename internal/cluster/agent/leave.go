@@ -71,7 +71,7 @@ func (a *Agent) RemoveHost(ctx context.Context, h cluster.Host, force bool) erro
 	for _, n := range networks {
 		for id, p := range a.Table.Places(n.ID) {
 			if own := a.core.View().Endpoint(id); !p.Service || p.Node != h.ID || own != nil && (!own.Balanced || own.NetworkID != n.ID) {
-				continue // not a service of that host, or its ID collides with a local endpoint
+				continue // skip endpoints that are not services of the removed host, or whose ID collides with a local endpoint's
 			}
 			switch err := a.takeService(ctx, n, id, true); {
 			case err == nil, errors.Is(err, cnm.NotFound):
@@ -82,7 +82,7 @@ func (a *Agent) RemoveHost(ctx context.Context, h cluster.Host, force bool) erro
 			}
 		}
 	}
-	if a.options.Transient { // a transient engine does not track acknowledgements
+	if a.options.Transient { // a single-operation engine cannot track other hosts' acknowledgements, so free the addresses at once
 		return a.Table.ForgetHost(ctx, h.ID, a.pools.ReleaseNode)
 	}
 	return a.Table.ForgetHost(ctx, h.ID, a.claims.ReleaseHost)

@@ -11,8 +11,9 @@ import (
 )
 
 // This file moves an endpoint that has no container from one host to another. The old host deletes the endpoint and
-// sends its record to the new host, which creates the endpoint. If the new host does not confirm the move, an outbox
-// message recreates the endpoint on the old host, even after a restart.
+// sends its record to the new host, which creates the endpoint. If the new host does not confirm the move, the old host
+// recreates the endpoint. A message in the old host's persistent retry queue (the outbox) ensures this even after a
+// restart.
 
 // moveTimeout is how long the destination host of an endpoint move has to create the endpoint and confirm the move.
 const moveTimeout = 20 * time.Second
@@ -45,7 +46,7 @@ func moveMessage(ep *cnm.Endpoint) *cnm.Message {
 // takeBack recreates an endpoint on this host after its move to another host was not confirmed. It does nothing if the
 // endpoint already exists, here or on another host.
 func (a *Agent) takeBack(ctx context.Context, m *cnm.Message) error {
-	if left := time.Until(m.NotBefore); left > 0 && left <= moveTimeout || !a.Table.Live() || a.Table.Away() { // the clock may have been set back
+	if left := time.Until(m.NotBefore); left > 0 && left <= moveTimeout || !a.Table.Live() || a.Table.Away() { // a longer wait means the clock was set back
 		return cnm.E("", cnm.Conflict, errors.New("the other host may still create the endpoint"))
 	}
 	was, v := m.Endpoint, a.core.View()

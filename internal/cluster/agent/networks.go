@@ -20,14 +20,14 @@ func (a *Agent) syncNetworks(ctx context.Context) error {
 	defer a.following.Unlock()
 	there := a.Table.Networks()
 	if a.left || there == nil || a.Table.Away() {
-		return nil // the table queues this again when the store is back
+		return nil // a.Table queues another sync when the cluster store is reachable again
 	}
 	defer a.markMatched()
 	for len(a.unsettled) > 0 {
 		if err := a.settle(ctx, a.unsettled[0]); errors.Is(err, cnm.Conflict) || a.Table.Away() {
 			return core.ErrPending
 		}
-		a.unsettled = a.unsettled[1:] // the outbox reports other errors
+		a.unsettled = a.unsettled[1:] // ignore other errors here: the outbox (the retry queue) reports them
 	}
 	var errs []error
 	var pending error
@@ -39,7 +39,7 @@ func (a *Agent) syncNetworks(ctx context.Context) error {
 		}
 	}
 	own, _ := a.clusterNetworks()
-	for _, n := range own { // first, since a new network may reuse a deleted one's name or subnet
+	for _, n := range own { // handle deleted networks first, because a new network may reuse a deleted one's name or subnet
 		if _, exists := there[n.ID]; !exists {
 			note(n.Name, a.missing(ctx, n.ID))
 		}
@@ -88,7 +88,7 @@ func unlessDeleted(id string, err error) error {
 // the store was restored from an older backup, or because a container started in the network during a loss of quorum.
 func (a *Agent) missing(ctx context.Context, id string) error {
 	if a.core.View().InUse(id) {
-		if err := a.Table.ForgetTaken(ctx); err != nil { // another host may have deleted its services
+		if err := a.Table.ForgetTaken(ctx); err != nil { // the network may be in use only by services that another host has taken over and deleted
 			return err
 		}
 	}
@@ -155,12 +155,12 @@ func (a *Agent) eachPool(ctx context.Context, n *cnm.Network, do func(cnm.Subnet
 	return nil
 }
 
-// Deliver handles an outbox message about an interrupted change to a network. The change may have reached only the
-// local store, or only the cluster store. Deliver makes the cluster store match the local records, by completing the
-// change or rolling it back.
+// Deliver handles a message from the outbox (the persistent retry queue) about an interrupted change to a network. The
+// change may have reached only the local store, or only the cluster store. Deliver makes the cluster store match the
+// local records, by completing the change or rolling it back.
 func (a *Agent) Deliver(ctx context.Context, m *cnm.Message) error {
 	if a.Table == nil {
-		return nil // this host has left that cluster
+		return nil // drop the message: this host has left the cluster since the message was queued
 	}
 	if m.Claim == cnm.ClaimMove {
 		return a.takeBack(ctx, m)

@@ -11,9 +11,9 @@ import (
 	"github.com/docker/libnetwork/internal/util/undo"
 )
 
-// Reserve implements cnm.Feature. It claims the names of new cluster networks and endpoints in the cluster store. The
-// local commit is authoritative: if the process dies between the local write and the cluster store write, an outbox
-// message later corrects the cluster store.
+// Reserve implements cnm.Feature. It reserves the names of new cluster networks and endpoints in the cluster store. The
+// local store is authoritative. If the process dies between the writes to the two stores, a message in the persistent
+// retry queue (the outbox) later corrects the cluster store.
 func (a *Agent) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change) error {
 	if a.Table == nil || c.Repair || c.Here {
 		return nil
@@ -114,7 +114,7 @@ func (a *Agent) checkUnencrypted(after *cnm.View, c *cnm.Change) (err error) {
 }
 
 // changePolicies schedules the write of a network's policies to the cluster store. The write is deferred to the end of
-// the commit, because features that run after this one still number the policies, and may reject them.
+// the commit, because later stages of the commit assign numbers to the policies, and may reject them.
 func (a *Agent) changePolicies(u *undo.Stack, c *cnm.Change, p cnm.Pair[cnm.Network]) {
 	m := &cnm.Message{Claim: cnm.ClaimPolicies, Network: &cnm.Network{ID: p.Is.ID, Name: p.Is.Name, PolicyRevision: p.Is.PolicyRevision}}
 	c.Messages = append(c.Messages, cnm.Pair[cnm.Message]{Is: m})
@@ -173,7 +173,7 @@ func (a *Agent) reserveEndpoints(ctx context.Context, u *undo.Stack, after *cnm.
 	if len(gone) > 0 {
 		c.Later(func(ctx context.Context) { a.Table.ReleaseEndpoints(ctx, gone) })
 	}
-	if edited { // publish now, so that the service survives this host once the command returns; the table retries on error
+	if edited { // write the service to the cluster store now, so that it survives if this host fails right after the command; a failed write is retried
 		c.Later(func(ctx context.Context) { _ = a.Table.Flush(ctx) })
 	}
 	return nil

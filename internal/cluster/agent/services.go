@@ -64,7 +64,7 @@ func (a *Agent) adopt(ctx context.Context, networkID, id string) error {
 	defer a.adopting.Unlock()
 	n := a.core.View().Network(networkID)
 	if n == nil {
-		return nil // the next sync with the store retries
+		return nil // the network is not known here yet; the next sync with the cluster store tries again
 	}
 	// This host may have owned the service before another host took it over. Drop any stale local record from that time
 	// first.

@@ -13,7 +13,7 @@ import (
 // gone from the cluster store. Addresses in overlay networks are first transferred to this host. They stay unused until
 // the remaining hosts acknowledge that the addresses were released.
 func (k *Keeper) ReleaseHost(ctx context.Context, node string) error {
-	defer k.Verify() // Verify adds the inherited claims to the ledger
+	defer k.Verify() // Verify loads the addresses transferred to this host into its in-memory records
 	for poolID, n := range k.sharedPools(ctx) {
 		if n.TunnelID == 0 {
 			continue
@@ -25,8 +25,8 @@ func (k *Keeper) ReleaseHost(ctx context.Context, node string) error {
 	return k.ReleaseNode(ctx, node)
 }
 
-// inherit transfers to this host the addresses that a removed host had allocated from a pool. It skips the removed
-// host's spare addresses, because other hosts have never seen those in use.
+// inherit transfers to this host the addresses that a removed host had allocated from a pool. It skips the addresses
+// that the removed host had only reserved in advance (its spares), because other hosts have never seen those in use.
 func (k *Keeper) inherit(ctx context.Context, n *cnm.Network, poolID, node string) error {
 	claims, err := k.Claims(ctx, poolID)
 	if err != nil {
@@ -42,9 +42,9 @@ func (k *Keeper) inherit(ctx context.Context, n *cnm.Network, poolID, node strin
 			if err != nil {
 				return err
 			}
-			// Delete the removed host's endpoints from the local kernel now, and save that state to disk. Other hosts
-			// must acknowledge that an old endpoint is gone before its address is reused, but nothing waits for such an
-			// acknowledgement from this host.
+			// Delete the removed host's endpoints from the local kernel now, and save that state to disk. This cannot
+			// be left for later. Before one of the addresses is reused, the other hosts must confirm that they have
+			// dropped the old endpoint, but no such check covers this host.
 			if err := errors.Join(k.applyFences(ctx, n.ID), k.Table.Save(ctx)); err != nil {
 				return err
 			}

@@ -1,7 +1,11 @@
-// Package ipam manages this host's address claims in the cluster's shared pools. Policies and load balancers identify
-// containers by address, so a released address "rests": it is not reused until the other hosts have acknowledged the
-// release. Only a container with the same names and labels may reuse it sooner. Each host also claims a few spare
-// addresses, so that containers can start without quorum.
+// Package ipam manages the IP addresses that this host has reserved ("claimed") in the cluster's shared pools.
+//
+// Policies and load balancers identify containers by address. A released address is therefore not reused until the
+// other hosts have acknowledged the release. Meanwhile the address is called "resting", and only a container with the
+// same names and labels may reuse it.
+//
+// Each host also claims a few "spare" addresses in advance, so that containers can start while the cluster store has no
+// quorum.
 package ipam
 
 import (
@@ -33,8 +37,8 @@ type Options struct {
 	Log     *slog.Logger
 }
 
-// Keeper implements cnm.IPAM on top of the shared IPAM driver. It delays the reuse of released addresses, and keeps
-// spare addresses so that containers can start without quorum.
+// Keeper implements cnm.IPAM on top of the shared IPAM driver. It delays the reuse of released addresses. It also
+// reserves a few spare addresses in advance, so that containers can start while the cluster store has no quorum.
 type Keeper struct {
 	*shared.IPAM
 	*Ledger
@@ -62,8 +66,8 @@ type Ledger struct {
 	yielded map[key]time.Time
 	// requests is the number of address requests ever started, and pending the number still running.
 	requests, pending int
-	// verified is true once this host's address claims have been compared with the cluster store. swept is true once
-	// SweepPools has run.
+	// verified is true once this host's list of its reserved addresses has been compared with the cluster store. swept
+	// is true once SweepPools has run.
 	verified, swept bool
 	// exposed is true if the on-disk list of spare addresses may still contain an address that an endpoint now uses.
 	// The list must then be rewritten before any endpoint is published to other hosts.
@@ -83,7 +87,8 @@ const (
 	spare
 )
 
-// claim is an address that this host holds, or is about to hold, in the cluster store.
+// claim is the in-memory state of an IP address that this host has reserved, or is about to reserve, in the cluster
+// store.
 type claim struct {
 	state
 	// endpoint is the ID of the endpoint that uses the address, or used it last. rights is a hash of that endpoint's
@@ -99,8 +104,9 @@ type claim struct {
 	busy bool
 	// lost is true if the store assigns the address to another host.
 	lost bool
-	// private is true if the address was a spare, and the endpoint that got it has not been written to the cluster
-	// store. No other host has seen the address in use, so it becomes a spare again on release.
+	// private is true if no other host has seen the address in use. That is the case if the address was reserved in
+	// advance (a spare), and the endpoint that got it has not been written to the cluster store. When such an address
+	// is released, it becomes a spare again at once.
 	private bool
 }
 
@@ -125,7 +131,7 @@ func New(ipam *shared.IPAM, ledger *Ledger, options Options) *Keeper {
 	return k
 }
 
-// applyFences waits until a change to a network's fences is applied to the kernel.
+// applyFences waits until the kernel reflects the current set of hosts that are blocked from a network.
 func (k *Keeper) applyFences(ctx context.Context, networkID string) error {
 	if err := k.Local.AwaitLearned(ctx, networkID); err != nil {
 		return err
@@ -133,11 +139,12 @@ func (k *Keeper) applyFences(ctx context.Context, networkID string) error {
 	return k.Overlay.Applied(ctx, networkID)
 }
 
-// Changed queues an update of this host's address claims in the store. Call it when endpoints, networks or hosts have
-// changed.
+// Changed queues a task that updates this host's address reservations in the cluster store. Call it when endpoints,
+// networks or hosts have changed.
 func (l *Ledger) Changed() { l.Core.Queue.Add(local.KindClaims, "") }
 
-// Verify queues a comparison of all claims with the store, which may have lost some. It does not wait for the result.
+// Verify queues a task that compares this host's address reservations with the cluster store, which may have lost some
+// of them. It does not wait for the result.
 func (k *Keeper) Verify() {
 	k.mu.Lock()
 	k.verified = false
@@ -175,8 +182,8 @@ type record struct {
 	Fences []fence `json:"fences,omitempty"`
 }
 
-// Load restores this host's address claims after a restart, from the local records and the cached copy of the cluster
-// store. The shared function reports whether a network takes its addresses from the cluster's pools.
+// Load restores this host's address reservations after a restart, from the local records and the cached copy of the
+// cluster store. The callback "shared" must report whether a network takes its addresses from the cluster's pools.
 func (k *Keeper) Load(ctx context.Context, shared func(*cnm.Network) bool) error {
 	var r record
 	err := k.Disk.View(ctx, func(tx cnm.Tx) error {
@@ -194,7 +201,7 @@ func (k *Keeper) Load(ctx context.Context, shared func(*cnm.Network) bool) error
 	defer k.mu.Unlock()
 	k.fences = r.Fences
 	for _, at := range r.Spares {
-		if k.networkOf(at.Pool) != nil { // the process may have died before saving the network's deletion
+		if k.networkOf(at.Pool) != nil { // skip the addresses of a deleted network; the process may have died before removing them from disk
 			k.claims[at] = &claim{state: spare}
 		}
 	}
@@ -242,16 +249,16 @@ func (k *Keeper) use(ep *cnm.Endpoint) {
 	}
 }
 
-// save writes the spare addresses and fences to disk if they have changed.
+// save writes the ledger's spare (reserved but unused) addresses and blocked hosts to disk, if they have changed.
 func (l *Ledger) save(ctx context.Context) error {
 	l.saving.Lock()
 	defer l.saving.Unlock()
 	return l.writeRecord(ctx, l.current())
 }
 
-// saveRemovals writes the ledger to disk, to remove the addresses that are no longer spare from the saved list. If the
-// disk is full, it tries again without the newly claimed spare addresses. Omitting them is safe, because after a
-// restart this host finds its claims in the cluster store.
+// saveRemovals writes the ledger to disk, so that the saved list of spare (reserved but unused) addresses loses those
+// that are no longer spare. If the disk is full, it tries again without the spare addresses added since the last save.
+// Omitting them is safe, because after a restart this host finds its reservations in the cluster store.
 func (l *Ledger) saveRemovals(ctx context.Context) error {
 	l.saving.Lock()
 	defer l.saving.Unlock()
@@ -260,7 +267,7 @@ func (l *Ledger) saveRemovals(ctx context.Context) error {
 		return err
 	}
 	var old record
-	_ = json.Unmarshal([]byte(l.saved), &old) // a missing or damaged record lists none
+	_ = json.Unmarshal([]byte(l.saved), &old) // ignore the error: a missing or damaged record counts as having no spare addresses
 	r.Spares = slices.DeleteFunc(r.Spares, func(at key) bool { return !slices.Contains(old.Spares, at) })
 	return l.writeRecord(ctx, r)
 }
@@ -301,8 +308,8 @@ func (k *Keeper) Discard(ctx context.Context) error {
 	return k.save(ctx)
 }
 
-// ReleaseAddress implements cnm.IPAM. It only updates the ledger, and never waits for the store. The address is freed
-// in the background once the other hosts have acknowledged its release.
+// ReleaseAddress implements cnm.IPAM. It only updates this host's in-memory state, and never waits for the cluster
+// store. The address is freed in the background once the other hosts have acknowledged its release.
 func (k *Keeper) ReleaseAddress(_ context.Context, poolID string, address netip.Addr) error {
 	at, rights, published := key{poolID, address.Unmap()}, "", false
 	if n := k.networkOf(poolID); n != nil {
@@ -340,8 +347,9 @@ func (k *Keeper) ReleasePool(ctx context.Context, poolID string) error {
 	return k.IPAM.ReleasePool(ctx, poolID)
 }
 
-// ForgetNetwork drops the spare addresses of a network that this or another host has deleted. They would otherwise
-// carry over to the next network with the same subnet, which gets the same pool ID.
+// ForgetNetwork drops the spare addresses, which this host has reserved in advance, of a network that this or another
+// host has deleted. They would otherwise carry over to the next network with the same subnet, which gets the same pool
+// ID.
 func (l *Ledger) ForgetNetwork(n *cnm.Network) {
 	l.mu.Lock()
 	maps.DeleteFunc(l.claims, func(at key, c *claim) bool { return c.state == spare && cnm.PoolOf(n, at.Address).ID == at.Pool })

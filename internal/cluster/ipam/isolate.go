@@ -11,8 +11,9 @@ import (
 // Isolate blocks all other hosts' traffic in a network until the local copy of the cluster store has caught up. Call it
 // when a container starts without quorum. It does nothing if this host already has a container in the network.
 //
-// Before an IP address is reused, only the hosts with containers in the network must acknowledge its release. Any other
-// host may have a stale copy of the store that maps the address to the wrong container.
+// The block is needed because a host without containers in the network does not have to acknowledge the release of an
+// IP address before the address is reused. Its copy of the store may therefore be stale, and map the address to the
+// wrong container.
 func (k *Keeper) Isolate(ctx context.Context, networkID string) error {
 	if k.Table.Listed(networkID) {
 		return nil

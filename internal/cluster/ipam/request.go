@@ -14,12 +14,13 @@ import (
 )
 
 const (
-	// markTime is how long a request waits for a just-released address to be marked as released (resting) in the
-	// cluster store.
+	// markTime is how long an address request waits for a just-released address to be marked as released in the cluster
+	// store.
 	markTime = 2 * time.Second
 	// restTime is how long a request waits for other hosts to acknowledge the release of an address.
 	restTime = 6 * time.Second
-	// yieldTime is how long a request waits for another host to free a spare address, before it asks again.
+	// yieldTime is how long an address request waits for another host to give up an address that it has reserved in
+	// advance. After this time, the host is asked again.
 	yieldTime = 4 * time.Second
 	// contendPause is the polling interval of Keeper.contend, which waits for an address that is claimed but unused.
 	contendPause = 100 * time.Millisecond
@@ -54,7 +55,7 @@ func (k *Keeper) RequestAddress(ctx context.Context, r cnm.AddressRequest) (cnm.
 		if address := k.takeSpare(n, r); address.IsValid() {
 			return prefixed(n, address), nil
 		}
-		if err == nil { // the store may be back
+		if err == nil { // the cluster store was skipped above as offline; try it anyway, in case it is back
 			allocated, err = k.allocate(ctx, r)
 		}
 		if errors.Is(err, cnm.Unavailable) {
@@ -150,8 +151,9 @@ func (k *Keeper) takeBack(ctx context.Context, n *cnm.Network, r cnm.AddressRequ
 	return netip.Addr{}, nil
 }
 
-// write makes this host the owner of the address claim c, in memory only. It also sets c.Idle, which says whether the
-// address is spare, released or in use. If another host owns the claim, write changes nothing and returns false.
+// write edits c, the store record of an address, to make this host the address's owner. It does not write c to the
+// store. It also sets c.Idle, which says whether the address is reserved in advance, released or in use. If another
+// host owns the address, write changes nothing and returns false.
 func (k *Keeper) write(c *shared.Claim, idle shared.Idle) bool {
 	if c.Node != "" && c.Node != k.Node {
 		return false
@@ -165,9 +167,9 @@ func (k *Keeper) takeSpare(n *cnm.Network, r cnm.AddressRequest) netip.Addr {
 	return address
 }
 
-// contend tries to take over an address that is claimed but unused: a spare, or one that was recently released. Call it
-// after an allocation has failed because the requested address is claimed or the pool is full. The refusal parameter is
-// that allocation's error, which is returned if no address can be taken over.
+// contend tries to take over an address that is reserved but unused, because a host has reserved it in advance or has
+// recently released it. Call it after an allocation has failed because the requested address is reserved or the pool is
+// full. The refusal parameter is that allocation's error, which is returned if no address can be taken over.
 func (k *Keeper) contend(ctx context.Context, n *cnm.Network, r cnm.AddressRequest, refusal error) (cnm.Address, error) {
 	for start := time.Now(); ; {
 		if k.inUse(key{r.PoolID, r.Address}) {
@@ -212,13 +214,13 @@ func (k *Keeper) inUse(at key) bool {
 func (k *Keeper) takeIdle(ctx context.Context, n *cnm.Network, r cnm.AddressRequest, claims []shared.Claim, start time.Time) (_ netip.Addr, unaware []string, _ error) {
 	claims = slices.DeleteFunc(claims, func(c shared.Claim) bool { return !k.mayTake(n, r, c) })
 	slices.SortFunc(claims, func(a, b shared.Claim) int { return int(a.Count - b.Count) })
-	tried := make(map[string]bool) // try only each host's oldest release: later ones are acknowledged later
+	tried := make(map[string]bool) // hosts already tried; if a host's oldest address release is unacknowledged, so are its later ones
 	for _, c := range claims {
 		if c.Spare && c.Node != k.Node {
 			if answered, mustSeize := k.askToYield(ctx, c); !answered {
 				return netip.Addr{}, []string{c.Node}, nil
 			} else if !mustSeize {
-				continue // the caller allocates the address, if it is free now
+				continue // the other host was asked to free the address; the caller allocates it if it is now free
 			}
 		}
 		release := store.Release{NetworkID: n.ID, Node: c.Node, Count: c.Count, At: start}
@@ -263,7 +265,7 @@ func (k *Keeper) seize(ctx context.Context, idle shared.Claim, r cnm.AddressRequ
 		k.mu.Unlock()
 		return false, nil
 	}
-	delete(k.claims, at) // if the commit fails, Verify restores the claim
+	delete(k.claims, at) // if the store update below fails, Verify restores this entry
 	k.mu.Unlock()
 	_, taken, err := k.Swap(ctx, at.Pool, at.Address, func(c *shared.Claim) bool {
 		if *c != idle {

@@ -13,11 +13,11 @@ import (
 	"github.com/docker/libnetwork/internal/ipams/shared"
 )
 
-// settle writes this host's address claims to the cluster store, and frees the released addresses whose release all
-// hosts have acknowledged. It returns core.ErrPending while it waits for other hosts.
+// settle writes this host's address reservations to the cluster store. It also frees each released address once all
+// hosts have acknowledged the release. It returns core.ErrPending while it waits for other hosts.
 func (k *Keeper) settle(ctx context.Context) error {
 	if k.Table.Away() || !k.Table.Live() {
-		return nil // Verify is called when the store answers
+		return nil // once the cluster store is reachable, Verify is called and queues this work again
 	}
 	var errs []error
 	pending := false
@@ -41,7 +41,7 @@ func (k *Keeper) settle(ctx context.Context) error {
 
 // sharedPools maps the ID of each pool in the cluster's address space to the network that uses it.
 func (k *Keeper) sharedPools(ctx context.Context) map[string]*cnm.Network {
-	_, space, _ := k.AddressSpaces(ctx) // never fails
+	_, space, _ := k.AddressSpaces(ctx) // AddressSpaces never fails
 	out := make(map[string]*cnm.Network)
 	for _, n := range k.Core.View().Networks() {
 		for _, subnet := range slices.Concat(n.Subnets4, n.Subnets6) {
@@ -53,8 +53,9 @@ func (k *Keeper) sharedPools(ctx context.Context) map[string]*cnm.Network {
 	return out
 }
 
-// verify compares this host's address claims in memory with the cluster store. Claims that only the store has are left
-// over from a crash, and are treated as released or spare addresses.
+// verify compares this host's in-memory address reservations with the cluster store. A reservation that only the store
+// has is left over from a crash. Its address is treated as released, or as reserved in advance if the store marks it as
+// spare.
 func (k *Keeper) verify(ctx context.Context) (err error) {
 	k.mu.Lock()
 	verified, swept := k.verified, k.swept
@@ -104,7 +105,7 @@ func (k *Keeper) verifyPool(ctx context.Context, n *cnm.Network, poolID string) 
 		}
 	}
 	if len(own) > 0 && (!idle || requests != k.requests) {
-		return core.ErrPending // an unknown claim may belong to a request in progress
+		return core.ErrPending // retry later: an address that only the store lists may belong to a request still in progress
 	}
 	for address, stored := range own {
 		switch p := k.Table.Holder(n.ID, address); {
@@ -149,7 +150,7 @@ func (k *Keeper) settleClaims(ctx context.Context) error {
 	for at, c := range due {
 		var err error
 		switch n := pools[at.Pool]; {
-		case n == nil && c.state == used: // its network is being created
+		case n == nil && c.state == used: // nothing to do yet: the address's network is still being created
 		case n == nil:
 			err = k.update(ctx, at, c, nil)
 		case c.state == resting:
@@ -226,7 +227,7 @@ func (k *Keeper) update(ctx context.Context, at key, seen claim, idle *shared.Id
 	k.mu.Unlock()
 	var err error
 	if idle == nil || seen.stored != nil && seen.stored.Spare {
-		err = k.saveRemovals(ctx) // so that a restart does not load the address as a spare
+		err = k.saveRemovals(ctx) // update the disk first, so that a restart does not load the address as still reserved and unused
 	}
 	own := false
 	if err == nil {
@@ -237,9 +238,9 @@ func (k *Keeper) update(ctx context.Context, at key, seen claim, idle *shared.Id
 	c.busy = false
 	switch {
 	case errors.Is(err, cnm.NotFound) && c.state == used:
-		return nil // the pool is claimed again with its network
+		return nil // the cluster store has lost the pool, which is restored when its network is written back
 	case err != nil && !errors.Is(err, cnm.NotFound):
-		if idle == nil { // the release may have been committed
+		if idle == nil { // despite the error, the store may have freed the address, so prevent its early reuse
 			c.state, c.rights = resting, ""
 		}
 		return err
@@ -247,7 +248,7 @@ func (k *Keeper) update(ctx context.Context, at key, seen claim, idle *shared.Id
 		c.stored = idle
 	case c.state == used:
 		c.lost = true
-		if ep := k.Core.View().Endpoint(c.endpoint); ep != nil && !ep.Balanced { // a VIP moves with its service
+		if ep := k.Core.View().Endpoint(c.endpoint); ep != nil && !ep.Balanced { // not an error for a service, whose VIP moves with it to another host
 			k.Log.Error("another host uses the address of a local container, which loses traffic; disconnect the container from the network, and reconnect it",
 				"endpoint", ep.Name, "address", at.Address)
 		}

@@ -73,7 +73,7 @@ func (k *Keeper) stock(ctx context.Context) error {
 // Withdraw also records a hash of each endpoint's names and labels, which ReleaseAddress reads later.
 func (l *Ledger) Withdraw(ctx context.Context, places map[string]*cnm.Remote, outage *store.Outage) error {
 	v := l.Core.View()
-	records := make(map[key]string) // the store key of each address's endpoint, which ends with its ID
+	records := make(map[key]string) // maps each address to the store key of its endpoint; the key ends with the endpoint's ID
 	for record, p := range places {
 		if n := v.Network(p.NetworkID); n != nil {
 			for _, address := range p.Addresses {
@@ -94,7 +94,7 @@ func (l *Ledger) Withdraw(ctx context.Context, places map[string]*cnm.Remote, ou
 			l.mu.Unlock()
 			return outage.Err
 		}
-		if c.private, l.exposed = false, true; c.state == spare { // released a moment ago
+		if c.private, l.exposed = false, true; c.state == spare { // just released, but other hosts are about to see it in use
 			c.state, c.rights, c.release = resting, "", nil
 		}
 	}
@@ -128,7 +128,8 @@ func (k *Keeper) ofRuntimes(n *cnm.Network) (count int) {
 	return count
 }
 
-// spares returns a pool's spare addresses, and drops those that another host has taken.
+// spares returns the addresses that this host has reserved in advance in a pool. It forgets those that another host has
+// taken over.
 func (k *Keeper) spares(n *cnm.Network, poolID string) (out []key) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -174,7 +175,7 @@ func (k *Keeper) claimSpares(ctx context.Context, n *cnm.Network, poolID string,
 		if claimed {
 			count--
 			k.mu.Lock()
-			if k.Core.View().Network(n.ID) != nil { // otherwise ForgetNetwork may already have run
+			if k.Core.View().Network(n.ID) != nil { // if the network was deleted, ForgetNetwork may already have run and would miss this address
 				k.claims[key{poolID, address}] = &claim{state: spare, stored: &shared.Idle{Spare: true}}
 			}
 			k.mu.Unlock()

@@ -11,11 +11,11 @@ import (
 	"github.com/docker/libnetwork/internal/ipams/shared"
 )
 
-// This file lets a host ask another host to give up a spare address, when a user requests that address with "--ip".
-// Taking over the claim directly in the cluster store would be unsafe: an owner that cannot reach the store gives its
-// spare addresses to containers without telling anyone.
+// This file lets a host ask another host to give up a spare address, one that the other host has reserved in advance.
+// That is needed when a user requests the address with "--ip". Taking over the address directly in the cluster store
+// would be unsafe: an owner that cannot reach the store gives its spare addresses to containers without telling anyone.
 
-// yieldRequest asks a host to free one of its spare addresses.
+// yieldRequest asks a host to free an address that it has reserved in advance but does not use.
 type yieldRequest struct {
 	Spare key `json:"spare"`
 }

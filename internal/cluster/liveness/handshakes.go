@@ -50,7 +50,7 @@ func (h *Handshakes) Check(ctx context.Context, links []cnm.WireGuardLink) error
 	attempts := make(map[string]map[netstate.PublicKey]attempt)
 	for _, link := range links {
 		var err error
-		if attempts[link.Name], err = h.check(ctx, link); !errors.Is(err, cnm.NotFound) { // there is no link without an encrypted network
+		if attempts[link.Name], err = h.check(ctx, link); !errors.Is(err, cnm.NotFound) { // ignore NotFound: the link exists only while there is an encrypted network
 			errs = append(errs, err)
 		}
 	}
@@ -59,7 +59,7 @@ func (h *Handshakes) Check(ctx context.Context, links []cnm.WireGuardLink) error
 }
 
 func (h *Handshakes) check(ctx context.Context, link cnm.WireGuardLink) (map[netstate.PublicKey]attempt, error) {
-	received, err := h.WireGuard.Received(ctx, link.Name) // first, so that the bytes of a new session do not count
+	received, err := h.WireGuard.Received(ctx, link.Name) // read before the handshake times, so that a new session's bytes are not mistaken for a stuck handshake
 	if err != nil {
 		return nil, err
 	}

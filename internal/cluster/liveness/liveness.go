@@ -65,7 +65,7 @@ type path struct {
 
 // Monitor probes other hosts and tracks which are down. Create one with New.
 type Monitor struct {
-	// view has this host's ID and its ingress tunnels, which carry the probes.
+	// view supplies this host's ID, and the tunnels that carry the probes (cnm.Self.IngressTunnels).
 	view  *cnm.View
 	ports sys.Ports
 	log   *slog.Logger
@@ -120,7 +120,7 @@ func (m *Monitor) Close() {
 }
 
 func (m *Monitor) close(encrypted bool) {
-	_ = m.sockets[encrypted].Close() // nothing is buffered for sending
+	_ = m.sockets[encrypted].Close() // ignore the error: the socket has no unsent data to lose
 	delete(m.sockets, encrypted)
 }
 
@@ -227,7 +227,7 @@ func (m *Monitor) probe(ctx context.Context, tunnel cnm.IngressTunnel, paths []*
 			out.Unanswered = true
 		}
 		if due && socket.Send(p.mac, synced) != nil {
-			m.close(tunnel.Encrypted) // the link was deleted, and may be back under another index
+			m.close(tunnel.Encrypted) // the link was deleted; if it is recreated, its interface index may differ
 			return
 		}
 	}

@@ -22,8 +22,8 @@ const (
 	KindLearn = "the records of other hosts"
 	// KindNetworks is the task that updates this host's copies of the cluster's networks from the cluster store.
 	KindNetworks = "the cluster's networks"
-	// KindClaims is the task that frees released IP addresses in the cluster store, and reserves spare ones for this
-	// host.
+	// KindClaims is the task that frees released IP addresses in the cluster store, and reserves addresses in advance
+	// for this host's future containers.
 	KindClaims = "address claims"
 	// KindResync is the task that compares this host's networks and reserved IP addresses with the cluster store, in
 	// case the store has lost records.

@@ -77,7 +77,7 @@ func (c Client) dialOrTunnel(ctx context.Context, member netip.AddrPort) (net.Co
 		case results <- result{conn, err}:
 		case <-ctx.Done():
 			if err == nil {
-				_ = conn.Close() // another connection won
+				_ = conn.Close() // no longer needed: another connection succeeded first
 			}
 		}
 	}

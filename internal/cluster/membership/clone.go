@@ -93,7 +93,8 @@ func (c Client) FindOriginal(ctx context.Context, host *Host) (netip.Addr, error
 	case c.Answers(ctx, ca.Host{ID: host.ID, Address: host.Address}):
 		return host.Address, nil
 	// The peer runs an older release that cannot check for clones, but its reply proves that this host's network works.
-	// The previous case found no machine at this host's cluster address, so conclude that no clone is running.
+	// This host's own check (c.Answers above) found no machine at its cluster address, so conclude that no clone is
+	// running.
 	case errors.Is(err, cnm.Unsupported):
 		return netip.Addr{}, ctx.Err()
 	}

@@ -76,12 +76,12 @@ func (c *Current) Toward() netip.Addr {
 			return at.Addr()
 		}
 	}
-	for _, former := range host.Peers { // a recovered cluster has no other member
+	for _, former := range host.Peers { // after a recovery this host is the only etcd member, so try the former members
 		if former != host.Address {
 			return former
 		}
 	}
-	return host.LinkAddress() // the only member keeps its address
+	return host.LinkAddress() // no other host is known, so the only etcd member keeps its current address
 }
 
 // Held returns the reason why this host is kept out of the cluster as a possible clone, or nil if it is not.

@@ -107,7 +107,7 @@ func Join(ctx context.Context, n Network, a JoinOptions) (*Joined, error) {
 		out.Host.Local = own.Addr().Unmap()
 	}
 	if issued, err := ca.ParseCertificate(w.Certificate); err == nil && time.Until(issued.NotAfter) > ca.HostLife+ca.ClockSkew {
-		return out, cnm.Wrap(op, errClocksApart()) // the certificate would be renewed too late
+		return out, cnm.Wrap(op, errClocksApart()) // the issuer's clock is far ahead, so this host would renew the certificate too late
 	}
 	return out, cnm.Wrap(op, out.reachStore(ctx, n))
 }
@@ -228,7 +228,7 @@ func (a *Joined) reachStore(ctx context.Context, n Network) error {
 	for _, at := range a.Host.Stores {
 		conn, err := dialTLS(ctx, n, at.String(), configuration)
 		if err == nil {
-			_ = conn.Close() // the member may have closed it while shutting down
+			_ = conn.Close() // ignore the error: a member that is shutting down may have closed the connection
 			return nil
 		}
 		errs = append(errs, err)

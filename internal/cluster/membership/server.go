@@ -157,7 +157,7 @@ func serve(ctx context.Context, listener net.Listener, handler http.Handler, con
 	s := &http.Server{
 		Handler: handler, Protocols: protocols, TLSConfig: configuration, ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 		ReadHeaderTimeout: joinTimeout, ReadTimeout: joinTimeout, WriteTimeout: joinTimeout, IdleTimeout: joinTimeout, MaxHeaderBytes: maxHeaderSize,
-		BaseContext: func(net.Listener) context.Context { return ctx }, // closes hijacked connections, which Close does not
+		BaseContext: func(net.Listener) context.Context { return ctx }, // cancelling ctx closes hijacked connections; Server.Close does not
 	}
 	defer context.AfterFunc(ctx, func() { _ = s.Close() })()
 	err := s.ServeTLS(Bound(listener, maxJoinConnections), "", "")
@@ -224,7 +224,7 @@ func statuses() map[cnm.Kind]int {
 
 func reply(w http.ResponseWriter, answer any) {
 	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(answer) // the host may have gone
+	_ = json.NewEncoder(w).Encode(answer) // ignore the error: the client may have disconnected
 }
 
 // certified reports whether a request has a usable client certificate. The TLS handshake has already verified the
@@ -247,7 +247,7 @@ func (d *JoinServer) serveMember(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	owner, at, err := d.admitted(r.Context(), r.TLS.PeerCertificates[0])
-	if r.URL.Path == probePath && !errors.Is(err, cnm.Forbidden) { // a probe needs no quorum
+	if r.URL.Path == probePath && !errors.Is(err, cnm.Forbidden) { // answer a clone check even if the store has no quorum
 		d.probe(w, r, ca.Host{ID: owner.ID, Address: at})
 		return
 	}

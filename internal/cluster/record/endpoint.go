@@ -81,7 +81,7 @@ func CheckEndpoint(state State, key string, p, was *cluster.Place) error {
 // checkForwarding returns an error unless the endpoint's MAC address, tunnel address and IP addresses are all unicast.
 // The kernel would refuse other addresses in an FDB or neighbour entry.
 func checkForwarding(p *cluster.Place) error {
-	const group = 1 // bit of the first byte (IEEE 802 section 8.2)
+	const group = 1 // the multicast bit in a MAC address's first byte (IEEE 802 section 8.2)
 	if p.MAC[0]&group != 0 {
 		return fmt.Errorf("its MAC address %s is not a unicast address", p.MAC)
 	}

@@ -21,7 +21,7 @@ const (
 	Networks  = "global/network/"  // NETWORK
 	Hosts     = "global/host/"     // HOST
 	Endpoints = "global/endpoint/" // NETWORK/ENDPOINT
-	Names     = "global/endname/"  // NETWORK/NAME, escaped
+	Names     = "global/endname/"  // NETWORK/NAME, with NAME URL-escaped
 )
 
 // NameKey returns the store key that reserves an endpoint name in a network. The value stored at that key is the ID of

@@ -39,11 +39,11 @@ func (a *Acks) Await(ctx context.Context, networkID, id string) {
 		late := !time.Now().Before(end)
 		if sample = a.stillUnaware(ctx, networkID, id, sample); len(sample) == 0 || late {
 			if len(sample) == 0 && len(left) > 0 && len(left) <= sampleSize {
-				return // the sample included all remaining hosts
+				return // the sample held all remaining hosts, and they have all acknowledged
 			}
 			var err error
 			if left, err = a.unaware(ctx, networkID, id); err != nil || len(left) == 0 {
-				return // without the store the hosts cannot answer
+				return // all hosts have acknowledged, or the store has failed and none can
 			}
 			sample = slices.Collect(maps.Keys(left))[:min(sampleSize, len(left))]
 		}

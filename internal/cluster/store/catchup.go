@@ -82,7 +82,7 @@ func (t *Table) MarkStarting(ctx context.Context, ep *cnm.Endpoint) (release fun
 	if release = t.hold(key); t.Offline() {
 		return release, nil
 	}
-	unlock, err := t.lockPublishing(ctx) // a running Compare would remove the flag
+	unlock, err := t.lockPublishing(ctx) // a concurrent Compare would remove the "starting" mark that is written below
 	if err != nil {
 		return release, err
 	}
@@ -95,7 +95,7 @@ func (t *Table) MarkStarting(ctx context.Context, ep *cnm.Endpoint) (release fun
 		return p.edit(tx, func(p *cluster.Place) { p.Schema, p.MAC, p.Published = cluster.RecordVersion, startingMAC(), 0 })
 	})
 	if errors.Is(err, cnm.Unavailable) {
-		err = nil // start the container from the cached records
+		err = nil // the store is unreachable: let the container start, using the cached records
 	}
 	return release, err
 }

@@ -176,7 +176,7 @@ func (t *Table) ClaimEndpoint(ctx context.Context, u *undo.Stack, n *cnm.Network
 	u.Push("withdraw the endpoint from other hosts", func(ctx context.Context) error {
 		defer release()
 		if t.Away() {
-			return nil // Compare removes the record later
+			return nil // the store is unreachable; Compare deletes the endpoint's record later
 		}
 		return t.remove(ctx, map[string]*cluster.Place{key: place})
 	})
@@ -297,12 +297,12 @@ func removePlace(tx cnm.Tx, key string, had *cluster.Place) (removed bool, err e
 	return true, tx.Delete(key)
 }
 
-// dropName deletes an endpoint's name claim, unless another endpoint holds it now.
+// dropName deletes the record that reserves an endpoint's name, unless another endpoint holds the name now.
 func dropName(tx cnm.Tx, key string, p *cluster.Place) error {
 	value, err := get(tx, record.NameKey(p.NetworkID, p.Name))
 	var owner string
 	if value == nil || json.Unmarshal(value, &owner) != nil || placeKey(p.NetworkID, owner) != key {
-		return err // an unreadable claim is not ours to delete
+		return err // keep a reservation that is unreadable or belongs to another endpoint
 	}
 	return tx.Delete(record.NameKey(p.NetworkID, p.Name))
 }

@@ -150,7 +150,7 @@ func (t *Table) Overdue() []cluster.Host {
 	}
 	return slices.DeleteFunc(t.Others(), func(h cluster.Host) bool {
 		overdue := intervals.Get().Overdue
-		if h.Quiet { // allow it time to notice that its probes are lost
+		if h.Quiet { // the host has stopped its heartbeats; give it time to notice that its probes are lost, and resume them
 			overdue = offAfter
 		}
 		return time.Since(h.Seen) < overdue
@@ -251,7 +251,7 @@ func (t *Table) noteHosts(ctx context.Context, first bool, changes []cnm.StoreCh
 		t.resync()
 	}
 	if changed {
-		t.Look() // the form of acknowledgements depends on the hosts
+		t.Look() // rewrite acknowledgements if needed: their format depends on what the other hosts support
 	}
 	return read
 }
@@ -349,7 +349,7 @@ func (t *Table) Hosts(ctx context.Context) ([]cluster.Host, error) {
 	admissions, byID := make(map[string]record.Admission), make(map[string]cluster.Host)
 	for _, entry := range admitted {
 		id := strings.TrimPrefix(entry.Key, cluster.Admissions)
-		admissions[id], _ = record.DecodeAdmission(entry.Value) // the name and the role are read from any version
+		admissions[id], _ = record.DecodeAdmission(entry.Value) // even on a version error, the name and the role are decoded
 		byID[id] = cluster.Host{Schema: cluster.RecordVersion, ID: id, Name: admissions[id].Name}
 	}
 	for _, entry := range hosts {
@@ -358,7 +358,7 @@ func (t *Table) Hosts(ctx context.Context) ([]cluster.Host, error) {
 		if json.Unmarshal(entry.Value, &h) != nil || record.CheckHost(entry.Key, &h, admissions[id].Worker) != nil {
 			h = cluster.Host{Schema: cluster.RecordVersion, ID: id, Name: cmp.Or(byID[id].Name, h.Name)}
 			if !restricted(admissions, id) {
-				h.Address = admissions[id].Address // it may be an etcd member
+				h.Address = admissions[id].Address // keep the address, because the host may run an etcd member
 			}
 		}
 		byID[id] = h

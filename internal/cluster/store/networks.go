@@ -23,7 +23,7 @@ func (t *Table) ClaimNetwork(ctx context.Context, n *cnm.Network) error {
 	common.Subnets4, common.Subnets6 = slices.Clone(n.Subnets4), slices.Clone(n.Subnets6)
 	for _, subnets := range [][]cnm.Subnet{common.Subnets4, common.Subnets6} {
 		for i := range subnets {
-			subnets[i].Host = netip.Prefix{} // each host has its own
+			subnets[i].Host = netip.Prefix{} // do not share this host's address in the subnet: each host has its own
 		}
 	}
 	return t.store.Update(ctx, func(tx cnm.Tx) error {
@@ -61,7 +61,7 @@ func (t *Table) ReleaseNetwork(ctx context.Context, n *cnm.Network) error {
 				}
 			}
 			if value, err := get(tx, keyNetwork+n.ID); value == nil {
-				return err // the name may be another network's by now
+				return err // the network is already deleted; leave its name, which another network may have taken
 			}
 			return errors.Join(tx.Delete(keyName+url.PathEscape(n.Name)), tx.Delete(releasedKey(n.ID, t.Node)), tx.Delete(keyNetwork+n.ID))
 		})
@@ -192,7 +192,7 @@ func (t *Table) noteNetworks(changes []cnm.StoreChange) {
 	for _, change := range changes {
 		id := strings.TrimPrefix(change.Key, keyNetwork)
 		if delete(t.networks, id); !change.Deleted {
-			t.networks[id], _ = decodeNetwork(id, change.Value) // ReadNetwork returns the error
+			t.networks[id], _ = decodeNetwork(id, change.Value) // an undecodable network is stored as nil; ReadNetwork reports the error
 		}
 	}
 }

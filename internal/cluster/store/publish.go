@@ -135,7 +135,7 @@ func (t *Table) writeAll(ctx context.Context, changed map[string]*cluster.Place,
 		}
 	}
 	for keys := range slices.Chunk(slices.Sorted(maps.Keys(changed)), endpointsPerCommit) {
-		var last findings // only the last attempt's findings are valid
+		var last findings // Update may rerun its callback, so keep only the last run's findings
 		err := t.store.Update(cnm.Optimistic(ctx), func(tx cnm.Tx) error {
 			last = findings{nameConflicts: make(map[string]*cluster.Place)}
 			for _, key := range keys {
@@ -162,7 +162,7 @@ func (t *Table) snapshot() (there map[string]*cluster.Place, held, stale map[str
 	defer t.mu.Unlock()
 	stale, t.stale = t.stale, make(map[string]bool)
 	if !t.placesLive {
-		return nil, nil, nil // all keys become stale once the store answers
+		return nil, nil, nil // dropping the stale keys is safe: all keys are marked stale once the store has been read
 	}
 	there, held = make(map[string]*cluster.Place), make(map[string]bool)
 	if t.allStale.Swap(false) {
@@ -223,7 +223,7 @@ func (t *Table) write(tx cnm.Tx, key string, p *cluster.Place, found *findings) 
 	}
 	found.lacking = true
 	if value, err := get(tx, keyNetwork+p.NetworkID); value == nil {
-		return err // the network is being deleted, or must be claimed again first
+		return err // the store lacks the network: it is being deleted, or must first be written again
 	}
 	if rival, err := t.rival(tx, p.NetworkID, p.Name, owner); rival != nil {
 		found.nameConflicts[key] = p

@@ -70,7 +70,7 @@ func (a *Acks) writeReceipts(ctx context.Context, wanted map[string]receipt) err
 	}
 	for keys := range slices.Chunk(due, 2*endpointsPerCommit) {
 		for _, key := range keys {
-			a.receipts[key] = receipt{} // in doubt: a commit that returns an error may still have been applied
+			a.receipts[key] = receipt{} // mark the record as unknown for now: a commit that returns an error may still have been applied
 		}
 		err := a.table.store.Update(ctx, func(tx cnm.Tx) (err error) {
 			for _, key := range keys {
@@ -162,7 +162,7 @@ func (a *Acks) knowUntil(ctx context.Context, networkID string, nodes []string) 
 func (a *Acks) forgetReceipts(ctx context.Context, node string) error {
 	err := a.table.deleteSome(ctx, keyReceipt, func(key string) bool { return slices.Contains(strings.Split(key[len(keyReceipt):], "/")[1:], node) })
 	if errors.Is(err, cnm.Forbidden) && !a.usesReceipts() {
-		return nil // let a worker leave through an administrator host that does not support receipts
+		return nil // an etcd member of an older release forbids this deletion, which must not stop a worker from leaving
 	}
 	return err
 }

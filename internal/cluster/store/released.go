@@ -82,7 +82,7 @@ func (a *Acks) Unaware(ctx context.Context, r Release, urgent bool) ([]string, e
 	err := a.table.store.View(ctx, func(tx cnm.Tx) error {
 		value, err := get(tx, releasedKey(r.NetworkID, r.Node))
 		if err == nil {
-			r.Count = min(r.Count, decodeCount(value)) // the store may have been restored, or the host removed
+			r.Count = min(r.Count, decodeCount(value)) // the stored counter may be lower after a restore or the host's removal
 			there, err = a.readReceipts(tx, r.NetworkID, r.Node)
 		}
 		return err

@@ -119,7 +119,8 @@ func (q *Requests) Ask(ctx context.Context, to []string, text any, expected []st
 	return q.ask(ctx, &cluster.Question{To: to}, text, expected)
 }
 
-// ask sets the question's serial and text, publishes it, and polls for answers.
+// ask sends a request to other hosts and polls for their answers. It fills in the serial number and text of the request
+// (the "own" parameter), and publishes the request in this host's record.
 func (q *Requests) ask(ctx context.Context, own *cluster.Question, text any, expected []string) (map[string]json.RawMessage, error) {
 	if q.table.Away() {
 		return nil, cnm.E("", cnm.Unavailable, errors.New("the cluster store, which carries requests between hosts, does not answer; try again when it does"))

@@ -54,7 +54,7 @@ func (t *Table) writeView(ctx context.Context, dirty map[string][]byte, whole bo
 	if dropped {
 		maps.DeleteFunc(dirty, func(_ string, value []byte) bool { return value == nil })
 	}
-	if t.disk == nil || len(dirty) == 0 && (!whole || t.savedWhole) || dropped && time.Since(t.dropped) < compareEach { // a cluster may have no endpoints
+	if t.disk == nil || len(dirty) == 0 && (!whole || t.savedWhole) || dropped && time.Since(t.dropped) < compareEach { // savedWhole: save even an empty table once
 		return nil
 	}
 	err := t.disk.Update(ctx, func(tx cnm.Tx) error { return saveView(tx, dirty, whole) })
@@ -79,7 +79,7 @@ func (t *Table) writeView(ctx context.Context, dirty map[string][]byte, whole bo
 // that error if the deletion fails. The caller holds t.saving.
 func (t *Table) drop(ctx context.Context, dirty map[string][]byte, full error) error {
 	entries, err := deleteView(ctx, t.disk)
-	for _, entry := range entries { // even on error: the commit may have been applied
+	for _, entry := range entries { // do this even if deleteView failed, because the deletion may still have been committed
 		key := strings.TrimPrefix(entry.Key, keyView+"/")
 		if _, changed := dirty[key]; !changed {
 			dirty[key] = entry.Value

@@ -63,7 +63,7 @@ func (t *Table) HandOver(ctx context.Context, networkID, id, to string, removed 
 		return errors.Join(err, move(tx, &p.Place), put(tx, takenKey(p.Node, id), count{Schema: cluster.FirstVersion}),
 			p.edit(tx, func(p *cluster.Place) {
 				p.Node, p.HandedOver = to, true
-				dropExecCheck(p) // the new host may run a release that does not drop it
+				dropExecCheck(p) // the new host may run an older release that would keep the "exec:" check
 			}))
 	})
 }

@@ -27,7 +27,7 @@ import (
 // Keys in the cluster store. The shared IPAM driver has its own keys next to these.
 const (
 	keyNetwork = record.Networks
-	keyName    = "global/name/" // and the network's name, escaped
+	keyName    = "global/name/" // followed by the network's name, URL-escaped
 	keyPlace   = record.Endpoints
 	// keyReleased is the key prefix of the address release counters. The rest of the key is a network ID and a host ID.
 	// Each counter counts the commits that deleted endpoints of that host in that network.

@@ -192,7 +192,7 @@ func (t *Table) offer(key string, value []byte, u *update) {
 	was := t.placeAt(key)
 	switch {
 	case err != nil && was != nil && was.Node == t.Node:
-		t.admit(key, nil, nil, u) // so that Compare writes it again
+		t.admit(key, nil, nil, u) // this host's own record is unreadable; drop it so that Compare writes it again
 	case err != nil:
 		outline := record.Outline(key, value)
 		t.refuse(key, &refusal{node: outline.Node, name: outline.Name, err: err})
@@ -209,7 +209,7 @@ func (t *Table) judge(key string, waiting *refusal, u *update) {
 	q, was := &inquiry{t: t}, t.placeAt(key)
 	check := func(p *cluster.Place) error {
 		if p.Node == t.Node {
-			return nil // Compare corrects this host's own records
+			return nil // skip validation: Compare corrects this host's own records
 		}
 		return record.CheckEndpoint(q, key, p, was)
 	}
@@ -309,7 +309,7 @@ func (t *Table) noteAdmissions(_ bool, changes []cnm.StoreChange) {
 		if delete(t.admissions, id); change.Deleted {
 			continue
 		}
-		t.admissions[id], _ = record.DecodeAdmission(change.Value) // the role is read from any version
+		t.admissions[id], _ = record.DecodeAdmission(change.Value) // even on a version error, the role is decoded
 		if t.administrators[id] = !t.admissions[id].Worker; t.admissions[id].Worker && id != t.Node {
 			t.claimsNeeded.pass()
 		}
@@ -332,8 +332,9 @@ func (t *Table) noteEvidence(changes []cnm.StoreChange) {
 	t.reconsider(changes)
 }
 
-// followClaims watches the address and name claims in the cluster store. Only workers' endpoints are validated against
-// claims, so the watch starts on first need. A cluster without workers thus avoids the watch's traffic.
+// followClaims watches the records that reserve addresses and names (claims) in the cluster store. Only workers'
+// endpoints are validated against claims, so the watch starts on first need. A cluster without workers thus avoids the
+// watch's traffic.
 func (t *Table) followClaims(ctx context.Context) {
 	if !t.claimsNeeded.await(ctx) {
 		return

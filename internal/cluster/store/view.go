@@ -201,7 +201,7 @@ func (t *Table) note(first bool, changes []cnm.StoreChange) {
 	t.mu.Unlock()
 	t.announce(u)
 	if first {
-		t.local.HostsChanged() // networks without endpoints are now known too
+		t.local.HostsChanged() // refresh all networks, including those that the first batch shows to have no endpoints
 		t.resync()
 		notify(t.wake)
 	}
@@ -235,7 +235,7 @@ func (t *Table) notePlaces(changes []cnm.StoreChange, dirty map[string][]byte) *
 			if networkID, node, _ := strings.Cut(rest, "/"); node != t.Node {
 				u.touched[networkID] = true
 			}
-		case !strings.HasPrefix(change.Key, keyPlace): // a key of a later release
+		case !strings.HasPrefix(change.Key, keyPlace): // ignore unknown keys, which a later release may write
 		case change.Deleted:
 			delete(t.refused, change.Key)
 			t.dependOn(change.Key, nil)

@@ -43,7 +43,7 @@ func newSearch(ceiling int) *search { return &search{size: ceiling, limit: ceili
 // MTU.
 func (s *search) advance(long, short bool, reported int) (ended bool) {
 	switch {
-	case long && s.size > s.limit && s.size < s.ceiling: // the limit no longer holds
+	case long && s.size > s.limit && s.size < s.ceiling: // a ping above the assumed limit was answered, so search up to the ceiling again
 		s.passes, s.size, s.limit, s.lost, s.silent = s.size, s.ceiling, s.ceiling, 0, 0
 		return false
 	case long:

@@ -109,7 +109,7 @@ func (u *Underlay) sourceAndMTU(ctx context.Context) (own netip.Addr, mtu int) {
 	conn, err := u.dialOutside(ctx)
 	if err == nil {
 		own, mtu = ownAddress(conn), datagram.PathMTU(conn)
-		_ = conn.Close() // nothing was sent
+		_ = conn.Close() // ignore the error: nothing was sent on this socket
 	}
 	other := u.toward(own)
 	if !other.IsValid() {
@@ -122,7 +122,7 @@ func (u *Underlay) sourceAndMTU(ctx context.Context) (own netip.Addr, mtu int) {
 	switch address := ownAddress(conn); {
 	case !address.IsValid() || address == own:
 		return own, mtu
-	case address == other: // the route to our own address uses the loopback link
+	case address == other: // the target is this host's own address, so the socket would report the loopback MTU
 		return address, cmp.Or(u.linkMTU(address), mtu)
 	default:
 		return address, datagram.PathMTU(conn)
@@ -201,7 +201,7 @@ func (u *Underlay) find(ctx context.Context, was cnm.Underlay) cnm.Underlay {
 			}
 		}
 		if out.Address.Is4() && slices.ContainsFunc(hosts, cluster.Host.UsesIPv6) {
-			out.MTU -= cluster.IPv6Room // as the overlay driver does on those hosts
+			out.MTU -= cluster.IPv6Room // match the hosts that tunnel over IPv6, whose overlay driver subtracts the same amount
 		}
 	}
 	return out
@@ -218,7 +218,7 @@ func (u *Underlay) Open(ctx context.Context, shared *store.Table, disk cnm.Store
 		u.Log.Warn("restore: the MTU of other hosts is not known until the store answers", "error", err)
 	}
 	found.MTU = cmp.Or(min(found.LinkMTU, found.MTU), found.LinkMTU)
-	subnets, _ := u.readSubnets(ctx) // FollowSubnets reads them again
+	subnets, _ := u.readSubnets(ctx) // ignore errors: FollowSubnets reads the subnets again later
 	segments, _ := u.readSegments(ctx)
 	u.Core.LoadSelf(func(self *cnm.Self) { self.Underlay, self.Subnets, self.Segments = found, subnets, segments })
 }

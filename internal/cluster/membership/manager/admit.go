@@ -85,7 +85,7 @@ func (c *clusterClient) tunnelAnswers(ctx context.Context, id string) bool {
 		}
 	}
 	for end := time.Now().Add(tunnelTimeout); len(keys) > 0 && time.Now().Before(end); {
-		_ = e.Discard(ctx, addresses) // a datagram that cannot be sent gets no answer
+		_ = e.Discard(ctx, addresses) // send a datagram through the tunnel; a send error just means that no answer arrives
 		if backoff.Sleep(ctx, time.Second) != nil {
 			return false
 		}

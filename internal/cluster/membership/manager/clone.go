@@ -96,7 +96,7 @@ func (m *Manager) hold(host *membership.Host, successor netip.Addr) {
 			}
 		}
 		if !superseded {
-			return // the reconciler publishes the new address
+			return // if the address has changed, the reconciler publishes the new one
 		}
 		if err := m.publishAddress(ctx); err != nil {
 			m.Log.Warn("the cluster keeps an earlier address of this host", "error", err)

@@ -21,7 +21,7 @@ func (m *Manager) Configure(c *engine.Config) (err error) {
 		// This host may be a clone, so it must not start tunnels. The engine would restore its cached tunnels if it
 		// were configured with the host's old address, so do not use that address.
 		c.Address, c.Toward = successor, m.current.Toward
-	case host.Local.IsValid(): // behind NAT, no interface has the configured address
+	case host.Local.IsValid(): // behind NAT, the configured address is on no local interface, so detect the address instead
 		c.Address, c.Toward = netip.Addr{}, m.current.Toward
 	case !c.Address.IsValid():
 		if c.Toward = m.current.Toward; host.Named {

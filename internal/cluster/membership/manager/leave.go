@@ -89,7 +89,7 @@ func (m *Manager) deleteRecords(ctx context.Context, host *membership.Host) (war
 	}
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
-	endpoints := otherStores(host) // this host's member may have been removed
+	endpoints := otherStores(host) // prefer other hosts' etcd members, since this host's own may have been removed
 	if len(endpoints) == 0 {
 		endpoints = m.current.Endpoints()
 	}
@@ -136,5 +136,5 @@ func (m *Manager) Expel(ctx context.Context, address netip.Addr, remove func(con
 	if err := remove(ctx); err != nil {
 		return err
 	}
-	return retire() // the leader may have added it again in between
+	return retire() // again, because the etcd leader may have re-added the member in the meantime
 }

@@ -77,7 +77,7 @@ type Manager struct {
 	// joining is true while Join starts the host's services. It is guarded by the mutex Manager.changing.
 	joining bool
 
-	mu sync.Mutex // guards what follows, and is held while the current membership is replaced
+	mu sync.Mutex // guards the fields below, and is held while Manager.current is updated
 	// server admits new hosts to the cluster. It is nil if this host does not have the CA key.
 	server *membership.JoinServer
 	// member is nil on a host that is not an etcd member.
@@ -185,7 +185,7 @@ func (m *Manager) Stop() {
 	m.stops = nil
 	m.mu.Unlock()
 	for _, stop := range stops {
-		stop() // without mu, which the goroutine may be waiting for
+		stop() // called without holding mu, because the goroutine being stopped may be waiting for mu
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -107,7 +107,7 @@ func (s storeProgram) copyLog(ctx context.Context, messages io.Reader) (last str
 		}
 		last = string(line)
 		level := slog.LevelWarn
-		if ctx.Err() != nil { // etcd reports each connection that it closes
+		if ctx.Err() != nil { // at shutdown etcd logs every connection that it closes, which deserves no warning
 			level = slog.LevelDebug
 		}
 		switch admitted, omitted := seen.admit(last); {

@@ -23,8 +23,8 @@ const (
 	heartbeatTimeout = 100 * time.Second
 	// certificateInterval is how often the host checks whether its certificate is due for renewal.
 	certificateInterval = time.Hour
-	// failuresToWarn is how many rounds must fail in a row before a warning is logged. A few failures are normal,
-	// because hosts learn of a change at different times.
+	// failuresToWarn is how many reconciliation rounds must fail in a row before a warning is logged. A few failures
+	// are normal, because hosts learn of a change at different times.
 	failuresToWarn = 4
 )
 
@@ -68,7 +68,7 @@ func (r *reconciler) run(ctx context.Context) {
 // cluster.
 func (r *reconciler) reconcile(ctx context.Context) error {
 	if time.Since(r.certificateChecked).Abs() > certificateInterval {
-		r.certificateChecked = time.Now().Round(0) // by the wall clock, so that setting the clock triggers a check
+		r.certificateChecked = time.Now().Round(0) // drop the monotonic reading, so that a change of the system clock triggers a check
 		if err := r.renew(ctx); err != nil {
 			return err
 		}
@@ -178,7 +178,7 @@ func (m *Manager) syncMember(all []members.Member) (*membership.Host, error) {
 		}
 	}
 	if len(is.Stores) == 0 {
-		return was, nil // the first member is still starting
+		return was, nil // no voting member yet: the cluster's first etcd member is still starting
 	}
 	slices.SortFunc(is.Stores, netip.AddrPort.Compare)
 	slices.SortFunc(peers, netip.Addr.Compare)

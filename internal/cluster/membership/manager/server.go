@@ -106,7 +106,7 @@ func (r *reconciler) listen(ctx context.Context, server *membership.JoinServer, 
 		if server != nil && !host.Named {
 			defer background(ctx, func(ctx context.Context) { r.serveOtherFamily(ctx, server, host.Address) })()
 		}
-		for logged := false; ; logged = true { // while the host boots, the address may not exist yet
+		for logged := false; ; logged = true { // keep retrying: while the host boots, the listen address may not exist yet
 			listener, err := r.Network.Listen("tcp", at)
 			if err == nil && server != nil {
 				err = server.Serve(ctx, listener)

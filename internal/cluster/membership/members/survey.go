@@ -42,7 +42,7 @@ func askEach[T any](ctx context.Context, stores []netip.AddrPort, access members
 			conn, err := grpc.NewClient("passthrough:///"+at.String(), grpc.WithTransportCredentials(credentials.NewTLS(access.TLS)), grpc.WithContextDialer(access.Dial))
 			if out[i].at, out[i].err = at, err; err == nil {
 				out[i].value, out[i].err = ask(ctx, conn)
-				_ = conn.Close() // the answer is complete
+				_ = conn.Close() // ignore the error: the reply has already been read
 			}
 		})
 	}

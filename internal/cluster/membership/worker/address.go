@@ -28,8 +28,8 @@ type (
 // claimVersion is the only version of claim records that all hosts can read.
 const claimVersion = 1
 
-// address checks a write to an address claim. A worker may claim a free address, release its own claims, and release
-// claims in a deleted pool.
+// address checks a worker's write to an address claim, the record that reserves an IP address for a host. A worker may
+// claim a free address, release its own claims, and release claims in a deleted pool.
 func (c *commit) address(rest string, w remotestore.Write) error {
 	instance, text, _ := strings.Cut(rest, "/")
 	var subnet netip.Prefix

@@ -1,6 +1,6 @@
-// Package worker decides what a host with the role worker may write to the cluster's store: its own host record,
-// endpoints, and name and address claims. A key that is not listed here is refused, so a new kind of shared record that
-// workers write needs a rule.
+// Package worker decides what a host with the worker role may write to the cluster store: its own host record, its
+// endpoints, and its reservations (claims) of names and addresses. Writes to any other key are refused, unless this
+// package has a rule for that key. If workers must write a new kind of record, add a rule for it here.
 package worker
 
 import (
@@ -18,7 +18,8 @@ import (
 	"github.com/docker/libnetwork/internal/datastore/remotestore"
 )
 
-// Prefixes of the keys that packages cluster/store and ipams/shared write.
+// Prefixes of the keys that packages cluster/store and ipams/shared write. The comment after a prefix shows the rest of
+// the key.
 const (
 	hosts     = record.Hosts
 	endpoints = record.Endpoints
@@ -240,7 +241,8 @@ func (c *commit) endpoint(_ string, w remotestore.Write) error {
 	return record.CheckEndpoint(&c.after, w.Key, is, &was)
 }
 
-// name checks a write to a name claim. A worker may claim a free name for its own endpoint, and release its own names.
+// name checks a worker's write to a name claim, the record that reserves a name for an endpoint. A worker may claim a
+// free name for its own endpoint, and release its own names.
 func (c *commit) name(rest string, w remotestore.Write) error {
 	network, _, _ := strings.Cut(rest, "/")
 	prefix := endpoints + network + "/"

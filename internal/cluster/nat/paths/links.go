@@ -23,7 +23,7 @@ func readLinks() (out links) {
 		netstate.BridgePrefix, netstate.TunnelPrefix, netstate.WireGuardPrefix, netstate.VethPrefix, netstate.DummyPrefix, netstate.ShimPrefix,
 		"docker", "dnet", "podman", "cni", "virbr",
 	}
-	all, _ := net.Interfaces() // on error, only the recorded and observed endpoints are used
+	all, _ := net.Interfaces() // on error, peers try only this host's recorded address and its NAT mappings
 	for _, link := range all {
 		if link.Flags&net.FlagUp == 0 || slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(link.Name, p) }) {
 			continue

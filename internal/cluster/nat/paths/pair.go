@@ -176,9 +176,9 @@ func (p *pair) steer(now int64, s netstate.Session, r rank, leads bool) (course 
 		case used == nil || p.current == nil:
 		case used.rank > p.current.rank:
 		case used.within(now, suspectTicks):
-			p.current = used // among equal paths, both hosts should use the same one
+			p.current = used // follow WireGuard's endpoint if it is as good, so that both hosts use the same path
 		case used.answered == 0 && now-used.added <= suspectTicks:
-			return course // give the path of a previous daemon time to answer
+			return course // a previous daemon process may have chosen this endpoint, so give it time to answer pings
 		}
 	}
 	if p.current == nil {

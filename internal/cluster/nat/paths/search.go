@@ -265,7 +265,7 @@ func (s *search) ping() {
 
 func (s *search) send(to *peer, at netip.AddrPort, p ping) {
 	if p.From = relay.IDOf(s.Node); s.socket != nil {
-		_ = s.socket.Send(p.Port, at, to.secret.seal(p)) // a candidate without a route gets no answer
+		_ = s.socket.Send(p.Port, at, to.secret.seal(p)) // ignore errors such as a missing route: the ping just goes unanswered
 	}
 }
 
@@ -335,7 +335,7 @@ func (s *search) steer(ctx context.Context) {
 			course.Keepalive = true
 			return course
 		})
-		if err != nil && !errors.Is(err, cnm.NotFound) && ctx.Err() == nil { // there is no link without an encrypted network
+		if err != nil && !errors.Is(err, cnm.NotFound) && ctx.Err() == nil { // NotFound is normal: only encrypted networks need a WireGuard link
 			s.Log.Debug("set the endpoints of WireGuard peers", "error", err)
 		}
 	}
