@@ -33,8 +33,8 @@ type Change struct {
 	Entries []Pair[KeyValue]
 	// Forwarding changes the overlay forwarding records. They are committed with the rest but not persisted.
 	Forwarding []Pair[Forwarding]
-	// Cluster, if not nil, replaces the record of the other hosts. It is an observation, so it is never rolled back. The
-	// same holds for the fields Elsewhere, RoutingMeshes, Health and Drained.
+	// Cluster, if not nil, replaces the record of the other hosts. It describes observed state rather than a request,
+	// so it is never rolled back. The same is true of the fields Elsewhere, RoutingMeshes, Health and Drained.
 	Cluster *Cluster
 	// Elsewhere holds the changes to the records that list other hosts' endpoints. There is one record per network.
 	Elsewhere []Pair[Elsewhere]

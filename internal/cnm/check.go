@@ -14,11 +14,11 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// This file validates drafts of networks, endpoints and sandboxes.
+// This file validates the records of networks, endpoints and sandboxes before they are committed.
 
 func invalid(format string, args ...any) error { return E("", Invalid, fmt.Errorf(format, args...)) }
 
-// Check validates a network draft.
+// Check validates a network's settings before the record is committed.
 func (n *Network) Check() error {
 	if n.Scope != "" && n.Scope != Local && n.Scope != Global {
 		return invalid("scope %q: want %q or %q", n.Scope, Local, Global)
@@ -40,7 +40,8 @@ func (n *Network) Check() error {
 	return checkServers(n.DNS)
 }
 
-// Check validates an endpoint draft, and merges consecutive published ports into ranges.
+// Check validates an endpoint's settings before the record is committed. It also merges consecutive published ports
+// into ranges.
 func (e *Endpoint) Check() (err error) {
 	if e.IPv4.IsValid() && !e.IPv4.Addr().Is4() {
 		return invalid("IP address %q: is of the other address family", e.IPv4.Addr())
@@ -78,7 +79,8 @@ func (e *Endpoint) Check() (err error) {
 // host.
 const HostGateway = "host-gateway"
 
-// Check validates a sandbox draft, and merges consecutive published ports into ranges.
+// Check validates a sandbox's settings before the record is committed. It also merges consecutive published ports into
+// ranges.
 func (s *Sandbox) Check() (err error) {
 	if s.Namespace.Kind == Given && !strings.HasPrefix(s.Namespace.Path, "/") {
 		return invalid("namespace %q: want the absolute path of a network namespace, as /run/netns/web", s.Namespace.Path)

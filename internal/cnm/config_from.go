@@ -7,8 +7,8 @@ import (
 	"maps"
 )
 
-// TakeConfig copies the settings of the config-only network named by n.ConfigFrom into the draft n. The draft's own
-// labels take precedence.
+// TakeConfig copies the settings of the config-only network named by n.ConfigFrom into n, which is not committed yet.
+// Labels that n already has take precedence.
 func (n *Network) TakeConfig(v *View) error {
 	if n.ConfigFrom == "" {
 		return nil

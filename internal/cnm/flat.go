@@ -6,11 +6,11 @@ type FlatNamespace struct {
 	// Key and Identity are Namespace.Path and Namespace.Identity.
 	Key, Identity string
 	// These flags are derived from Namespace.Kind:
-	//   - Host is true if the kind is HostNamespace.
-	//   - Handover is true if the kind is Handover.
-	//   - Foreign is true if the kind is Given.
-	//   - External is true if the kind is Awaited or Bound.
-	//   - Ready is true unless the kind is Awaited.
+	//   - Host is true if the sandbox uses the host's namespace (HostNamespace).
+	//   - Handover is true if another engine, such as Docker, moves the interfaces into the container (Handover).
+	//   - Foreign is true if the caller provided an existing namespace (Given).
+	//   - External is true if a container runtime creates the namespace and reports it later (Awaited or Bound).
+	//   - Ready is true unless the runtime has yet to report the namespace (Awaited).
 	Host, Handover, Foreign, External, Ready bool
 }
 

@@ -10,8 +10,8 @@ import (
 
 // This file tracks the health of this host's service backends, and indexes services and backends by name.
 
-// Health is the record of a backend that fails a service's health check, or has not passed it yet. A ready backend has none.
-// It is not stored, so after a restart all backends are ready until they fail.
+// Health records that a backend fails a service's health check, or has not passed it yet. A ready backend has no such
+// record. The records are not persisted, so after a restart all backends count as ready until they fail.
 type Health struct {
 	EndpointID, Service string
 	Reason              string
@@ -166,7 +166,7 @@ func remoteServices(e *Elsewhere) map[string][]remoteService {
 		}
 		service := remoteService{id, r.HealthCheck}
 		if strings.HasPrefix(service.check, CheckByProgram) {
-			service.check = "" // another host never decides which programs run here
+			service.check = "" // ignore an "exec:" check: another host must not choose which programs run on this one
 		}
 		for _, name := range r.Names {
 			out[name] = append(out[name], service)

@@ -72,7 +72,7 @@ func (t IngressTunnel) Addresses(peer IngressPeer) (four, six netip.Addr) {
 
 // MAC returns the MAC address of a host's end of the tunnel. It is derived from the engine ID, so hosts need not publish it.
 func (t IngressTunnel) MAC(id string) netstate.MAC {
-	const local, group = 2, 1 // bits of the first byte (IEEE 802 section 8.2)
+	const local, group = 2, 1 // the locally administered and multicast bits of a MAC address's first byte (IEEE 802 section 8.2)
 	sum := sha256.Sum256([]byte(t.Link() + " " + id))
 	mac := netstate.MAC(sum[:6])
 	mac[0] = mac[0]&^group | local

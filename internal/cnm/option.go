@@ -10,7 +10,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// This file parses textual options, addresses and subnets into drafts.
+// This file parses textual options, addresses and subnets into records that are not committed yet.
 
 // Driver-independent option keys that map to a field of the record.
 const (
@@ -20,8 +20,8 @@ const (
 	optMAC        = "com.docker.network.endpoint.macaddress"
 )
 
-// SetOption sets an option on a network draft. Well-known keys set the matching field; all others are stored as driver
-// options.
+// SetOption sets an option on a network that is not committed yet. Well-known keys set the matching field; all others
+// are stored as driver options.
 func (n *Network) SetOption(key, value string) error {
 	var flag *bool
 	switch key {
@@ -50,8 +50,8 @@ func (n *Network) SetOption(key, value string) error {
 // value, encryption is enabled.
 const OptEncrypted = "encrypted"
 
-// EncryptByDefault enables encryption in the draft of an overlay network, unless its options already say whether to
-// encrypt. The daemon's APIs call it; for Go callers encryption is off by default, as in Docker.
+// EncryptByDefault enables encryption for an overlay network that is about to be created, unless its options already
+// say whether to encrypt. The daemon's APIs call it; for Go callers encryption is off by default, as in Docker.
 func EncryptByDefault(draft *Network) {
 	for name := range draft.Options {
 		if strings.EqualFold(name, OptEncrypted) {
@@ -63,8 +63,8 @@ func EncryptByDefault(draft *Network) {
 	}
 }
 
-// SetOption sets an option on an endpoint draft. The MAC address option sets MAC; all others are stored as driver
-// options.
+// SetOption sets an option on an endpoint that is not committed yet. The MAC address option sets e.MAC; all others are
+// stored as driver options.
 func (e *Endpoint) SetOption(key, value string) error {
 	if key == optMAC {
 		return e.SetMAC(value)
@@ -73,7 +73,8 @@ func (e *Endpoint) SetOption(key, value string) error {
 	return nil
 }
 
-// SetMAC parses text as the draft's requested MAC address. If it is empty, the driver chooses one.
+// SetMAC parses text and sets it as the endpoint's requested MAC address. If text is empty, the driver chooses the
+// address.
 func (e *Endpoint) SetMAC(text string) (err error) {
 	if text == "" {
 		e.MAC = netstate.MAC{}
@@ -97,7 +98,7 @@ func set(options *map[string]string, key, value string) {
 
 // AddNames adds network-wide aliases to the endpoint, skipping empty and duplicate names.
 func (e *Endpoint) AddNames(names ...string) {
-	e.MyAliases = slices.Clone(e.MyAliases) // the slice may be shared with a published record
+	e.MyAliases = slices.Clone(e.MyAliases) // the slice may be shared with a committed record, which must not change
 	for _, name := range names {
 		if name != "" && !slices.Contains(e.MyAliases, name) {
 			e.MyAliases = append(e.MyAliases, name)
@@ -105,7 +106,8 @@ func (e *Endpoint) AddNames(names ...string) {
 	}
 }
 
-// SetAddresses sets the draft's requested addresses. For a zero Addr, the IPAM driver chooses one.
+// SetAddresses sets the endpoint's requested IP addresses. If ipv4 or ipv6 is the zero Addr, the IPAM driver chooses
+// that address.
 func (e *Endpoint) SetAddresses(ipv4, ipv6 netip.Addr, linkLocal []netip.Addr) {
 	ipv4, ipv6 = ipv4.Unmap(), ipv6.Unmap()
 	// Use full-length prefixes for now. Address allocation replaces the lengths with the subnet's prefix length.
@@ -119,8 +121,8 @@ func (e *Endpoint) SetAddresses(ipv4, ipv6 netip.Addr, linkLocal []netip.Addr) {
 	}
 }
 
-// SetNamespace sets the network namespace of a sandbox draft. It returns an error if an earlier option has already
-// chosen a different Namespace.Kind.
+// SetNamespace sets the network namespace of a sandbox that is not committed yet. It returns an error if an earlier
+// option has already chosen a different Namespace.Kind.
 func (s *Sandbox) SetNamespace(n Namespace) error {
 	if had := s.Namespace.Kind; had != Own && had != n.Kind {
 		return invalid("namespace: kinds %q and %q conflict; omit one of the options", had, n.Kind)

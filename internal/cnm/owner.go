@@ -1,7 +1,7 @@
 package cnm
 
-// LabelOwner is the label that marks networks and endpoints created by a declaration. Its value is the declaration's
-// name; only that declaration changes or deletes them.
+// LabelOwner is the label that marks networks and endpoints created by a declaration, such as a file given to "dnet
+// apply". Its value is the declaration's name; only that declaration changes or deletes them.
 const LabelOwner = "dnet.owner"
 
 // Owner returns the tag, "network/ID", that marks kernel objects as belonging to the network.

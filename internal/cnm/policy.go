@@ -308,7 +308,7 @@ const LabelName = "name"
 func (e *Endpoint) names() string {
 	names := []string{e.Name}
 	if e.Anonymous {
-		names = nil // the name is generated from IDs
+		names = nil // omit an anonymous endpoint's name, which is generated from IDs
 	}
 	return strings.Join(append(names, e.MemberOf()...), "\n")
 }

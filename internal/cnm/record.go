@@ -12,9 +12,9 @@ import (
 // SchemaVersion is the version of the records' JSON format. A reader rejects records with a higher version than it
 // knows.
 //
-//   - 1 also stored the Parts and Intents computed by built-in drivers.
-//   - 2 stores only requests, their allocations and plugins' replies.
-//   - 3 stores a sandbox's kind of namespace in a single field.
+//   - Version 1 also stored the kernel state and firewall rules that built-in drivers computed.
+//   - Version 2 stores only requests, their allocations and plugins' replies.
+//   - Version 3 stores a sandbox's kind of namespace in a single field.
 const SchemaVersion = 3
 
 // Scope says whether a network is on one host or on several.
@@ -229,7 +229,7 @@ type Endpoint struct {
 	Routes []StaticRoute `json:"routes,omitempty"`
 	// Priority decides which endpoint gives the default route: the highest wins.
 	Priority int `json:"priority,omitempty"`
-	// Order is the position of this endpoint among its sandbox's joins, starting at 1.
+	// Order ranks the endpoints of a sandbox by when they joined it, starting at 1.
 	Order int `json:"order,omitempty"`
 	// Published lists the ports published through this endpoint, with the host ports actually reserved.
 	Published []PortBinding `json:"published,omitempty"`

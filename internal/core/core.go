@@ -136,7 +136,7 @@ func (c *Core) Commit(ctx context.Context, change *cnm.Change) (err error) {
 		return err
 	}
 	change.DropUnchanged()
-	before = before.PinSelf() // both sides of the diff must see the same Self
+	before = before.PinSelf() // freeze this host's own record, so that the old and new kernel state are computed from the same version
 	after := before.With(change)
 	wanted, err := c.featureParts(after, change)
 	if err != nil {
@@ -270,7 +270,7 @@ func markNoWait(change *cnm.Change) {
 	}
 	for i, c := range slices.Backward(change.Applied) {
 		if _, filters := c.Object.(netstate.Intent); filters {
-			return // links deleted before a firewall change must be gone by then
+			return // all earlier link deletions must finish before this firewall change, so leave them unmarked
 		}
 		link, is := c.Object.(netstate.Link)
 		change.Applied[i].NoWait = is && c.Verb == netstate.Delete && leaves[link.Peer.Namespace]

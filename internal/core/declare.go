@@ -41,7 +41,7 @@ type Declared struct {
 
 // DeclaredNetwork is a network in a declaration.
 type DeclaredNetwork struct {
-	cnm.Network // a draft, with the ID to use if the network must be created
+	cnm.Network // the desired settings, with the ID to use if the network must be created
 	// Where is the declaration's source position for errors, such as "shop.yaml:3". It may be empty.
 	Where string
 	// External is true if the network must already exist. The declaration then manages only its policies.
@@ -52,7 +52,7 @@ type DeclaredNetwork struct {
 
 // DeclaredEndpoint is a service, or a container's attachment to a network, in a declaration.
 type DeclaredEndpoint struct {
-	cnm.Endpoint // a draft with an ID but no NetworkID; for a container, Name may be empty
+	cnm.Endpoint // the desired settings, with an ID but no NetworkID; for a container, Name may be empty
 	Where        string
 	// Network is the name of the network.
 	Network string
@@ -110,7 +110,7 @@ func (c *Core) Declare(ctx context.Context, d *Declared) ([]Step, error) {
 		Locks: func(v *cnm.View) []Lock {
 			_, change, err := d.Plan(v)
 			if err != nil {
-				return nil // Edit will return the error
+				return nil // take no locks; the Edit callback below returns the same error
 			}
 			return locksOf(v, change)
 		},
@@ -153,7 +153,7 @@ type inNetwork struct{ network, other string }
 type planner struct {
 	*Declared
 	before    *cnm.View
-	after     *cnm.View // the records with the change planned so far
+	after     *cnm.View // the records as they will be after the change planned so far
 	change    *cnm.Change
 	steps     []Step
 	problems  []error
@@ -164,7 +164,7 @@ type planner struct {
 	all       []*cnm.Endpoint
 	// stays holds the IDs of the existing records that the declaration names.
 	stays   map[string]bool
-	keep    map[string]bool // Declared.Keep
+	keep    map[string]bool // the entries of Declared.Keep, as a set
 	numbers map[uint32]bool // policy numbers in use
 }
 
@@ -360,7 +360,7 @@ func (p *planner) prune(networks []*cnm.Network) {
 		case p.removesNetwork(n):
 			gone[n.ID] = n
 		case !p.keep["networks/"+n.Name]:
-			p.editNetwork(&DeclaredNetwork{External: true}, n) // the declaration may have added policies to it
+			p.editNetwork(&DeclaredNetwork{External: true}, n) // the network stays, but remove any policies that this declaration added to it
 		}
 	}
 	others := make(map[string][]string)
@@ -412,7 +412,7 @@ func (p *planner) stepOf(ep *cnm.Endpoint) Step {
 
 // endpoint plans the creation or update of a service, or of a container's attachment to a network.
 func (p *planner) endpoint(f foundEndpoint) {
-	if f.sandbox != nil { // a container's ports are published together, so errors can name its sandbox
+	if f.sandbox != nil { // a container's ports are published together, so an error may refer to the sandbox instead of the endpoint
 		p.subject(f.sandbox.ID, f.Where, fmt.Sprintf("container %q", f.Container))
 	}
 	p.subject(cmp.Or(f.was, &f.Endpoint).ID, f.Where, f.step.String())

@@ -94,7 +94,7 @@ func compareNetworks(was, is *cnm.Network) (fixed, free differences) {
 	fixed.subnets(was.Subnets4, was.IPAM.IPv4, is.IPAM.IPv4)
 	fixed.subnets(was.Subnets6, was.IPAM.IPv6, is.IPAM.IPv6)
 	free.add("host_access", was.HostAccess, is.HostAccess)
-	if was.Scope == cnm.Global { // other hosts have copies
+	if was.Scope == cnm.Global { // other hosts have copies of the network, so the properties below cannot be changed
 		fixed.labels(was.Labels, is.Labels)
 		fixed.add("attachable", was.Attachable, is.Attachable)
 		return fixed, free

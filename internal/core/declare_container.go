@@ -103,7 +103,7 @@ func (p *planner) container(step Step, sb *cnm.Sandbox, was cnm.Addition, c Decl
 	p.change.Sandboxes = append(p.change.Sandboxes, cnm.Pair[cnm.Sandbox]{Was: sb, Is: &draft})
 	for _, ep := range p.before.Members(sb.ID) {
 		if p.before.Network(ep.NetworkID).Scope == cnm.Global {
-			p.change.EditEndpoint(ep) // other hosts learn a container's labels from its endpoints
+			p.change.EditEndpoint(ep) // republish the endpoint, because other hosts learn a container's labels from its endpoints
 		}
 	}
 }

@@ -18,7 +18,8 @@ func NewID() string {
 // Now returns the current time at the precision that records store.
 func Now() time.Time { return time.Now().UTC().Truncate(time.Millisecond) }
 
-// DraftEndpoint validates a draft, and gives it an ID and a creation time.
+// DraftEndpoint validates the settings of a new endpoint, and returns an uncommitted record with an ID and a creation
+// time.
 func DraftEndpoint(draft cnm.Endpoint) (*cnm.Endpoint, error) {
 	if err := cnm.CheckPrintable(draft.Name); err != nil {
 		return nil, err

@@ -19,7 +19,7 @@ import (
 // This file defines the basic operations on records. Resources for new records, such as addresses and ports, are
 // allocated later by the stages of the commit pipeline (cnm.Feature).
 
-// CreateNetwork creates a network from a draft; a global-scope network is created on all hosts. Set the parameter named
+// CreateNetwork commits a new network record. A global-scope network is created on all hosts. Set the parameter named
 // "here" to add only this host's copy of a network that another host has created.
 func (c *Core) CreateNetwork(ctx context.Context, draft *cnm.Network, here bool) error {
 	_, err := c.Do(ctx, Operation{Locks: lock(OfNetwork(draft)), Try: here, Edit: func(v *cnm.View) (*cnm.Change, error) {
@@ -52,7 +52,7 @@ func (c *Core) DeleteNetwork(ctx context.Context, id string, here bool) error {
 		return change, nil
 	}
 	_, err := c.Do(ctx, Operation{Edit: deletion, Locks: func(v *cnm.View) []Lock {
-		change, _ := deletion(v) // Edit returns the error
+		change, _ := deletion(v) // ignore the error here; the Edit callback returns it
 		return locksOf(v, change)
 	}})
 	return err
@@ -123,7 +123,7 @@ func lockNetwork(id string) func(*cnm.View) []Lock {
 	}
 }
 
-// CreateSandbox creates a sandbox from a draft.
+// CreateSandbox commits a new sandbox record.
 func (c *Core) CreateSandbox(ctx context.Context, draft *cnm.Sandbox) error {
 	_, err := c.Do(ctx, Operation{Locks: lock(OfSandbox(draft)), Edit: func(*cnm.View) (*cnm.Change, error) {
 		return &cnm.Change{Sandboxes: []cnm.Pair[cnm.Sandbox]{{Is: draft}}}, nil
@@ -131,7 +131,7 @@ func (c *Core) CreateSandbox(ctx context.Context, draft *cnm.Sandbox) error {
 	return err
 }
 
-// CreateEndpoint creates an unattached endpoint from a draft.
+// CreateEndpoint commits the record of a new endpoint that is not in a sandbox.
 func (c *Core) CreateEndpoint(ctx context.Context, draft *cnm.Endpoint) error {
 	_, err := c.Do(ctx, Operation{Locks: lock(OfEndpoint(draft)), Edit: func(*cnm.View) (*cnm.Change, error) {
 		return &cnm.Change{Endpoints: []cnm.Pair[cnm.Endpoint]{{Is: draft}}}, nil
@@ -334,7 +334,8 @@ func (c *Core) DeleteEndpoint(ctx context.Context, ep *cnm.Endpoint, force bool)
 	return err
 }
 
-// EditEndpoint calls edit on a draft of an endpoint's record and commits the result. The endpoint may be in a sandbox.
+// EditEndpoint passes a mutable copy of an endpoint's record to the edit callback, and commits the result. The endpoint
+// may be in a sandbox.
 func (c *Core) EditEndpoint(ctx context.Context, id string, edit func(*cnm.Endpoint) error) error {
 	_, err := c.Do(ctx, Operation{Locks: lockMember(id), Edit: func(v *cnm.View) (*cnm.Change, error) {
 		current := v.Endpoint(id)

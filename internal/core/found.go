@@ -66,7 +66,7 @@ func (f *found) of(owners []string, wanted []netstate.Part) []netstate.Part {
 		if p.Namespace == "" {
 			f.addForeign(&foreign, p)
 			for _, l := range p.Links {
-				add(netstate.Unmarked + l.Name) // the link may have lost its alias, which holds the mark
+				add(netstate.Unmarked + l.Name) // also find the link if it has lost the interface alias that marks it as ours
 			}
 		}
 	}

@@ -137,7 +137,7 @@ const (
 // another goroutine is writing a rule set, compare waits when "deep" is true, and otherwise skips the rule set.
 func (c *Core) compare(ctx context.Context, id string, deep bool, found func(Scope, holding, netstate.Changes) error) (all netstate.Changes, err error) {
 	if id != "" && c.View().Sandbox(id) == nil {
-		if !c.UnderWay(id) && c.View().Sandbox(id) == nil { // Keep ran after the sandbox was deleted
+		if !c.UnderWay(id) && c.View().Sandbox(id) == nil { // stop monitoring: Keep registered these rule sets after the sandbox was deleted
 			c.kept.drop(id)
 		}
 		return nil, nil
@@ -145,7 +145,7 @@ func (c *Core) compare(ctx context.Context, id string, deep bool, found func(Sco
 	for _, kind := range c.kept.kinds(id) {
 		s := Scope{kind, id}
 		locks := []Lock{ofScope(s)}
-		if id == "" { // a commit of Self replaces links first, and their peers afterwards
+		if id == "" { // also lock Self: its commit replaces the tunnel links first and their peers later, and must not be seen halfway
 			locks = append(locks, ofSelf())
 		}
 		release, busy := c.locks.acquire(ctx, deep, locks)

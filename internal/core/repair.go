@@ -117,7 +117,7 @@ func (c *Core) RepairSome(ctx context.Context, r *Repair, networks []*cnm.Networ
 	// there is only one to repair, this is cheaper: it is often being deleted, and then needs no read at all.
 	s := &observation{}
 	if len(networks)+len(sandboxes) > 1 {
-		if all, _, err := c.look(ctx, sandboxes); err == nil { // fails if a sandbox is terminating
+		if all, _, err := c.look(ctx, sandboxes); err == nil { // on error (a sandbox may be terminating), keep the empty snapshot
 			s = all
 		}
 	}
@@ -166,7 +166,7 @@ func (c *Core) repairAll(ctx context.Context, r *Repair, s *observation, network
 		sb := sandboxes[i]
 		one(len(networks)+i, OfSandbox(sb).Subject, lockSandbox(sb.ID), func(v *cnm.View) *cnm.Change {
 			if alive, err := Alive(ctx, c.host.Namespaces(), sb.Namespace); sb.Namespace.Entered() && (err != nil || !alive) {
-				return nil // its namespace is gone
+				return nil // skip the sandbox: its namespace is gone
 			}
 			return Whole(v, sb.ID)
 		})
@@ -388,7 +388,7 @@ func (c *Core) deleteDead(ctx context.Context, r *Repair) error {
 func (c *Core) sweep(ctx context.Context, observed []netstate.Part, since func() map[string]bool, r *Repair) error {
 	known, whole := c.wantedOwners()
 	changed := since()
-	whole = whole && !changed[cnm.SelfOwner] // a change of Self replaces shared links
+	whole = whole && !changed[cnm.SelfOwner] // keep the shared links if a commit of this host's record (Self) may be replacing them
 	maps.Copy(known, changed)
 	if slices.ContainsFunc(observed, func(p netstate.Part) bool { return strings.HasPrefix(p.Owner, netstate.Unmarked) }) {
 		c.claimUnmarked(known)
@@ -487,7 +487,7 @@ func (c *Core) Take(ctx context.Context) error {
 		}
 	}
 	for _, change := range changes {
-		var u undo.Stack // never unwound: the reservations stay
+		var u undo.Stack // these undo steps are never run, so the reservations stay even after an error
 		change.Repair = true
 		if err := c.reserve(ctx, &u, v, change); err != nil {
 			return err

@@ -37,7 +37,7 @@ func (d *differ) updateLink(key linkKey, row owned[Link]) {
 	switch {
 	case d.fresh[key]:
 		_, needed = d.to.creator[key]
-	case !observed: // an existing link: apply what is wanted
+	case !observed: // the link's current attributes are unknown, so set all that are specified
 		needed = want.MTU != 0 || !want.MAC.IsZero() || want.Master != ""
 	case have.owner != "" || want.Kind == Existing:
 		change.Cause = d.changedAttributes(have, row)
@@ -60,8 +60,8 @@ func (d *differ) changedAttributes(from, to owned[Link]) string {
 	note("address", !want.MAC.IsZero() && want.MAC != have.MAC)
 	// For a link that another program created, compare only the MAC address and an explicitly requested MTU.
 	//
-	// The last condition is never true if "have" was read from the kernel. Such a link has an owner only if we created
-	// it, so its Adopt field is false.
+	// The Adopt condition holds only when two desired states are compared. A link read from the kernel has an owner
+	// only if we created it, so its Adopt field is false.
 	if want.Kind == Existing || want.Kind == Adopted || want.Adopt && have.Adopt {
 		note("mtu", want.MTU != 0 && want.MTU != have.MTU)
 		return strings.Join(names, " ")

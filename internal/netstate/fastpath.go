@@ -91,9 +91,9 @@ func (i Intent) Clearance() Clearance {
 		return ClearAll
 	case Permit, PermitPorts, Enforce, Audit, Reach: // these have no effect until a port has a Restrict or Egress rule
 		return ClearAll
-	case Trace, Count: // these affect only first packets, which take the full path
+	case Trace, Count: // these affect only a connection's first packet, which never takes the fast path
 		return ClearAll
-	case Restrict: // filters TCP by its first segment, but needs to see all UDP
+	case Restrict: // an ingress policy needs only the first segment of a TCP connection, but every UDP datagram
 		return ClearTCP
 	}
 	return ClearNothing

@@ -23,9 +23,9 @@ type Ingress struct {
 	// Hosts are the other hosts of the cluster.
 	Hosts []IngressHost
 	Ports []IngressPort
-	// Disconnected lists the IP addresses of local backends that have left their networks since the previous table was
-	// applied. It covers only backends of TCP ports that this table no longer publishes, or whose port range this table
-	// resizes. Open connections to these backends through those ports are reset.
+	// Disconnected lists the IP addresses of local backends whose open TCP connections must be reset, because the
+	// backends have left their networks since the previous table was applied. The reset affects only published ports
+	// that this table removes, or whose port range it resizes.
 	Disconnected []netip.Addr
 	// Filters are the FilterClients and AllowClients rules, which restrict the clients that may reach this host's
 	// backends.

@@ -93,7 +93,7 @@ func (p LinkPatterns) Match(link string) bool {
 func (p LinkPatterns) NFTRules(keys ...string) (rules []string) {
 	for _, link := range p {
 		if strings.Contains(link, `"`) {
-			continue // nft has no way to write such a name
+			continue // nft cannot escape a double quote in a link name
 		}
 		// Quote only user-chosen link names, which could be nft keywords. Our own name patterns stay unquoted, because
 		// these rules are shown in log messages, which would escape the quotes.

@@ -334,7 +334,7 @@ const (
 // policy. If the value later becomes 1, we know that another program needs forwarding.
 const ForwardingForContainers = "2"
 
-// ServiceSlots returns the allowed numbers of slots in a service's load-balancing table, in ascending order. Each slot
-// holds a backend, and a hash of the client's port selects the slot. A service has a single slot if each client always
-// uses the same backend. The choice of sizes is limited because each size needs its own firewall rule.
+// ServiceSlots returns the allowed sizes of a service's load-balancing table, as numbers of slots in ascending order.
+// Each slot holds a backend, and a hash of the client's port selects the slot. A service has a single slot if each
+// client always uses the same backend. Only a few sizes are allowed, because each size needs its own firewall rule.
 func ServiceSlots() []int { return []int{1, 16, 128, 2048} }

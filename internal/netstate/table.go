@@ -89,7 +89,7 @@ const (
 // RedirectTo returns a Redirect from address to the ports of the given UDP and TCP socket addresses.
 func RedirectTo(address netip.AddrPort, udp, tcp fmt.Stringer) Redirect {
 	port := func(socket fmt.Stringer) uint16 {
-		at, _ := netip.ParseAddrPort(socket.String()) // a socket's address is valid
+		at, _ := netip.ParseAddrPort(socket.String()) // cannot fail for the address of a socket
 		return at.Port()
 	}
 	return Redirect{Address: address, UDP: port(udp), TCP: port(tcp)}

@@ -191,7 +191,7 @@ func (o *Outbox) Run(ctx context.Context) {
 func (o *Outbox) Try(ctx context.Context) (left bool) {
 	o.mu.Lock()
 	messages := make([]*cnm.Message, 0, len(o.open))
-	for _, key := range slices.Sorted(maps.Keys(o.open)) { // endpoints before their networks
+	for _, key := range slices.Sorted(maps.Keys(o.open)) { // key order puts messages about endpoints before those about their networks
 		messages, o.trying[key] = append(messages, o.open[key]), true
 	}
 	clear(o.open)
