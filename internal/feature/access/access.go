@@ -182,7 +182,7 @@ func (f *Feature) connect(ctx context.Context, c client) (sb *cnm.Sandbox, err e
 	for _, n := range missing {
 		errs = append(errs, cnm.Wrap(fmt.Sprintf("network %q", n.Name), f.join(ctx, sb, n, c.endpoint)))
 	}
-	if len(missing) > 0 { // the DNS server starts with the first endpoint
+	if len(missing) > 0 { // the first endpoint starts the DNS server, so the rules need its addresses
 		errs = append(errs, f.setFirewall(ctx, sb, c.networks))
 	}
 	return sb, errors.Join(append(errs, err)...)
@@ -207,7 +207,7 @@ func (f *Feature) setFirewall(ctx context.Context, sb *cnm.Sandbox, networks []*
 	}
 	want.DNSOverUDP, want.DNSOverTCP = f.DNS.ServerAddresses(sb.ID)
 	kept := core.InSandbox(sb, want)
-	kept.Restore = func(ctx context.Context) error { // also restores the link to the client, and its WireGuard peer
+	kept.Restore = func(ctx context.Context) error { // restoring the rules also restores the client's link and WireGuard peer
 		err := f.Core.RepairSome(ctx, &core.Repair{}, nil, []*cnm.Sandbox{sb})
 		f.Core.Queue.Wait(ctx, kindOf(sb), "")
 		return err

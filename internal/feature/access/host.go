@@ -86,7 +86,7 @@ func (f *Feature) applyHost(ctx context.Context) error {
 		}
 		return err != nil
 	})
-	name, _ := f.Core.Hostname() // without a host name, policies cannot select this host by name
+	name, _ := f.Core.Hostname() // on error the name is empty, and policies cannot select this host by name
 	sb, err = f.connect(ctx, client{
 		name: hostContainer, access: cnm.Access{Kind: cnm.AccessHost}, networks: networks,
 		endpoint: cnm.Endpoint{

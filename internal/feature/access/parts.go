@@ -65,7 +65,7 @@ func (f *Feature) reachOf(v *cnm.View, sb *cnm.Sandbox) (reach, error) {
 			r.mtu = min(r.mtu, cmp.Or(link.MTU, netstate.DefaultMTU))
 		}
 	}
-	r.mtu = max(r.mtu, netstate.LeastIPv6MTU) // if the path MTU is smaller, the sandbox tells the client
+	r.mtu = max(r.mtu, netstate.LeastIPv6MTU) // if the real path MTU is smaller, the sandbox reports it to the client
 	return r, err
 }
 

@@ -161,7 +161,7 @@ func (f *Feature) Follow(ctx context.Context, v *cnm.View, c *cnm.Change) {
 				}
 			}
 			f.dropLease(v, p.Was)
-			if !c.Here || f.Drivers.Shared(n) { // a plugin's addresses move with the service to its new host
+			if !c.Here || f.Drivers.Shared(n) { // keep a plugin's addresses allocated if the service only moves to another host
 				f.release(ctx, f.ofEndpoint(n, p.Was), n != nil && n.Dynamic)
 			}
 			f.drop(p.Was.Owner())
@@ -268,7 +268,7 @@ func (f *Feature) ofNetwork(n *cnm.Network, here bool) []*cnm.Message {
 	return out
 }
 
-// endpoint allocates a new endpoint's addresses: the ones its draft requests, or any free ones.
+// endpoint allocates a new endpoint's addresses: the ones requested in ep, or any free ones.
 func (f *Feature) endpoint(ctx context.Context, u *undo.Stack, c *cnm.Change, n *cnm.Network, ep *cnm.Endpoint) error {
 	if ep.RoundRobin {
 		return nil // a DNS round-robin service has no VIP

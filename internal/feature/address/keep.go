@@ -221,7 +221,7 @@ func (f *Feature) failed(ctx context.Context, n *cnm.Network, ep *cnm.Endpoint, 
 			f.Log.Error("record that a lease has ended", "endpoint", ep.Name, "error", err)
 		}
 		f.leases.retryAt(ep.ID, now.Add(wait))
-		return // the refusal was already reported
+		return // Feature.renewed has already reported the DHCP server's refusal
 	}
 	if left := ep.Lease.End.Sub(now); left > 0 {
 		wait = min(max(left/2, leastRetry), left, mostRetry)

@@ -81,7 +81,7 @@ func accept(v *cnm.View, n *cnm.Network, ep *cnm.Endpoint, lease *cnm.Lease) err
 		return cnm.E("", cnm.Conflict, fmt.Errorf("address %s of DHCP server %s: not usable for containers in subnet %s with gateway %s; if the LAN was renumbered, re-create the network",
 			lease.Address, lease.Server, subnet.Pool.Prefix, subnet.Gateway.Addr()))
 	}
-	ep.Published = slices.Clone(ep.Published) // the slice is shared with the committed record
+	ep.Published = slices.Clone(ep.Published) // copy before editing: the committed record shares the slice
 	for i, port := range ep.Published {
 		if port.IP == ep.IPv4.Addr() {
 			ep.Published[i].IP = address
@@ -131,7 +131,7 @@ func (f *Feature) renewed(ctx context.Context, lender cnm.Lender, n *cnm.Network
 	if !errors.Is(err, cnm.Forbidden) {
 		return lease, err
 	}
-	if !ep.Lease.Ended(f.now()) { // an expired lease was already reported
+	if !ep.Lease.Ended(f.now()) { // do not report a lease again that was reported when it expired
 		f.reportLease(n, ep, err.Error())
 	}
 	fresh := *ep.Lease

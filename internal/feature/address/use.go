@@ -50,7 +50,7 @@ func (f *Feature) Use(n *cnm.Network) ([]SubnetUse, error) {
 		return nil, err
 	}
 	teller, tells := manager.(poolStatus)
-	tells = tells && !f.Drivers.Shared(n) // avoid a query to the cluster store
+	tells = tells && !f.Drivers.Shared(n) // skip pools in the cluster store, whose usage would need a store query
 	holders := endpointHolders(v, n)
 	var out []SubnetUse
 	for _, subnet := range slices.Concat(n.Subnets4, n.Subnets6) {

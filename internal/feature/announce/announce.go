@@ -65,7 +65,7 @@ func (*Feature) Parts(*cnm.View, *cnm.Change) ([]netstate.Part, error) { return 
 // Follow announces the addresses of endpoints that joined a sandbox or changed their address, and stops announcing for
 // endpoints that left.
 func (f *Feature) Follow(ctx context.Context, v *cnm.View, c *cnm.Change) {
-	if !f.settings.AtOnce { // a short-lived process has no history
+	if !f.settings.AtOnce { // a short-lived process does not know which MAC an IP address had before
 		f.announceReused(ctx, v, c)
 	}
 	ready := make(map[string]bool)

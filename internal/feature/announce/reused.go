@@ -101,7 +101,7 @@ func (f *Feature) reused(v *cnm.View, c *cnm.Change) announcements {
 	for _, p := range c.Forwarding {
 		if n := v.Network(p.Is.NetworkID); n != nil && f.settingsOf(n).Count > 0 {
 			h := historyOf(n.ID)
-			if h.recordRemote(v, c, n, due); p.Was == nil { // the kernel may have had the entries already
+			if h.recordRemote(v, c, n, due); p.Was == nil { // first update: c.Applied omits entries that the kernel already had
 				h.seed(v, n.ID)
 			}
 		}
@@ -167,7 +167,7 @@ func (h *history) recordRemote(v *cnm.View, c *cnm.Change, n *cnm.Network, due a
 		if !is || change.Verb != netstate.Add || change.Owner != owner || !h.record(entry.IP, entry.MAC) {
 			continue
 		}
-		if ep := localHolder(v, n.ID, entry.IP); ep != nil { // the other host's record is out of date
+		if ep := localHolder(v, n.ID, entry.IP); ep != nil { // a local container has the address, so the other host's record is stale
 			h.macs[entry.IP] = ep.MAC
 		} else {
 			due.add(entry.Link, entry.IP, entry.MAC)

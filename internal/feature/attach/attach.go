@@ -128,7 +128,7 @@ func hostLinks(n *cnm.Network, parts []netstate.Part) []string {
 // Load reserves the names of the links that existing networks have on the host, so that new networks cannot take them.
 // Call it after the networks have been loaded from the store.
 func (f *Feature) Load(v *cnm.View) {
-	var u undo.Stack // never unwound: the claims stay
+	var u undo.Stack // never rolled back, so the link names stay reserved
 	for _, n := range v.Networks() {
 		if parts, err := f.drivers.NetworkParts(v, n); err == nil {
 			for _, name := range hostLinks(n, parts) {

@@ -45,7 +45,8 @@ func (p Paths) Fill(sb *cnm.Sandbox) {
 	sb.ResolvConfPath = cmp.Or(sb.ResolvConfPath, filepath.Join(directory, "resolv.conf"))
 }
 
-// DraftSandbox validates a draft, and gives it an ID and the paths of its namespace and files.
+// DraftSandbox validates a requested sandbox and returns its record, with an ID and the paths of its namespace and
+// files filled in.
 func (f *Feature) DraftSandbox(ctx context.Context, draft cnm.Sandbox) (*cnm.Sandbox, error) {
 	if strings.TrimSpace(draft.ContainerID) == "" {
 		return nil, cnm.InvalidContainerIDError(draft.ContainerID)

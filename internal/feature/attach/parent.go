@@ -66,7 +66,7 @@ func loads(parts []netstate.Part) map[string]netstate.Load {
 
 // HasParent reports whether a network's endpoints are children of a host link, as with macvlan.
 func (f *Feature) HasParent(n *cnm.Network) bool {
-	parts, err := f.drivers.Driver(n.Driver).Network(&cnm.Self{}, n) // a parent does not depend on Self
+	parts, err := f.drivers.Driver(n.Driver).Network(&cnm.Self{}, n) // an empty host record will do: it does not affect the parent
 	return err == nil && len(loads(parts)) > 0
 }
 

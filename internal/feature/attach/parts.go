@@ -51,7 +51,7 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) ([]netstate.Part, error) {
 func (f *Feature) sharedTunnels(v *cnm.View) (out []netstate.Part) {
 	seen := make(map[string]bool)
 	for _, n := range v.Tunneled() {
-		parts, _ := f.drivers.NetworkParts(v, n) // a network that this host cannot set up has no shared links
+		parts, _ := f.drivers.NetworkParts(v, n) // on error, this host cannot set up the network, so it needs no shared links
 		for _, part := range parts {
 			if part.Owner != n.Owner() && !seen[part.Owner] {
 				seen[part.Owner], out = true, append(out, part)

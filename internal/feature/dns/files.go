@@ -95,7 +95,7 @@ func (b *sandboxDNS) followRecord(ctx context.Context) {
 		errs = append(errs, b.writeResolvConf(v, sb, ipv6, served))
 	}
 	b.report(sb, errs...)
-	if b.gone.Load() { // deleted meanwhile; the write may have re-created its files
+	if b.gone.Load() { // the sandbox was deleted meanwhile, and the write may have re-created its files
 		b.removeFiles()
 	}
 }
@@ -276,7 +276,7 @@ func (b *sandboxDNS) writeResolvConf(v *cnm.View, sb *cnm.Sandbox, ipv6, served 
 	case sb.Namespace.Kind == cnm.HostNamespace || len(givenNameServers(v, sb)) > 0:
 	case b.queriesDirectly(v):
 		file.Direct(b.place(v).IPv6, resolvedUpstreams)
-	default: // add no fallback server: a program that reads the file only once would send it names from networks joined later
+	default: // add no public fallback server: a program that reads the file only once would leak names of networks joined later to that server
 		file.DropLoopback()
 		if !ipv6 {
 			file.DropIPv6()

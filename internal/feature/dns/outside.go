@@ -36,7 +36,7 @@ func (f *Feature) ServeOutside(ctx context.Context) {
 	read := func() {
 		var upstreams []resolver.Upstream
 		for _, server := range HostNames().Servers {
-			if server != address { // skip this server, which the host's resolv.conf may list
+			if server != address { // do not forward to ourselves: the host's resolv.conf may list our own address
 				upstreams = append(upstreams, resolver.Upstream{Address: netip.AddrPortFrom(server, dnsPort), Dial: f.Host.Ports().Dial})
 			}
 		}
@@ -101,7 +101,7 @@ func (f *Feature) listenOutside(ctx context.Context, at netip.AddrPort) (packets
 				return err
 			}
 			if streams, err = config.Listen(ctx, "tcp", at.String()); err != nil {
-				_ = packets.Close() // not used yet
+				_ = packets.Close() // ignore the error: the socket was never used
 			}
 			return err
 		})
@@ -183,7 +183,7 @@ func (e *hostView) moment() *moment {
 			s.networks = append(s.networks, e.f.network(n.ID))
 		}
 		m.box.surroundings.Store(s)
-		e.now.Store(m) // a concurrent query may store an older snapshot, which the next query detects
+		e.now.Store(m) // a concurrent query may overwrite this with an older snapshot; the next query then rebuilds it
 	}
 	return m
 }

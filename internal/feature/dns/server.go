@@ -188,7 +188,7 @@ func (f *Feature) Resume(ctx context.Context) {
 			b := f.box(sb.ID)
 			b.ahead.Store(sb)
 			b.resume(ctx, v, sb)
-			_ = b.steer(ctx, f.Core.View) // it logs its errors
+			_ = b.steer(ctx, f.Core.View) // steer logs its own errors
 			return
 		}
 		// After a reboot the namespace is missing; the later repair handles that case.
@@ -219,7 +219,7 @@ func (b *sandboxDNS) takeSockets(ctx context.Context, sb *cnm.Sandbox) (net.Pack
 		return nil, nil
 	}
 	packets, streams := b.f.Sockets.Take(sb.ID)
-	if packets == nil || engineNamespace(sb) != "" { // Docker never reuses the path of a namespace
+	if packets == nil || engineNamespace(sb) != "" { // a Docker container's sockets need no check, because Docker never reuses a namespace path
 		return packets, streams
 	}
 	err := b.f.Host.Container().Resume(ctx, sb.Namespace.Path, netip.AddrPortFrom(resolverAddress(), dnsPort), packets, streams)
@@ -322,7 +322,7 @@ func (b *sandboxDNS) setNameServers(v *cnm.View, sb *cnm.Sandbox, outside resolv
 			Address: netip.AddrPortFrom(server.Addr, dnsPort), Dial: ports.Dial,
 			Stream: outside.Stream, Timeout: outside.Timeout,
 		}
-		if server.Host || server.Addr.IsGlobalUnicast() { // the container's loopback and links are not the host's
+		if server.Host || server.Addr.IsGlobalUnicast() { // the host cannot query a server on the container's loopback or link-local address
 			trusted = append(trusted, host)
 		}
 		u := host

@@ -38,7 +38,7 @@ func declared(v *cnm.View) (all map[netip.Addr]*declaration, complete bool) {
 			switch {
 			case !r.Service:
 				ports[r.MemberOf] = append(ports[r.MemberOf], r.IngressPorts...)
-			case v.Endpoint(id) == nil: // otherwise it is moving to this host
+			case v.Endpoint(id) == nil: // skip the remote record of a service that has just moved to this host
 				ports[r.Name], hosts[r.Name] = append(ports[r.Name], r.IngressPorts...), r.IngressHosts
 			}
 		}
@@ -51,7 +51,7 @@ func declared(v *cnm.View) (all map[netip.Addr]*declaration, complete bool) {
 		}
 		for name, bindings := range ports {
 			for _, address := range cnm.FloatingAddresses(bindings) {
-				if !address.IsGlobalUnicast() { // another host's record is untrusted
+				if !address.IsGlobalUnicast() { // the address may come from another host's record, which is not trusted
 					continue
 				}
 				if all[address] == nil {

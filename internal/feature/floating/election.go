@@ -145,7 +145,7 @@ func (e *elector) follow(holder netstate.MAC) {
 
 func (e *elector) tickAsStandby(ctx context.Context) {
 	pause, needed := claimPause, claims
-	if e.cutOff { // wait longer, so that a host that reaches the other hosts' backends wins
+	if e.cutOff { // this host reaches no other host, so wait longer and let a better-connected host win
 		needed += 2
 	}
 	switch {
@@ -188,7 +188,7 @@ func (e *elector) hearAsHolder(ctx context.Context, m netstate.ElectionMessage) 
 			e.announcements = announcements
 			e.announce()
 		}
-	case netstate.ElectionClaim: // the kernel answers it
+	case netstate.ElectionClaim: // nothing to do: the kernel answers probes for an address that it has
 	}
 }
 
@@ -225,15 +225,15 @@ func (e *elector) tickAsHolder(ctx context.Context) {
 	case e.conflicts >= mostConflicts:
 		e.release(ctx, "another machine answers for it")
 		e.follow(rival)
-		if nodeAt(e.feature.Core.View(), e.address, rival) != nil { // the rival's daemon is stopped, so announce for it
-			_ = e.socket.Announce(rival) // a neighbour that misses it asks again
+		if nodeAt(e.feature.Core.View(), e.address, rival) != nil { // the rival is a cluster host with a stopped daemon: announce on its behalf
+			_ = e.socket.Announce(rival) // ignore the error: a neighbour that misses the announcement resolves the address again
 		}
 		return
 	case e.cutOffs >= mostCutOff:
 		e.release(ctx, "this host reaches no other host")
 		return
 	case e.conflicts > 0:
-		e.announcements = announcements // to be sent once the rival is gone
+		e.announcements = announcements // announce the address again once the conflict is over
 	case e.announcements > 0 && e.probed:
 		e.announce()
 	}

@@ -101,7 +101,7 @@ func (e *elector) step(ctx context.Context) {
 	messages, err := e.socket.Receive(ctx, e.next)
 	if ctx.Err() != nil {
 		return
-	} else if err != nil { // as when the link was set down
+	} else if err != nil { // for example, the link was set down
 		e.closeSocket()
 		e.locateAt = time.Now().Add(claimPause)
 		return
@@ -172,12 +172,12 @@ func (e *elector) open(ctx context.Context) {
 	if e.socket, e.problem = socket, ""; !e.held {
 		e.election = election{}
 	}
-	e.announcements = 1 // the link's MAC address may be new
+	e.announcements = 1 // announce once, because the link's MAC address may have changed
 }
 
 func (e *elector) closeSocket() {
 	if e.socket != nil {
-		_ = e.socket.Close() // nothing is buffered for sending
+		_ = e.socket.Close() // ignore the error: the socket has no unsent data
 		e.socket = nil
 	}
 }
@@ -202,7 +202,7 @@ func (e *elector) take(ctx context.Context) {
 func (e *elector) release(ctx context.Context, reason string) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTime)
 	defer cancel()
-	_ = e.feature.hold(ctx, e.address, "") // the queue retries and logs it
+	_ = e.feature.hold(ctx, e.address, "") // on error, hold queues a retry, and the queue logs failures
 	e.feature.Log.Info("this host has released a floating address", "address", e.address, "reason", reason)
 	e.send(netstate.ElectionLeave, netstate.MAC{})
 	e.election = election{term: e.term, cutOff: e.cutOff, next: time.Now().Add(watchPause)}
@@ -227,7 +227,7 @@ func (e *elector) send(kind netstate.ElectionKind, to netstate.MAC) bool {
 
 func (e *elector) announce() {
 	e.announcements--
-	_ = e.socket.Announce(e.segment.MAC) // it is repeated, and a neighbour that misses all asks again
+	_ = e.socket.Announce(e.segment.MAC) // ignore the error: announcements repeat, and a neighbour that misses them all resolves the address again
 }
 
 // report updates the snapshot in e.status. If the status has changed in a way that matters to other hosts, report queues

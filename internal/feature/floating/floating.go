@@ -128,7 +128,7 @@ func (f *Feature) allElectors() map[netip.Addr]*elector {
 
 // refresh starts and ends elections, so that there is one for each address that this host may hold.
 func (f *Feature) refresh(ctx context.Context, _ string) error {
-	f.inUse.Store(true) // so that Follow misses no change while the view is read
+	f.inUse.Store(true) // set this first, so that Follow misses no change made while the records are read below
 	name, err := f.Core.Hostname()
 	if err = errors.Join(err, f.load(ctx)); err != nil {
 		return err
@@ -138,7 +138,7 @@ func (f *Feature) refresh(ctx context.Context, _ string) error {
 		if d := all[address]; d != nil || complete {
 			return d != nil && d.admits(name) && !f.retired.Load()
 		}
-		return !f.retired.Load() // its service may be among those that are not known yet
+		return !f.retired.Load() // keep the election: the address may belong to a remote service that is not known yet
 	}
 	for address, e := range f.allElectors() {
 		if !wanted(address) {

@@ -50,7 +50,7 @@ func (f *Feature) checkEndpoint(ctx context.Context, after *cnm.View, ep *cnm.En
 			return err
 		}
 		all[address] = cmp.Or(all[address], &declaration{})
-		all[address].add(n, ep.Service, nil) // a backend may not be connected yet
+		all[address].add(n, ep.Service, nil) // count the endpoint's service even if the backend has not joined a sandbox yet
 	}
 	for address, d := range all {
 		if slices.Contains(added, address) || limited && slices.Contains(d.services, Service{ep.NetworkID, ep.Name}) {

@@ -48,7 +48,7 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 	}
 	after := v.With(c)
 	for _, id := range c.SandboxIDs() {
-		if sb := after.Sandbox(id); sb == nil || sb.Namespace.Kind == cnm.Handover || sb.Access.Kind != "" { // these have their own external connectivity
+		if sb := after.Sandbox(id); sb == nil || sb.Namespace.Kind == cnm.Handover || sb.Access.Kind != "" { // Docker and access sandboxes need no gateway
 			continue
 		}
 		var own []*cnm.Endpoint
@@ -60,7 +60,7 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 			}
 			own = append(own, ep)
 		}
-		if gateway != nil && !gateway.IPv6.IsValid() && joinsIPv6(c, id) { // it moves to the dual-stack gateway network
+		if gateway != nil && !gateway.IPv6.IsValid() && joinsIPv6(c, id) { // replace the IPv4-only gateway endpoint with a dual-stack one
 			c.Endpoints, gateway = append(c.Endpoints, cnm.Pair[cnm.Endpoint]{Was: gateway}), nil
 		}
 		switch wanted := needsGateway(own); {
@@ -148,7 +148,7 @@ func (f *Feature) network(ctx context.Context, u *undo.Stack, v *cnm.View, ipv6 
 		return nil, err
 	}
 	u.Push("delete network \""+name+"\"", func(ctx context.Context) error {
-		if err := f.Core.DeleteNetwork(ctx, draft.ID, false); err != nil && !errors.Is(err, cnm.Forbidden) { // Forbidden: other containers use it by now
+		if err := f.Core.DeleteNetwork(ctx, draft.ID, false); err != nil && !errors.Is(err, cnm.Forbidden) { // Forbidden means that other containers now use it
 			return err
 		}
 		return nil

@@ -16,7 +16,7 @@ import (
 // committed and released after the record is deleted, so two concurrent operations never get the same one.
 type Claims struct {
 	mu   sync.Mutex
-	held map[string]int // by key: the number of users, or the constant alone for an exclusive claim
+	held map[string]int // number of users of each key; -1 (alone) if the key is held exclusively
 }
 
 const alone = -1

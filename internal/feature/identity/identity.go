@@ -141,7 +141,7 @@ func (f *Feature) endpoint(u *undo.Stack, after *cnm.View, p cnm.Pair[cnm.Endpoi
 // Load claims the names of the records that were loaded from the store. If two records have the same name, both records
 // are kept.
 func (f *Feature) Load(v *cnm.View) {
-	var u undo.Stack // never unwound: the claims stay
+	var u undo.Stack // never rolled back, so the names stay reserved
 	for _, n := range v.Networks() {
 		f.claims.Take(&u, ofName(n))
 		f.claims.Take(&u, ofID(n))

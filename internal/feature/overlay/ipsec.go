@@ -49,9 +49,9 @@ func (f *Feature) protect(ctx context.Context, due []string) map[string]error {
 	}
 	var err error
 	switch self := v.Self(); {
-	case len(networks) == 0 && len(self.SAs) > 0: // the kernel's SAs were deleted with the last network
+	case len(networks) == 0 && len(self.SAs) > 0: // clear the record: the kernel's SAs were deleted with the last encrypted network
 		err = f.Core.SetSelf(ctx, func(self *cnm.Self) { self.SAs = []netstate.Channel{} })
-	case len(networks) > 0 && self.SwarmAddress.IsValid(): // until the host has joined the swarm, its containers reach no other host
+	case len(networks) > 0 && self.SwarmAddress.IsValid(): // no SAs are needed until the host has joined the swarm and has an address
 		err = f.commitSAs(ctx, self, slices.Collect(maps.Keys(hosts)))
 	}
 	for id := range errs {
@@ -70,7 +70,7 @@ func (f *Feature) commitSAs(ctx context.Context, self *cnm.Self, hosts []netip.A
 		return err
 	}
 	commit := f.Core.SetSelf
-	if self.SAs == nil { // the kernel may still have an earlier process's SAs
+	if self.SAs == nil { // first commit: use a repair, because the kernel may still have an earlier process's SAs
 		commit = f.Core.RepairWithSelf
 	}
 	return commit(ctx, func(self *cnm.Self) { self.SAs = append([]netstate.Channel{}, wanted...) })

@@ -79,7 +79,7 @@ func (f *Feature) Reserve(_ context.Context, u *undo.Stack, v *cnm.View, c *cnm.
 		}
 		plan := f.Drivers.PlanOf(p.Is)
 		if !plan.Tunnel {
-			continue // the driver's error is returned where addresses are allocated
+			continue // no VNI is needed, or the driver failed; address allocation returns that error
 		}
 		taken := func(id int) bool {
 			return slices.ContainsFunc(slices.Concat(v.Networks(), v.With(c).Networks()), func(n *cnm.Network) bool { return n != p.Is && n.TunnelID == id })

@@ -159,7 +159,7 @@ func tunnelTo(n *cnm.Network, tunnels []netstate.Link, p *cnm.Remote) string {
 // through WireGuard, or the frames would be sent in the clear.
 func (f *Feature) carries(v *cnm.View, n *cnm.Network) func(netip.Addr) bool {
 	plan := f.Drivers.PlanOf(n)
-	links, _ := f.Drivers.NetworkParts(v, n) // the method entries reports this error
+	links, _ := f.Drivers.NetworkParts(v, n) // Feature.entries gets the same error and reports it
 	tunnel, encrypted := tunnelsOf(links)[0], netstate.EncryptedHosts()
 	local := tunnel.Tunnel.Local
 	return func(host netip.Addr) bool {
@@ -175,7 +175,7 @@ func reachable(there *cnm.Elsewhere, carries func(netip.Addr) bool) (out map[str
 		return nil, nil
 	}
 	out, hosts = there.Endpoints, make(map[netip.Addr]bool)
-	shared := true // out still aliases the immutable record
+	shared := true // true while "out" is still the record's own map, which must be copied before any change
 	for id, p := range there.Endpoints {
 		if carries(p.Host) && !p.MAC.IsZero() && !there.Fenced[p.Node] {
 			if !hosts[p.Host] {
@@ -219,7 +219,7 @@ func (f *Feature) next(v *cnm.View, n *cnm.Network, now time.Time) *cnm.Forwardi
 		}
 	}
 	for _, node := range cmp.Or(hosts, &cnm.Cluster{}).Nodes {
-		if v.Elsewhere(n.ID).Fenced[node.ID] { // no relayTime grace period: a fenced host's VIPs and names may point to a reused address
+		if v.Elsewhere(n.ID).Fenced[node.ID] { // block a fenced-off host without a grace period: its VIPs and names may point to a reused address
 			for _, source := range append(node.Sources(), node.Address) {
 				delete(out.Admitted, source)
 			}

@@ -149,9 +149,9 @@ func (r *rotation) due(ctx context.Context) (waits string, err error) {
 	case !r.table.Live():
 		return "", errNotDue
 	case keys.Changing() && r.table.Away():
-		return "the store, which does not answer", nil // without the store, all other hosts would look silent
+		return "the store, which does not answer", nil // wait, because without the store all other hosts would seem stopped
 	case keys.Changing() && len(r.encrypted(r.Core.View())) == 0:
-		return "", nil // nothing uses the keys
+		return "", nil // no network is encrypted, so the step need not wait
 	case keys.Next != nil:
 		return r.awaitHandshakes(ctx, hosts)
 	case keys.Last != nil:
@@ -176,7 +176,7 @@ func (r *rotation) latest(hosts []cluster.Host) int {
 // step starts a rotation, or takes its next step.
 func (r *rotation) step(ctx context.Context) error {
 	was, number := r.keys, max(r.keys.Rotation, r.latest(r.table.Others()))
-	if was.Rotation == 0 { // rotations from before this host joined do not concern its key
+	if was.Rotation == 0 { // a new host: count the rotations requested before it joined as done
 		joined := *was
 		joined.Rotation = max(1, number)
 		return r.commit(ctx, &joined)
@@ -185,7 +185,7 @@ func (r *rotation) step(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if !was.Changing() { // set only at the start, so that a later request causes another rotation
+	if !was.Changing() { // record the number only when a rotation starts, so that a request made during it causes another
 		next.Rotation = number
 	}
 	if err := r.commit(ctx, next); err != nil {
@@ -236,7 +236,7 @@ func (r *rotation) awaitHandshakes(ctx context.Context, hosts []cluster.Host) (s
 func (r *rotation) waitsFor(h cluster.Host, handshakes map[cluster.PublicKey]time.Time) bool {
 	age := r.keys.Age()
 	if time.Since(h.Seen) > daemonTime && age > longestRotation {
-		return false // its daemon learns the new key when it runs again
+		return false // stop waiting: the host's daemon is stopped, and learns the new key when it restarts
 	}
 	connected := func(p cluster.Peer) bool { return time.Since(handshakes[p.Key]) < sessionTime }
 	return age < handshakeTime || slices.ContainsFunc(h.Keys, connected)

@@ -146,7 +146,7 @@ func (f *Feature) followPeers(v *cnm.View, c *cnm.Change) {
 	}
 	deleted := func(p cnm.Pair[cnm.Network]) bool { return p.Is == nil && p.Was.TunnelID != 0 }
 	if slices.ContainsFunc(c.Networks, deleted) && len(f.encrypted(v)) == 0 {
-		f.Core.Hold(peersScope(), core.Kept{}) // the next link must not get these peers
+		f.Core.Hold(peersScope(), core.Kept{}) // forget the peers, so that a WireGuard link created later does not get them
 	}
 }
 

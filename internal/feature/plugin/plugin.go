@@ -202,7 +202,7 @@ func (f *Feature) Follow(ctx context.Context, _ *cnm.View, c *cnm.Change) {
 		case p.Is == nil || p.Is.Driver == "":
 		case p.Is.Ended:
 			f.Outbox.Send(ctx, p.Is)
-		default: // the plugin did not answer a moment ago
+		default: // the plugin has just failed to answer, so queue the message for a later retry
 			f.Outbox.Load([]*cnm.Message{p.Is})
 		}
 	}
@@ -213,7 +213,7 @@ func (f *Feature) Follow(ctx context.Context, _ *cnm.View, c *cnm.Change) {
 func (f *Feature) Deliver(ctx context.Context, m *cnm.Message) error {
 	d := f.Drivers.PluginDriver(m.Driver)
 	if d == nil {
-		return nil // a built-in driver now has this name
+		return nil // no plugin to call: a built-in driver now has the plugin's name
 	}
 	if m.Endpoint == nil {
 		if f.Core.View().Network(m.Network.ID) != nil {

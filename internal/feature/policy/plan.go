@@ -158,7 +158,7 @@ func Elsewhere(n *cnm.Network, places map[string]*cnm.Remote) (out []netstate.In
 	}
 	for _, place := range places {
 		if place.MAC.IsZero() {
-			continue // not attached to a container
+			continue // the remote endpoint is not attached to a container
 		}
 		sources := slices.Clone(place.Addresses)
 		if slices.ContainsFunc(sources, netip.Addr.Is6) {

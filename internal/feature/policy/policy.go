@@ -56,7 +56,7 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 			uses[p.Is.ID] = false
 		}
 	}
-	for _, p := range c.Forwarding { // egress policies of other networks may allow its containers
+	for _, p := range c.Forwarding { // also lock networks whose remote containers change: other networks' egress policies may allow them
 		if p.Is != nil {
 			uses[p.Is.NetworkID] = false
 		}

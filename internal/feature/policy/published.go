@@ -48,7 +48,7 @@ func ServiceFilter(v *cnm.View, backend *cnm.Endpoint, target netip.Addr, b cnm.
 	if len(r) == 0 || target == backend.IPv4.Addr() || target == backend.IPv6.Addr() {
 		return nil
 	}
-	cuts := []int{0, b.Count()} // offsets into the range at which other rules may apply
+	cuts := []int{0, b.Count()} // offsets in the port range at which the set of matching policies may change
 	for _, rule := range r {
 		for _, p := range rule.Ports {
 			if p.Protocol == b.Protocol {
@@ -85,7 +85,7 @@ func inherited(v *cnm.View, entry *cnm.Endpoint) cnm.Rules {
 // through the given endpoint.
 func portFilter(v *cnm.View, entry *cnm.Endpoint) []netstate.Intent {
 	all := inherited(v, entry)
-	if len(all) == 0 || gateway.IsGateway(v, entry) { // for a gateway endpoint, the bridge enforces them
+	if len(all) == 0 || gateway.IsGateway(v, entry) { // a gateway endpoint's bridge port already enforces these policies
 		return nil
 	}
 	return filterPorts(v, all, entry.Published)
@@ -150,7 +150,7 @@ func Proxied(v *cnm.View, entry *cnm.Endpoint, b cnm.PortBinding, client netip.A
 	if b.Sandbox {
 		others = inherited(v, entry)
 	}
-	if client.IsLoopback() { // match the address that the firewall's SNAT would give it
+	if client.IsLoopback() { // check a loopback client as the gateway address, to which the firewall would SNAT it
 		client = hostAddress(v.Network(entry.NetworkID), b.IP)
 	}
 	packet := cnm.Packet{Protocol: b.Protocol, Port: b.Port, Source: client}

@@ -284,8 +284,8 @@ func (f *Feature) restore(ctx context.Context, v *cnm.View, sandboxID string) er
 			}
 			has := func(r *portmap.Reservation) bool {
 				return slices.ContainsFunc(r.Bindings(), func(held cnm.PortBinding) bool {
-					held.Sandbox = b.Sandbox // reservations do not record who requested the port
-					held.IP = b.IP           // nor do they record a new container address from DHCP
+					held.Sandbox = b.Sandbox // ignore this field: reservations do not record who requested the port
+					held.IP = b.IP           // ignore this field: DHCP may have changed the container's address since the reservation
 					return held == b
 				})
 			}

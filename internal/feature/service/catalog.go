@@ -26,8 +26,9 @@ type catalog struct {
 	// holders counts the endpoints that have each IP address. Clients' conntrack entries for an address are kept as long
 	// as any endpoint has it.
 	holders map[netip.Addr]int
-	// former is the set of IDs of the containers whose service was deleted, or lost the alias that they have. They may
-	// still serve connections to its VIP, which must be reset when they leave.
+	// former is the set of IDs of the containers that are no longer backends, because their service was deleted or
+	// dropped the alias that selected them. Such a container may still serve connections to the service's VIP. Those
+	// connections must be reset when the container leaves.
 	former map[string]bool
 	// groups holds the backends of each VIP. The VIPs are divided into groups so that a change copies only one group. An
 	// empty group is nil.
@@ -285,7 +286,7 @@ func (c *catalog) readyBackends(service cnm.Named, address netip.Addr) backendSe
 // pending lists the endpoints of a network that have changed since its index of services and backends was last updated.
 type pending struct {
 	all       bool
-	endpoints map[string]bool // ids
+	endpoints map[string]bool // IDs of the changed endpoints
 }
 
 // with updates a network's catalog of services and backends, and then passes the catalog to the "do" callback. The
@@ -310,7 +311,7 @@ func (f *Feature) look(networkID string, due *pending) {
 	v, c := f.Core.View(), f.catalogs[networkID]
 	var all []cnm.Named
 	if c == nil {
-		f.hasServices(networkID, true) // so that concurrent changes are noted from now on
+		f.hasServices(networkID, true) // set this before the check below, so that no concurrent endpoint change is ignored
 		if !anyService(v, networkID) {
 			f.hasServices(networkID, false)
 			return

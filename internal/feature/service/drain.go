@@ -35,7 +35,7 @@ func (f *Feature) followDrain(was, is *cnm.Endpoint) {
 // drain waits until a backend has no open connections or its deadline passes, and then resets any that remain. It gives
 // up if the drain is cancelled or replaced, as when the backend is enabled again.
 func (f *Feature) drain(ctx context.Context, drained *cnm.Endpoint) {
-	quiet := time.Time{} // since when there were no connections
+	quiet := time.Time{} // start of the current period without connections; zero if there is none
 	for time.Now().Before(drained.DrainUntil) {
 		select {
 		case <-ctx.Done():
@@ -62,7 +62,7 @@ func (f *Feature) drain(ctx context.Context, drained *cnm.Endpoint) {
 		f.Core.Learn(&cnm.Change{Drained: []*cnm.Endpoint{ep}})
 	}
 	if ep := f.currentDrain(drained); ep != nil {
-		f.reset(ctx, ep) // again, for clients that had not learned of the drain yet
+		f.reset(ctx, ep) // reset again, for connections from clients that had not learned of the drain yet
 	}
 }
 

@@ -21,7 +21,7 @@ func (f *Feature) runHealthCheck(ctx context.Context, n *cnm.Network, namespace 
 		return err
 	}
 	if check.Protocol == "exec" {
-		if n == nil || n.Scope == cnm.Global { // any host of the cluster may have written the check
+		if n == nil || n.Scope == cnm.Global { // refuse to run the command, because any host of the cluster may have written it
 			return errClusterExec
 		}
 		return f.Container.Run(ctx, namespace, check.Command)

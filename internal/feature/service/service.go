@@ -38,7 +38,7 @@ type Options struct {
 // Feature load-balances services, and runs their health checks and drains. It implements [cnm.Feature].
 type Feature struct {
 	Options
-	settling keylock.Mutex // held while an implied service is created or deleted
+	settling keylock.Mutex // held while a service is created or deleted automatically
 	writers  chan struct{} // semaphore that limits concurrent writes of VIP rules
 	group    sync.WaitGroup
 

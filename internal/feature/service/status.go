@@ -110,7 +110,7 @@ func (f *Feature) count(ctx context.Context, services []Status) {
 			m := &s.Members[i]
 			if m.Host == "" {
 				m.Until, m.Connections = known[m.ID].Until, known[m.ID].Connections
-				if ep := v.Endpoint(m.ID); ep != nil { // refresh the reason, which may have changed since the first failure
+				if ep := v.Endpoint(m.ID); ep != nil { // reread the endpoint, because the reason why it is not ready may have changed
 					m.Named, _ = cnm.NamesOf(v, ep)
 				}
 			}

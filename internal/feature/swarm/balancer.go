@@ -94,7 +94,7 @@ func (f *Feature) balance(ctx context.Context, n *cnm.Network, places map[string
 	is := balancer{tasks: tasksOf(v, n, places)}
 	sb, ep := balancerOf(v, n)
 	if sb == nil && len(is.tasks) > 0 {
-		return f.create(ctx, v, n) // the new endpoint queues this network again
+		return f.create(ctx, v, n) // creating the load balancer's endpoint queues another update of this network
 	}
 	if sb != nil {
 		is.sandboxID = sb.ID

@@ -192,7 +192,7 @@ func (f *Feature) syncTasks(ctx context.Context, n *cnm.Network, places map[stri
 		var err error
 		if task := services[ep.Service]; ep.Service != "" && !reflect.DeepEqual(ep.Task, task) {
 			err = f.Core.EditEndpoint(ctx, ep.ID, func(draft *cnm.Endpoint) error { draft.Task = task; return nil })
-		} else if ep.Implied && services[ep.Name] != nil { // the swarm's service takes its place
+		} else if ep.Implied && services[ep.Name] != nil { // delete the automatically created service: the swarm has one of that name
 			err = f.Core.DeleteEndpoint(ctx, ep, false)
 		}
 		if !errors.Is(err, cnm.NotFound) {

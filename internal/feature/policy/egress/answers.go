@@ -50,7 +50,7 @@ type container struct {
 	// writing is held while the firewall is updated, and is taken before mu. Both must be held to change the fields
 	// links, grants or size.
 	writing sync.Mutex
-	mu      sync.Mutex // guards what follows; nothing waits under it
+	mu      sync.Mutex // guards what follows; never held while blocking
 	// links are the container's bridge ports, on which the firewall allows the addresses from DNS answers.
 	links  []string
 	grants map[netip.Addr]grant
@@ -83,7 +83,7 @@ func (c gate) Answered(a resolver.Answer) error {
 	c.learns.Store(true)
 	err := c.open(c.learn(r, a))
 	if r.Audit {
-		return nil // an audit withholds no answer
+		return nil // in audit mode, deliver the DNS answer even if the firewall update failed
 	}
 	return err
 }
@@ -158,9 +158,9 @@ func (c *container) open(fresh map[netip.Addr]holders) error {
 	defer c.writing.Unlock()
 	r := c.rules()
 	next, _ = c.renewed(r, fresh)
-	err := c.commit(context.Background(), r, next, false) // blocks only on the kernel
+	err := c.commit(context.Background(), r, next, false) // needs no deadline, because it waits only for the kernel
 	if err != nil && !errors.Is(err, cnm.NotFound) {
-		c.f.Core.Queue.Add(kindGrants, "") // the change may be partly applied
+		c.f.Core.Queue.Add(kindGrants, "") // the firewall update may be partly applied, so queue a full resync
 	}
 	return err
 }
@@ -215,7 +215,7 @@ func (f *Feature) isHost(address netip.Addr) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if time.Since(h.read) >= time.Second {
-		found, err := f.Links.HostAddresses(context.Background()) // blocks only on the kernel
+		found, err := f.Links.HostAddresses(context.Background()) // needs no deadline, because it waits only for the kernel
 		if h.read = time.Now(); err == nil {
 			h.all = make(map[netip.Addr]bool, len(found))
 			for _, a := range found {

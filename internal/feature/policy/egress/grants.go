@@ -64,7 +64,7 @@ func (g grant) after(was grant, rewrite bool, now time.Time) (out netstate.Grant
 	if rewrite || !slices.Equal(g.ports, was.ports) {
 		out.Open = g.ports
 	} else if !sameNames {
-		out.Open = g.ports[:1] // storing the names with one port is enough
+		out.Open = g.ports[:1] // only the DNS names changed, and rewriting one port's entry is enough to store them
 	}
 	return out, len(out.Open) > 0 || !g.until.Equal(was.until)
 }

@@ -36,7 +36,7 @@ func (f *Feature) Problems(ctx context.Context) []string {
 				"give the daemon Docker's API socket, or remove the container", sb.Called(), cnm.GatewayNetwork)}
 		} else if len(c.Policies) > 0 {
 			found[i] = f.problems(ctx, v, sb, c)
-			group.Go(func() { found[i] = append(found[i], f.unresolved(ctx, v, sb, c)...) }) // may block on a DNS probe
+			group.Go(func() { found[i] = append(found[i], f.unresolved(ctx, v, sb, c)...) }) // run concurrently, because each check may wait for a DNS probe
 		}
 	}
 	group.Wait()
@@ -97,7 +97,7 @@ func (f *Feature) foreign(ctx context.Context, v *cnm.View, sb *cnm.Sandbox) (ou
 	if err != nil {
 		return nil // the container has exited or not started
 	}
-	filtered := make(map[string]bool)     // by bridge port of ours: whether egress policies apply to it
+	filtered := make(map[string]bool)     // maps each of our bridge ports to whether egress policies apply to it
 	for _, other := range v.Sandboxes() { // earlier releases gave a Docker container one sandbox per local network
 		if namespaceOf(other) == path {
 			ports, _, _ := f.ports(v, other) // on error, the interface is reported as foreign
@@ -132,7 +132,8 @@ func (f *Feature) unresolved(ctx context.Context, v *cnm.View, sb *cnm.Sandbox, 
 	if namespaceOf(sb) == "" || slices.ContainsFunc(members, labelled(cnm.LabelsPending)) {
 		return nil
 	}
-	// Probe Docker's resolver, because Docker's API does not say where it forwards to.
+	// Send a probe query to Docker's resolver, because Docker's API does not say which upstream servers that resolver
+	// uses.
 	conn, err := f.Container.Dial(ctx, namespaceOf(sb), "udp", dockerResolver)
 	if err != nil {
 		return nil // the container has exited

@@ -35,7 +35,7 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) (out []netstate.Part, _ erro
 			add(n.Owner(), Elsewhere(v, n, forwarding.Endpoints))
 		}
 	}
-	into := make(map[string][]cnm.EgressPolicy) // by network ID
+	into := make(map[string][]cnm.EgressPolicy) // by network ID, the egress policies that may allow that network's containers
 	for _, id := range sandboxesOf(v, c, append(edited(c), targets...)) {
 		sb := v.Sandbox(id)
 		if sb == nil {
@@ -249,7 +249,7 @@ func Elsewhere(v *cnm.View, n *cnm.Network, places map[string]*cluster.Place) (o
 	if len(policies) == 0 {
 		return nil
 	}
-	taken := make(map[netip.Addr]bool) // two endpoints share an address while it moves between hosts
+	taken := make(map[netip.Addr]bool) // list each address once: two endpoints share it while it moves between hosts
 	for _, id := range slices.Sorted(maps.Keys(places)) {
 		place := places[id]
 		if place.MAC.IsZero() || slices.ContainsFunc(place.Addresses, func(a netip.Addr) bool { return taken[a] }) {

@@ -53,7 +53,7 @@ func (f *Feature) expects(m *moment, o Observer) bool {
 func (f *Feature) onGateway(m *moment, client netip.Addr) bool {
 	subnets := m.gateway.Load()
 	if subnets == nil {
-		found, err := f.Links.HostSubnets(context.Background(), cnm.GatewayNetwork) // blocks only on the kernel
+		found, err := f.Links.HostSubnets(context.Background(), cnm.GatewayNetwork) // needs no deadline, because it waits only for the kernel
 		if err != nil || len(found) == 0 {
 			return false
 		}

@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// departedTime is how long a deleted container stays in the directory, because the kernel may still deliver its
-	// last logged packets.
+	// departedTime is how long logged packets are still attributed to a deleted container. The kernel may deliver the
+	// container's last packets after the deletion.
 	departedTime = 2 * time.Second
 	// mostPeers is the maximum number of entries in the cache that maps an IP address to a flow's source or
 	// destination.
@@ -114,7 +114,7 @@ func (d *directory) add(v *cnm.View, sb *cnm.Sandbox, resolved *names) {
 	if len(r.memberships) == 0 {
 		return
 	}
-	ports, _ := d.f.ports(v, sb) // the commit computed these already; on error, addresses still identify the container
+	ports, _ := d.f.ports(v, sb) // already succeeded during the commit; on error, the container is still found by its addresses
 	attach := func(owner, networkID string, addresses []netip.Addr) {
 		a := attachment{r, r.memberships[0], true}
 		if i := slices.IndexFunc(r.memberships, func(m membership) bool { return m.networkID == networkID }); i >= 0 {

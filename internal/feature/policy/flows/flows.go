@@ -58,7 +58,7 @@ type Feature struct {
 	editing sync.Mutex // held while recordings are replaced
 	expiry  *time.Timer
 
-	mu sync.Mutex // guards what follows; nothing waits under it
+	mu sync.Mutex // guards what follows; never held while blocking
 	// directory finds the container that a logged packet belongs to. It is nil while the kernel's packet log is not
 	// being read.
 	directory *directory
@@ -192,7 +192,7 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	}
 	defer f.generation.Add(1)
 	if len(ids) == 0 {
-		return // do not block other hosts' updates on the log reader's lock
+		return // no local sandbox changed, so avoid waiting for f.mu, which the log reader may hold
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -200,7 +200,7 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 		f.directory.update(v, ids)
 	}
 	if len(f.unclaimed) > 0 {
-		c.Later(func(context.Context) { f.claim() }) // runs after the egress feature's Follow
+		c.Later(func(context.Context) { f.claim() }) // deferred, so that the egress feature's Follow runs first
 	}
 }
 
@@ -225,7 +225,7 @@ func (f *Feature) setReading(ctx context.Context, wanted bool) (err error) {
 	}
 	f.setDirectory(wanted)
 	if broken != nil {
-		return *broken // the queue opens the next reader after a pause
+		return *broken // on this error the queue retries after a pause, and the retry opens a new reader
 	}
 	if wanted && f.stop == nil {
 		f.stop, err = f.Log.Read(ctx, f.deliver, func(err error) {

@@ -52,7 +52,7 @@ func (f *Feature) deliver(packets []netstate.LoggedPacket, lost uint64) {
 	for _, p := range packets {
 		switch {
 		case f.directory == nil:
-		case p.Reason == netstate.LogSent && slices.Contains(sys.InternetProbes(), p.To.Addr()): // sent by dnet, not by the container
+		case p.Reason == netstate.LogSent && slices.Contains(sys.InternetProbes(), p.To.Addr()): // skip the daemon's own probes
 		case p.Reason == netstate.LogOther:
 			f.observeOther(p, now)
 		default:

@@ -63,9 +63,9 @@ func (e End) key() endKey {
 		return endKey{address: e.Address}
 	}
 	if _, public := cnm.PublicAddress(e.Address); public && !e.Host {
-		return endKey{name: e.Names[0]} // its addresses may change with each lookup
+		return endKey{name: e.Names[0]} // identify a public destination by name only: its addresses may change with each lookup
 	}
-	return endKey{name: e.Names[0], address: e.Address} // a policy needs both the name and the private address
+	return endKey{name: e.Names[0], address: e.Address} // keep a private address too: a policy must list it besides the name
 }
 
 // add counts one connection of flow f. The argument owner identifies the sender, for the per-sender limit.
@@ -117,7 +117,7 @@ func (t *table) describe(was, is *Container, policies func(*Container, Verdict) 
 		if e.From.Container == is && e.Verdict != Allowed && len(e.Policies) == 0 {
 			e.Policies = policies(is, e.Verdict)
 		}
-		t.sequence++ // so that readers whose filter skipped the flow see it again
+		t.sequence++ // give the flow a new number, so that readers whose filter skipped it check it again
 		e.Sequence = t.sequence
 		t.all.MoveToBack(e.inAll)
 	}

@@ -276,7 +276,7 @@ func (f *Feature) refresh(ctx context.Context) error {
 	}
 	ports, doubled := published(all)
 	taken := errors.Join(err, doubled, f.reserve(ctx, ports))
-	for _, s := range all { // a host of an earlier release may have joined since
+	for _, s := range all { // check again: a host of an earlier release may have joined since the ports were accepted
 		taken = errors.Join(taken, checkHosts(f.Core.View(), s.network, s.ports, nil))
 	}
 	f.mu.Lock()
@@ -288,7 +288,7 @@ func (f *Feature) refresh(ctx context.Context) error {
 		table.Disconnected = disconnected(v, before, ports)
 		return core.OnHost(table), nil
 	})
-	if err != nil && len(ports) == 0 && !f.open { // harmless if nothing is published, as on a kernel without nftables
+	if err != nil && len(ports) == 0 && !f.open { // ignore the error if no port is published; the kernel may lack nftables
 		f.Log.Debug("close the ports of services that ended while no process ran", "error", err)
 		return taken
 	}

@@ -65,7 +65,7 @@ func ingressPeer(o cnm.Node, encrypted bool) (host cnm.IngressPeer, takes bool) 
 	if encrypted {
 		host.Address, host.Sources = netip.Addr{}, o.Sources()
 		if len(host.Sources) > 0 {
-			host.Address = host.Sources[0] // the address of its sending key
+			host.Address = host.Sources[0] // the tunnel address of the WireGuard key that the host sends with
 		}
 	}
 	return host, host.Address.IsValid()

@@ -32,7 +32,7 @@ func (f *Feature) reserve(ctx context.Context, wanted map[portKey]publication) (
 	}
 	for _, key := range slices.SortedFunc(maps.Keys(wanted), portKey.compare) {
 		p := wanted[key]
-		if f.held[key] != nil || !f.isNamed(p.hosts) || key.floating.IsValid() { // no program of the host is reachable at a floating address
+		if f.held[key] != nil || !f.isNamed(p.hosts) || key.floating.IsValid() { // a floating address needs no reservation: host programs are unreachable there
 			continue
 		}
 		holder := portmap.Holder{ID: "ingress", Name: fmt.Sprintf("service %q", p.name)}
@@ -122,7 +122,7 @@ func (f *Feature) publisherOf(key portKey) string {
 func (f *Feature) has(ctx context.Context, address netip.Addr) bool {
 	socket, err := f.Sockets.Bind(ctx, netstate.UDP, netip.AddrPortFrom(address, 0), false)
 	if err == nil {
-		_ = socket.Close() // nothing was sent
+		_ = socket.Close() // ignore the error: the socket was never used
 	}
 	return !errors.Is(err, cnm.Invalid) && !errors.Is(err, cnm.Unsupported)
 }

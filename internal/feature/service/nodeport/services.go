@@ -95,7 +95,7 @@ func (f *Feature) read(v *cnm.View, n *cnm.Network) (out []service, known bool) 
 		s := service{network: n, name: name, ports: ports[name], hosts: called.IngressHosts}
 		for _, backend := range all.Backends(called) {
 			switch m := f.member(v, backend.Named, places[backend.ID]); {
-			case backend.Lost: // drop even the last backend: its connections would use the tunnel in which probes fail
+			case backend.Lost: // drop it even if it is the last backend: probes to its host fail, and connections would use the same tunnel
 				s.lost = append(s.lost, m)
 			case backend.Reason == "":
 				s.members = append(s.members, m)
