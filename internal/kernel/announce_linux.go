@@ -67,7 +67,7 @@ func (c container) AnnounceOnBridge(ctx context.Context, bridge string, macs map
 	// network's lock.
 	defer c.closeLater(func() error { return unix.Close(fd) })
 	err = sendAnnouncements(fd, found.Index, macs)
-	for address := range macs { // a bridge does not receive its own frames
+	for address := range macs { // the host misses frames that it sends on the bridge, so delete its old neighbour entries
 		err = errors.Join(err, s.deleteLearnedNeighbor(ctx, found.Index, address))
 	}
 	return errno.Wrap(op, err)

@@ -98,7 +98,7 @@ func hasSocket(protocol int) bool {
 			return true
 		}
 	}
-	return err != nil // if the list is unreadable, assume that there is one
+	return err != nil // if the list of sockets is unreadable, assume that such a socket exists
 }
 
 // outboundReqID returns the IPsec reqid of our outbound SAs, which is the interface group number of our links. The

@@ -157,7 +157,7 @@ func dhcpAnswers(transaction uint32) []bpf.Instruction {
 		bpf.LoadAbsolute{Off: etherType, Size: 2}, bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: ipv4, SkipTrue: 12},
 		bpf.LoadAbsolute{Off: protocol, Size: 1}, bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: unix.IPPROTO_UDP, SkipTrue: 10},
 		bpf.LoadAbsolute{Off: fragment, Size: 2}, bpf.JumpIf{Cond: bpf.JumpBitsSet, Val: 0x3fff, SkipTrue: 8},
-		bpf.LoadMemShift{Off: ethernetHeader}, // the length of the IPv4 header
+		bpf.LoadMemShift{Off: ethernetHeader}, // load the length of the IPv4 header
 		bpf.LoadIndirect{Off: port, Size: 2}, bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: dhcpClientPort, SkipTrue: 5},
 		bpf.LoadIndirect{Off: message, Size: 1}, bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: reply, SkipTrue: 3},
 		bpf.LoadIndirect{Off: idOfExchange, Size: 4}, bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: transaction, SkipTrue: 1},

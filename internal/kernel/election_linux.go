@@ -78,7 +78,7 @@ func (s *electionSocket) Receive(ctx context.Context, until time.Time) (out []ne
 	if err = errors.Join(err, s.packets.SetReadDeadline(cmp.Or(until, time.Now()))); err != nil {
 		return nil, err
 	}
-	defer context.AfterFunc(ctx, func() { _ = s.packets.SetReadDeadline(time.Now()) })() // it fails only once the socket is closed
+	defer context.AfterFunc(ctx, func() { _ = s.packets.SetReadDeadline(time.Now()) })() // can fail only on a closed socket
 	var readErr error
 	read := func(fd uintptr) bool {
 		out, readErr = s.drain(int(fd))
@@ -120,7 +120,7 @@ func (s *electionSocket) IsOwn(ctx context.Context, mac netstate.MAC) bool {
 		return false
 	}
 	defer host.release()
-	links, _ := host.conn.Links(ctx) // on error, the caller checks again at the next reply
+	links, _ := host.conn.Links(ctx) // on error, report false; the caller checks again at the next ARP or NDP reply
 	return slices.ContainsFunc(links, func(l rtnl.Link) bool { return bytes.Equal(l.MAC, mac[:]) })
 }
 

@@ -133,7 +133,7 @@ func (a *applier) applyFastPath(c netstate.Change, want netstate.FastPath) error
 	}
 	want.Direct = want.Direct && !hasQueue(link) && f.countsDirect()
 	entries := fastpath.Entries(want, link.Index, bridge.Index)
-	if !want.MAC.IsZero() { // a static FDB entry (see netstate.FastPath.Aging); a repair retries on failure
+	if !want.MAC.IsZero() { // add a static FDB entry (see netstate.FastPath.Aging); if that fails, a later repair retries
 		a.add(step{change: c, request: rtnl.PinMAC(link.Index, want.MAC), tolerate: func(error) bool { return true }}, false)
 	}
 	if c.Verb == netstate.Update {

@@ -114,7 +114,7 @@ func (f *fastPaths) yield(ctx context.Context, links map[int]rtnl.Link) error {
 	}
 	entries, err := f.table.All()
 	if maps.DeleteFunc(entries, func(index int, _ []fastpath.Entry) bool { return links[index].Index == 0 }); err != nil || len(entries) == 0 {
-		return err // no entries: we removed the qdisc ourselves, after deleting them
+		return err // if the links have no map entries, we took them off the fast path and removed the qdisc ourselves
 	}
 	qdiscs, err := s.conn.Blocks(ctx)
 	if err != nil {

@@ -96,7 +96,7 @@ func (f *firewall) use(ctx context.Context) (filter, error) {
 func (f *firewall) warn(ctx context.Context, opened filter) {
 	own, ok := opened.(*nft.Filter)
 	if !ok || f.options.Brief {
-		return // with iptables, our rules come first in the chain
+		return // the iptables backend needs no warning, because our rules come first in the chain
 	}
 	obstacles, err := own.Obstacles(ctx)
 	if err != nil || len(obstacles) == 0 {

@@ -42,7 +42,7 @@ func (p ports) Segments(ctx context.Context, containing netip.Addr) (out []netst
 	}
 	for _, a := range addrs {
 		s := netstate.Segment{Prefix: a.Prefix, Floating: p.h.isFloating(a)}
-		if s.Prefix.Addr().Is6() && s.Prefix.IsSingleIP() && !s.Floating { // DHCPv6 gives no prefix length
+		if s.Prefix.Addr().Is6() && s.Prefix.IsSingleIP() && !s.Floating { // assume /64, because DHCPv6 gives no prefix length
 			s.Prefix = netip.PrefixFrom(s.Prefix.Addr(), 64)
 		}
 		if a.Protocol == rtnl.Protocol || !s.Prefix.Addr().IsGlobalUnicast() || containing.IsValid() && !s.Prefix.Contains(containing) {

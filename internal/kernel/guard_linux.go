@@ -72,7 +72,7 @@ func (g guarded) keepLead(ctx context.Context) error {
 //   - rest: the rules for iptables;
 //   - last: removals of the client allow lists of published ports, for nftables again.
 func splitGuarded(changes netstate.Changes) (sources, rest, last netstate.Changes) {
-	replaced := make(map[netip.Addr]bool) // the new ranges may overlap the old ones
+	replaced := make(map[netip.Addr]bool) // containers that get a new allow list; the old list goes first, as the ranges may overlap
 	for _, c := range changes {
 		if i, _ := c.Object.(netstate.Intent); i.Restricts() && c.Verb == netstate.Add {
 			replaced[i.Target] = true

@@ -25,7 +25,7 @@ func (f *firewall) resetDeparted(before *netstate.Ingress, after netstate.Ingres
 		if t.Mark&mask == 0 || host == 0 && !t.Backend.IsValid() || !departed(after, t.To, host, t.Backend) {
 			return false
 		}
-		if host != 0 { // only local backends keep the mark, which routes the RST back through a tunnel
+		if host != 0 { // remote backend: clear the mark; only local backends need it, to route the RST back through a tunnel
 			t.Mark &^= mask
 		}
 		return true

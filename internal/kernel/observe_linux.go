@@ -197,7 +197,7 @@ func (h *host) observeSpace(ctx context.Context, s *openNamespace, peers *peerFi
 	for _, key := range keys {
 		if value, err := s.sysctls.Read(key); err == nil {
 			if s.name == "" && value == netstate.ForwardingForContainers {
-				value = "1" // report the value that networks ask for
+				value = "1" // report containers-only forwarding as "1", the value in the networks' desired state
 			}
 			part := p.part("")
 			part.Sysctls = append(part.Sysctls, netstate.Sysctl{Key: key, Value: value})
@@ -278,7 +278,7 @@ func (p *picture) addTables(ctx context.Context, conn *rtnl.Conn) error {
 	}
 	for _, r := range routes {
 		if r.Protocol == unix.RTPROT_KERNEL || r.Link == 0 || r.Unreachable {
-			continue // a route without a link is multipath, and none of ours is
+			continue // a route without a link is a multipath route, which we never create
 		}
 		part := p.partOf(r.Link, r.Protocol)
 		part.Routes = append(part.Routes, netstate.Route{

@@ -103,7 +103,7 @@ func (p *pool) add() bool {
 		return p.serve(s, address)
 	})
 	if err != nil {
-		return false // the next container that needs a namespace gets the error
+		return false // ignore the error: the next container that needs a namespace will run into it
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -166,7 +166,7 @@ func (h *host) makeSpace(inside func(*openNamespace) error) (*openNamespace, err
 		s.sysctls.Prepare("net/ipv4", "net/ipv6") // the first link needs sysctls of both families
 		err := inside(s)
 		if err != nil {
-			_ = errors.Join(s.conn.Close(), s.sysctls.Close()) // Make closes the namespace
+			_ = errors.Join(s.conn.Close(), s.sysctls.Close()) // netns.Make closes the namespace itself
 		}
 		return err
 	})

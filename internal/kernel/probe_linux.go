@@ -53,7 +53,7 @@ func (p ports) Probes(ctx context.Context, link string) (ProbeSocket, error) {
 	if err != nil {
 		return nil, errno.Wrap(op, err)
 	}
-	_ = unix.SetsockoptInt(s.fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, probeRoom) // best effort: the default holds fewer replies
+	_ = unix.SetsockoptInt(s.fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, probeRoom) // best effort: the default buffer just holds fewer replies
 	if err = unix.SetsockoptInt(s.fd, unix.SOL_SOCKET, unix.SO_PRIORITY, netstate.TunnelPriority); err == nil {
 		err = unix.Bind(s.fd, &unix.SockaddrLinklayer{Protocol: arpProtocol(), Ifindex: s.link})
 	}
@@ -79,7 +79,7 @@ func (s *probeSocket) Send(to netstate.MAC, synced bool) error {
 	if err := unix.Sendto(s.fd, message, 0, address); errors.Is(err, unix.ENXIO) || errors.Is(err, unix.ENETDOWN) || errors.Is(err, unix.ENODEV) {
 		return errno.Wrap("send a probe", err)
 	}
-	return nil // other errors concern the path, and count as a lost probe
+	return nil // any other error is a problem on the network path, and counts as a lost probe
 }
 
 // Receive implements ProbeSocket. It reads the queued ARP frames, and returns two lists of hosts' MAC addresses. The

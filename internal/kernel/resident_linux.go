@@ -60,7 +60,7 @@ func (r *resident) start() {
 		close(r.ended)
 		return
 	}
-	entered := make(chan error, 2) // room for the final result, which is never read
+	entered := make(chan error, 2) // the second slot takes the result of namespace.Do, which nobody reads after a successful start
 	go func() {
 		defer close(r.ended)
 		defer s.release()

@@ -146,7 +146,7 @@ func (f *firewall) Restore(ctx context.Context) (int, error) {
 	if err != nil {
 		return 0, cnm.Wrap(op, err)
 	}
-	changes, err := f.wanted.restore(ctx, filter) // first, since containers are unfiltered until then
+	changes, err := f.wanted.restore(ctx, filter) // restore the filter rules first, because containers are unprotected without them
 	if err != nil {
 		return 0, cnm.Wrap(op, err)
 	}

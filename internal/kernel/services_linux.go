@@ -208,7 +208,7 @@ func openFlows(ctx context.Context, addresses []netip.Addr) ([]conntrack.Connect
 func (c container) Run(ctx context.Context, namespace string, command []string) error {
 	output := new(firstLine)
 	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
-	cmd.Stdout, cmd.Stderr = output, output // one writer, which os/exec never calls twice at a time
+	cmd.Stdout, cmd.Stderr = output, output // no lock is needed: os/exec serialises writes to a shared writer
 	cmd.Env, cmd.Dir = []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin"}, "/"
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return unix.Kill(-cmd.Process.Pid, unix.SIGKILL) }

@@ -60,7 +60,7 @@ func (f *firewall) followShared(ctx context.Context, changes netstate.Changes) e
 		f.syncDockerOrWarn(ctx)
 		return f.syncTransit(ctx, slices.ContainsFunc(changes, func(c netstate.Change) bool { return changesInbound(c) && c.Verb == netstate.Remove }))
 	}
-	if f.options.Brief { // no daemon watches the sysctls
+	if f.options.Brief { // a short-lived process must check the forwarding sysctls itself, since no daemon watches them
 		return f.liftTransit()
 	}
 	return nil
@@ -139,7 +139,7 @@ func (f *firewall) watchShared(ctx context.Context, notify func()) error {
 	}
 	context.AfterFunc(ctx, func() { _ = netconf.Close() }) // closing interrupts the blocked read
 	sizes := func() (out iptables.LegacySizes) {
-		if backend != IPTablesLegacy { // that backend polls the tables itself
+		if backend != IPTablesLegacy { // the iptables-legacy backend already polls the tables itself
 			_ = f.inside(func() error { out = iptables.ReadLegacySizes(); return nil }) // fails only when the host is closed
 		}
 		return out

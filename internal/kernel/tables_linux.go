@@ -96,7 +96,7 @@ func (h *host) Compare(ctx context.Context, wanted []netstate.Part, deep bool) (
 			c := netstate.Change{Verb: netstate.Add, Owner: p.Owner, Namespace: p.Namespace, Object: table}
 			same, err := h.holds(ctx, &c, deep)
 			if errors.Is(err, cnm.NotFound) {
-				continue // its namespace or link is missing, which Observe shows
+				continue // the table's namespace or link is missing; Observe reports that
 			} else if err != nil {
 				return out, cnm.Wrap("compare "+table.String(), err)
 			}

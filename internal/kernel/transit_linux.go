@@ -213,7 +213,7 @@ func (f *firewall) syncTransitFamily(ctx context.Context, s *openNamespace, key 
 	if f.limits(s, key) {
 		total, err := f.applyTransit(ctx, s, key)
 		if errors.Is(err, cnm.Unsupported) {
-			return nil // already logged as a warning that all links forward
+			return nil // a warning that forwarding is enabled for all links was already logged
 		}
 		if err != nil || total > 0 || !release {
 			return err

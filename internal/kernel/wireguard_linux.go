@@ -89,7 +89,7 @@ func (a *applier) moveWireGuard(link netstate.Link, attributes rtnl.Attributes) 
 	switch err = host.conn.Execute(a.ctx, rtnl.NewPlain(link.Name, attributes, link.Kind)); {
 	case errors.Is(err, unix.EOPNOTSUPP):
 		made, err = a.startWireGuard(host, link.Name)
-	case err == nil, errors.Is(err, unix.EEXIST): // a process was killed before it moved the link
+	case err == nil, errors.Is(err, unix.EEXIST): // EEXIST: a killed process created the link but did not move it
 		err = host.conn.Execute(a.ctx, rtnl.GetLink(link.Name, &made))
 	}
 	if err != nil {

@@ -108,7 +108,7 @@ func (z *zone) watch(ctx context.Context, group *sync.WaitGroup, notify func()) 
 
 func (z *zone) close() {
 	if z != nil {
-		// Close always returns nil.
+		// Ignore the result, because Close always returns nil.
 		_ = z.client.Close()
 	}
 }

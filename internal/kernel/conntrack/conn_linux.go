@@ -22,7 +22,7 @@ const (
 // Conn is a netlink socket for the conntrack subsystem. It is safe for concurrent use.
 type Conn struct{ conn *nlsocket.Conn }
 
-// Dial opens a conntrack socket in the calling thread's namespace. It can then be used from any thread.
+// Dial opens a conntrack socket in the calling thread's namespace. The socket can then be used from any thread.
 func Dial() (*Conn, error) {
 	conn, err := nlsocket.Dial(unix.NETLINK_NETFILTER)
 	if err != nil {

@@ -95,7 +95,7 @@ func removedMatcher(publications []Publication) func(*entry) bool {
 	x := newIndex(publications, func(p Publication) netip.Addr { return p.Target })
 	return func(e *entry) (found bool) {
 		if !e.translated {
-			return false // the client used the container's address
+			return false // no DNAT, so the client addressed the container directly
 		}
 		destination := e.original.destination
 		x.visit(key{e.original.protocol, e.reply.source.Addr()}, destination.Port(), func(p *Publication) bool {

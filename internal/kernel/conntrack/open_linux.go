@@ -48,8 +48,8 @@ func (c *Conn) Open(ctx context.Context, addresses []netip.Addr) (out []Connecti
 
 // States of connections (include/uapi/linux/netfilter/nf_conntrack_tcp.h and nf_conntrack_sctp.h).
 const (
-	tcpFirst, tcpLast   = 1, 5 // from the first SYN on, until both sides have closed
-	sctpFirst, sctpLast = 2, 4 // from the first INIT on, until a side shuts down
+	tcpFirst, tcpLast   = 1, 5 // range of open TCP states: from the first SYN until both sides have closed
+	sctpFirst, sctpLast = 2, 4 // range of open SCTP states: from the first INIT until one side shuts down
 )
 
 func (e *entry) open() bool {

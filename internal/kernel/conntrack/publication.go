@@ -6,16 +6,12 @@
 // was published never reaches the new one. Once the entry is deleted, the next packet is evaluated as a first packet.
 //
 // # Cost
+//
 // The kernel can look up a connection only by all its addresses and ports, and we do not know the client's address and
 // port. So the kernel must scan the conntrack table, which all network namespaces share. There are two kinds of scan. A
 // filtered deletion visits the non-empty buckets one by one. A dump locks each bucket, and the CPU handles no packets
 // while it fills a reply of 32 KiB. These are the times for 262,144 buckets, the number on a machine with more than 4
 // GiB (BenchmarkForget; Linux 6.18, 2026):
-//
-// The kernel looks up a connection by all its addresses and ports, and the client's are unknown. So it must scan its
-// table, which all network namespaces share, in one of two ways. A filtered deletion visits the non-empty buckets one
-// by one. A dump locks each bucket, and the CPU handles no packets while it fills a reply of 32 KiB. With the 262,144
-// buckets of a machine with more than 4 GiB (BenchmarkForget; Linux 6.18, 2026):
 //
 //	entries                          10      1,000     50,000
 //	Count                         10 µs      10 µs      10 µs
@@ -23,11 +19,13 @@
 //	one dump with a filter       2.4 ms     2.5 ms      13 ms
 //	one dump without             2.4 ms     3.2 ms      55 ms
 //
-// No scan is needed if the table is empty or the added ports are not UDP, and a released address has no entries left to
-// remove. Otherwise there is one dump per family, however many ports and addresses there are. [Conn.Removed] and
-// [Conn.Released] use filtered deletions instead if these are cheaper, the kernel supports them (Linux 6.11), and
-// filters can match exactly, which means IPv4 addresses and TCP or UDP ports. [Conn.Added] cannot use them, because
-// filters have no negation. Dumps carry a filter that excludes most irrelevant entries (Linux 5.8).
+// No scan is needed if the table is empty, or for added ports that are not UDP. Otherwise there is one dump per IP
+// family, however many ports and addresses there are. After [Conn.Released], an address has no entries left for
+// [Conn.Removed] to delete. Dumps carry a filter that excludes most irrelevant entries (Linux 5.8).
+//
+// [Conn.Removed] and [Conn.Released] use filtered deletions instead of a dump if these are cheaper, the kernel supports
+// them (Linux 6.11), and filters can match exactly. Filters match exactly only for IPv4 addresses and TCP or UDP ports.
+// [Conn.Added] cannot use filtered deletions, because filters have no negation.
 //
 // On systems other than Linux the package has only [Publication].
 package conntrack

@@ -87,7 +87,7 @@ func (c *Conn) resetFamily(ctx context.Context, own []netip.Addr, selected Selec
 		return err
 	}
 	var refused error
-	for batch := range slices.Chunk(append(replacements, deletions...), batchSize) { // batchSize is even, so no pair is split
+	for batch := range slices.Chunk(append(replacements, deletions...), batchSize) { // batchSize is even, so a deletion and its replacement share a batch
 		err := retry(ctx, func() error {
 			return c.execute(batch, func([]byte) {}, func(err error) {
 				if !errors.Is(err, unix.ENOENT) {

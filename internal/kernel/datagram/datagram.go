@@ -54,7 +54,7 @@ func (s *single) Exchange(answer func(out, msg []byte, from netip.AddrPort) []by
 	}
 	if out := answer(s.out[:0], s.in[:n], sender.AddrPort()); len(out) > 0 {
 		s.out = out
-		_, _ = s.WriteTo(out, from) // the client retries
+		_, _ = s.WriteTo(out, from) // if the reply is lost, the client retries
 	}
 	return nil
 }

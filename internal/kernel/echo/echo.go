@@ -173,7 +173,7 @@ func (a *asking) read() {
 		now := time.Now()
 		answer, err := icmp.ParseMessage(protocol, buffer[:n])
 		if err != nil || answer.Type != reply {
-			continue // a raw socket receives all ICMP packets
+			continue // not an echo reply; a raw socket receives all ICMP packets
 		}
 		body, ok := answer.Body.(*icmp.Echo)
 		if !ok || body.ID != a.id {

@@ -7,7 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// dontFragment sets DF, and has the socket ignore the path MTU that the kernel knows.
+// dontFragment sets the Don't Fragment flag on the socket's packets, and makes the socket ignore the kernel's cached
+// path MTU.
 func dontFragment(conn *net.IPConn, is6 bool) error {
 	raw, err := conn.SyscallConn()
 	if err != nil {

@@ -68,7 +68,7 @@ func withLockedMemory(create func() (int, error)) (int, error) {
 	if !errors.Is(err, unix.EPERM) || unix.Prlimit(0, unix.RLIMIT_MEMLOCK, &unlimited, &before) != nil {
 		return fd, err
 	}
-	if before != unlimited { // otherwise a concurrent call has lifted the limit and will restore it
+	if before != unlimited { // if the limit was already lifted, the concurrent call that lifted it will restore it
 		defer unix.Setrlimit(unix.RLIMIT_MEMLOCK, &before) //nolint:errcheck // lowering a limit needs no privilege
 	}
 	return create()

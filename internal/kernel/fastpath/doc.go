@@ -8,9 +8,10 @@
 // has delivered its flow within the last second. The learner program, at the egress of the receiving port, records
 // those deliveries.
 //
-// The packages in internal/feature need not know this package. Membership is derived from their firewall rules by an
-// allow-list, [netstate.Intent.Clearance]: an endpoint, sandbox or network with any other rule takes the full path.
+// The packages in internal/feature need not know this package, because their firewall rules determine who may use the
+// fast path. [netstate.Intent.Clearance] is an allow-list of the rules that are compatible with the fast path. An
+// endpoint, sandbox or network that has any other rule takes the full path.
 //
-// The programs are assembled in Go, so the build needs no C compiler. They and their maps live as long as a tc filter
-// refers to them.
+// The programs are assembled in Go, so the build needs no C compiler. The programs and their maps live as long as a tc
+// filter refers to them.
 package fastpath

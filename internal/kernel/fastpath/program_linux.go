@@ -46,7 +46,7 @@ const (
 	atPorts    = atReceiver + keySize
 	atScratch  = -96 // a temporary key
 	atTime     = -104
-	atHeaders  = -182 // aligns the IP header
+	atHeaders  = -182 // the copy of the frame's headers; this offset aligns the IP header
 	flowSize   = 2*keySize + 4
 )
 

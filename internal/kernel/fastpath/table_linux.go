@@ -25,7 +25,7 @@ type Program struct {
 // Table holds the fast path's eBPF maps and programs for one host. It is not safe for concurrent use.
 type Table struct {
 	members, flows     int
-	learner, forwarder Program // the forwarder's ID is zero until it is needed
+	learner, forwarder Program // forwarder.ID is zero until that program is first needed
 }
 
 // New creates a Table with empty maps, and loads its two eBPF programs. It needs CAP_BPF and CAP_NET_ADMIN in the
@@ -137,7 +137,8 @@ func (t *Table) Find(e Entry) (Entry, bool) {
 	return decode(key, value), err == nil
 }
 
-// Delete removes the entries from the member table. It skips an entry whose key now belongs to a different link.
+// Delete removes the entries from the BPF map of links and addresses that may use the fast path. It skips an entry
+// whose key now belongs to a different link.
 func (t *Table) Delete(entries ...Entry) error {
 	for _, e := range entries {
 		if found, there := t.Find(e); !there || found.Link != e.Link {

@@ -21,7 +21,7 @@ const (
 	nothing signalKind = iota
 	gone
 	fresh // firewalld started or reloaded, and has lost our links
-	echo  // the reload that we asked for
+	echo  // firewalld reloaded because we asked it to
 )
 
 // follow handles D-Bus signals until the bus connection or the client is closed.

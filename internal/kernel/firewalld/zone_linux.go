@@ -89,7 +89,7 @@ func (c *Client) create(ctx context.Context, t configObject) error {
 	}
 	err := c.call(ctx, c.timeout, configPath, t.create, nil, t.name, t.settings)
 	if code(err) == codeNameConflict {
-		return nil // another instance was faster
+		return nil // another instance created the zone or policy first
 	}
 	return c.explain(what, err)
 }

@@ -83,7 +83,7 @@ func (d *DockerRules) variants() (out []string, err error) {
 func (d *DockerRules) syncFamily(ctx context.Context, f family, variant string, accepts DockerAccepts) error {
 	p, err := find(f, variant)
 	if err != nil {
-		p, err = find(f, "") // before version 1.8 the commands have no variant in their names
+		p, err = find(f, "") // try the plain command names: before iptables 1.8 they have no variant suffix
 	}
 	if errors.Is(err, errNoIPv6) {
 		return nil
@@ -97,7 +97,7 @@ func (d *DockerRules) syncFamily(ctx context.Context, f family, variant string, 
 		return command.Wait()
 	}
 	return new(Filter).persist(ctx, func(ctx context.Context) error {
-		saved, err := execute(ctx, "", run, p.save) // naming the table would create it
+		saved, err := execute(ctx, "", run, p.save) // save all tables, because asking for one by name would create it
 		if script := d.Options.accepts(f, saved, accepts); err == nil && script != "" {
 			_, err = execute(ctx, script, run, p.restore, "--noflush", "--wait="+lockSeconds)
 		}

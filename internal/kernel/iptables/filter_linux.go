@@ -37,8 +37,8 @@ type Filter struct {
 	wanted []map[entry]bool
 	// seal detects when another program changes the iptables rules. It is nil until first needed.
 	seal changeDetector
-	// seen is the value of the change detector's (f.seal) counter when the rule cache (f.states) was last known to be
-	// valid. The counter counts other programs' changes to iptables.
+	// seen is the number of changes by other programs that f.seal had counted when the rule cache (f.states) was last
+	// known to be valid.
 	seen int
 	// own counts the changes that this Filter has made to the tables.
 	own int

@@ -26,7 +26,7 @@ const (
 	chainRaw      = "RAW"       // raw: keeps containers from the host's loopback
 	chainForward  = "FWD"       // filter: entry point for forwarded packets
 	chainKeep     = "KEEP"      // filter: blocks traffic that must not leave or re-enter its bridge
-	chainConfined = "CONFINED"  // filter: traffic that tries to leave a confined bridge
+	chainConfined = "CONFINED"  // filter: drops traffic from bridges with a netstate.Confine rule, unless it is allowed
 	chainInbound  = "IN"        // filter: dispatches by bridge to its inbound policy's chain
 	chainOutbound = "OUTBOUND"  // filter: bridges that allow outbound traffic
 	chainAllow    = "ALLOW"     // filter: allowed pairs of links

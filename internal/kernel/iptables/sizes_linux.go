@@ -76,7 +76,7 @@ func (f *Filter) verify(ctx context.Context) bool {
 // sizeSeal is the changeDetector for iptables-legacy, based on the tables' sizes. It misses a change that keeps all
 // sizes, such as a replaced rule.
 type sizeSeal struct {
-	sockets map[bool]int // the key is true for IPv6
+	sockets map[bool]int // one socket per IP family; the key is true for IPv6
 	// used holds the IP families that are known to have our chains; the key is true for IPv6. The tables of an unused
 	// family are not queried, because the query would create them.
 	used  map[bool]bool

@@ -13,7 +13,8 @@ const (
 	matchInvalid    = "-m conntrack --ctstate INVALID"
 )
 
-// matchService matches packets of connections that the ingress table has translated to a backend.
+// matchService returns a match for packets of connections to published services, which our nftables ingress table has
+// DNATed to a backend.
 func matchService() string { return "-m mark --mark " + netstate.ServiceMarkText }
 
 func policies() []netstate.Policy {

@@ -8,9 +8,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// StartChild starts a command that has Pdeathsig set. The kernel sends that signal when the parent thread exits, and
-// any goroutine that locks a thread and never unlocks it, as in a mount namespace, ends that thread. So StartChild
-// reserves a thread until the child exits.
+// StartChild starts a command that has Pdeathsig set, from a thread that it keeps locked until the child exits. The
+// kernel sends that signal when the parent thread exits. Without the lock, another goroutine could end the thread
+// early, by locking it and never unlocking it, as code that enters a mount namespace does.
 func StartChild(command *exec.Cmd) error {
 	started := make(chan error)
 	go func() {

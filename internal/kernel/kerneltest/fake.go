@@ -26,7 +26,7 @@ type Fake struct {
 	pinned map[string]bool
 	next   byte // last byte of the latest generated MAC address
 	notify map[int]func([]string)
-	// announced counts the addresses that were announced.
+	// announced counts the addresses for which a gratuitous ARP or neighbour advertisement was requested.
 	announced int
 	closed    bool
 	// intents holds the firewall's current rules, and wanted the rules that Restore puts back. Both are keyed by
@@ -97,7 +97,7 @@ func (f *Fake) Vanish(namespace, link string) {
 	f.delete(f.spaces[namespace], link)
 }
 
-// Announced returns how many addresses were announced.
+// Announced returns the number of addresses for which a gratuitous ARP or neighbour advertisement was requested.
 func (f *Fake) Announced() int {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -59,7 +59,7 @@ func (n fakeNamespaces) Delete(_ context.Context, path string) error {
 	delete(n.f.spaces, path)
 	for _, other := range n.f.spaces {
 		if other == s {
-			return nil // pinned elsewhere too
+			return nil // keep the namespace, which is still mounted at another path
 		}
 	}
 	if s != nil {

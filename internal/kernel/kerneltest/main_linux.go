@@ -89,7 +89,7 @@ func furnish() error {
 		return fmt.Errorf("make mounts private: %w", err)
 	}
 	folders := []string{"/run", "/var/lib"}
-	if _, err := os.Stat("/etc/docker"); err == nil { // dockerd writes its key there, and would read the machine's settings
+	if _, err := os.Stat("/etc/docker"); err == nil { // hide it: dockerd would write its key there and read the machine's settings
 		folders = append(folders, "/etc/docker")
 	}
 	for _, folder := range folders {

@@ -30,7 +30,7 @@ func reapUntil(pid int) (status unix.WaitStatus, _ error) {
 func killOrphans() {
 	for all := children(); len(all) > 0; all = children() {
 		for _, pid := range all {
-			if unix.Kill(pid, unix.SIGKILL) != nil { // a child keeps its PID until it is reaped
+			if unix.Kill(pid, unix.SIGKILL) != nil { // the PID cannot have been reused: a child keeps it until it is reaped
 				return
 			}
 		}

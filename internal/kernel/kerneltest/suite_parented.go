@@ -208,7 +208,7 @@ func testAdoptVLAN(_ *testing.T, w *world) {
 	w.lead(base, nil)
 	fake, isFake := w.host.(*Fake)
 	if !isFake {
-		return // the kernel's own tests cover a link that was created by hand
+		return // for the real kernel, the tests in package kernel cover another program's link
 	}
 	fake.Plant("", netstate.Link{Name: "wan.10", Kind: "physical", MTU: 1500})
 	mine := []netstate.Part{vlanPart("wan.10", 10)}

@@ -118,7 +118,7 @@ func converse(conn net.Conn, network string, limit time.Duration) (string, error
 			return "", err
 		}
 		if !errors.Is(err, context.DeadlineExceeded) && !isTimeout(err) {
-			time.Sleep(min(limit/10, 100*time.Millisecond)) // refused; pause before the retry
+			time.Sleep(min(limit/10, 100*time.Millisecond)) // the request was refused; pause before the retry
 		}
 	}
 }

@@ -38,7 +38,7 @@ func NeedWireGuard(t *testing.T) {
 				continue
 			}
 			if id, err := strconv.Atoi(filepath.Base(filepath.Dir(link))); err == nil {
-				_ = syscall.Kill(id, syscall.SIGKILL) // it may have ended meanwhile
+				_ = syscall.Kill(id, syscall.SIGKILL) // the process may have exited already
 			}
 		}
 	})

@@ -103,7 +103,7 @@ func (b Balance) replace(conn *nftables.Conn) (fresh []netip.Addr, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if there && !forwards { // keep the maps, so that open connections survive
+	if there && !forwards { // add only the missing chain and keep the maps, so that open connections survive
 		addBalanceChain(conn, table, all, chainBalanceForwarded)
 	}
 	if !there {

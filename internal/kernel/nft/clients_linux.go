@@ -13,8 +13,8 @@ import (
 // client connected to.
 const (
 	// setFiltered holds the published ports that have a client allow list. Each element consists of a protocol, a
-	// container address and a range of host ports. Earlier releases call this set "filtered". It was renamed so that,
-	// after a downgrade, an old program cannot add elements that no rule enforces (see setIsolate).
+	// container address and a range of host ports. The name must differ from "filtered", which older releases use.
+	// Otherwise, after a downgrade, an older release could add elements that no rule enforces (see setIsolate).
 	setFiltered  = "limited"
 	setClients   = "clients" // like setFiltered, plus the allowed source addresses
 	chainClients = "clients"

@@ -20,7 +20,7 @@ func countRules(family byte, table, chain string) (int, error) {
 	request := nl.NewNetlinkRequest(unix.NFNL_SUBSYS_NFTABLES<<8|unix.NFT_MSG_GETRULE, unix.NLM_F_DUMP)
 	request.AddData(&nl.Nfgenmsg{NfgenFamily: family, Version: unix.NFNETLINK_V0})
 	request.AddData(nl.NewRtAttr(unix.NFTA_RULE_TABLE, nl.ZeroTerminated(table)))
-	if chain != "" { // otherwise all chains
+	if chain != "" { // an empty name counts the rules of all chains
 		request.AddData(nl.NewRtAttr(unix.NFTA_RULE_CHAIN, nl.ZeroTerminated(chain)))
 	}
 	rules, err := request.Execute(unix.NETLINK_NETFILTER, 0)
@@ -106,7 +106,7 @@ func (i *Ingress) holdsFamily(f family, want *netstate.Ingress) (bool, error) {
 	wanted := l.elements(want)
 	for _, shape := range l.shapes {
 		if shape.learned > 0 {
-			continue // filled by rules, not by us
+			continue // skip dynamic sets, which the rules fill as packets arrive
 		}
 		if same, err := holds(opened.conn, shape.set(l.table, 0), wanted[shape.name]); !same {
 			return false, err

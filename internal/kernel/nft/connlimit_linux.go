@@ -25,9 +25,9 @@ import (
 // Sets and chains of the connection limit.
 const (
 	setAccounts   = "accounts"    // maps bridge and MAC address to the container's account number
-	setLimitDrops = "limit-drops" // counts dropped packets per account
-	setTracked    = "tracked-"    // tracks connections per account and shard
-	setFull       = "full-"       // accounts that had a drop within the last fullTime
+	setLimitDrops = "limit-drops" // counts dropped packets per container
+	setTracked    = "tracked-"    // counts each container's connections, split over several elements (shards)
+	setFull       = "full-"       // containers that hit their limit within the last fullTime
 
 	chainLimit     = "budgets"
 	chainLimitDrop = "limit-drop"

@@ -26,23 +26,23 @@ const egressSuffix = "-egress"
 // comments, "port" means a bridge port unless stated otherwise, and "grant" means an address that a DNS answer has
 // allowed.
 const (
-	setConfined  = "confined"     // maps a port to the number of its first policy
-	setPlaced    = "placed"       // index of a policy, and its port; Linux 6.1 cannot test a map for a key
-	setPlaces    = "places"       // maps the keys of setPlaced to policy numbers
+	setConfined  = "confined"     // maps a bridge port to the number of its first policy
+	setPlaced    = "placed"       // the keys of setPlaces, because Linux 6.1 cannot test whether a map has a key
+	setPlaces    = "places"       // maps a bridge port and an index into its list of policies to that policy's number
 	setTags      = "tags"         // policy numbers
 	setRetired   = "retired"      // policies that were removed recently
 	setAudited   = "audited"      // audit-only policies
-	setResolvers = "resolvers"    // port, its container's address, and a DNS server that it may query
-	setSubnets   = "subnets"      // policy, addresses and ports; one set for each of reachProtocols
+	setResolvers = "resolvers"    // a bridge port, its container's address, and a DNS server that the container may query
+	setSubnets   = "subnets"      // a policy, and the subnets and L4 ports that it allows; one set per protocol
 	setPeers     = "peers"        // like setSubnets, for single containers
-	setGranted   = "granted"      // grants: port, address, protocol and destination port
-	setPinged    = "granted-icmp" // ICMP grants: port, address and protocol
-	setOpened    = "granted-all"  // grants for all protocols: port and address
-	setAnswered  = "answered"     // port and address, until the grant's lifetime ends
-	setUsed      = "used"         // port and granted address, for a while after each packet
-	setHeard     = "heard"        // inbound flows: port, remote address, protocol, remote and local L4 port
+	setGranted   = "granted"      // destinations allowed by DNS answers: bridge port, address, protocol and L4 port
+	setPinged    = "granted-icmp" // like setGranted, for ICMP: bridge port, address and protocol
+	setOpened    = "granted-all"  // like setGranted, for all protocols: bridge port and address
+	setAnswered  = "answered"     // a bridge port and an address from a DNS answer; expires when the grant's lifetime ends
+	setUsed      = "used"         // a bridge port and a DNS-allowed address that is in use; each packet renews the timeout
+	setHeard     = "heard"        // inbound flows: bridge port, remote address, protocol, remote and local L4 port
 	setHeardBare = "heardbare"    // like setHeard, for protocols without L4 ports
-	setHearing   = "hearing"      // per port, the rate of new flows to ports with egress policies
+	setHearing   = "hearing"      // limits, per bridge port, the rate at which new inbound flows are recorded
 	// routedSuffix is appended to set names in the inet egress table. It keeps them distinct from the names of the
 	// corresponding sets in the bridge egress table.
 	routedSuffix = "-routed"

@@ -12,10 +12,10 @@ import (
 // numbered from 8 (include/uapi/linux/netfilter/nf_tables.h).
 const (
 	register1      = unix.NFT_REG_1    // also the first 4-byte register
-	register2      = unix.NFT_REG_2    // after 16 bytes
-	behindOne      = unix.NFT_REG32_01 // after one 4-byte field
+	register2      = unix.NFT_REG_2    // the register that follows a 16-byte field
+	behindOne      = unix.NFT_REG32_01 // the register that follows one 4-byte field
 	behindTwo      = unix.NFT_REG32_02
-	behindOneAnd16 = unix.NFT_REG32_05 // after a 4-byte and a 16-byte field
+	behindOneAnd16 = unix.NFT_REG32_05 // the register that follows a 4-byte and a 16-byte field
 )
 
 // Bits of ct state and ct status (include/uapi/linux/netfilter/nf_conntrack_common.h).

@@ -86,10 +86,10 @@ func Open(options Options) (*Filter, error) {
 		err = cnm.E("open nftables", cnm.Unsupported, fmt.Errorf("this kernel has no nftables of family inet (CONFIG_NF_TABLES_INET, module nf_tables): %w", err))
 		return nil, errors.Join(err, f.conn.CloseLasting())
 	}
-	if !options.Brief { // a short-lived process probes only if it reads the tables, which is rare
+	if !options.Brief { // a short-lived process probes for connection limit support only if it reads the tables, which is rare
 		f.settleLimit(limitChains)
 	} else {
-		f.routing = routingBySource // assume so: no daemon would notice a routing rule added later
+		f.routing = routingBySource // assume source routing, because no daemon would notice a routing rule added later
 	}
 	return f, nil
 }
@@ -251,13 +251,13 @@ func (f *Filter) send(empty bool, gone, come []entry, n needs) error {
 		there, wanted := len(f.present) > 0, !empty
 		if l.only == nil && f.broken[l.table.Name] {
 			if there = empty; there {
-				f.conn.AddTable(l.table) // so that it can be deleted
+				f.conn.AddTable(l.table) // create the missing table, so that deleting it cannot fail
 			}
 		}
 		if l.only != nil {
 			there, wanted = f.filled[l.table] > 0, left[l.table] > 0
 			if f.remnant && !wanted {
-				f.conn.AddTable(l.table) // so that deleting it cannot fail
+				f.conn.AddTable(l.table) // add the table first, so that deleting it cannot fail
 				there = true
 			}
 			if !wanted { // deleting the table deletes its elements
@@ -284,7 +284,7 @@ func (f *Filter) send(empty bool, gone, come []entry, n needs) error {
 // flushElements queues the element changes and sends the batch.
 func (f *Filter) flushElements(gone, come []entry) error {
 	err := errors.Join(f.queue(gone, f.conn.SetDeleteElements, false), f.retire(gone), f.queue(come, f.conn.SetAddElements, true))
-	if err != nil { // flush, or the library would keep the queued messages
+	if err != nil { // flush even after an error, or the nftables library would keep the queued messages
 		return errors.Join(err, f.conn.Flush())
 	}
 	return f.conn.Flush()

@@ -35,7 +35,7 @@ func GuardFloating(table string, want netstate.Floating) (closeSocket func() err
 	if l := floatingLayout(table, want); len(want.Addresses) > 0 {
 		l.make(opened.conn, nil)
 	} else {
-		opened.conn.AddTable(l.table) // so that there is one to delete
+		opened.conn.AddTable(l.table) // add the table first, so that deleting it cannot fail
 		opened.conn.DelTable(l.table)
 	}
 	if err := opened.conn.Flush(); err != nil {

@@ -62,10 +62,10 @@ func (f *Filter) grant(grants []netstate.Grant) error {
 		if slices.ContainsFunc(grants, func(g netstate.Grant) bool { return g.Life > 0 }) {
 			return cnm.E("nftables", cnm.NotFound, errors.New("no egress policy is in force"))
 		}
-		return nil // the grants were deleted with their table
+		return nil // nothing to revoke: the DNS-allowed addresses were deleted with the egress table
 	}
 	err := f.sendGrants(grants)
-	if errors.Is(err, unix.ENOENT) { // an element has expired within the batch
+	if errors.Is(err, unix.ENOENT) { // a set element expired while the kernel ran the batch, so try again
 		err = f.sendGrants(grants)
 	}
 	return errno.Wrap("nftables: allow addresses", err)
@@ -96,7 +96,7 @@ func (f *Filter) sendGrants(grants []netstate.Grant) error {
 			set, key := family.grantKey(address, p)
 			replace(set, nftables.SetElement{Key: key, Comment: comment})
 		}
-		replace(setAnswered+family.suffix, nftables.SetElement{Key: address, Timeout: max(g.Life, 10*time.Millisecond)}) // under a tick never expires
+		replace(setAnswered+family.suffix, nftables.SetElement{Key: address, Timeout: max(g.Life, 10*time.Millisecond)}) // timeouts below a tick never expire
 	}
 	var err error
 	each := func(do func(*nftables.Set, []nftables.SetElement) error, set string, all []nftables.SetElement) {

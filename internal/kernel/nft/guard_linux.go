@@ -19,7 +19,7 @@ const (
 	setTunnelOut  = "tunnelout"  // like setTunnelIn, for outgoing frames
 	setAdmit      = "admit"      // a host allowed to send through a tunnel, and the VNI
 	setEncrypting = "encrypting" // WireGuard links
-	setRelay      = "relay"      // ports that may get their own frames back, as input and output link
+	setRelay      = "relay"      // bridge ports that frames may both enter and leave by; the key is the port's name twice
 	// setIsolate holds the bridge ports that may reach each other only through the host. The set was renamed from
 	// "isolate" to make downgrades safe. The rule that enforces the isolation may be missing, and an older release does
 	// not expect that. When running without a daemon, that release would add ports to the set and assume that they are

@@ -60,7 +60,7 @@ func (c chain) reselect(conn *nftables.Conn, table *nftables.Table, from, to sel
 	case to == 0:
 		conn.DelChain(&nftables.Chain{Name: c.name, Table: table})
 	default:
-		made := c.add(conn, table) // no error if it exists
+		made := c.add(conn, table) // adding a chain that already exists is not an error
 		conn.FlushChain(made)
 		for i, r := range c.rules {
 			if to&(1<<i) != 0 {

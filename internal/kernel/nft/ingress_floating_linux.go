@@ -16,8 +16,8 @@ import (
 // address and port map to a numeric tag. Then the tag selects the backends, in the maps that port ranges also use.
 const (
 	setFloating        = "floating"        // ports at floating addresses
-	setFloatingTags    = "floatingtags"    // maps those ports to their tags
-	setFloatingShifted = "floatingshifted" // maps tag and port to the backends' port, if that differs
+	setFloatingTags    = "floatingtags"    // maps each port at a floating address to its numeric tag
+	setFloatingShifted = "floatingshifted" // maps a tag and published port to the backends' port, if the two ports differ
 
 	chainFloatingTake = "take-floating"
 	chainFloatingBack = "back-floating"

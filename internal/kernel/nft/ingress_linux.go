@@ -44,8 +44,8 @@ const (
 	setAddresses = "addresses" // ports published on one address, with that address
 	setHostOnly  = "hostonly"  // ports published on the loopback
 	setPorts     = "ports"     // all published ports, including those that only other hosts publish
-	setFront     = "front"     // maps port and slot to the chain that marks the target host
-	setBack      = "back"      // maps port and slot to the local backend
+	setFront     = "front"     // maps a port and load-balancing slot to the chain that marks the backend's host
+	setBack      = "back"      // maps a port and load-balancing slot to a backend on this host
 )
 
 // Apply updates the tables in the calling thread's namespace, or removes them if want is nil. If check is true, it also
@@ -122,7 +122,7 @@ func (i *Ingress) apply(opened socket, f family, state *madeIngress, want *netst
 			return false, err
 		}
 		table := newIngressLayout(f, i.Table, &netstate.Ingress{}).table
-		conn.AddTable(table) // so that deleting it cannot fail
+		conn.AddTable(table) // add the table first, so that deleting it cannot fail
 		conn.DelTable(table)
 		return false, conn.Flush()
 	}
@@ -201,7 +201,7 @@ func (l ingressLayout) elements(want *netstate.Ingress) map[string]elements {
 		out[setTo].put(address, native(l.mark.value(fromUnits(h.Number))), []byte{reply})
 	}
 	for _, i := range want.Filters {
-		if e := clientElement(i); out[e.set] != nil { // nil for the other IP family
+		if e := clientElement(i); out[e.set] != nil { // skip elements of the other IP family, whose sets are not in this table
 			out[e.set].putInterval(nil, e.item.Key, e.item.KeyEnd)
 		}
 	}

@@ -17,13 +17,13 @@ import (
 // directly is not possible, because "nft list" cannot print a lookup that uses the result of another lookup.
 const (
 	setRanges         = "ranges"         // all ranges, also those that only other hosts publish
-	setRangeTags      = "rangetags"      // maps those ranges to their tags
+	setRangeTags      = "rangetags"      // maps each published port range to its numeric tag
 	setRangeAddresses = "rangeaddresses" // ranges that this host publishes, with their addresses
 	setRangeHostOnly  = "rangehostonly"  // ranges published on the loopback
-	setRangeFront     = "rangefront"     // maps tag and slot to the chain that marks the backend's host
-	setRangeBack      = "rangeback"      // maps tag and slot to the address of a backend on this host
+	setRangeFront     = "rangefront"     // maps a range's tag and load-balancing slot to the chain that marks the backend's host
+	setRangeBack      = "rangeback"      // maps a range's tag and load-balancing slot to the address of a backend on this host
 	setShiftedBack    = "shiftedback"    // like setRangeBack, for ranges whose backends use other ports
-	setShiftedPorts   = "shiftedports"   // maps each port of those ranges to the backends' port; nftables cannot add
+	setShiftedPorts   = "shiftedports"   // maps each published port to the backends' port, since nftables cannot add an offset
 
 	// rangePriority is the base of the numeric tags that identify published port ranges. A range's tag is this base
 	// plus the range's first port. Rules store the tag in the packet priority; the base is chosen to match no qdisc

@@ -25,7 +25,7 @@ func Mesh(table string, want netstate.Mesh) (closeSocket func() error, err error
 	conn := opened.conn
 	l, targets := meshLayout(table, want)
 	if want.IsZero() {
-		conn.AddTable(l.table) // so that deleting it cannot fail
+		conn.AddTable(l.table) // add the table first, so that deleting it cannot fail
 		conn.DelTable(l.table)
 	} else {
 		set := l.shapes[0].set(l.table, 1)

@@ -90,7 +90,7 @@ func (f *Filter) load() error {
 		if f.options.Brief {
 			f.settleLimit(limitChains)
 		}
-		_ = f.upgrade() // if this fails the tables read as empty, and a repair fills them
+		_ = f.upgrade() // after a failed upgrade the tables appear empty, and a later repair fills them
 	})
 	there, err := f.readAll(f.socket)
 	f.present, f.broken = there.present, there.broken
@@ -173,7 +173,7 @@ func (f *Filter) read(s socket, into contents) error {
 // determine which of these rules are required and which are forbidden. It reports whether it marked any table.
 func (f *Filter) breakUnsafe(there contents, n needs) (found bool) {
 	if there.broken[f.options.Table+guardSuffix] {
-		n &^= needLoopback // it is unknown which bridges the guard table protected
+		n &^= needLoopback // do not require the loopback rule: it is unknown which bridges the damaged anti-spoofing table covered
 	}
 	for _, l := range f.layouts {
 		for id, c := range l.conditional {
@@ -191,7 +191,7 @@ func (f *Filter) countAll(s socket, broken map[string]bool) (map[entry]int, erro
 	found := make(map[entry]int)
 	for _, set := range f.sets {
 		if set.Dynamic || broken[set.Table.Name] {
-			continue // filled by rules, or missing
+			continue // skip dynamic sets, which rules fill, and the sets of missing or damaged tables
 		}
 		if err := s.count(set, found); err != nil {
 			return nil, err

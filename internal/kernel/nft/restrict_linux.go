@@ -15,16 +15,16 @@ const policySuffix = "-policy"
 
 // Sets and maps of the inbound policy table. Each comment describes the elements.
 const (
-	setRestricted  = "restricted" // a policy's index, and its bridge port
+	setRestricted  = "restricted" // a bridge port, and an index into its list of inbound policies
 	setPolicies    = "policies"   // maps the keys of setRestricted to policy numbers
-	setNeighbour   = "neighbour"  // policy, and a permitted sender on the same bridge
-	setPermitted   = "permitted"  // policy, and permitted source addresses anywhere
-	setDestination = "allowports" // policy and TCP ports; see destinations for other protocols
+	setNeighbour   = "neighbour"  // a policy, and a sender on the same bridge that it permits
+	setPermitted   = "permitted"  // a policy, and source addresses that it permits, on or off the bridge
+	setDestination = "allowports" // a policy and its permitted TCP ports; the function destinations names the other protocols' sets
 	setAllowICMP   = "allowicmp"  // policies that permit ICMP
 	setAllowAll    = "allowall"   // policies that permit every protocol
 	setAsked       = "asked"      // outbound flows: bridge port, remote address, protocol, remote and local port
 	setAskedBare   = "askedbare"  // like setAsked, for protocols without ports
-	setAsking      = "asking"     // bridge port, with its rate of new flows
+	setAsking      = "asking"     // limits, per bridge port, the rate at which new outbound flows are recorded
 )
 
 // Names of the inbound policy chains that are the targets of jumps from other chains.

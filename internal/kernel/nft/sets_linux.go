@@ -27,7 +27,7 @@ const (
 type setShape struct {
 	name     string
 	key      []nftables.SetDatatype
-	data     []nftables.SetDatatype // none for a set
+	data     []nftables.SetDatatype // the value types of a map; empty for a set
 	interval bool
 	// learned is the maximum size of a dynamic set, whose elements are added by rules and later expire. It is zero for
 	// other sets.

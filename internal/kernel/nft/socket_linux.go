@@ -117,7 +117,7 @@ func (p *passthrough) SendMessages(messages []netlink.Message) error {
 		return cause(err)
 	}
 	if err = p.refusals(); err == nil {
-		p.acks = len(messages) - 2 // without the batch's begin and end
+		p.acks = len(messages) - 2 // one per message, except the batch's begin and end messages
 	}
 	return err
 }
@@ -131,7 +131,7 @@ func (p *passthrough) refusals() error {
 	var errs []error
 	var lost error
 	err = raw.Control(func(fd uintptr) {
-		var head [unix.SizeofNlMsghdr + 4]byte // up to the errno in struct nlmsgerr; the rest repeats the request
+		var head [unix.SizeofNlMsghdr + 4]byte // read only up to the errno in struct nlmsgerr; the rest repeats the request
 		for {
 			_, _, err := unix.Recvfrom(int(fd), head[:], unix.MSG_DONTWAIT)
 			switch {
@@ -152,7 +152,7 @@ func (p *passthrough) refusals() error {
 			}
 		}
 	})
-	return cmp.Or(errors.Join(append(errs, err)...), lost) // an overflow matters only if it has hidden all errors
+	return cmp.Or(errors.Join(append(errs, err)...), lost) // report a receive buffer overflow only if no other error was read
 }
 
 func rewriteSet(m *netlink.Message) error {
@@ -179,7 +179,7 @@ func (p *passthrough) Receive() ([]netlink.Message, error) {
 	}
 	messages, err := p.to.Receive()
 	for i := range messages {
-		messages[i].Header.Flags &^= netlink.Multi // the reply is complete, and the caller must not wait for its end
+		messages[i].Header.Flags &^= netlink.Multi // the multipart reply is already complete, so the caller must not wait for more
 	}
 	return messages, cause(err)
 }

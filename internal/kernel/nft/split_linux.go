@@ -42,7 +42,7 @@ func (f *Filter) commitInSteps(gone, come []entry) error {
 			after[e.intent.PolicyNumber] = after[e.intent.PolicyNumber] || !going[e]
 		}
 	}
-	for _, e := range come { // new ranges may overlap old ones
+	for _, e := range come { // if a policy gets new rules, its old allow rules are removed first, because the ranges may overlap
 		after[e.intent.PolicyNumber] = true
 	}
 	last, revoked := partition(revoked, func(e entry) bool { return e.intent.PolicyNumber != 0 && !after[e.intent.PolicyNumber] })

@@ -31,9 +31,9 @@ const (
 	// tableOwner is NFT_TABLE_F_OWNER, from Linux 5.12 on.
 	tableOwner = 2
 
-	setTraced = "traced" // bridge ports
-	setOthers = "others" // EtherTypes that are traced at all other ports
-	setLogged = "logged" // port, and the address, protocol and ports of a logged UDP or SCTP flow
+	setTraced = "traced" // bridge ports whose connections are logged
+	setOthers = "others" // EtherTypes that are logged on the bridge ports that are not in setTraced
+	setLogged = "logged" // UDP and SCTP flows that were already logged: bridge port, address, protocol and L4 ports
 )
 
 const (

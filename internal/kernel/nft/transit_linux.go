@@ -170,7 +170,7 @@ func (t Transit) Delete() error {
 		return errno.Wrap(op, err)
 	}
 	table := t.layout().table
-	opened.conn.AddTable(table) // another instance may have deleted it meanwhile
+	opened.conn.AddTable(table) // add the table first, in case another instance has just deleted it
 	opened.conn.DelTable(table)
 	return errno.Wrap(op, opened.conn.Flush())
 }

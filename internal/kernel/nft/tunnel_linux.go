@@ -59,7 +59,7 @@ func (o Options) tunnelChains() []chain {
 	}
 	admitted.rules = append(admitted.rules, static("drop VXLAN from other hosts", drop()))
 	inClear := func(link expr.MetaKey) match { return all(meta(link, register1), notInSet(setEncrypting)) }
-	var cameClear, leavesClear match // without IPsec, these match all frames
+	var cameClear, leavesClear match // match unencrypted packets; without IPsec support they stay empty and match all
 	if o.IPsec {
 		cameClear, leavesClear = all(meta(metaIPsec, register1), equals(0)), all(match{&expr.Rt{Key: routeIPsec, Register: register1}}, equals(0))
 	}

@@ -89,7 +89,7 @@ func (c *Conn) Exchange(requests [][]byte, each func(index int, reply Message)) 
 		err := c.send(slices.Concat(requests...))
 		for done := false; !done && err == nil; {
 			err = c.receive(buffer, func(m Message) {
-				if index := m.Sequence - first; index <= uint32(last) { // otherwise it is left over from a failed exchange
+				if index := m.Sequence - first; index <= uint32(last) { // ignore replies left over from a failed exchange
 					done = done || m.Type == unix.NLMSG_ERROR && m.Sequence == c.sequence
 					each(int(index), m)
 				}
@@ -112,7 +112,7 @@ func (c *Conn) Dump(request []byte, each func(body []byte) error) error {
 		for done := false; !done; {
 			err := c.receive(buffer, func(m Message) {
 				if m.Sequence != c.sequence {
-					return // left over from a failed exchange
+					return // ignore a reply left over from a failed exchange
 				}
 				if m.Flags&unix.NLM_F_DUMP_INTR != 0 {
 					inconsistent = ErrInconsistent

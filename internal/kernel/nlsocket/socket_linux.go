@@ -46,7 +46,7 @@ type Subscription struct {
 func Subscribe(s Subscription) (*Socket, error) {
 	return open(s.Protocol, func(fd int) error {
 		err := unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, s.Buffer)
-		if errors.Is(err, unix.EPERM) { // in a user namespace, net.core.rmem_max is the limit
+		if errors.Is(err, unix.EPERM) { // in a user namespace, fall back to SO_RCVBUF, which net.core.rmem_max limits
 			err = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUF, s.Buffer)
 		}
 		if s.Ignore != 0 {
@@ -61,7 +61,7 @@ func Subscribe(s Subscription) (*Socket, error) {
 // its messages come from one batch of requests.
 func ignoreSender(fd int, portID uint32) error {
 	program := []unix.SockFilter{
-		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: offsetSender}, // as a big-endian number
+		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: offsetSender}, // load the sender's port ID, which BPF reads as big-endian
 		{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, Jf: 1, K: binary.BigEndian.Uint32(binary.NativeEndian.AppendUint32(nil, portID))},
 		{Code: unix.BPF_RET | unix.BPF_K},
 		{Code: unix.BPF_RET | unix.BPF_K, K: math.MaxUint32},

@@ -175,7 +175,7 @@ func LockHolder(path string) (pid int, name string, err error) {
 
 // Name returns the name of a process as ps(1) shows it; empty if it has ended.
 func Name(pid int) string {
-	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", pid)) // it may have ended meanwhile
+	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", pid)) // the process may have exited
 	return strings.TrimSpace(string(text))
 }
 
@@ -233,7 +233,7 @@ func Descriptors() int {
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
 		return 0
 	}
-	return int(min(limit.Cur, math.MaxInt32)) // it may be infinite
+	return int(min(limit.Cur, math.MaxInt32)) // the limit may be RLIM_INFINITY
 }
 
 // Become replaces this process with the executable at path. The new program keeps the arguments, environment, stdout

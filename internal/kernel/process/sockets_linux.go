@@ -36,7 +36,7 @@ func BoundSockets(pid int) ([]Socket, error) {
 		}
 		fd, err := unix.PidfdGetfd(pidfd, number, 0)
 		if errors.Is(err, unix.EBADF) {
-			continue // closed meanwhile
+			continue // the process has closed this descriptor meanwhile
 		}
 		if err != nil {
 			return nil, errno.Wrap(op, err)

@@ -60,7 +60,7 @@ func open(network string, filter Filter) (*net.IPConn, error) {
 	if err == nil {
 		err = raw.Control(func(fd uintptr) {
 			optionErr = unix.SetsockoptSockFprog(int(fd), unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &unix.SockFprog{Len: uint16(len(program)), Filter: &program[0]})
-			if six && optionErr == nil { // the UDP checksum is optional in IPv4
+			if six && optionErr == nil { // only IPv6 needs the UDP checksum; it is optional in IPv4
 				optionErr = unix.SetsockoptInt(int(fd), unix.IPPROTO_IPV6, unix.IPV6_CHECKSUM, checksumOffset)
 			}
 		})
@@ -102,7 +102,7 @@ func (c *Conn) read(conn *net.IPConn, filter Filter) {
 		address, _ := netip.AddrFromSlice(from.IP)
 		d := Datagram{From: netip.AddrPortFrom(address.Unmap(), binary.BigEndian.Uint16(buffer)), Port: binary.BigEndian.Uint16(buffer[2:])}
 		if d.Port < filter.First || d.Port > filter.Last || binary.BigEndian.Uint32(buffer[headerBytes:]) != filter.Magic {
-			continue // it was queued before the filter was attached
+			continue // the datagram was queued before the BPF filter was attached
 		}
 		d.Payload = bytes.Clone(buffer[headerBytes:n])
 		select {

@@ -83,7 +83,7 @@ func Watch(ctx context.Context, lost func()) (stop func(), _ error) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		for signal := range signals { // closed with the connection
+		for signal := range signals { // the channel closes with the D-Bus connection
 			// The body of NameOwnerChanged is the bus name, its old owner and its new owner; a new owner means that
 			// systemd-resolved has started. Check the sender too, because signals addressed to us arrive even without a
 			// match rule.
@@ -140,7 +140,7 @@ func runsIn(ctx context.Context, conn *dbus.Conn, namespace string) (bool, error
 		return false, err
 	}
 	theirs, err := os.Stat(fmt.Sprintf("/proc/%d/ns/net", pid))
-	if errors.Is(err, os.ErrNotExist) { // it is in another PID namespace
+	if errors.Is(err, os.ErrNotExist) { // systemd-resolved runs in another PID namespace
 		return false, nil
 	} else if err != nil {
 		return false, err

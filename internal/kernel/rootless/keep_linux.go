@@ -54,8 +54,8 @@ func runRole(role string) error {
 	return nil
 }
 
-// start launches the keeper, a background process that creates the user's namespaces. It waits for them, and returns
-// the PID of a process in them.
+// start launches the keeper, a background process that creates the user's namespaces. It waits until the namespaces are
+// ready, and returns the PID of a process in them.
 func start(folder string) (pid int, err error) {
 	if err := os.MkdirAll(folder, 0o700); err != nil {
 		return 0, err

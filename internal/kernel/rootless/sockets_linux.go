@@ -29,7 +29,7 @@ func Active() bool { return os.Getenv(socketsVariable) != "" }
 // this process's network namespace and passes it back. Closing the result stops the server.
 func serveSockets(folder string) (io.Closer, error) {
 	path := filepath.Join(folder, socketsFile)
-	_ = os.Remove(path) // left by a keeper that was killed; Listen reports any remaining problem
+	_ = os.Remove(path) // a killed keeper process may have left its socket; Listen reports any remaining problem
 	listener, err := net.ListenUnix("unix", &net.UnixAddr{Name: path})
 	if err != nil {
 		return nil, err
@@ -86,13 +86,13 @@ func Socket(family, kind, _ int) (int, error) {
 	if answer[0] != 0 {
 		return -1, unix.Errno(answer[0])
 	}
-	_, _ = conn.Read(answer) // wait for EOF: until the keeper closes its copy, that would keep a port bound
+	_, _ = conn.Read(answer) // wait for EOF, so that the keeper's copy of the socket is closed and cannot keep a port bound
 	if messages, _ := unix.ParseSocketControlMessage(control[:n]); len(messages) == 1 {
 		if fds, _ := unix.ParseUnixRights(&messages[0]); len(fds) == 1 {
 			return fds[0], unix.SetNonblock(fds[0], kind&unix.SOCK_NONBLOCK != 0)
 		}
 	}
-	return -1, unix.EMFILE // the kernel drops a descriptor that does not fit
+	return -1, unix.EMFILE // the kernel drops a passed descriptor if this process is at its descriptor limit
 }
 
 // announceSockets puts the path of the keeper process's Unix socket in the environment (socketsVariable). The daemon,

@@ -16,7 +16,7 @@ const ifaProto = 11
 
 // Addr is an address as the kernel reports it.
 type Addr struct {
-	Link     int // index
+	Link     int // interface index
 	Prefix   netip.Prefix
 	Protocol uint8
 	Metric   uint32
@@ -37,7 +37,7 @@ func AddAddr(link int, prefix netip.Prefix) Request {
 func AddFloatingAddr(link int, address netip.Addr, metric uint32) Request {
 	r := addrRequest(unix.RTM_NEWADDR, unix.NLM_F_CREATE|unix.NLM_F_EXCL, link, netip.PrefixFrom(address, address.BitLen()))
 	r.AddData(nl.NewRtAttr(unix.IFA_RT_PRIORITY, nl.Uint32Attr(metric)))
-	if address.Is6() { // deprecated, by a preferred lifetime of zero (RFC 6724 section 5, rule 3)
+	if address.Is6() { // a preferred lifetime of zero keeps it from being chosen as a source address (RFC 6724 section 5, rule 3)
 		r.AddData(nl.NewRtAttr(unix.IFA_FLAGS, nl.Uint32Attr(unix.IFA_F_NODAD|unix.IFA_F_NOPREFIXROUTE)))
 		lifetimes := nl.IfaCacheInfo{IfaCacheinfo: unix.IfaCacheinfo{Valid: math.MaxUint32}}
 		r.AddData(nl.NewRtAttr(unix.IFA_CACHEINFO, lifetimes.Serialize()))
@@ -58,7 +58,7 @@ func addrRequest(kind, flags, link int, prefix netip.Prefix) *nl.NetlinkRequest 
 	if prefix.Addr().Is6() {
 		header.Flags = unix.IFA_F_NODAD
 	}
-	if prefix.Addr() == netstate.ProbeAddress() { // so that masquerading never picks this address
+	if prefix.Addr() == netstate.ProbeAddress() { // use link scope, so that masquerading never picks this address
 		header.Scope = unix.RT_SCOPE_LINK
 	}
 	r.AddData(header)
@@ -130,7 +130,7 @@ func parseAddr(body []byte) (Addr, bool) {
 
 // Neighbor is an entry of a neighbour table as the kernel reports it.
 type Neighbor struct {
-	Link     int // index
+	Link     int // interface index
 	IP       netip.Addr
 	MAC      netstate.MAC
 	Protocol uint8

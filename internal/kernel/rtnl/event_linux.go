@@ -18,7 +18,7 @@ type Deletion struct {
 
 // Entry identifies a neighbour entry by its IP address, or a tunnel's FDB entry by its MAC address.
 type Entry struct {
-	Link int // index
+	Link int // interface index
 	IP   netip.Addr
 	MAC  netstate.MAC
 }

@@ -35,13 +35,13 @@ const mirredSize = 28
 
 // Limit is a token bucket (tc-tbf(8)) on a link's outgoing traffic.
 type Limit struct {
-	Link  int    // index
+	Link  int    // interface index
 	Rate  uint64 // bytes per second
 	Burst uint32 // bytes
 }
 
 // Redirect is a tc filter that sends all of a link's incoming traffic to another link.
-type Redirect struct{ Link, To int } // indexes
+type Redirect struct{ Link, To int } // interface indexes
 
 // queue returns the tbf queue limit in bytes: the burst plus 50 ms of traffic. The kernel reports the queue limit back
 // unchanged, whereas it converts the burst to a time.

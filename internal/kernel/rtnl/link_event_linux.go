@@ -36,7 +36,7 @@ const (
 
 // ParseLinkEvents returns the events about links in a datagram of notifications.
 func ParseLinkEvents(datagram []byte) (out []LinkEvent) {
-	_ = nlsocket.EachMessage(datagram, func(m nlsocket.Message) { // a malformed message is no event
+	_ = nlsocket.EachMessage(datagram, func(m nlsocket.Message) { // skip malformed messages
 		if e, ok := parseLinkEvent(m.Type, m.Body); ok {
 			out = append(out, e)
 		}

@@ -23,17 +23,17 @@ type Link struct {
 	Alias  string
 	MAC    net.HardwareAddr
 	MTU    int
-	Master int // index, or 0
+	Master int // interface index of the link's master, or 0
 	Group  uint32
 	Up     bool
-	Loop   bool // the loopback
+	Loop   bool // set for the loopback link
 	// Ethernet is set for links that have MAC addresses and carry Ethernet frames.
 	Ethernet bool
 	// Carrier is true if the link is up and connected. NoARP is true if it resolves no neighbours.
 	Carrier, NoARP bool
 	// Queue is the kind of the link's root qdisc.
 	Queue  string
-	NoIPv6 bool // the kernel generates no IPv6 address for it
+	NoIPv6 bool // the kernel generates no IPv6 address for the link
 	// Settings holds the values of some of the link's sysctls; the linkSettings table lists which.
 	Settings []Setting
 	// Port is zero unless the link is a bridge port.
@@ -44,7 +44,7 @@ type Link struct {
 	// Mode, Flag and VLANID are set for macvlan, ipvlan and VLAN links.
 	Mode, Flag netstate.Mode
 	VLANID     int
-	Tunnel     netstate.Tunnel // of a VXLAN link
+	Tunnel     netstate.Tunnel // set only for a VXLAN link
 	// Peer is the index of a veth's other end, or of the parent of a macvlan, ipvlan or VLAN link. If HasPeerNamespace
 	// is true, the peer is in the namespace whose netnsid is PeerNamespaceID. Otherwise both links are in the same
 	// namespace.

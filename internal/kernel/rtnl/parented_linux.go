@@ -12,7 +12,7 @@ import (
 // Parented describes a macvlan, ipvlan or VLAN link and its parent.
 type Parented struct {
 	Kind   netstate.Kind // Macvlan, IPvlan or VLAN
-	Parent int           // index
+	Parent int           // interface index
 	Mode   netstate.Mode
 	Flag   netstate.Mode
 	VLANID int

@@ -10,7 +10,7 @@ import (
 
 // Route is a unicast route of the main table, or our IPv6 multicast route, as the kernel reports it.
 type Route struct {
-	Link        int // index
+	Link        int // interface index
 	Destination netip.Prefix
 	Gateway     netip.Addr
 	Metric      uint32
@@ -76,7 +76,7 @@ func allRoutes(protocol uint8) Request {
 	// Kernels with strict checking filter the dump. Others return everything, so parseRoute filters too.
 	table := uint8(unix.RT_TABLE_MAIN)
 	if protocol == Protocol {
-		table = unix.RT_TABLE_UNSPEC // some of ours are in the local table; see tableOf
+		table = unix.RT_TABLE_UNSPEC // dump all tables, because some of our routes are in the local table; see tableOf
 	}
 	r.AddData(&nl.RtMsg{RtMsg: unix.RtMsg{Family: unix.AF_UNSPEC, Table: table, Protocol: protocol}})
 	return Request{message: r}

@@ -128,7 +128,7 @@ func isSourceRoute(body []byte) bool {
 
 // ChangesRules reports whether a datagram contains a notification about a routing rule or a source-specific route.
 func ChangesRules(datagram []byte) (changes bool) {
-	_ = nlsocket.EachMessage(datagram, func(m nlsocket.Message) { // a malformed message is no change
+	_ = nlsocket.EachMessage(datagram, func(m nlsocket.Message) { // skip malformed messages
 		changes = changes || m.Type == unix.RTM_NEWRULE || m.Type == unix.RTM_DELRULE ||
 			(m.Type == unix.RTM_NEWROUTE || m.Type == unix.RTM_DELROUTE) && isSourceRoute(m.Body)
 	})

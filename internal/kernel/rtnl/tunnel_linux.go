@@ -61,7 +61,7 @@ func parseTunnel(data []byte) (t netstate.Tunnel) {
 
 // Forward is an entry of a tunnel's forwarding table as the kernel reports it.
 type Forward struct {
-	Link int // index
+	Link int // interface index
 	MAC  netstate.MAC
 	Host netip.Addr
 }
@@ -70,7 +70,7 @@ type Forward struct {
 // entry goes into the FDBs of both the VXLAN link and its bridge. The zero MAC instead adds a flood entry to the VXLAN
 // link. Flood entries apply to all addresses that have no entry, and there can be one for each host.
 func AddForward(link int, mac netstate.MAC, host netip.Addr) Request {
-	if mac.IsZero() { // the bridge floods by itself
+	if mac.IsZero() { // a flood entry goes only into the VXLAN link's FDB; the bridge floods without one
 		return forwardRequest(unix.RTM_NEWNEIGH, unix.NLM_F_CREATE|unix.NLM_F_APPEND, unix.NTF_SELF, link, mac, host)
 	}
 	return forwardRequest(unix.RTM_NEWNEIGH, unix.NLM_F_CREATE|unix.NLM_F_REPLACE, unix.NTF_SELF|unix.NTF_MASTER, link, mac, host)

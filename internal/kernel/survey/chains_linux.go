@@ -44,7 +44,7 @@ func Chains(ctx context.Context, path string) ([]Chain, error) {
 	}
 	defer namespace.Close() //nolint:errcheck // read only
 	t := &surveyor{host: namespace, report: new(Report)}
-	if t.report.Host, err = look(ctx, namespace); err == nil { // rules may name links by their index
+	if t.report.Host, err = look(ctx, namespace); err == nil { // read the links first, because rules may refer to them by index
 		err = t.chains(ctx)
 	}
 	return t.report.Chains, cnm.Wrap("look for chains", err)
@@ -80,7 +80,7 @@ func (t *surveyor) chains(context.Context) error {
 		}
 		rules, err := nftrules.List(socket, byte(c.Table.Family), c.Table.Name, c.Name)
 		if errors.Is(err, unix.ENOENT) {
-			continue // deleted meanwhile
+			continue // the chain was deleted meanwhile
 		}
 		if err != nil {
 			return errno.Wrap(fmt.Sprintf("nftables: read chain %q", c.Name), err)

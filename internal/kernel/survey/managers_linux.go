@@ -24,7 +24,7 @@ func managerOf(index int) string {
 	for _, m := range managers {
 		text, err := os.ReadFile(fmt.Sprintf(m.file, index))
 		if err != nil {
-			continue // it does not run, or does not know the link
+			continue // this network manager is not running, or does not know the link
 		}
 		for line := range strings.Lines(string(text)) {
 			if m.manages(strings.TrimSpace(line)) {

@@ -212,7 +212,7 @@ func (e *evaluation) run(c Chain) Verdict {
 const ownChains, ownForward = "LN-", ".FWD"
 
 func (e *evaluation) chain(name string) (out Verdict) {
-	if p := e.packet; p.traced && strings.HasPrefix(name, ownChains) { // the caller evaluates our own rules from the configuration
+	if p := e.packet; p.traced && strings.HasPrefix(name, ownChains) { // skip our chains; the caller evaluates them from the configuration
 		if strings.HasSuffix(name, ownForward) && (p.Managed || p.Service) {
 			return Accepted
 		}
@@ -221,7 +221,7 @@ func (e *evaluation) chain(name string) (out Verdict) {
 	if v, ok := e.seen[name]; ok {
 		return v
 	}
-	e.seen[name] = returned // stops a loop of jumps
+	e.seen[name] = returned // a provisional result, so that a cycle of jumps ends
 	defer func() { e.seen[name] = out }()
 	for _, r := range e.rules[name] {
 		v, final := e.apply(name, r)

@@ -41,7 +41,7 @@ func (t *tableReader) read(chain string, rules []nftrules.Rule) {
 	for _, in := range rules {
 		for _, r := range t.translate(in) {
 			if _, known := t.rules[r.jump]; r.jump != "" && !known {
-				next, _ := nftrules.List(t.socket, byte(t.table.Family), t.table.Name, r.jump) // it may have been deleted
+				next, _ := nftrules.List(t.socket, byte(t.table.Family), t.table.Name, r.jump) // the chain may have been deleted
 				t.read(r.jump, next)
 			}
 			t.rules[chain] = append(t.rules[chain], r)

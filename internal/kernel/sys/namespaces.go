@@ -33,7 +33,7 @@ type Namespaces interface {
 
 // Container performs operations inside a container's network namespace.
 type Container interface {
-	// Announce sends one unsolicited ARP reply or neighbour advertisement for each
+	// Announce sends one gratuitous ARP or neighbour advertisement for each
 	// address on the link, so that neighbours learn it (RFC 5227 section 3,
 	// RFC 4861 section 7.2.6).
 	Announce(ctx context.Context, namespace, link string, addresses []netip.Addr) error

@@ -146,7 +146,7 @@ func (e *Encrypter) Steer(ctx context.Context, link string, decide func(netstate
 	}
 	return e.ask(ctx, link, func(client *wgctrl.Client, there *wgtypes.Device) error {
 		var change wgtypes.Config
-		for _, p := range there.Peers { // do not re-add a peer that was removed meanwhile
+		for _, p := range there.Peers { // update only the current peers, so that a peer removed meanwhile is not added again
 			course, changes := courses[netstate.PublicKey(p.PublicKey)]
 			if !changes {
 				continue
