@@ -41,7 +41,7 @@ func (s *scene) firewallLinks(hook string) (out netstate.LinkPatterns) {
 		}
 	}
 	if slices.Contains(s.machine.Hints, "docker") || slices.Contains(others, "docker0") {
-		others = append(others, "br-0123456789ab") // stands for bridges that Docker creates later
+		others = append(others, "br-0123456789ab") // a made-up name that stands for the bridges that Docker may create later
 	}
 	for _, pattern := range netstate.FirewallLinks(hook, slices.Collect(maps.Keys(s.bridges))...) {
 		matches := netstate.LinkPatterns{pattern}.Match
@@ -89,7 +89,7 @@ func (s *scene) samples(c survey.Chain, pattern string) (out []survey.Packet) {
 			links = append(links, link)
 		}
 	}
-	if acceptedBesideDocker(c) { // accept rules are added when a link is created
+	if acceptedBesideDocker(c) { // our daemon adds accept rules to this chain when it creates a link, so test only links that have our rules
 		links = slices.DeleteFunc(links, func(link string) bool {
 			_, filtered := s.of(netstate.Inbound, link, c.Family == "ip6")
 			return !filtered
@@ -118,7 +118,7 @@ func (s *scene) acceptCommand(c survey.Chain) string {
 	var openings []opening
 	for _, link := range links {
 		openings = append(openings, opening{link: link})
-		if s.filtered { // without our own rules, this would open every port of the containers
+		if s.filtered { // accept traffic into the link only if our own rules filter it; otherwise all container ports would be open
 			openings = append(openings, opening{link: link, out: true})
 		}
 	}
@@ -135,7 +135,7 @@ func (s *scene) iptablesOf(c survey.Chain) string {
 	case c.Table != "filter" || c.Family == "inet" || c.Name != strings.ToUpper(c.Hook) || s.machine.Programs["iptables"] == "":
 		return ""
 	case slices.ContainsFunc(s.machine.Chains, func(c survey.Chain) bool { return c.Table == "filter (legacy)" }):
-		return program + "-nft" // the plain name may be either variant
+		return program + "-nft" // both backends are in use, so a plain "iptables" could be either
 	}
 	return program
 }

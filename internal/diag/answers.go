@@ -159,7 +159,7 @@ func (m *meter) probe(ctx context.Context, ways []pingTest) []cluster.Peer {
 			others, addresses = append(others, p), append(addresses, address)
 		}
 	}
-	if len(others) > crossedAtMost { // no use sampling: the peers would pick different subsets
+	if len(others) > crossedAtMost { // too many peers; a random sample would not work, because each host would pick a different one
 		return nil
 	}
 	if err := m.Engine.Inside().Discard(ctx, addresses); err != nil {

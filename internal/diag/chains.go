@@ -64,7 +64,7 @@ func (w *walk) atHook(p survey.Packet, hook string) survey.Packet {
 	case "prerouting", "input":
 		p.In, p.Out = cmp.Or(p.In, "lo"), ""
 	case "output":
-		if p.Translated && !p.Reply { // every chain of this hook sees the link from before DNAT
+		if p.Translated && !p.Reply { // all output chains see the output link that was chosen before DNAT
 			p.Out = w.firstOut
 		}
 		p.Out = cmp.Or(p.Out, "lo")

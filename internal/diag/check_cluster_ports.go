@@ -30,7 +30,7 @@ type underlay struct {
 func underlayOf(ctx context.Context, e *engine.Engine) underlay {
 	out := underlay{address: cmp.Or(e.Inside().Address(ctx), netip.IPv4Unspecified())}
 	out.clear = slices.ContainsFunc(e.View().Networks(), func(n *cnm.Network) bool { return n.TunnelID != 0 && !n.Dynamic && !e.Plan(n).Encrypted })
-	peers, _ := e.Inside().Access.Peers(ctx) // the core's queue reports read errors
+	peers, _ := e.Inside().Access.Peers(ctx) // ignore read errors: they are reported as failures of the engine's background work
 	for _, p := range peers {
 		out.peerPorts = append(out.peerPorts, p.Port)
 	}

@@ -56,7 +56,7 @@ func (x *examination) tryServices(ctx context.Context, e engine.Inside) {
 	})
 	for _, to := range slices.SortedFunc(maps.Keys(ports), netip.Addr.Compare) {
 		left := ports[to]
-		if !x.machine.Host.Local(to) { // behind 1:1 NAT
+		if !x.machine.Host.Local(to) { // behind 1:1 NAT the public address is not local, so connect to a local one
 			if to = x.hostAddress("", to.Is6()); !to.IsValid() {
 				continue
 			}

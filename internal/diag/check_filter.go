@@ -70,7 +70,7 @@ func (x *examination) unfiltered(ipv6 bool) bool {
 func (x *examination) checkForwarding() []complaint {
 	var need4, need6 bool
 	for _, n := range x.records.Networks {
-		if bridgeOf(x.records, n).Name != "" && !n.Internal && n.TunnelID == 0 { // overlay networks route by the gateway network
+		if bridgeOf(x.records, n).Name != "" && !n.Internal && n.TunnelID == 0 { // overlays use the gateway network for routing
 			need4, need6 = need4 || len(n.Subnets4) > 0, need6 || len(n.Subnets6) > 0
 		}
 	}

@@ -18,7 +18,7 @@ func imageRights(v *cnm.View) (out []complaint) {
 		if !image.Known {
 			keys = slices.Sorted(maps.Keys(sb.Runtime.Labels))
 		}
-		if !image.Distrusted { // Compose adds its own labels to the images that it builds
+		if !image.Distrusted { // ignore the labels that Compose itself adds to the images that it builds
 			keys = slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return strings.HasPrefix(key, "com.docker.compose.") })
 		}
 		policy, selector := gainedBy(v, sb, keys)

@@ -139,7 +139,7 @@ func (x *examination) checkSubnets() []complaint {
 			for _, pool := range pools[n] {
 				if bridgeOf(x.records, n).Name != "" && pool.Overlaps(prefix) {
 					complain := wrong
-					if isRoute && prefix.Bits() < pool.Bits() { // the network still works, as does the rest of the route
+					if isRoute && prefix.Bits() < pool.Bits() { // only warn: the network still works, and so does the rest of the wider route
 						complain = warn
 					}
 					out = append(out, complain(fmt.Sprintf("move %s to another subnet, or re-create network %q with another --subnet", what, n.Name),

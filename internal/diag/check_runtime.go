@@ -26,7 +26,7 @@ func runtimeComplaints(e *engine.Engine) (out []complaint) {
 		name := cmp.Or(cnm.RuntimeName(sb, members), sb.ContainerID)
 		unavailable := slices.ContainsFunc(members, func(ep *cnm.Endpoint) bool { return ep.Labels[cnm.LabelRuntimeLabels] == cnm.LabelsUnavailable })
 		switch problem := sb.Runtime.Problem; {
-		case problem != "" && unavailable: // checkSelectors warns if a policy needs the labels
+		case problem != "" && unavailable: // only inform: checkSelectors warns if a policy needs the missing labels
 			out = append(out, inform("", "container %q: %s", name, problem))
 		case problem != "":
 			out = append(out, warn("correct the container's settings or the runtime's API socket, and re-create the container", "container %q: %s", name, problem))
@@ -42,7 +42,7 @@ func runtimeComplaints(e *engine.Engine) (out []complaint) {
 // all services, by network ID and name.
 func dockerComplaints(e *engine.Engine, sb *cnm.Sandbox, name string, services map[[2]string]bool) (out []complaint) {
 	v := e.View()
-	ahead := e.Inside().Naming.Resolve(sb.ID, "").Serving // our DNS server answers before Docker's
+	ahead := e.Inside().Naming.Resolve(sb.ID, "").Serving // true if our DNS server gets the container's queries before Docker's does
 	for _, ep := range v.Members(sb.ID) {
 		n := v.Network(ep.NetworkID)
 		if n == nil {

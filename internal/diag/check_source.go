@@ -13,14 +13,14 @@ import (
 // droppedSources reports addresses on containers' interfaces whose packets are dropped by the anti-spoofing source
 // check.
 func (s *scene) droppedSources(ctx context.Context, e *engine.Engine) (out []complaint) {
-	allowed := make(map[string][]netip.Addr) // by the host's end of the veth pair
+	allowed := make(map[string][]netip.Addr) // allowed source addresses, by the name of the veth pair's host end
 	for _, intent := range s.intents {
 		if intent.Kind == netstate.Sender {
 			allowed[intent.Link] = append(allowed[intent.Link], intent.Source)
 		}
 	}
 	for _, sb := range s.records.Sandboxes {
-		checked := make(map[string][]netip.Addr) // by the container's end of the veth pair
+		checked := make(map[string][]netip.Addr) // allowed source addresses, by the name of the veth pair's container end
 		for _, ep := range s.members[sb.ID] {
 			for _, part := range s.records.Parts(ep.Owner()) {
 				for _, link := range part.Links {
@@ -30,7 +30,7 @@ func (s *scene) droppedSources(ctx context.Context, e *engine.Engine) (out []com
 				}
 			}
 		}
-		if len(checked) == 0 || !sb.Namespace.Entered() { // Docker renames the interfaces
+		if len(checked) == 0 || !sb.Namespace.Entered() { // also skip containers that Docker configures, since it renames their interfaces
 			continue
 		}
 		space, err := survey.Look(ctx, e.Inside().Key(sb))

@@ -137,7 +137,7 @@ func (s *sample) addresses() {
 			if use.Known {
 				available := float64(use.Available)
 				if use.Available == math.MaxUint64 {
-					available = math.Inf(1) // the count saturated
+					available = math.Inf(1) // there are too many free addresses to count in a uint64
 				}
 				s.put(metricAvailable, available, n.Name, use.Pool.String())
 			}

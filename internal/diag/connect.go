@@ -45,7 +45,7 @@ func connect(ctx context.Context, e engine.Inside, source, to netip.Addr, ports 
 			continue
 		}
 		c := connections{Port: port}
-		if admits(e, service, source) { // several, because each goes to one backend
+		if admits(e, service, source) { // try several connections, because each one reaches only one backend
 			c.Tried = max(1, min(2*backends(service)-1, mostPerPort, mostConnections/len(ports)))
 		}
 		out = append(out, c)
@@ -137,7 +137,7 @@ func (m *meter) connectBack(ctx context.Context, asker string, ports []uint16) [
 		return nil
 	}
 	source := e.Source(ctx, to)
-	if !source.IsValid() || source == to { // there is no route, or the address is this host's now
+	if !source.IsValid() || source == to { // there is no route to the requesting host, or its address now belongs to this host
 		return nil
 	}
 	if reach := e.Self().Reach; reach != nil && (reach.NAT || reach.Translated) {

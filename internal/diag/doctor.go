@@ -22,7 +22,7 @@ import (
 // data.
 type examination struct {
 	*scene
-	instance    string // the engine's name in its links' aliases
+	instance    string // the engine's instance name, as it appears in the aliases of its links
 	differences []engine.Difference
 	// resolvConf is the content of the host's resolv.conf.
 	resolvConf string

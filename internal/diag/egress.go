@@ -39,7 +39,7 @@ func (w *walk) mayLeave() bool {
 // address without asking DNS.
 func (w *walk) fromHostsFile(name string) bool {
 	for _, entry := range w.container.ExtraHosts {
-		address, _ := netip.ParseAddr(entry.IP) // the zero Addr is skipped
+		address, _ := netip.ParseAddr(entry.IP) // an entry that does not parse is skipped below
 		if entry.IP == cnm.HostGateway {
 			address = w.hostOf(w.container)
 		}

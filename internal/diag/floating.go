@@ -53,7 +53,7 @@ func (w *walk) toFloating() bool {
 	}
 	holder := fmt.Sprintf("host %q holds it", plain(a.Host))
 	answer, published := w.service(w.protocol, w.port, w.destination)
-	answer.Closed = false // Closed applies only to this host
+	answer.Closed = false // Closed describes this host, but another host may hold the floating address
 	switch {
 	case w.protocol != anyICMP && (!published || !answer.Serves(w.destination, false)):
 		w.drop(place, fmt.Sprintf("%s, and no service publishes port %d there", holder, w.port), "", "list the published ports: dnet service ls --balanced")

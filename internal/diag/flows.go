@@ -10,7 +10,7 @@ const (
 func (s *sample) flows() {
 	counters, err := s.options.Engine.Inside().Flows.Counters(context.Background())
 	if err != nil {
-		return // zeros would look like a counter reset
+		return // report no metrics, because zeros would look like a counter reset
 	}
 	for _, p := range counters.Policies {
 		s.put(metricPolicyPackets, float64(p.Packets), p.Network, p.Policy, string(p.Verdict))

@@ -31,7 +31,7 @@ func (w *walk) followMesh(ctx context.Context, o Options) {
 	if len(ids) == 0 || o.Engine.Inside().Shared == nil {
 		return
 	}
-	p := w.packet(m.in, m.Ingress) // as it was before a local backend was chosen
+	p := w.packet(m.in, m.Ingress) // rebuild the packet as it was before DNAT to a local backend
 	p.Source, p.Destination, p.Port, p.Translated, p.Service = m.Source, m.Address, m.Port, false, false
 	if w.arrived = m.in == "" || w.forwards() && w.passesLate(w.hostFilter(), p); !w.arrived {
 		return
@@ -41,7 +41,7 @@ func (w *walk) followMesh(ctx context.Context, o Options) {
 	slices.Sort(ids)
 	if _, masqueraded := w.inSubnet(m.Source); masqueraded && m.Source.Is4() {
 		m.Source = w.hostAddress(w.uplink(), false)
-	} else if masqueraded { // the kernel prefers a unique local address, like that of the next hop
+	} else if masqueraded { // IPv6: the next hop has a unique local address, so the kernel prefers a unique local source too
 		m.Source = w.hostAddress(m.in, true)
 	}
 	var answers map[string]measurement

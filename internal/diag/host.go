@@ -293,7 +293,7 @@ func (w *walk) leave(out string) {
 	from := sender{address: w.source}
 	w.masquerade(out)
 	if bridged := map[bool]string{false: keyBridged4, true: keyBridged6}[w.destination.Is6()]; w.in == out && w.machine.Sysctls[bridged] == "1" {
-		from.neighbour = true // bridged hairpin: it is masqueraded only after policies have seen it
+		from.neighbour = true // a bridged hairpin packet is masqueraded after the policy check, so policies see its original source
 	} else {
 		from.address = w.source
 	}

@@ -90,7 +90,7 @@ func receive(ctx context.Context, o Options, p packet) arrival {
 		return arrival{Steps: w.steps, Refused: true}
 	}
 	out := arrival{Steps: w.steps, Unheard: w.noListener, Unsure: forwarded.Unsure || w.undecided}
-	host, _ := survey.Chains(ctx, o.Engine.HostNamespace()) // on error, just omit them
+	host, _ := survey.Chains(ctx, o.Engine.HostNamespace()) // on error, the report omits the host's chains
 	out.Filters = slices.Concat(droppingChains(where, inside, p.Address), droppingChains(placeHost, host, p.Address))
 	return out
 }
@@ -99,7 +99,7 @@ func receive(ctx context.Context, o Options, p packet) arrival {
 // packets by default. It considers only the chains that can see traffic for the given address.
 func droppingChains(where string, chains []survey.Chain, address netip.Addr) (out []httpapi.Step) {
 	for _, c := range chains {
-		family := coversFamily(c.Family, address) || where == placeHost && c.Family != "arp" // tunnels have addresses of their own
+		family := coversFamily(c.Family, address) || where == placeHost && c.Family != "arp" // on the host, the tunnel's outer packets may be of either IP family
 		if c.Drops && !ours(c) && family && slices.Contains([]string{"prerouting", "input"}, c.Hook) {
 			out = append(out, httpapi.Step{Where: where, What: fmt.Sprintf("chain %q of table \"%s %s\" drops traffic by default: %s", c.Name, c.Family, c.Table, c.Why)})
 		}
@@ -158,7 +158,7 @@ func (w *walk) follow(ctx context.Context, o Options) {
 		w.step(network, "packets reach its host, but the container answers no pings", "", "")
 		w.tell(name, there.Filters, drop)
 		w.next = "allow the packet in the chains that drop it"
-		w.arrived = len(there.Filters) == 0 // it may ignore pings and still accept the packet
+		w.arrived = len(there.Filters) == 0 // the container may ignore pings and still accept the traced packet
 	}
 	w.conclude(name, there)
 }

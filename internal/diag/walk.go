@@ -362,7 +362,7 @@ func (w *walk) atHost() {
 	}
 	if w.service != nil && w.destination != netip.IPv6Loopback() {
 		if answer, ok := w.service(w.protocol, w.port, w.destination); ok && answer.Serves(w.destination, w.in == "") {
-			if w.destination.IsLoopback() { // the userland proxy connects to the host's own address
+			if w.destination.IsLoopback() { // the userland proxy relays loopback connections, using the host's own address
 				w.source = w.hostAddress(w.uplink(), false)
 			}
 			w.mesh = &meshPacket{packet{Address: w.destination, Source: w.source, Port: w.port, Protocol: w.protocol}, w.in, answer}
@@ -387,7 +387,7 @@ func (w *walk) atHost() {
 // wildcard.
 func (w *walk) published() (netstate.Intent, bool) {
 	if w.in != "" && w.source.IsValid() && w.source.IsLinkLocalUnicast() {
-		return netstate.Intent{}, false // not forwarded: left to the userland proxy
+		return netstate.Intent{}, false // the host does not forward from a link-local source; only the userland proxy can serve it
 	}
 	if w.destination.Is6() && w.destination.IsLoopback() {
 		return netstate.Intent{}, false // Linux routes nothing from ::1 to another link

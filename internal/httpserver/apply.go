@@ -237,7 +237,7 @@ func (s *Server) getDeclaration(r *request) (any, error) {
 	out := declarationOf(s.engine.View().WithServices(), r.query.Get("owner"))
 	for network, n := range out.Networks {
 		for name, p := range n.Policies {
-			if p.Egress != nil && !egress { // a client of an earlier release would save it as an ingress policy
+			if p.Egress != nil && !egress { // an older client would mistake the egress policy for an ingress policy
 				return nil, cnm.E(quote("policy", name+"."+network), cnm.Unsupported, errors.New("is an egress policy; upgrade the client, or ask with egress=true"))
 			}
 		}

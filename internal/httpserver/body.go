@@ -25,7 +25,7 @@ func decodeBody(w http.ResponseWriter, req *http.Request, into any, optional boo
 		}
 	}
 	if p, ok := w.(*deadlineWriter); ok {
-		w = p.ResponseWriter // so that MaxBytesReader can close the connection
+		w = p.ResponseWriter // unwrap the writer, so that MaxBytesReader can close the connection
 	}
 	text, err := io.ReadAll(http.MaxBytesReader(w, req.Body, maxBody))
 	if err != nil {
@@ -37,7 +37,7 @@ func decodeBody(w http.ResponseWriter, req *http.Request, into any, optional boo
 	}
 	decoder := json.NewDecoder(bytes.NewReader(text))
 	if _, whole := into.(*httpapi.Apply); whole {
-		decoder.DisallowUnknownFields() // ignoring a field would delete the objects that it declares
+		decoder.DisallowUnknownFields() // if an unknown field were ignored, the objects declared under it would be deleted
 	}
 	switch err := decoder.Decode(into); {
 	case errors.Is(err, io.EOF) && optional:

@@ -52,7 +52,7 @@ func (s *Server) applyConfirmed(ctx context.Context, in *httpapi.Apply) (report 
 	}
 	is := &confirmation{Schema: cnm.SchemaVersion, Until: time.Now().Add(time.Duration(in.ConfirmSeconds * float64(time.Second))).UTC()}
 	if is.Before = (httpapi.Apply{Owner: in.Owner, Source: in.Source, Declaration: declarationOf(s.engine.View(), in.Owner)}); was != nil {
-		is.Before = was.Before // roll back to the last confirmed declaration
+		is.Before = was.Before // an earlier declaration is still unconfirmed, so keep the last confirmed one as the rollback target
 	}
 	// Store the rollback record before applying. If the process dies between the two steps, the rollback is a harmless
 	// no-op.
@@ -173,7 +173,7 @@ func (s *Server) rollBackDeclaration(ctx context.Context, owner string) error {
 	all, err := s.confirmations(ctx, owner)
 	c := all[owner]
 	if err != nil || c == nil || c.Until.After(time.Now()) {
-		return err // it has been confirmed meanwhile
+		return err // unless the read failed, the declaration has been confirmed or replaced meanwhile
 	}
 	there := make(map[string]bool)
 	for _, sb := range s.engine.View().Sandboxes() {

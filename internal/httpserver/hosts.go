@@ -179,7 +179,7 @@ func (s *Server) removeHost(r *request) (any, error) {
 	remove := func(ctx context.Context) error { return s.engine.Cluster().RemoveHost(ctx, h, force) }
 	if s.Membership != nil && s.engine.Cluster().MayRemove(h, force) == nil {
 		member := h.Address
-		if h.Restricted { // a worker may have published an etcd member's address as its own
+		if h.Restricted { // remove no etcd member for a worker: it may have published a member's address as its own
 			member = netip.Addr{}
 		}
 		return nil, s.Membership.Expel(r.Context(), member, remove)

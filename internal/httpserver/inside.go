@@ -44,7 +44,7 @@ func (r *request) match(route string, path []string) bool {
 	i := 0
 	for element := range strings.SplitSeq(route[1:], "/") {
 		if name, parameter := strings.CutPrefix(element, "{"); parameter {
-			r.SetPathValue(strings.TrimSuffix(name, "}"), path[i]) // routes with a common prefix use the same parameter names
+			r.SetPathValue(strings.TrimSuffix(name, "}"), path[i]) // harmless if the match fails later: routes with a common prefix share parameter names
 		} else if element != path[i] {
 			return false
 		}

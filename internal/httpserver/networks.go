@@ -84,7 +84,7 @@ func (s *Server) pruneNetworks(r *request) (any, error) {
 		if s.checkUnneeded(n) != nil || !r.matchLabels(n.Labels) || s.engine.View().InUse(n.ID) {
 			continue
 		}
-		view := s.networkView(n, false) // before the deletion removes its links
+		view := s.networkView(n, false) // build the view first, because the deletion removes the network's links
 		switch err := s.engine.DeleteNetwork(r.Context(), n); {
 		case err == nil:
 			report.Deleted = append(report.Deleted, view)
@@ -189,7 +189,7 @@ func (s *Server) sandboxToConnect(r *request, u *undo.Stack) (*engine.Sandbox, e
 	}
 	u.Push("delete the sandbox", func(ctx context.Context) error {
 		if v := s.engine.View(); v.Sandbox(sb.ID) == nil || len(v.Members(sb.ID)) > 0 {
-			return nil // never stored, or another request has joined it to a network
+			return nil // the sandbox was never stored, or another request has joined it to a network
 		}
 		return s.engine.DeleteSandbox(ctx, sb)
 	})

@@ -146,7 +146,7 @@ func (s *schemas) of(t reflect.Type) map[string]any {
 		return map[string]any{"type": "object", "additionalProperties": s.of(t.Elem())}
 	case reflect.Struct:
 		if _, known := s.made[t.Name()]; !known {
-			s.made[t.Name()] = nil // a type may contain itself
+			s.made[t.Name()] = nil // a placeholder, which stops the recursion if the type contains itself
 			s.made[t.Name()] = s.object(t)
 		}
 		return map[string]any{"$ref": "#/components/schemas/" + t.Name()}

@@ -93,7 +93,7 @@ func (s *Server) serve(w http.ResponseWriter, req *http.Request, r route) {
 	s.answer(w, r.status, out)
 }
 
-// answer writes out as a JSON response. If out is nil, the response has no body.
+// answer writes a JSON response whose body is the "out" parameter. If that is nil, the response has no body.
 func (s *Server) answer(w http.ResponseWriter, status int, out any) {
 	if health, ok := out.(httpapi.Health); ok && !health.Healthy {
 		status = http.StatusServiceUnavailable
@@ -164,8 +164,8 @@ func accepts(req *http.Request, wanted string) bool {
 	return false
 }
 
-// unversioned strips a version prefix such as /v1 from the request's path. Any first path element is stripped if it is
-// not the start of a known route, but the second element is.
+// unversioned strips a version prefix such as /v1 from the request's path. The first path element counts as a version
+// if no route starts with it, and some route starts with the second element.
 func (s *Server) unversioned(req *http.Request) *http.Request {
 	first, rest, found := strings.Cut(strings.TrimPrefix(req.URL.Path, "/"), "/")
 	second, _, _ := strings.Cut(rest, "/")

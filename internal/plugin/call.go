@@ -31,7 +31,7 @@ type Plugin struct {
 	activations atomic.Uint64
 
 	mu      sync.Mutex // guards the fields below
-	current *session   // nil if there is none
+	current *session   // nil if the plugin is not activated
 	// client, if not nil, is the embedding program's client for the plugin, from Options.Find.
 	client Client
 }

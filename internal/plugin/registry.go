@@ -94,7 +94,7 @@ func (r *Registry) Close() error {
 
 func (r *Registry) waitForCalls() error {
 	ended := make(chan struct{})
-	go func() { // ends with the last call
+	go func() { // exits when the last plugin call has returned
 		r.calls.Wait()
 		close(ended)
 	}()
@@ -218,7 +218,7 @@ func (r *Registry) keep(p *Plugin) (*Plugin, error) {
 	}
 	r.mu.Unlock()
 	if known != p {
-		p.forget(nil) // a concurrent lookup was first, or the registry is closed
+		p.forget(nil) // close p's connections: a concurrent lookup has already cached the plugin, or the registry is closed
 	}
 	if known == nil {
 		return nil, errClosed()

@@ -227,7 +227,7 @@ func (s *session) dial(ctx context.Context, _, _ string) (net.Conn, error) {
 func (s *session) checkSocket() (string, error) {
 	resolved, info, err := trusted(s.address.at, fs.ModeSocket)
 	if errors.Is(err, cnm.NotFound) {
-		return "", cnm.E("", cnm.Unavailable, err) // it is configured, but does not exist yet
+		return "", cnm.E("", cnm.Unavailable, err) // the socket is configured, but does not exist yet
 	}
 	if err != nil {
 		return "", err

@@ -27,7 +27,7 @@ func (r *Reservation) route(protocol netstate.Protocol, target netip.AddrPort) f
 		switch allowed, restricted := r.Check(port, client.Unmap().WithZone("")); {
 		case !allowed:
 			return nil
-		case restricted, protocol == netstate.UDP: // or a later policy would match an open UDP flow by the host's address
+		case restricted, protocol == netstate.UDP: // UDP too: a policy added later would check an open flow against the host's address, not the client's
 			return r.mapper.sockets.DialChecked
 		}
 		return r.mapper.sockets.Dial
@@ -57,7 +57,7 @@ func (r *Reservation) Serve() error {
 }
 
 func (r *Reservation) serve(key proxyKey, socket *os.File, target netip.AddrPort) error {
-	if r.proxies[key] != nil { // two bindings of the reservation are the same
+	if r.proxies[key] != nil { // a duplicate port binding has already started this proxy
 		return nil
 	}
 	protocol := key.protocol

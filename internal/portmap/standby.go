@@ -83,7 +83,7 @@ func (s *Standby) socket(key proxyKey) *os.File {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if p := s.parked[key]; p != nil {
-		socket, _ := p.Socket() // on failure, binding reports that the port is in use
+		socket, _ := p.Socket() // if this fails, the caller binds a new socket, and reports that the port is in use
 		return socket
 	}
 	return nil

@@ -78,7 +78,7 @@ func (a api) open(ctx context.Context, path string) (io.ReadCloser, error) {
 		return nil, err
 	}
 	if reply.StatusCode != http.StatusOK {
-		_ = reply.Body.Close() // read only
+		_ = reply.Body.Close() // nothing was written, so a Close error does not matter
 		if reply.StatusCode == http.StatusNotFound {
 			return nil, fmt.Errorf("GET %s: %w", request.URL.Path, errNotFound)
 		}
@@ -149,7 +149,7 @@ func (a api) listBy(ctx context.Context, filter, value string) ([]listed, error)
 }
 
 func (a api) imageLabels(ctx context.Context, id string) (map[string]string, error) {
-	if id == "" || id == "sha256:" { // podman run --rootfs
+	if id == "" || id == "sha256:" { // a container from "podman run --rootfs" has no image
 		return nil, nil
 	}
 	image, err := get[struct {

@@ -48,7 +48,7 @@ func (f *follower) setCheck(ctx context.Context, n *cnm.Network, name, check str
 		err = e.UpdateService(ctx, n, service.ID, func(draft *cnm.Endpoint) error { draft.HealthCheck = check; return nil })
 	}
 	if err == nil {
-		e.Service(ctx, n.ID, service.ID) // refreshes this host's catalog, which says which backends must pass the check
+		e.Service(ctx, n.ID, service.ID) // called to refresh this host's cached services, which decide which backends must pass the health check
 	}
 	return err
 }

@@ -122,7 +122,7 @@ func fromContainerd(namespace, id string, container message) (out cnm.Runtime, e
 	}
 	out.ID = id
 	switch {
-	case len(id) == nerdctlIDLength: // with ctr, the label could only come from the image
+	case len(id) == nerdctlIDLength: // a nerdctl container; on a ctr container, nerdctl's name label could only come from the image
 		out.Name = labels[nerdctlPrefix+"name"]
 	case namespace == "default":
 		out.Name = id
@@ -159,7 +159,7 @@ func (f *follower) describeTask(ctx context.Context, sb *cnm.Sandbox) {
 // health asks containerd for the state of a container's task. It returns healthPaused if the task is paused, and ""
 // otherwise.
 func (c Containerd) health(ctx context.Context, namespace, id string) (string, error) {
-	const fieldStatus, paused = 4, 4 // of Process in api/types/task/task.proto
+	const fieldStatus, paused = 4, 4 // the status field of Process, and its value for "paused" (api/types/task/task.proto)
 	ctx, cancel := context.WithTimeout(ctx, containerdTime)
 	defer cancel()
 	conn, hangUp, err := c.dial(ctx)

@@ -27,7 +27,7 @@ const (
 func containerdImage(ctx context.Context, conn *grpc.ClientConn, container message, labels map[string]string) ([]string, error) {
 	// Protobuf field numbers in containerd's messages Container and Image (api/services) and Descriptor (api/types).
 	const containerImage, containerCreated, imageTarget, imageUpdated, targetDigest = 3, 8, 3, 8, 2
-	if container.text(containerImage) == "" { // ctr run --rootfs
+	if container.text(containerImage) == "" { // a container from "ctr run --rootfs" has no image
 		return nil, nil
 	}
 	if !slices.ContainsFunc(slices.Collect(maps.Keys(labels)), func(key string) bool { return !strings.HasPrefix(key, "io.containerd.") }) {
@@ -90,7 +90,7 @@ func platformLabels(ctx context.Context, conn *grpc.ClientConn, digest string) (
 }
 
 func readDocument(ctx context.Context, conn *grpc.ClientConn, digest string) (out document, _ error) {
-	const fieldData = 2 // of ReadContentResponse
+	const fieldData = 2 // protobuf field number of the data in ReadContentResponse
 	stream, err := openStream(ctx, conn, "/containerd.services.content.v1.Content/Read", digest)
 	if err != nil {
 		return out, err

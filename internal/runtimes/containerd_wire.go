@@ -25,10 +25,10 @@ func (c Containerd) dial(ctx context.Context) (_ *grpc.ClientConn, hangUp func()
 	conn, err := grpc.NewClient("passthrough:///containerd", grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithContextDialer(func(context.Context, string) (net.Conn, error) { return socket, nil }))
 	if err != nil {
-		_ = socket.Close() // unused
+		_ = socket.Close() // nothing was sent on the socket, so an error does not matter
 		return nil, nil, err
 	}
-	return conn, func() { _, _ = conn.Close(), socket.Close() }, nil // gRPC closes the socket only if it has used it
+	return conn, func() { _, _ = conn.Close(), socket.Close() }, nil // close the socket too, because gRPC closes it only after first use
 }
 
 func inNamespace(ctx context.Context, namespace string) context.Context {

@@ -72,7 +72,7 @@ func (f *follower) describe(running context.Context, r *runtime, sb *cnm.Sandbox
 // for the rejection.
 func (f *follower) recordWithService(ctx context.Context, sb *cnm.Sandbox, d description) error {
 	if d.service.check != "" {
-		if sb.Runtime.ID == "" { // store the labels first: policies must not wait for the cluster store, as the check may
+		if sb.Runtime.ID == "" { // store the labels first: policies need them now, and declareCheck may block on the cluster store
 			first := d
 			first.service = service{}
 			if err := f.record(ctx, sb, first); err != nil {
@@ -122,7 +122,7 @@ func (f *follower) inspect(ctx context.Context, r *runtime, sb *cnm.Sandbox, mem
 		return container{}, err
 	}
 	early := cnm.Runtime{Name: name}
-	if urgent { // so that policies allow the container's first connections, and its flows have labels even if it ends at once
+	if urgent { // policies need the labels to allow the first connections, and flow records need them even if the container exits at once
 		if err := f.readEarlyLabels(ctx, r, &early); err != nil {
 			return container{}, err
 		}
@@ -275,7 +275,7 @@ func (f *follower) failed(ctx context.Context, r *runtime, sb *cnm.Sandbox, caus
 			}
 		}
 	})
-	if problem != sb.Runtime.Problem && !errors.Is(err, cnm.NotFound) && (!missing || r == &f.docker) { // podman's socket is optional
+	if problem != sb.Runtime.Problem && !errors.Is(err, cnm.NotFound) && (!missing || r == &f.docker) { // no warning if podman's optional socket is missing
 		f.Log.Warn("a container's settings are not all in force", "container", sb.ContainerID, "problem", problem, "error", err)
 	}
 }

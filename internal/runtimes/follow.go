@@ -182,7 +182,7 @@ func (f *follower) work(ctx context.Context, r *runtime, id string) {
 			if err != nil && !errors.Is(err, errAgain) && (pause == longestPause || absent(r)) {
 				f.failed(ctx, r, sb, err)
 			}
-			if err != nil && !absent(r) { // if the socket is absent, watch wakes the sandbox when it appears
+			if err != nil && !absent(r) { // do not retry without the runtime's socket; watch schedules a new inspection once the socket appears
 				_ = backoff.Sleep(ctx, pause)
 				pause = retry.Next()
 				continue
@@ -238,7 +238,7 @@ func (f *follower) watch(ctx context.Context, r *runtime) {
 		events = f.Containerd.events
 	}
 	for ctx.Err() == nil {
-		if r == &f.docker { // a restarted Docker removes the namespaces of its dead containers, and tells no plugin
+		if r == &f.docker { // look for dead containers: a restarted Docker removes their namespaces without telling plugins
 			f.wakeAll(ctx, func(sb *cnm.Sandbox) bool { return its(sb) && vanished(sb) })
 		}
 		f.mu.Lock()

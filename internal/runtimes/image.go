@@ -122,7 +122,7 @@ func (f *follower) forgetVerdict(r *runtime, id string) {
 // files of containers that no longer exist. Such files remain if a container is removed while the daemon is not
 // watching the runtime's events.
 func (f *follower) pruneVerdicts(ctx context.Context, r *runtime) {
-	files, _ := os.ReadDir(string(r.verdicts)) // read first, so that the runtime's list includes all of these containers that still exist
+	files, _ := os.ReadDir(string(r.verdicts)) // list the files before the containers, so that a new container's file is not taken for stale
 	if len(files) == 0 {
 		return
 	}

@@ -41,7 +41,8 @@ func (f *follower) checkInterfaces(ctx context.Context, sb *cnm.Sandbox, d *desc
 	}
 }
 
-// applyOptions applies the container's labels and link-local addresses to the draft of one of its endpoints.
+// applyOptions applies the container's labels and link-local addresses to ep, the not yet saved record of one of its
+// endpoints.
 func (d *description) applyOptions(ep *cnm.Endpoint, reported attachment) {
 	if d.fullPath != "" {
 		ep.Labels = merge(ep.Labels, map[string]string{cnm.LabelFullPath: "true"})

@@ -26,7 +26,7 @@ func publishedPorts(c container, members []*cnm.Endpoint) (out []cnm.PortBinding
 	}
 	for port, bindings := range c.NetworkSettings.Ports {
 		for _, b := range bindings {
-			if b.HostPort == "" || b.HostPort == "0" { // a routed network opens the port without one
+			if b.HostPort == "" || b.HostPort == "0" { // on a routed network, a published port has no host port
 				continue
 			}
 			parsed, err := engine.ParsePort(b.HostPort + ":" + port)
@@ -34,7 +34,7 @@ func publishedPorts(c container, members []*cnm.Endpoint) (out []cnm.PortBinding
 				return nil, err
 			}
 			for _, one := range parsed {
-				if one.HostIP, _ = netip.ParseAddr(b.HostIP); !ours[hostPort{one.Protocol, int(one.HostPort)}] { // no address means all
+				if one.HostIP, _ = netip.ParseAddr(b.HostIP); !ours[hostPort{one.Protocol, int(one.HostPort)}] { // an empty HostIP means all host addresses
 					out = append(out, one)
 				}
 			}

@@ -31,7 +31,7 @@ func (f *follower) locate(ctx context.Context, sb *cnm.Sandbox, c container, d *
 	if d.Published = inRanges(ports); !slices.ContainsFunc(d.members, joined) {
 		return nil
 	}
-	if slices.ContainsFunc(f.siblings(sb), joined) { // earlier releases made a sandbox for each network
+	if slices.ContainsFunc(f.siblings(sb), joined) { // the container has several sandboxes, because earlier releases made one per network
 		d.complain("was started by an earlier release on several networks; restart it to use health checks, VIPs and policies on its published ports")
 		return nil
 	}
@@ -43,7 +43,7 @@ func (f *follower) locate(ctx context.Context, sb *cnm.Sandbox, c container, d *
 		return err
 	}
 	if was := sb.Runtime.Uplink; was.Gateway == d.Uplink.Gateway && !was.MAC.IsZero() && was.IPv4.IsValid() {
-		d.Uplink.MAC, d.Uplink.IPv4 = was.MAC, was.IPv4 // Docker never changes them, and the container might
+		d.Uplink.MAC, d.Uplink.IPv4 = was.MAC, was.IPv4 // keep the recorded addresses: Docker never changes them, but the container itself might
 	}
 	d.Namespace = namespaceOf(sb)
 	if d.Uplink.Gateway != "" || len(d.Uplink.Addresses()) == 0 {

@@ -199,9 +199,9 @@ func (r *Registry) Close(ctx context.Context) error {
 				return err
 			}
 			var record beatRecord
-			_ = json.Unmarshal(sign, &record) // an unreadable record is not this session's
+			_ = json.Unmarshal(sign, &record) // an unreadable record counts as another session's, and is kept
 			if record.Session != h.session {
-				return nil // the node has registered elsewhere since
+				return nil // keep the record: the node has since registered again, in another session
 			}
 			return remove(tx, node.String())
 		})

@@ -133,7 +133,7 @@ func (s *Store) commitIf(ctx context.Context, t transaction) (*clientv3.TxnRespo
 	response, err := s.send(ctx, sl, id, t)
 	made := err == nil && response.Succeeded
 	if errors.Is(err, errUnsure) {
-		if made, err = s.findOutcome(ctx, sl, id); err != nil { // the slot's state is unknown, so it is not reused
+		if made, err = s.findOutcome(ctx, sl, id); err != nil { // do not reuse the commit ID key (sl): its state is unknown
 			return nil, cnm.E(s.name, cnm.KindOf(err), fmt.Errorf("it is not known whether the change was committed: %w", err))
 		}
 	}
@@ -197,7 +197,7 @@ func (s *Store) findOutcome(ctx context.Context, sl *slot, id string) (made bool
 	}
 	fence := "fence " + newCommitID()
 	rest := s.options
-	rest.Timeout -= rest.AttemptTimeout() // already spent on the commit
+	rest.Timeout -= rest.AttemptTimeout() // subtract the time already spent on the commit itself
 	err = rest.Ask(lasting, s.name, func(ctx context.Context) error {
 		client, err := s.connect(ctx)
 		if err != nil {
@@ -227,7 +227,7 @@ func (s *Store) findOutcome(ctx context.Context, sl *slot, id string) (made bool
 			return nil
 		}
 		found := inner.Responses[0].GetResponseRange()
-		if len(found.Kvs) == 1 && string(found.Kvs[0].Value) == fence { // written by an earlier attempt whose response was lost
+		if len(found.Kvs) == 1 && string(found.Kvs[0].Value) == fence { // an earlier retry overwrote the key, but its response was lost
 			sl.revision = found.Kvs[0].ModRevision
 			return nil
 		}
@@ -324,7 +324,7 @@ func (s *Store) sweep(ctx context.Context, client *clientv3.Client) {
 	response, err := client.Get(ctx, s.slotRoot(), clientv3.WithPrefix(), clientv3.WithLimit(sweepLimit),
 		clientv3.WithSort(clientv3.SortByModRevision, clientv3.SortAscend))
 	if err != nil {
-		return // the request that this connection is for will return the error
+		return // ignore the error; the request that opened this connection will report it
 	}
 	for _, entry := range response.Kvs {
 		fields := strings.Fields(string(entry.Value))
@@ -363,7 +363,7 @@ func (s *Store) forgetSlots(client *clientv3.Client) {
 			continue
 		}
 		if _, err := client.Txn(ctx).Then(deletions...).Commit(); code(err) == codes.PermissionDenied {
-			return // this host may have just left the cluster
+			return // do not log a denial: this host may have just left the cluster
 		} else if err != nil {
 			s.options.Log.Info("store: cannot delete this process's keys", "store", s.name, "error", err)
 			return

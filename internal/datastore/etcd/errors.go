@@ -28,7 +28,7 @@ func (s *Store) wrap(err error) error {
 		return cnm.E(s.name, cnm.Conflict, errForgotten)
 	case errors.Is(err, rpctypes.ErrRequestTooLarge), errors.Is(err, rpctypes.ErrTooManyOps):
 		return cnm.E(s.name, cnm.Exhausted, fmt.Errorf("%w: one transaction writes more than the servers allow", err))
-	case errors.Is(err, rpctypes.ErrTooManyRequests): // the member is behind with applying its log
+	case errors.Is(err, rpctypes.ErrTooManyRequests): // the etcd member lags in applying its Raft log
 		return cnm.E(s.name, cnm.Unavailable, err)
 	case errors.Is(err, rpctypes.ErrNoSpace) && s.options.Servers != nil:
 		return cnm.E(s.name, cnm.Exhausted, fmt.Errorf("%w: the members are compacting their data; try again, or see: dnet doctor", err))
@@ -50,7 +50,8 @@ func (s *Store) byCode(err error) error {
 	case codes.ResourceExhausted:
 		return cnm.E(s.name, cnm.Exhausted, err)
 	case codes.Unauthenticated:
-		// A restarted server forgets its auth tokens. The client then logs in again.
+		// A restarted server forgets its auth tokens. Report the error as Unavailable, so that the client logs in
+		// again.
 		return cnm.E(s.name, cnm.Unavailable, err)
 	case codes.PermissionDenied:
 		return cnm.E(s.name, cnm.Forbidden, errors.New(status.Convert(err).Message()))

@@ -146,7 +146,7 @@ func (s *Store) newClient() (*clientv3.Client, error) {
 	dial := []grpc.DialOption{grpc.WithConnectParams(grpc.ConnectParams{
 		Backoff: waits, MinConnectTimeout: min(s.options.Timeout, connectTimeout),
 	}), grpc.WithChainUnaryInterceptor(failFast)}
-	if s.options.Servers != nil { // the cluster's own members are never behind a web proxy
+	if s.options.Servers != nil { // the built-in etcd's members are never behind a web proxy
 		dial = append(dial, grpc.WithNoProxy())
 	}
 	if s.options.Dial != nil {
@@ -196,7 +196,7 @@ func (s *Store) loginAgain(client *clientv3.Client, err error) {
 	}
 	s.mu.Unlock()
 	if latest {
-		_ = client.Close() // the only error is that of its own cancelled context
+		_ = client.Close() // Close's only error is that the client's own context was cancelled
 	}
 }
 

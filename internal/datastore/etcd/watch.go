@@ -150,7 +150,7 @@ func (w *watch) open(ctx, attempt context.Context, client *clientv3.Client) (_ p
 		return nil, nil, rpctypes.Error(err)
 	}
 	create := &pb.WatchCreateRequest{Key: []byte(w.prefix), RangeEnd: []byte(clientv3.GetPrefixRangeEnd(w.prefix))}
-	_ = stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}}) // Recv returns the cause
+	_ = stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}}) // Recv reports any error
 	created, err := stream.Recv()
 	if err != nil {
 		return nil, nil, rpctypes.Error(err)

@@ -22,7 +22,7 @@ func Disturbed(t *testing.T, s cnm.Store, rounds int, disturb func(done <-chan s
 	done := make(chan struct{})
 	var disturbing, writing sync.WaitGroup
 	disturbing.Go(func() { disturb(done) })
-	var mu sync.Mutex // guards what follows
+	var mu sync.Mutex // guards slowest
 	var slowest time.Duration
 	for w := range writers {
 		writing.Go(func() {

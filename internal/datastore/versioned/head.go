@@ -14,14 +14,14 @@ import (
 // every commit rewrites.
 const (
 	mostCommits = 64
-	// mostKeys limits the total number of keys in the head's commit history. A commit whose keys do not fit is recorded
-	// without them, which forces readers to reload the whole store.
+	// mostKeys limits the total number of keys listed in the store's commit history. A commit whose keys do not fit is
+	// recorded without them, which forces readers to reload the whole store.
 	mostKeys = 128
 	// mostKeyBytes is the maximum total length, in bytes, of all keys that the store's commit history lists.
 	mostKeyBytes = 16 << 10
 )
 
-// formVersion is the format version of the head.
+// formVersion is the format version of the head, the special entry that every commit rewrites.
 const formVersion = 1
 
 // head is the JSON value of the entry that every commit writes.

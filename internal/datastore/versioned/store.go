@@ -262,7 +262,7 @@ func (s *Store) findOutcome(ctx context.Context, st *state, id string) (made boo
 		return false, cnm.E(s.name, cnm.Internal, err)
 	}
 	rest := s.options
-	rest.Timeout -= rest.AttemptTimeout() // already spent on the commit
+	rest.Timeout -= rest.AttemptTimeout() // subtract the time already spent on the commit itself
 	err = rest.Ask(lasting, s.name, func(ctx context.Context) error {
 		version, value, err := s.server.Head(ctx)
 		if err != nil {

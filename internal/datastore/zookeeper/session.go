@@ -28,7 +28,7 @@ type session struct {
 	mu      sync.Mutex // guards what follows
 	has     bool       // currently connected with a session
 	had     bool       // had a session at some time
-	refused bool       // a server closed a connection without answering since the last session
+	refused bool       // since the last session, a server has closed a connection without answering
 	changed chan struct{}
 	last    error // why the last connection did not become a session; nil if none was tried
 }

@@ -128,7 +128,8 @@ func (s *server) wrap(err error) error {
 
 func (s *server) node(key string) string { return s.root + "/" + remotestore.EscapeKey(key, "") }
 
-// Head reads the head entry from the root node. It syncs first, because the connected server may lag behind the leader.
+// Head reads the head entry, which every commit writes, from the root node. It syncs first, because the connected
+// server may lag behind the leader.
 func (s *server) Head(ctx context.Context) (uint64, []byte, error) {
 	type found struct {
 		version uint64
@@ -174,7 +175,7 @@ func (s *server) Load(ctx context.Context) (map[string][]byte, error) {
 // Fetch reads the given keys concurrently, and omits those that do not exist.
 func (s *server) Fetch(ctx context.Context, keys []string) (map[string][]byte, error) {
 	return call(ctx, s, func(conn *zk.Conn) (map[string][]byte, error) {
-		var mu sync.Mutex // guards what follows
+		var mu sync.Mutex // guards out and failure
 		out := make(map[string][]byte, len(keys))
 		var failure error
 		var group sync.WaitGroup
@@ -203,7 +204,8 @@ func (s *server) Fetch(ctx context.Context, keys []string) (map[string][]byte, e
 	})
 }
 
-// Commit writes the head and the entries in one ZooKeeper multi operation, conditional on the root node's version.
+// Commit applies the writes in one ZooKeeper multi operation. The operation also stores the commit history (head) in
+// the root node, and succeeds only if that node still has the given version.
 func (s *server) Commit(ctx context.Context, version uint64, head []byte, writes []remotestore.Write) (uint64, error) {
 	size := len(head)
 	for _, w := range writes {
@@ -273,7 +275,7 @@ func (s *server) makeRoot(ctx context.Context) error {
 	return nil
 }
 
-// Wait waits for the head to change, with a ZooKeeper watch on the root node.
+// Wait waits for the next commit, with a ZooKeeper watch on the root node, which every commit writes.
 func (s *server) Wait(ctx context.Context, version uint64) error {
 	type watch struct {
 		changed bool

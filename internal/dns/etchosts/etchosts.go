@@ -177,7 +177,8 @@ func (s statements) read(text string) {
 
 // nextLine returns the offset of the line after the one that contains offset at.
 func nextLine(text string, at int) int {
-	// Look for the newline in the next few bytes before calling IndexByte, since a hostile file has mostly short lines.
+	// Check the next few bytes for a newline before calling IndexByte. This is faster for a hostile file that consists
+	// of many short lines.
 	for near := min(at+8, len(text)); at < near; at++ {
 		if text[at] == '\n' {
 			return at + 1

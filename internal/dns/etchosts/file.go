@@ -22,7 +22,7 @@ const hashesPerMark = 16
 // file is a parsed hosts file. The user's text is kept as chunks of whole lines rather than line by line, because a
 // container may have written a million of them.
 type file struct {
-	before, after []string // the user's text around the block
+	before, after []string // the user's text before and after our marked block
 	ours          []string // the lines to write into the block, without newlines
 	// hashes maps the hash of each line that we wrote to whether that line is still present.
 	hashes map[uint32]bool

@@ -169,7 +169,7 @@ func (s *Store) drop(name string) error {
 	kept := s.left[name]
 	delete(s.left, name)
 	if kept.packets != nil {
-		_ = kept.packets.Close() // no data can be lost
+		_ = kept.packets.Close() // ignore the error: closing loses no data
 	}
 	if kept.streams != nil {
 		_ = kept.streams.Close()

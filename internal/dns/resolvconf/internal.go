@@ -146,7 +146,7 @@ func (f *File) dropHostOptions(c Container) {
 		number, _ := strconv.Atoi(value)
 		switch {
 		case name == "ndots", name == "no-tld-query", name == "rotate", name == "use-vc",
-			name == "no-aaaa" && c.IPv6, // containers may have only IPv6 addresses
+			name == "no-aaaa" && c.IPv6, // no-aaaa would hide containers that have only IPv6 addresses
 			name == "timeout" && number <= usualTimeout, name == "attempts" && number <= usualAttempts:
 			f.note("left out option %s: it is about the host's names and name servers", option)
 		default:

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	mark     = "# libnetwork: " // starts every line that Parse must skip
+	mark     = "# libnetwork: " // prefix of the comment lines that Render writes and Parse skips
 	hashMark = mark + "hash "
 )
 

@@ -16,7 +16,7 @@ const toQuestion = 0xC000 | headerSize
 // builder builds an authoritative DNS reply from the container names in a [View].
 type builder struct {
 	out   []byte
-	limit int // in bytes, minus room for an OPT record
+	limit int // maximum size of the reply in bytes, minus room for an OPT record
 	ttl   uint32
 	// tc is set when an answer did not fit.
 	tc bool
@@ -134,7 +134,7 @@ func (b *builder) services(v *View, services []target) {
 	added := make(map[string]bool, len(services))
 	for i, t := range services {
 		if added[t.key] || owners[i] > 0x3FFF {
-			continue // a pointer has 14 bits
+			continue // already added, or the name's offset does not fit a 14-bit compression pointer
 		}
 		added[t.key] = true
 		owner := uint16(0xC000 | owners[i])

@@ -36,7 +36,7 @@ type attempt struct {
 	exchange
 	server *server
 	way    *way
-	line   *upstreamConn // nil for TCP
+	line   *upstreamConn // the UDP socket that carries the query; nil for TCP
 	sent   time.Time
 	edns   bool
 	// fresh is set if the socket was opened for this message.
@@ -103,7 +103,7 @@ func (t *trip) stream(ctx context.Context, x *attempt) {
 func (t *trip) take(ctx context.Context, e *exchange) (*answer, *server) {
 	at := slices.IndexFunc(t.open, func(x *attempt) bool { return &x.exchange == e })
 	if at < 0 {
-		return nil, nil // its socket failed during the send, which already reported the error
+		return nil, nil // the attempt failed while it was being sent, and that error was already handled
 	}
 	x := t.open[at]
 	t.open = slices.Delete(t.open, at, at+1)

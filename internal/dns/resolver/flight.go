@@ -10,7 +10,7 @@ import (
 // flight is an upstream query in progress, shared by all clients that ask the same question.
 type flight struct {
 	done   chan struct{}
-	answer *answer // set when done is closed
+	answer *answer // valid once the done channel is closed
 }
 
 // upstreamSet is a list of upstreams, and its hash for use in cache keys.

@@ -130,7 +130,7 @@ type Forwarder struct {
 
 	ctx    context.Context // cancelled by Close
 	cancel context.CancelFunc
-	group  sync.WaitGroup // all goroutines
+	group  sync.WaitGroup // tracks all of the forwarder's goroutines
 
 	mu      sync.Mutex // guards the fields below; never held during I/O
 	closed  bool

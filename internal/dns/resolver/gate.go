@@ -94,7 +94,7 @@ func plainName(name string) string { return strings.ToLower(strings.TrimSuffix(n
 
 // text returns the queried name in lower case and without a final dot, the form that a Gate receives.
 func (q *query) text() string {
-	name, _, _ := dns.UnpackDomainName(q.name, 0) // parse has validated the name
+	name, _, _ := dns.UnpackDomainName(q.name, 0) // cannot fail: query.parse has validated the name
 	return plainName(name)
 }
 

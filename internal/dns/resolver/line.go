@@ -145,7 +145,7 @@ func (l *upstreamConn) start(e *exchange, framed []byte) error {
 func (l *upstreamConn) spent(err error, fresh bool) bool {
 	switch {
 	case errors.Is(err, errLineBusy) && !l.stream:
-		return true // other queries used up the port meanwhile
+		return true // concurrent queries have used up this UDP socket's query limit
 	case fresh || errors.Is(err, errLineBusy) || errors.Is(err, errClosed):
 		return false
 	}

@@ -14,8 +14,8 @@ import (
 
 // Limits and timers for each upstream.
 const (
-	peerPorts   = 4  // UDP sockets, including retired ones
-	peerStreams = 2  // TCP connections
+	peerPorts   = 4  // maximum UDP sockets, including those that accept no more queries
+	peerStreams = 2  // maximum TCP connections
 	peerBusy    = 32 // pending queries per socket before another is opened
 	// peerReserved is the number of sockets per protocol (UDP and TCP) that each upstream is guaranteed, even if the
 	// forwarder has reached ForwarderOptions.MaxSockets.
@@ -53,9 +53,9 @@ type peer struct {
 
 	mu       sync.Mutex // guards the fields below
 	failures int        // consecutive failures
-	heard    time.Time  // when it last answered
-	probe    time.Time  // when to check whether it has recovered
-	plain    time.Time  // until when EDNS is off for it
+	heard    time.Time  // when the upstream last answered
+	probe    time.Time  // when to check whether a down upstream has recovered
+	plain    time.Time  // queries to the upstream omit EDNS until this time
 }
 
 // pool holds an upstream's UDP or TCP sockets.
@@ -65,7 +65,7 @@ type pool struct {
 	dial chan struct{}
 
 	mu    sync.Mutex
-	lines []*upstreamConn // including retired ones
+	lines []*upstreamConn // open sockets, including those that accept no more queries
 	gone  error           // set once the pool is closed
 }
 

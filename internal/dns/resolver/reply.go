@@ -139,7 +139,7 @@ type facts struct {
 func (f *facts) add(msg []byte, section int, r rr) {
 	ttl := binary.BigEndian.Uint32(msg[r.fixed+4:])
 	if ttl > 1<<31-1 {
-		ttl = 0 // RFC 2181, section 8
+		ttl = 0 // a TTL with the top bit set counts as zero (RFC 2181, section 8)
 	}
 	if !f.any || ttl < f.ttl {
 		f.any, f.ttl = true, ttl

@@ -98,7 +98,7 @@ type Server struct {
 
 	ctx    context.Context // cancelled by Close
 	cancel context.CancelFunc
-	group  sync.WaitGroup // all goroutines
+	group  sync.WaitGroup // tracks all of the server's goroutines
 
 	local, cached, forwarded, failed atomic.Int64
 	refused, limited, malformed      atomic.Int64

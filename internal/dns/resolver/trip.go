@@ -14,7 +14,7 @@ import (
 // server has been queried.
 type trip struct {
 	forwarder *Forwarder
-	query     *query // a copy
+	query     *query // a copy of the client's query
 	upstreams []Upstream
 	servers   []server // the upstreams, in query order
 	began     time.Time
@@ -236,7 +236,7 @@ func (t *trip) vary(ctx context.Context, s *server) {
 	for _, x := range slices.Clone(t.open) {
 		w := x.way
 		if x.server != s || t.query.raw != nil || x.edns == w.plain {
-			continue // the query must stay unchanged, or the other variant was already sent
+			continue // another server's attempt, a query that must stay unchanged, or one whose EDNS setting was already switched
 		}
 		switch {
 		case x.part != nil && !x.edns && !w.refused:
@@ -278,7 +278,7 @@ func (t *trip) failure() *answer {
 	case t.cut != nil:
 		return t.cut
 	case t.last != nil:
-		t.last.came = time.Now() // its cache lifetime starts now
+		t.last.came = time.Now() // count the error answer's cache lifetime from now
 		return t.last
 	}
 	why := &reason{code: dns.ExtendedErrorCodeNoReachableAuthority, text: "no name server answered: " + strings.Join(t.errs, "; ")}

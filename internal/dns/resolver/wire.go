@@ -42,7 +42,8 @@ var errMessage = errors.New("message is malformed")
 // appendName appends a name in wire format, preserving its case. It reports false for an invalid name and for the root.
 func appendName(out []byte, text string) ([]byte, bool) {
 	text = strings.TrimSuffix(text, ".")
-	// Each label has a length byte, and the root adds one more.
+	// In wire format the name is two bytes longer: a length byte replaces each dot, the first label gets one too, and a
+	// zero byte ends the name.
 	if text == "" || len(text)+2 > maxName {
 		return out, false
 	}
@@ -142,7 +143,7 @@ func setFlags(msg []byte, f uint16) { binary.BigEndian.PutUint16(msg[2:], f) }
 // query is a client's parsed DNS query. It holds copies of the name and question, and is reused between messages.
 type query struct {
 	client   netip.Addr // set by the transport
-	gate     Gate       // nil if the client has none
+	gate     Gate       // filters the client's queries; nil if they are not filtered
 	id       uint16
 	flags    uint16
 	kind     uint16 // the requested record type
@@ -180,7 +181,7 @@ func (q *query) parse(msg []byte) error {
 	end := headerSize
 	for end < len(msg) && msg[end] != 0 {
 		if msg[end] > maxLabel {
-			return errMessage // a compression pointer, which the first name cannot have
+			return errMessage // a compression pointer is invalid in a message's first name
 		}
 		end += 1 + int(msg[end])
 	}

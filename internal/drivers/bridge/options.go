@@ -166,7 +166,7 @@ func ofFamily(d *label.Decoder, name string, is func(netip.Addr) bool) netip.Add
 func gatewayMode(d *label.Decoder, name string, n *cnm.Network) firewall.Mode {
 	switch mode := firewall.Mode(d.String(name)); mode {
 	case "":
-		if n.InLAN() { // traffic routed to a LAN's subnet may be for other machines
+		if n.InLAN() { // do not filter by default: traffic routed to a LAN's subnet may be meant for other machines on that LAN
 			return firewall.Unprotected
 		}
 		return firewall.NAT

@@ -162,7 +162,7 @@ func ParseBits(text string) (uint64, error) {
 			digits = text
 		}
 	}
-	const longest = 15 // digits: more than any rate, with room for the factor
+	const longest = 15 // maximum digits, counting the suffix's zeros; enough for any rate
 	if digits == "" || len(digits) > longest-len(fmt.Sprint(factor))+1 {
 		return 0, fmt.Errorf("%q: want a number with the suffix k, M or G", text)
 	}

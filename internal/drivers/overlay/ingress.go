@@ -66,7 +66,7 @@ func (d *Driver) ingressPart(c host, h cnm.IngressTunnel) netstate.Part {
 			part.Intents = append(part.Intents, netstate.Intent{Kind: netstate.Admit, Source: source, TunnelID: h.TunnelID()})
 		}
 	}
-	if h.Idle { // a Bound rule that allows no senders blocks all IP packets, but passes ARP probes
+	if h.Idle { // no service uses the tunnel: drop all IP packets, but let ARP probes pass (a Bound rule without addresses)
 		part.Intents = append(part.Intents, netstate.Intent{Kind: netstate.Bound, Link: link})
 		return part
 	}
@@ -122,6 +122,6 @@ func nextHop(host netip.Addr) netip.Addr {
 		return host
 	}
 	bytes := host.As16()
-	bytes[13] = 1 // the host's number is in the last two bytes
+	bytes[13] = 1 // keep the last two bytes, which hold the host's number
 	return netip.AddrFrom16(bytes)
 }

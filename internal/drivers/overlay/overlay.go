@@ -182,7 +182,7 @@ func (d *Driver) Network(self *cnm.Self, n *cnm.Network) ([]netstate.Part, error
 	local, port := c.Address, uint16(UDPPort)
 	if n.Dynamic {
 		if local, port = c.SwarmAddress, ClusterPort(); !local.IsValid() {
-			local = netip.IPv4Unspecified() // until the host rejoins the swarm
+			local = netip.IPv4Unspecified() // a placeholder until the host rejoins the swarm and has an address
 		}
 	}
 	if o.channeled {
@@ -294,7 +294,7 @@ func (*Driver) Attach(self *cnm.Self, n *cnm.Network, ep *cnm.Endpoint, sandbox 
 	for _, address := range linkoption.Addresses(ep) {
 		port.Addresses = append(port.Addresses, address.Prefix.Addr())
 	}
-	if o.direct && ep.Task != nil && ep.Task.VirtualIP.Is4() { // the task answers from the service's address
+	if o.direct && ep.Task != nil && ep.Task.VirtualIP.Is4() { // with direct server return, the task replies from the service's VIP
 		port.Addresses = append(port.Addresses, ep.Task.VirtualIP)
 	}
 	ipv6 := linkoption.UsesIPv6(ep)

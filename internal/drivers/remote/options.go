@@ -14,7 +14,7 @@ const (
 	optPrefix    = protocol.LabelInterfacePrefix
 	optMessages  = "com.docker.network.advertise_addr_nmsgs"
 	optInterval  = "com.docker.network.advertise_addr_ms"
-	fieldPrefix  = "ContainerIfacePrefix" // the legacy Go API's spelling
+	fieldPrefix  = "ContainerIfacePrefix" // the name of optPrefix in the legacy Go API
 	longestStart = 12                     // longest prefix that leaves room for a three-digit number
 )
 

@@ -102,7 +102,7 @@ func (m *IPAM) automaticPool(s *space, r cnm.PoolRequest) (netip.Prefix, error) 
 
 // cut returns the first subnet of base, with prefix length size, that overlaps none of the prefixes in obstacles.
 func cut(base netip.Prefix, size int, obstacles []prefixes) (netip.Prefix, bool) {
-	ahead := make([]prefixes, len(obstacles)) // the obstacles that do not end before the current candidate
+	ahead := make([]prefixes, len(obstacles)) // each list of obstacles, without the prefixes that end before the current candidate
 	for i, list := range obstacles {
 		ahead[i] = list.from(base)
 	}

@@ -14,7 +14,7 @@ type pool struct {
 	space   *space
 	prefix  netip.Prefix
 	subPool netip.Prefix // zero if there is none
-	holder  string       // may be empty
+	holder  string       // name of the network that uses the pool; may be empty
 
 	base number // the address at offset 0
 	// first and last are the offsets of the lowest and highest address that may be allocated automatically.

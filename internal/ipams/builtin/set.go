@@ -18,7 +18,7 @@ type block struct {
 // use depends on the set's contents and not on its range. Each operation takes a few steps, regardless of the set's
 // size. The zero set is empty.
 type set struct {
-	blocks map[number]*block // by number / blockSize
+	blocks map[number]*block // the block that holds n has the key n / blockSize
 	// full holds the keys of the full blocks, so that a search can skip any run of them at once. It is nil until a
 	// block fills up.
 	full *set

@@ -77,7 +77,7 @@ func classless(lease *cnm.Lease, routes []*dhcpv4.Route) {
 				lease.Gateway = route.NextHop
 			}
 		case route.Destination.Addr().IsLoopback():
-		case route.NextHop.IsUnspecified(): // on the link
+		case route.NextHop.IsUnspecified(): // an on-link route
 			lease.Routes = append(lease.Routes, cnm.StaticRoute{Destination: route.Destination})
 		case usable:
 			lease.Routes = append(lease.Routes, route)

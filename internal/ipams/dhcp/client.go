@@ -242,7 +242,7 @@ func (c *client) discover(ctx context.Context, want netip.Addr, only bool) (offe
 		if !only || !want.IsValid() || offered == want {
 			return true, nil
 		}
-		if offered != other { // another server may still offer it, so keep waiting
+		if offered != other { // keep waiting, because another server may still offer the wanted address
 			other = offered
 			return false, nil
 		}

@@ -264,7 +264,7 @@ func (m *IPAM) request(ctx context.Context, p *pool, r cnm.AddressRequest) (cnm.
 				_ = p.untake(ctx, address) // cannot fail, since the address is in the pool
 			}
 			return cnm.Address{}, claimErr
-		case allocated && known: // the replica returned an error instead of the prefix
+		case allocated && known: // the in-memory pool had the address as taken, and so returned no prefix length
 			return m.prefixed(ctx, p, address)
 		case allocated:
 			if collisions == 0 {
@@ -274,7 +274,7 @@ func (m *IPAM) request(ctx context.Context, p *pool, r cnm.AddressRequest) (cnm.
 		case known:
 			return cnm.Address{}, err
 		case r.Address.IsValid():
-			continue // the replica now has it as taken, and will return the error that names the holder
+			continue // the in-memory pool now has the address as taken, so the retry fails with an error that names the holder
 		}
 		p.collided(true)
 		if collisions++; collisions%refreshEach == 0 {

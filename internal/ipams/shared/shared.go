@@ -40,7 +40,7 @@ const (
 	// Keys is the prefix of all this package's keys.
 	Keys        = "ipam/"
 	poolKeys    = Keys + "pools/"     // followed by the pool's ID
-	addressKeys = Keys + "addresses/" // followed by the pool's instance, a slash and the address
+	addressKeys = Keys + "addresses/" // followed by poolRecord.Instance, a slash and the address
 )
 
 // longestNode is the maximum length of a node name, in bytes.
@@ -312,7 +312,7 @@ func deleteIf(tx cnm.Tx, key string, match func(string, addressRecord) bool) err
 		if err != nil {
 			return err
 		}
-		if record, _ := decodeAddress(key, value); !match(key, record) { // Node is decoded even from a newer schema
+		if record, _ := decodeAddress(key, value); !match(key, record) { // ignore the error: Node is decoded even from a newer schema
 			return nil
 		}
 	}
@@ -345,7 +345,7 @@ func (m *IPAM) Sweep(ctx context.Context) error {
 			instances[r.Instance], err = m.pool(ctx, r.ID)
 		}
 	}
-	left := make(map[string]bool) // true for addresses of released pools
+	left := make(map[string]bool) // store keys to delete; the value is true if the address's pool was released
 	for _, e := range addresses {
 		instance, text, _ := strings.Cut(strings.TrimPrefix(e.Key, addressKeys), "/")
 		p, exists := instances[instance]

@@ -49,7 +49,7 @@ func Serve(ctx context.Context, listener *net.UnixListener, set func(context.Con
 		case err != nil:
 			<-room
 			log.Error("accept sandbox keys", "error", err)
-			select { // such as too many open files, which is temporary
+			select { // pause and retry, because errors such as "too many open files" are temporary
 			case <-ctx.Done():
 			case <-time.After(time.Second):
 			}

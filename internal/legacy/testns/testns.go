@@ -26,7 +26,7 @@ var active struct {
 }
 
 func thread() string {
-	name, _ := os.Readlink("/proc/thread-self") // without a name, Current returns the newest namespace
+	name, _ := os.Readlink("/proc/thread-self") // on error the name is empty, and Current falls back to the newest namespace
 	return name
 }
 

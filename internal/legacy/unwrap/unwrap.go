@@ -8,8 +8,9 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Engine returns the *engine.Engine inside a libnetwork.NetworkController. A caller's own wrapper around a controller
-// hides that value. In that case it is taken from the inspector argument, a libnetwork.Inspector.
+// Engine returns the *engine.Engine inside a libnetwork.NetworkController. If the caller has wrapped the controller in
+// its own type, the engine cannot be reached that way. Engine then takes it from the inspector argument, a
+// libnetwork.Inspector.
 func Engine(controller, inspector any) (*engine.Engine, error) {
 	for _, candidate := range []any{controller, inspector} {
 		if c, ok := candidate.(interface{ Inside() engine.Inside }); ok {

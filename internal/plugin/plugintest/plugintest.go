@@ -157,7 +157,7 @@ func (p *Plugin) Break(method string) {
 func (p *Plugin) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, err := io.ReadAll(r.Body)
 	if err != nil {
-		return // the caller has gone
+		return // the client has disconnected
 	}
 	call := Call{
 		Method: strings.TrimPrefix(r.URL.Path, "/"), Body: string(bytes.TrimSpace(body)), Host: r.Host, Accept: r.Header.Get("Accept"),

@@ -12,8 +12,8 @@ const (
 
 // Keys and values of IPAM options.
 const (
-	// RequestAddressType is the key in RequestAddressRequest.Options for an address's purpose: GatewayAddress, or
-	// absent.
+	// RequestAddressType is the key in RequestAddressRequest.Options that says what an address is for. Its value is
+	// GatewayAddress for a gateway. The key is absent for other addresses.
 	RequestAddressType = "RequestAddressType"
 	// GatewayAddress has two uses. As the value of the RequestAddressType option, it marks a request for a gateway
 	// address. In RequestPoolReply.Data, it is the key whose value is the pool's gateway in CIDR form.

@@ -105,7 +105,7 @@ type Proxy struct {
 	listener Listener
 	route    atomic.Pointer[func(netip.Addr) Dialer]
 	options  Options
-	port     *connlimit.Level // this port's level in the budget
+	port     *connlimit.Level // this port's share of the connection budget
 	buffers  sync.Pool        // of *[]byte
 
 	ctx    context.Context // cancelled by Close

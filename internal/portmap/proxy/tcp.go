@@ -129,7 +129,7 @@ func (p *Proxy) relay(to, from *net.TCPConn, count *atomic.Int64, halfClosed *at
 				return err
 			}
 			halfClosed.Store(true)
-			return limit(to) // the opposite direction is reading from this connection
+			return limit(to) // apply the idle timeout to the opposite direction, which reads from this connection
 		}
 	}
 }

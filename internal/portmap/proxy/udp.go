@@ -86,7 +86,7 @@ func (r *relay) forward(data []byte, from client) {
 		_, err = f.server.Write(data)
 	}
 	if err != nil && !refused(err) {
-		r.end(f) // the next datagram starts a new flow, perhaps by another route
+		r.end(f) // the next datagram starts a new flow, for which Options.Route chooses a Dialer again
 	}
 }
 
@@ -131,7 +131,7 @@ func (r *relay) flow(from client) *flow {
 	f.active.Store(time.Now().UnixNano())
 	f.place, _ = r.proxy.reserveSlot(from.from.Addr(), connlimit.SilentFirst, func() { r.end(f) })
 	r.mu.Lock()
-	if !f.ended { // unless another client has already evicted it
+	if !f.ended { // another client may already have evicted the new flow
 		r.flows[from] = f
 	}
 	r.mu.Unlock()

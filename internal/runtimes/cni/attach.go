@@ -74,7 +74,7 @@ func (b *backend) tryAdd(ctx context.Context, refused error) (made httpapi.Endpo
 	defer u.OnError(ctx, &err)
 	if fresh {
 		u.Push("delete the network", func(ctx context.Context) error {
-			if err := b.deleteNetwork(ctx, id); !errors.Is(err, cnm.Forbidden) { // unless another container has joined it
+			if err := b.deleteNetwork(ctx, id); !errors.Is(err, cnm.Forbidden) { // Forbidden means that another container has joined the network
 				return ignoreGone(err)
 			}
 			return nil
@@ -97,7 +97,7 @@ func (b *backend) tryAdd(ctx context.Context, refused error) (made httpapi.Endpo
 func (b *backend) attach(ctx context.Context, network string, labels map[string]string, sb *httpapi.Sandbox) (made httpapi.Endpoint, err error) {
 	a := &b.conf.attachment
 	want := httpapi.NetworkConnect{EndpointCreate: a.endpointCreate(), NetworkLabels: labels}
-	want.DisableResolution = b.own != nil // no DNS server would remain after this process exits
+	want.DisableResolution = b.own != nil // without a daemon, the DNS server would stop when this process exits
 	switch {
 	case sb == nil:
 		want.Sandbox = b.sandboxCreate()

@@ -50,7 +50,7 @@ type backend struct {
 	conf    *configuration
 	process Process
 	lock    *filelock.Lock // held while the in-process engine is open
-	// repaired is set once the in-process engine has repaired the host during this call.
+	// repaired is set once this plugin call has made the kernel state match the in-process engine's records.
 	repaired bool
 }
 
@@ -193,7 +193,7 @@ func (b *backend) lockDaemon(ctx context.Context) (release func(), _ error) {
 	if err != nil {
 		return nil, err
 	}
-	return func() { _ = lock.Release() }, nil // nothing was written
+	return func() { _ = lock.Release() }, nil // the lock file holds no data, so an error loses nothing
 }
 
 // withoutDaemon calls a function with a backend for the in-process engine, although the configuration names a daemon.

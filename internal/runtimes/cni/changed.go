@@ -62,7 +62,7 @@ func deleteConflicting(ctx context.Context, k keeper, inTheWay func(httpapi.Netw
 		}
 		stays = &there[i]
 		if try > 0 {
-			break // the remaining containers are alive
+			break // dead containers were removed on the first pass, so the network is really in use
 		}
 		if err := k.forgetDead(ctx); err != nil {
 			return removed, nil, err

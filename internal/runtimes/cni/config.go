@@ -104,7 +104,7 @@ func decodeVersion(text []byte) (string, error) {
 	}
 	given := conf.CNIVersion
 	if given == "" {
-		given = "0.1.0" // the specification's version before the key existed
+		given = "0.1.0" // the CNI version from before the cniVersion key existed
 	}
 	if !slices.Contains(supported(), given) {
 		wrong := fail(types.ErrIncompatibleCNIVersion, "key \"cniVersion\" with value %q: this plugin supports %s", conf.CNIVersion, strings.Join(supported(), ", "))
@@ -132,7 +132,7 @@ func decodeConfig(text []byte, r *request) (*configuration, error) {
 		return c, err
 	}
 	if r.command == commandDelete {
-		return c, nil // DEL takes everything else from the records
+		return c, nil // DEL needs no other keys, because it uses the stored attachment
 	}
 	// Version 1.1.0 of the specification called this key "cni.dev/attachments" until an erratum renamed it, so accept
 	// both.
@@ -203,7 +203,7 @@ func (c *configuration) decodeRest(o *object, r *request) error {
 	}
 	for key := range o.members {
 		if strings.HasPrefix(key, "cni.dev/") {
-			delete(o.members, key) // reserved for what runtimes add
+			delete(o.members, key) // ignore these keys: the prefix is reserved for keys that runtimes add
 		}
 	}
 	c.decodeNetwork(o)

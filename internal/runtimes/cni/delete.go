@@ -69,7 +69,7 @@ func (b *backend) collect(ctx context.Context, valid map[key]bool) error {
 	}
 	var attachments []key
 	for _, ep := range found {
-		ours := ep.Labels[labelPodman] == "" // podman passes no list, and removes its containers itself
+		ours := ep.Labels[labelPodman] == "" // skip podman's containers: it passes no list of valid attachments, and cleans up itself
 		if ours && (ep.Network == b.conf.network.Name || ep.NetworkID == b.conf.network.Name) {
 			attachments = append(attachments, keyOf(ep.Labels))
 		}
@@ -79,7 +79,7 @@ func (b *backend) collect(ctx context.Context, valid map[key]bool) error {
 		errs = append(errs, b.forgetDead(ctx))
 	}
 	errs = append(errs, b.withoutDaemon(ctx, func(own *backend) error { return own.collect(ctx, valid) }))
-	release, err := b.lockDaemon(ctx) // a concurrent ADD may have created a network that is still empty
+	release, err := b.lockDaemon(ctx) // keeps sweep from deleting a still empty network that a concurrent ADD has just created
 	if err == nil {
 		err = sweep(ctx, b)
 		release()
@@ -113,7 +113,7 @@ func (b *backend) forgetDead(ctx context.Context) error {
 		switch ours := slices.ContainsFunc(sb.Endpoints, func(e httpapi.Endpoint) bool { return e.Labels[labelContainer] != "" }); {
 		case ours:
 			_, err = b.dropDead(ctx, &sb)
-		case b.own != nil: // left by a DEL that was killed
+		case b.own != nil: // a sandbox without CNI endpoints was left behind by a DEL that was killed
 			err = ignoreGone(b.deleteSandbox(ctx, sb.ID))
 		}
 		if err != nil {

@@ -245,7 +245,7 @@ func (in *netavarkContainer) status(made httpapi.Endpoint) netavarkStatus {
 // resolv.conf as soon as any network that reported it is disconnected.
 func (a *attachment) forPodman(want *httpapi.NetworkConnect, sb *httpapi.Sandbox) {
 	want.Labels[labelPodman], want.DNS, want.DisableResolution = a.podman, a.servers, a.nameless
-	want.Labels[cnm.LabelRuntimeLabels] = cnm.LabelsPending // the daemon asks podman
+	want.Labels[cnm.LabelRuntimeLabels] = cnm.LabelsPending // the daemon fetches the container's labels from podman later
 	if _, err := os.Stat(cnm.PodmanSocket); errors.Is(err, os.ErrNotExist) {
 		want.Labels[cnm.LabelRuntimeLabels] = cnm.LabelsUnavailable
 	}

@@ -119,7 +119,7 @@ func (s netavarkSubnet) pool() (subnet, error) {
 		return out, invalid("range of addresses: %s", err)
 	}
 	covered, ok := subnets.Covering(first, last, pool)
-	if !ok { // podman writes 10.0.0.128/25 as the addresses from 10.0.0.129 to 10.0.0.255
+	if !ok { // podman omits a range's first address: it writes 10.0.0.128/25 as 10.0.0.129 to 10.0.0.255
 		covered, ok = subnets.Covering(first.Prev(), last, pool)
 	}
 	if !ok {
@@ -152,7 +152,7 @@ func (call NetavarkCall) create(ctx context.Context, text []byte) (any, error) {
 		in.Options = make(map[string]string)
 	}
 	if host := call.Environment("DNET_HOST"); host != "" && in.Options[netavarkSocket] == "" {
-		in.Options[netavarkSocket] = host // podman's cleanup process does not have the variable
+		in.Options[netavarkSocket] = host // store the address, because podman's cleanup process runs without DNET_HOST
 	}
 	c, err := in.configuration()
 	if err != nil {
@@ -167,7 +167,7 @@ func (call NetavarkCall) create(ctx context.Context, text []byte) (any, error) {
 		return nil, err
 	}
 	if made.Labels[labelPodman] != in.Name || made.Type != c.network.Driver {
-		in.Options[netavarkExisting] = made.Name // podman's record lacks the information to re-create it
+		in.Options[netavarkExisting] = made.Name // refer to the network by name, because podman's record is not enough to re-create it
 	}
 	record["options"], record["subnets"] = in.Options, subnetsForPodman(made.Subnets)
 	record["internal"], record["ipv6_enabled"] = made.Internal, made.EnableIPv6
@@ -225,7 +225,7 @@ func subnetsForPodman(all []httpapi.Subnet) []netavarkSubnet {
 	out := []netavarkSubnet{}
 	for _, s := range all {
 		if s.Pool.Bits() == 0 {
-			continue // from an IPAM driver that manages no addresses
+			continue // a /0 pool comes from an IPAM driver that manages no addresses
 		}
 		one := netavarkSubnet{Subnet: s.Pool.String()}
 		if s.Gateway.IsValid() {

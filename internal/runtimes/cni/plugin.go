@@ -136,7 +136,7 @@ func (p Process) perform(ctx context.Context, r *request, c *configuration) (res
 	b, err := p.openBackend(ctx, r.command, c)
 	switch {
 	case err != nil && r.command == commandStatus:
-		return nil, unavailable(err) // by default, report that containers cannot be added
+		return nil, unavailable(err) // for STATUS, the default error code says that the plugin cannot add containers
 	case err != nil:
 		return nil, err
 	case b == nil && r.command == commandStatus:

@@ -27,7 +27,7 @@ func (c *configuration) result(made httpapi.Endpoint) *types100.Result {
 	for _, name := range slices.Concat(made.NetworkLinks, made.HostLinks) {
 		link := &types100.Interface{Name: name}
 		if len(made.HostLinks) > 0 {
-			link.Mtu = made.MTU // applies to a veth and its bridge, but not to a parent link
+			link.Mtu = made.MTU // the MTU applies to a veth and its bridge, but not to a macvlan or ipvlan parent
 		}
 		out.Interfaces = append(out.Interfaces, link)
 	}

@@ -145,7 +145,7 @@ func prepare(state specs.State, flags map[string]string, noAnnotations bool) (*a
 	}
 	annotations := state.Annotations
 	if len(annotations) == 0 {
-		annotations = b.Annotations // some runtimes leave them out of the state
+		annotations = b.Annotations // some runtimes omit the annotations from the OCI state, so use the bundle's
 	}
 	if noAnnotations {
 		annotations = nil

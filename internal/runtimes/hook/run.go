@@ -132,8 +132,8 @@ type common struct {
 	timeout time.Duration
 }
 
-// parse parses the command-line flags, and checks that exactly "most" positional arguments follow them. For -h, it
-// prints help to standard output and returns flag.ErrHelp.
+// parse parses the command-line flags, and checks the number of positional arguments that follow them. That number must
+// equal the "most" parameter. For -h, parse prints help to standard output and returns flag.ErrHelp.
 func parse(o Options, flags *flag.FlagSet, arguments []string, most int) error {
 	flags.SetOutput(io.Discard)
 	err := flags.Parse(arguments)

@@ -174,7 +174,7 @@ func (n *Node) SetKeys(keys []cluster.Key) error {
 	}
 	if err := running.Rotate(ring); err != nil && !errors.Is(err, cnm.Forbidden) {
 		return err
-	} else if err != nil { // turning encryption on or off needs a new agent
+	} else if err != nil { // encryption is being turned on or off, which needs a restart of the agent
 		n.stop()
 	}
 	return nil
@@ -217,7 +217,7 @@ func (n *Node) match(ctx context.Context) error {
 	}
 	if running == nil {
 		if provider.GetAdvertiseAddress() == "" || !keyed {
-			return nil // wait for the cluster manager to supply them
+			return nil // wait until the cluster manager has supplied the advertise address and the keys
 		}
 		var err error
 		if running, err = n.start(ctx, provider); err != nil {
@@ -271,7 +271,7 @@ func withoutPort(address string) string {
 
 func (n *Node) stop() {
 	n.mu.Lock()
-	running, stopped := n.agent, n.stopped // the next agent may start before this one has ended
+	running, stopped := n.agent, n.stopped // copy the channel, because a new agent may replace n.stopped while this one is still closing
 	if running != nil {
 		n.agent, n.started = nil, make(chan struct{})
 	}

@@ -30,11 +30,11 @@ func (n *Node) Places(networkID string) map[string]*cluster.Place {
 		}
 	}
 	for id, p := range a.Leads(networkID) {
-		if out[id] == nil { // a peer without names, such as a Docker Engine's load balancer
+		if out[id] == nil { // a peer record without an endpoint record, such as a Docker Engine's load balancer
 			out[id] = &cluster.Place{NetworkID: networkID, Addresses: []netip.Addr{p.IP.Addr().Unmap()}}
 		}
 		out[id].MAC, out[id].Host = p.MAC, p.Host
-		out[id].Node = p.Host.String() // node names change with each start
+		out[id].Node = p.Host.String() // identify the node by its address, because gossip node names change with each start
 	}
 	for _, tasks := range []map[string]Endpoint{others, own} {
 		for _, id := range slices.Sorted(maps.Keys(tasks)) { // sorted, so that the result is deterministic
@@ -119,7 +119,7 @@ func (n *Node) publish(ctx context.Context, running *Agent) error {
 		n.own[id] = endpoints
 		n.mu.Unlock()
 		if !same {
-			n.local.EndpointsChanged(id) // this host may have added a service's first task, or removed its last
+			n.local.EndpointsChanged(id) // the services may have changed: this host may have added a service's first task or removed its last
 		}
 	}
 	for id := range n.attached {

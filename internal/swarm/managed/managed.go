@@ -72,7 +72,7 @@ func (c *Cluster) Join(ctx context.Context, m Config) (err error) {
 	}
 	overlay.SetClusterPort(m.Port)
 	if was != nil && was.Address != m.Address {
-		c.Agent.SetProvider(nil) // the gossip sockets are bound to the old address
+		c.Agent.SetProvider(nil) // stop gossip, because its sockets are bound to the old address
 		c.Agent.WaitStopped()
 	}
 	if was == nil || was.Address != m.Address || !slices.Equal(was.Managers, m.Managers) {
@@ -187,7 +187,7 @@ func (c *Cluster) Network(ctx context.Context, name string) (*cnm.Network, error
 // network, but conflicts with it. A conflict means that the copy has the requested name, the found network's name, or
 // one of the found network's VNIs.
 func (c *Cluster) deleteStale(ctx context.Context, ipam, name string, found *protocol.FindNetworkReply) error {
-	taken, _ := overlay.TunnelIDs(found.Options) // the driver reports an invalid list
+	taken, _ := overlay.TunnelIDs(found.Options) // the overlay driver reports an invalid VNI list later
 	for _, n := range c.View.Networks() {
 		if !n.Dynamic || n.IPAM.Driver != ipam || n.ID == found.ID {
 			continue

@@ -249,7 +249,7 @@ func (s *state) answerEntries(n *network, theirs *message.NetworkDigest, now tim
 				events = append(events, e.event(n.id, message.Create, now).Encode())
 			}
 		}
-		if len(o.Entries) < maxSummaries/2 { // otherwise their list may have been truncated
+		if len(o.Entries) < maxSummaries/2 { // send the entries that the peer did not list, unless its list may have been truncated
 			for _, e := range mine {
 				if !e.deleted {
 					events = append(events, e.event(n.id, message.Create, now).Encode())

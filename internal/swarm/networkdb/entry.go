@@ -63,7 +63,7 @@ func (e *entry) is(event message.TableEvent) bool {
 func (e *entry) size() int { return sizeOf(e.entryID, e.value) }
 
 func sizeOf(id entryID, value []byte) int {
-	const fixed = 256 // the struct and its map entries
+	const fixed = 256 // estimated bytes for the entry struct and the map elements that refer to it
 	return fixed + len(id.table) + len(id.key) + len(value)
 }
 

@@ -63,7 +63,7 @@ func (s *state) round() (out []sending, more bool) {
 		}
 		peers := s.peers(n)
 		if len(peers) == 0 {
-			n.queue.clear() // a node that joins later gets them by digest or bulk sync
+			n.queue.clear() // a node that joins later gets these entries through a digest exchange or a bulk sync
 			continue
 		}
 		s.nextFirst(peers)

@@ -48,7 +48,7 @@ type NetworkDB struct {
 	bootstrap []string // addresses given to Join
 	awaited   map[string][]chan struct{}
 	answers   rateLimiter
-	exchanged time.Time // when member lists were last exchanged because they differed
+	exchanged time.Time // when a checksum mismatch last caused an exchange of the full member lists
 }
 
 // sender sends a message to a node, as a packet or over a stream.

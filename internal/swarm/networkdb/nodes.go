@@ -40,7 +40,7 @@ func (s *state) nodeAlive(member *memberlist.Node, now time.Time) {
 	gone := false
 	if own := s.nodes[s.self]; n != own {
 		s.retireSameAddress(member, now)
-		gone = own != nil && sameAddress(member, &own.member) // this node's own earlier run, which other nodes still think is alive
+		gone = own != nil && sameAddress(member, &own.member) // this node under its name from before a restart, which others still think is alive
 	}
 	n.member = *member
 	n.member.Addr = bytes.Clone(member.Addr)
@@ -98,7 +98,7 @@ func (s *state) setCondition(n *node, alive, gone bool, now time.Time) {
 			continue
 		}
 		if a := net.members[n.name]; a != nil && !a.leaving {
-			a.expires = time.Time{} // the node is known now
+			a.expires = time.Time{} // memberlist has now reported the node, so its network membership no longer expires
 		}
 		s.refreshOwner(net, n.name)
 	}
@@ -200,7 +200,7 @@ func (s *state) setMember(n *network, name string, a *attachment) {
 	if n.members[name] == nil {
 		s.attached++
 		if s.nodes[name] == nil {
-			s.unknown++ // reap recounts this
+			s.unknown++ // never decremented; reap periodically recomputes the count
 		}
 	}
 	n.members[name] = a

@@ -28,7 +28,7 @@ type queueID struct {
 // queue holds a network's outgoing events. The events known to the fewest nodes come first. Among the events that no
 // other node has yet, this node's own come first.
 type queue struct {
-	items  map[queueID]*list.Element // of *queued, in the list of its level
+	items  map[queueID]*list.Element // each element holds a *queued, and is in the list for that event's level
 	levels []*list.List
 }
 
@@ -98,7 +98,7 @@ type listener int
 const (
 	someNode listener = iota // a random peer
 	nextNode                 // this node's successor on the ring
-	soleNode                 // the only peer, which counts as both
+	soleNode                 // the only peer, which is both a random peer and the successor
 )
 
 // take returns the events to send to one node, and increments the transmission count of each. The budget is the maximum

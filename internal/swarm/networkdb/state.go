@@ -35,8 +35,8 @@ type condition int
 
 const (
 	active condition = iota
-	failed           // unreachable for memberlist; it may recover with its state
-	left             // it announced that it left, or another node has its address
+	failed           // memberlist cannot reach the node, but it may come back with its entries intact
+	left             // the node announced that it left, or another node now has its address
 )
 
 func (s condition) String() string { return [...]string{"active", "failed", "left"}[s] }
@@ -78,7 +78,7 @@ type network struct {
 	members map[string]*attachment
 	// joined is true if this node has joined the network. The fields below are empty while it is false.
 	joined   bool
-	holdings map[string]*holding // by owner
+	holdings map[string]*holding // the table entries, grouped by the name of the node that owns them
 	slots    map[entryID]*slot
 	queue    *queue
 	// silent is the name of a node whose entries this node may have missed, and must fetch in a bulk sync. It is empty

@@ -12,8 +12,8 @@ type source int
 
 const (
 	byGossip source = iota // sent to a few nodes, which forward it
-	bySync                 // part of a bulk sync; not forwarded, since others sync too
-	byRepair               // found by a digest exchange; others may lack it too
+	bySync                 // received in a bulk sync; not forwarded, because other nodes run their own bulk syncs
+	byRepair               // received after a digest exchange showed that this node lacked it; other nodes may lack it too
 )
 
 // tableEvent handles an event that another node sent.

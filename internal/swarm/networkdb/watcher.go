@@ -23,7 +23,7 @@ type watcher struct {
 	wake                chan struct{} // buffer of one
 
 	mu      sync.Mutex
-	pending map[subject]*list.Element // of *change
+	pending map[subject]*list.Element // each element holds a *change
 	order   *list.List
 }
 

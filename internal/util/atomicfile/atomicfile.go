@@ -78,7 +78,7 @@ func Edit(path string, limit int, mode fs.FileMode, edit func(content []byte) ([
 	folder, file, err := open(path, os.O_RDWR)
 	refusal := err
 	if errors.Is(err, syscall.EROFS) || errors.Is(err, fs.ErrPermission) {
-		folder, file, err = open(path, os.O_RDONLY) // the contents may already be right
+		folder, file, err = open(path, os.O_RDONLY) // the edit can still succeed on a read-only file, if it changes nothing
 	}
 	if err != nil {
 		return wrap(op, err)

@@ -51,7 +51,7 @@ func Resolve(path string) (string, error) {
 // ResolveLinked returns the absolute path with all symbolic links resolved. Unlike [Resolve], it also resolves the last
 // element.
 func ResolveLinked(path string) (string, error) {
-	below, err := Resolve(filepath.Join(path, "file")) // Resolve resolves everything before the last element
+	below, err := Resolve(filepath.Join(path, "file")) // append a dummy name, because Resolve does not resolve the last element
 	if err != nil {
 		return "", err
 	}

@@ -140,7 +140,7 @@ func networks(of netip.Addr) []int {
 func (l *Level) client(from netip.Addr) *Level {
 	from = from.Unmap().WithZone("")
 	for _, length := range networks(from) {
-		name, _ := from.Prefix(length) // the lengths are valid for the family
+		name, _ := from.Prefix(length) // cannot fail: networks returns only prefix lengths that suit the address family
 		next := l.named[name]
 		if next == nil {
 			next = l.Below(0)

@@ -11,7 +11,7 @@ import (
 const (
 	DataDir    = `C:\ProgramData\libnetwork`
 	ExecRoot   = `C:\ProgramData\libnetwork\run`
-	ResolvConf = "" // any user could create \etc\resolv.conf
+	ResolvConf = "" // Windows has none; \etc\resolv.conf would be unsafe, because any user could create it
 )
 
 // PluginSockets returns no directory: Docker has none on Windows.

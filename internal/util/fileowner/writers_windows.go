@@ -75,7 +75,7 @@ func otherGrantee(acl *windows.ACL, rights windows.ACCESS_MASK, trusted []string
 		if ace.Header.AceType == windows.ACCESS_DENIED_ACE_TYPE || ace.Header.AceFlags&windows.INHERIT_ONLY_ACE != 0 || ace.Mask&rights == 0 {
 			continue
 		}
-		if ace.Header.AceType != windows.ACCESS_ALLOWED_ACE_TYPE { // conditions are not evaluated
+		if ace.Header.AceType != windows.ACCESS_ALLOWED_ACE_TYPE { // other ACE types, such as conditional ones, are assumed to allow everyone
 			return everyone, nil
 		}
 		if sid := (*windows.SID)(unsafe.Pointer(&ace.SidStart)).String(); !slices.Contains(trusted, sid) {

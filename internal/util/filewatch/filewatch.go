@@ -131,6 +131,6 @@ func pause(ctx context.Context, d time.Duration) {
 
 func (w *watcher) close() {
 	if w.events != nil {
-		_ = w.events.Close() // it only waits for its goroutine
+		_ = w.events.Close() // the error is ignored: Close only waits for fsnotify's goroutine to exit
 	}
 }

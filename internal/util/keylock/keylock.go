@@ -18,7 +18,7 @@ type Locks struct {
 
 type lock struct {
 	place chan struct{}
-	users int // holding or waiting
+	users int // number of goroutines that hold the lock or wait for it
 }
 
 // Acquire locks the key, and returns the function that unlocks it. It fails with Timeout if ctx is done first.

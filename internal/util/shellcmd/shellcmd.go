@@ -76,7 +76,7 @@ func Word(text string) string {
 	switch {
 	case !utf8.ValidString(text) || strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsPrint(r) }):
 		return escaped(text)
-	case text == "" || text[0] == '=' || strings.ContainsFunc(text, special): // zsh expands =NAME
+	case text == "" || text[0] == '=' || strings.ContainsFunc(text, special): // a leading "=" needs quotes, because zsh expands =NAME
 		// Put backslashes outside the single quotes, because the fish shell treats a backslash inside them as an
 		// escape.
 		return "'" + strings.NewReplacer("'", `'\''`, `\`, `'\\'`).Replace(text) + "'"

@@ -210,7 +210,7 @@ func (b *Book) ReleasePool(ctx context.Context, poolID string) error {
 	defer release()
 	p, ok := b.pools[poolID]
 	if !ok {
-		return b.manager.ReleasePool(ctx, poolID) // returns the right error
+		return b.manager.ReleasePool(ctx, poolID) // the pool is unknown, so let the allocator return its usual error
 	}
 	b.forget(keyPool(poolID))
 	for address := range p.Addresses {
@@ -272,7 +272,7 @@ func (b *Book) ReleaseAddress(ctx context.Context, poolID string, address netip.
 	address = address.Unmap()
 	p := b.pools[poolID]
 	if p == nil {
-		return b.manager.ReleaseAddress(ctx, poolID, address) // returns the right error
+		return b.manager.ReleaseAddress(ctx, poolID, address) // the pool is unknown, so let the allocator return its usual error
 	}
 	if _, allocated := p.Addresses[address]; allocated {
 		key := keyAddress(poolID, address)

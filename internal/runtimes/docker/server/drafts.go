@@ -26,7 +26,7 @@ const (
 	driverBridge  = "bridge"
 	driverMacvlan = "macvlan"
 	driverIPvlan  = "ipvlan"
-	driverOverlay = "overlay" // only with optNetwork
+	driverOverlay = "overlay" // allowed only if the "network" option names a dnet network
 )
 
 // Driver options that the plugin inspects itself.
@@ -36,8 +36,8 @@ const (
 	modeL2        = "l2"
 )
 
-// parseNetworkOptions converts Docker's network options into a draft of the network to create. It ignores the options
-// that enable IPv4 and IPv6, because the network's subnets determine its address families.
+// parseNetworkOptions converts Docker's network options into the settings of the network to create. It ignores the
+// options that enable IPv4 and IPv6, because the network's subnets determine its address families.
 func parseNetworkOptions(given map[string]any) (engine.Network, error) {
 	n := engine.Network{Driver: driverBridge}
 	options, err := label.Texts(given)

@@ -8,10 +8,14 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// RemoveEnded removes the endpoints of a container whose network namespace the caller cannot find, and reports whether
-// it tried to. The namespace may just be hidden in another mount namespace, so RemoveEnded needs further evidence that
-// the container has ended. Either the confirmed parameter is true, because Docker reported the end, or the container's
-// veth pairs are gone, as after a reboot.
+// RemoveEnded removes the endpoints of a container whose network namespace the caller cannot find. It reports whether
+// it attempted the removal.
+//
+// A missing namespace does not prove that the container has ended, because it may be hidden in another mount namespace.
+// So the endpoints are removed only in two cases:
+//
+//   - The confirmed parameter is true, which means that Docker reported the container's end.
+//   - The container's veth pairs are gone, as after a reboot.
 func (s *Server) RemoveEnded(ctx context.Context, sb *cnm.Sandbox, confirmed bool) (bool, error) {
 	v := s.controller.View()
 	members := v.Members(sb.ID)

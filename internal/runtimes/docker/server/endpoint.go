@@ -187,7 +187,7 @@ func (s *Server) join(ctx context.Context, r *protocol.JoinRequest) (*protocol.J
 	var out *protocol.JoinReply
 	err := s.withEndpoint(ctx, "join", r.NetworkID, r.EndpointID, func(n *engine.Network, ep *engine.Endpoint) error {
 		if _, err := publishedPorts(r.Options); err != nil {
-			return err // fail before anything needs a rollback
+			return err // reject invalid ports now, before there is anything to roll back
 		}
 		// If the endpoint is still in a sandbox from an earlier Join, remove it from that sandbox first. This happens if
 		// Docker never got our reply to the earlier Join, or if Docker was killed together with the container.

@@ -42,7 +42,7 @@ func (s *Server) joined(ctx context.Context) (map[string]lease.Network, error) {
 // joinsNetwork reports whether Docker's network options name a dnet network to join. Otherwise they describe a new
 // local network.
 func joinsNetwork(given map[string]any) bool {
-	options, _ := label.Texts(given) // the caller reads them again, and reports the error
+	options, _ := label.Texts(given) // the caller parses the options again, and reports any error
 	_, named := options[optNetwork]
 	return named
 }
@@ -72,7 +72,7 @@ func (s *Server) joinNetwork(ctx context.Context, r *protocol.CreateNetworkReque
 		return cnm.E("", cnm.Exists, errors.New("a network with that id already exists and stands for another network; remove it first"))
 	}
 	ignored := want.ignored(n)
-	if ignored != "" { // the protocol has no warnings
+	if ignored != "" { // only log it, because the plugin protocol cannot return warnings to Docker
 		s.Log.Warn("an option of Docker's network has no effect", "network", n.Name, "option", ignored)
 	}
 	return s.Leases.SetNetwork(ctx, r.NetworkID, n.ID, ignored)
@@ -114,7 +114,7 @@ func (s *Server) served(ctx context.Context) ([]served, error) {
 	for id, own := range joined {
 		n := v.Network(own.ID)
 		if n == nil {
-			n = &engine.Network{ID: own.ID} // deleted here, but Docker still has it
+			n = &engine.Network{ID: own.ID} // a placeholder: the dnet network was deleted, but Docker still refers to it
 		}
 		endpoints := slices.DeleteFunc(slices.Clone(v.EndpointsOf(own.ID)), func(ep *engine.Endpoint) bool {
 			return ep.Labels[LabelPlugin] != s.Name || ep.Labels[LabelNetwork] != id
