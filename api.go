@@ -15,9 +15,9 @@ import (
 // Its errors implement the marker interfaces of package types, such as types.NotFoundError, and match error kinds such
 // as engine.NotFound with errors.Is.
 //
-// This and the related interfaces have exactly the methods of libnetwork in 2021, so that other implementations, such
-// as mocks, still compile. Newer methods are in separate interfaces that the same values implement, such as
-// ControllerContext and Inspector.
+// NetworkController and the related interfaces keep exactly the methods that they had in moby/libnetwork in 2021, so
+// that other implementations, such as mocks, still compile. Newer methods are in separate interfaces, such as
+// ControllerContext and Inspector. The controller and its objects implement those interfaces too.
 type NetworkController interface {
 	// ID returns the controller's ID, which is stable for a data directory.
 	ID() string

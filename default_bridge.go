@@ -13,7 +13,7 @@ import (
 // bridge is any bridge other than docker0. Its name comes from Docker's --bridge option, which refers to a bridge that
 // the operator has already created, so a missing bridge indicates a typo.
 func checkDefaultBridge(n *cnm.Network) error {
-	isDefault, _ := strconv.ParseBool(n.Options[netlabel.BridgeDefault]) // the driver refuses other values
+	isDefault, _ := strconv.ParseBool(n.Options[netlabel.BridgeDefault]) // ignore the error: the bridge driver rejects values that are not booleans
 	name := n.Options[netlabel.BridgeName]
 	if n.Driver != "bridge" || !isDefault || name == "" || name == "docker0" {
 		return nil

@@ -49,7 +49,7 @@ func (c *controller) StartDiagnostic(port int) {
 	server := &http.Server{Handler: c.diagnosticHandler(), ReadTimeout: diagnosticTime, WriteTimeout: diagnosticTime}
 	d.server = server
 	slog.Info("the diagnostic server listens", "address", listener.Addr())
-	go func() { // ends with StopDiagnostic
+	go func() { // runs until StopDiagnostic closes the server
 		if err := server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
 			slog.Error("diagnostic server", "error", err)
 		}

@@ -16,7 +16,7 @@ func published(err error) error {
 	switch {
 	case err == nil:
 		return nil
-	case marked(err), cnm.IsSubject(err): // Docker matches these types without unwrapping
+	case marked(err), cnm.IsSubject(err): // return these as they are: Docker checks their type without unwrapping
 		return err
 	}
 	switch cnm.KindOf(err) {

@@ -204,7 +204,7 @@ func (n *network) DeleteContext(ctx context.Context, options ...NetworkDeleteOpt
 			option(&params)
 		}
 	}
-	if n.Ingress() && !params.removeLB { // Docker tries to delete a task's networks whenever the task ends
+	if n.Ingress() && !params.removeLB { // keep the ingress network: Docker tries to delete a task's networks whenever the task ends
 		return published(&cnm.ActiveEndpointsError{Name: n.Name(), ID: n.ID(), Endpoints: []string{swarm.BalancerEndpoint}})
 	}
 	return published(n.c.DeleteNetwork(ctx, n.last.Load()))

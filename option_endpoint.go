@@ -18,7 +18,7 @@ import (
 // EndpointOption configures the creation, join or leave of an endpoint.
 type EndpointOption func(ep *endpointSpec)
 
-// endpointSpec collects the result of applying EndpointOptions: a draft record and any errors.
+// endpointSpec collects the result of applying EndpointOptions: the endpoint's settings and any errors.
 type endpointSpec struct {
 	record   cnm.Endpoint
 	priority int // set by JoinOptionPriority

@@ -14,7 +14,7 @@ import (
 // NetworkOption configures a network in NewNetwork.
 type NetworkOption func(n *networkSpec)
 
-// networkSpec collects the result of applying NetworkOptions: a draft record and any errors.
+// networkSpec collects the result of applying NetworkOptions: the network's settings and any errors.
 type networkSpec struct {
 	// swarm is true if the requested scope was "swarm".
 	swarm  bool

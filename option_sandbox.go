@@ -12,7 +12,7 @@ import (
 // SandboxOption configures a sandbox in NewSandbox.
 type SandboxOption func(sb *sandboxSpec)
 
-// sandboxSpec collects the result of applying SandboxOptions: a draft record and any errors.
+// sandboxSpec collects the result of applying SandboxOptions: the sandbox's settings and any errors.
 type sandboxSpec struct {
 	record cnm.Sandbox
 	// recordWithJoin is set by OptionRecordWithJoin.
@@ -20,7 +20,7 @@ type sandboxSpec struct {
 	errs           []error
 }
 
-// newSandboxSpec applies options to a new draft of a container's sandbox.
+// newSandboxSpec applies options to the empty settings of a new sandbox for the given container.
 func newSandboxSpec(containerID string, options []SandboxOption) (*sandboxSpec, error) {
 	spec := &sandboxSpec{record: cnm.Sandbox{ContainerID: containerID}}
 	for _, option := range options {

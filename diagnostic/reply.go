@@ -15,7 +15,7 @@ type JSONOutput struct{ json, pretty bool }
 // ParseHTTPFormOptions reads the output options from a request's form parameters. With the parameter "unsafe", values
 // are output raw instead of in base64. With "json" or "json=pretty", the output is JSON instead of text.
 func ParseHTTPFormOptions(r *http.Request) (unsafe bool, format *JSONOutput) {
-	pretty := r.FormValue("json") == "pretty" // also parses the form
+	pretty := r.FormValue("json") == "pretty" // FormValue also fills r.Form, which is read below
 	return r.Form.Has("unsafe"), &JSONOutput{json: r.Form.Has("json"), pretty: pretty}
 }
 

@@ -52,7 +52,7 @@ func (s *Server) paths() string {
 
 func stacks() string {
 	var out strings.Builder
-	_ = pprof.Lookup("goroutine").WriteTo(&out, 2) // a Builder cannot fail
+	_ = pprof.Lookup("goroutine").WriteTo(&out, 2) // writing to a strings.Builder cannot fail
 	return out.String()
 }
 

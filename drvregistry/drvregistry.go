@@ -24,7 +24,7 @@ type driverData struct {
 type ipamData struct {
 	driver        ipamapi.Ipam
 	capability    *ipamapi.Capability
-	local, global string // address spaces
+	local, global string // the driver's default address spaces for local and global networks
 }
 
 // DrvRegistry holds network and IPAM drivers by name. It is safe for concurrent use. Create one with New.
@@ -149,7 +149,7 @@ func (r *DrvRegistry) RegisterDriver(ntype string, driver driverapi.Driver, capa
 	r.Lock()
 	defer r.Unlock()
 	if known, exists := r.drivers[ntype]; exists && known.driver.IsBuiltIn() {
-		return driverapi.ErrActiveRegistration(ntype) // registered concurrently
+		return driverapi.ErrActiveRegistration(ntype) // another goroutine has registered a built-in driver since the first check
 	}
 	r.drivers[ntype] = driverData{driver, capability}
 	return nil

@@ -61,7 +61,7 @@ func (d *discovery) Watch(active ActiveCallback, join JoinCallback, leave LeaveC
 				return
 			case err, ok := <-failures:
 				if !ok {
-					failures = nil // disable this select case
+					failures = nil // the channel is closed; setting it to nil disables this select case
 				} else if err != nil {
 					slog.Warn("watch the nodes of the cluster", "error", err)
 				}

@@ -32,7 +32,7 @@ func (c *ChainInfo) programJump(from string, action Action, args []string) error
 	err := c.natRule(action, from, rule)
 	switch {
 	case action == Delete && target == "" && err != nil && !c.IPTable.Exists(Nat, from, rule...) && c.IPTable.Exists(Nat, from, matches...):
-		err = c.natRule(Delete, from, matches) // the jump is gone; delete its copy without a target
+		err = c.natRule(Delete, from, matches) // the jump rule is already gone; delete the targetless copy that was added with it
 	case err != nil:
 	case action == Delete && (target == "" || target == c.Name):
 		err = c.IPTable.ProgramRule(Nat, from, Delete, matches)

@@ -96,7 +96,7 @@ func CheckRouteOverlaps(toCheck *net.IPNet) error {
 // FindAvailableNetwork returns the first subnet in list that overlaps neither the host's DNS servers nor its routes.
 func FindAvailableNetwork(list []*net.IPNet) (*net.IPNet, error) {
 	var servers []string
-	if file, err := resolvconf.Get(); err == nil { // without the file there are no name servers
+	if file, err := resolvconf.Get(); err == nil { // an unreadable resolv.conf counts as listing no name servers
 		servers = resolvconf.GetNameserversAsCIDR(file.Content)
 	}
 	for _, subnet := range list {

@@ -34,7 +34,7 @@ func start() initial {
 }
 
 var program = sync.OnceValue(func() initial {
-	runtime.LockOSThread() // open the file and the handle in the same namespace
+	runtime.LockOSThread() // stay on one thread, so that the file and the netlink handle refer to the same namespace
 	defer runtime.UnlockOSThread()
 	namespace, err := os.Open("/proc/thread-self/ns/net")
 	if err != nil {

@@ -18,7 +18,7 @@ func (s *sandbox) AddNeighbor(ip net.IP, mac net.HardwareAddr, force bool, optio
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.neighbors[key] != nil && !force {
-		return NeighborSearchError{ip, mac, true} // unwrapped: callers use a type assertion
+		return NeighborSearchError{ip, mac, true} // do not wrap this error, because callers check it with a type assertion
 	}
 	entry := &netlink.Neigh{IP: slices.Clone(ip), HardwareAddr: slices.Clone(mac), State: netlink.NUD_PERMANENT, Family: config.family}
 	if config.family == unix.AF_BRIDGE {

@@ -20,7 +20,7 @@ import (
 // config.OptionDataDir and config.OptionExecRoot.
 func SetupTestOSContext(t *testing.T) func() {
 	t.Helper()
-	runtime.LockOSThread() // after a failure it stays locked, so that the thread ends with the test
+	runtime.LockOSThread() // on failure the thread stays locked, so that Go discards it when the test ends
 	before := openNamespace(t)
 	if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
 		t.Fatalf("create a network namespace: %v", err)

@@ -50,5 +50,5 @@ func Follow(t testing.TB, s cnm.Store, prefix string, done func(map[string]strin
 // Counting wraps a store to count its updates.
 func Counting(store cnm.Store) *CountingStore { return storetest.Counting(store) }
 
-// Failing wraps a store to fail a chosen update.
+// Failing wraps a store so that a test can make a chosen update fail.
 func Failing(store cnm.Store) *FailingStore { return storetest.Failing(store) }

@@ -15,7 +15,8 @@ import (
 	"github.com/docker/libnetwork/internal/ipams/builtin"
 )
 
-// ledgerVersion is the version of the stored ledger format. Any other version is rejected.
+// ledgerVersion is the version of the format in which an address space's allocations are stored. Any other version is
+// rejected.
 const ledgerVersion = 1
 
 // ledger lists what is allocated in one address space.
@@ -121,7 +122,7 @@ func (s *space) update(change func() error) error {
 			return nil
 		}
 		if s.manager = nil; !errors.Is(err, datastore.ErrKeyModified) {
-			return fmt.Errorf("save address space %s: %s", s.name, err.Error()) // not wrapped, as in refresh
+			return fmt.Errorf("save address space %s: %s", s.name, err.Error()) // no %w: callers would mistake the store error's kind for their request's result
 		}
 	}
 }

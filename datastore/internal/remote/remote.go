@@ -59,7 +59,7 @@ func (o Options) Race(ctx context.Context, store string, attempt func(context.Co
 	return complete.Race(ctx, store, func(ctx context.Context) error {
 		err := attempt(ctx)
 		if errors.Is(err, cnm.Conflict) {
-			return remotestore.ErrLost // only this error is retried, and callers cannot import it
+			return remotestore.ErrLost // complete.Race retries only on ErrLost, an internal error that our callers cannot import
 		}
 		return err
 	})
