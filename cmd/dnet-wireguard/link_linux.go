@@ -27,8 +27,11 @@ type link struct {
 	in      [tunnelHeaderSize + largestPacket + 1]byte
 	pending segmenter
 
-	writing sync.Mutex // guards out
+	writing sync.Mutex // guards the fields below
 	out     [tunnelHeaderSize + largestPacket]byte
+	// tunnelTypes are the GSO tunnel types that the kernel has not rejected. Write marks coalesced packets with the
+	// first one, and does not coalesce if none is left.
+	tunnelTypes []byte
 }
 
 // newLink wraps a TUN device and enables the given offloads. If the kernel rejects them, it disables all offloads.
@@ -37,7 +40,10 @@ func newLink(device tun.Device, offloads uintptr) (*link, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &link{Device: device, file: file}
+	// The outer header is IPv6. But Linux 6.17 and 6.18 require room for an Ethernet header before it, which a TUN
+	// packet does not have (virtio_net_hdr_tnl_to_skb in include/linux/virtio_net.h). They use the tunnel type for that
+	// check alone, and the packet passes it as IPv4.
+	l := &link{Device: device, file: file, tunnelTypes: []byte{gsoInTunnel6, gsoInTunnel4}}
 	var refused syscall.Errno
 	err = file.Control(func(fd uintptr) {
 		if _, _, refused = syscall.Syscall(syscall.SYS_IOCTL, fd, syscall.TUNSETOFFLOAD, offloads); refused != 0 {
@@ -89,7 +95,7 @@ func (l *link) Read(packets [][]byte, sizes []int, offset int) (count int, err e
 }
 
 // Write implements tun.Device. If offloads are enabled, it coalesces consecutive TCP segments before passing them to
-// the kernel.
+// the kernel. If the kernel rejects a coalesced packet, Write sends its segments again in another form.
 func (l *link) Write(packets [][]byte, offset int) (int, error) {
 	if !l.offload {
 		return l.Device.Write(packets, offset)
@@ -98,11 +104,22 @@ func (l *link) Write(packets [][]byte, offset int) (int, error) {
 	defer l.writing.Unlock()
 	var errs error
 	for done := 0; done < len(packets); {
-		h, packet, taken := coalesce(l.out[tunnelHeaderSize:], packets[done:], offset)
+		batch := packets[done:]
+		if len(l.tunnelTypes) == 0 {
+			batch = batch[:1]
+		}
+		h, packet, taken := coalesce(l.out[tunnelHeaderSize:], batch, offset)
+		if taken > 1 {
+			h.gsoType = h.gsoType&^gsoInTunnel | l.tunnelTypes[0]
+		}
 		h.put(l.out[:tunnelHeaderSize])
 		_, err := l.File().Write(l.out[:tunnelHeaderSize+len(packet)])
 		if errors.Is(err, syscall.EBADFD) {
 			return done, os.ErrClosed
+		}
+		if taken > 1 && errors.Is(err, syscall.EINVAL) {
+			l.tunnelTypes = l.tunnelTypes[1:]
+			continue
 		}
 		done, errs = done+taken, errors.Join(errs, err)
 	}

@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -32,9 +33,23 @@ func check(t *testing.T, err error) {
 // unknownOffload makes every kernel refuse the offloads, as old ones do.
 const unknownOffload = tunnelOffloads | 1<<30
 
+// lossless fails the test if the kernel rejects a packet. TCP would hide that by retransmitting.
+type lossless struct {
+	*link
+	t *testing.T
+}
+
+func (l lossless) Write(packets [][]byte, offset int) (int, error) {
+	n, err := l.link.Write(packets, offset)
+	if errors.Is(err, syscall.EINVAL) {
+		l.t.Errorf("the kernel rejected a packet: %v", err)
+	}
+	return n, err
+}
+
 // startHost runs host 1 or 2: VXLAN in WireGuard over the link. Keys are derived from the hosts' numbers.
 // Neighbours are static, because ARP gives up sooner than WireGuard repeats a handshake.
-func startHost(t *testing.T, namespace, underlay, peer string, number, mtu int, offloads uintptr) {
+func startHost(t *testing.T, namespace, underlay, peer string, number, mtu int, offloads uintptr, tunnelTypes []byte) {
 	t.Helper()
 	other := 3 - number
 	check(t, kerneltest.Do(namespace, func() error {
@@ -49,7 +64,10 @@ func startHost(t *testing.T, namespace, underlay, peer string, number, mtu int, 
 		if l.offload && offloads == unknownOffload {
 			t.Error("the kernel's refusal went unnoticed")
 		}
-		d := device.NewDevice(l, fragmenting{inNamespace{newFamilies(), namespace}}, device.NewLogger(device.LogLevelSilent, ""))
+		if tunnelTypes != nil {
+			l.tunnelTypes = tunnelTypes
+		}
+		d := device.NewDevice(lossless{l, t}, fragmenting{inNamespace{newFamilies(), namespace}}, device.NewLogger(device.LogLevelSilent, ""))
 		t.Cleanup(d.Close)
 		own, public := wgtypes.Key{1: byte(number)}, wgtypes.Key{1: byte(other)}.PublicKey()
 		err = d.IpcSet(fmt.Sprintf("private_key=%x\nlisten_port=4787\npublic_key=%x\nendpoint=%s\nallowed_ip=fd01::%d/128\n",
@@ -106,21 +124,24 @@ func echo(t *testing.T, from, to, address string, data []byte) {
 
 func TestTransfers(t *testing.T) {
 	for name, c := range map[string]struct {
-		second uintptr
-		mtu    int
-		ipv6   bool
+		second      uintptr
+		mtu         int
+		ipv6        bool
+		tunnelTypes []byte
 	}{
-		"offloads":                 {tunnelOffloads, 1500, false},
-		"a peer without, MTU 1280": {unknownOffload, 1280, false},
-		"IPv6 hosts, MTU 1280":     {tunnelOffloads, 1280, true},
+		"offloads":                 {tunnelOffloads, 1500, false, nil},
+		"a peer without, MTU 1280": {unknownOffload, 1280, false, nil},
+		"IPv6 hosts, MTU 1280":     {tunnelOffloads, 1280, true, nil},
+		// No kernel accepts both tunnel types at once.
+		"coalesced packets are rejected": {tunnelOffloads, 1500, false, []byte{gsoInTunnel}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			lan, first, second := kerneltest.NewLan(t), kerneltest.HostIPv4, kerneltest.NeighborIPv4
 			if c.ipv6 {
 				first, second = kerneltest.HostIPv6, kerneltest.NeighborIPv6
 			}
-			startHost(t, lan.Host, kerneltest.LanLink, second, 1, c.mtu, tunnelOffloads)
-			startHost(t, lan.Neighbor, "eth0", first, 2, c.mtu, c.second)
+			startHost(t, lan.Host, kerneltest.LanLink, second, 1, c.mtu, tunnelOffloads, nil)
+			startHost(t, lan.Neighbor, "eth0", first, 2, c.mtu, c.second, c.tunnelTypes)
 			for _, address := range []string{"10.0.0.2", "fd02::2"} {
 				echo(t, lan.Host, lan.Neighbor, address, random(kerneltest.Count(1<<18, 1<<24)))
 			}
