@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -81,15 +82,20 @@ func BenchmarkGoalRelayThroughput(b *testing.B) {
 	from.fetches(to, "c3")
 	conn := streams(b, [2]string{from.namespace(), to.namespace()}, net.JoinHostPort(to.address("app", "c3"), "7000"))
 	took := make(map[string]time.Duration)
-	const size = 256 << 20
+	const turns, size = 4, 128 << 20 // a single turn on the relay varies by a factor of three
+	commands := map[string]string{
+		httpapi.PathDirect:  "add table ip cut; delete table ip cut",
+		httpapi.PathRelayed: fmt.Sprintf("table ip cut { chain cut { type filter hook forward priority filter; ip saddr %s drop; ip daddr %[1]s drop; }; }", to.public()),
+	}
 	for b.Loop() {
-		for path, command := range map[string]string{
-			httpapi.PathDirect:  "add table ip cut; delete table ip cut",
-			httpapi.PathRelayed: fmt.Sprintf("table ip cut { chain cut { type filter hook forward priority filter; ip saddr %s drop; ip daddr %[1]s drop; }; }", to.public()),
-		} {
-			run(b, from.router, "nft", command)
+		for _, path := range slices.Repeat([]string{httpapi.PathDirect, httpapi.PathRelayed}, turns) {
+			run(b, from.router, "nft", commands[path])
 			from.hasPath(to, path)
 			to.hasPath(from, path)
+			// The change of path loses the data in flight. Do not time TCP's retransmission backoff.
+			if _, err := io.CopyN(conn, zeros{}, size/8); err != nil {
+				b.Fatal(err)
+			}
 			start := time.Now()
 			if _, err := io.CopyN(conn, zeros{}, size); err != nil {
 				b.Fatal(err)
@@ -98,7 +104,7 @@ func BenchmarkGoalRelayThroughput(b *testing.B) {
 		}
 	}
 	ratio := took[httpapi.PathDirect].Seconds() / took[httpapi.PathRelayed].Seconds()
-	b.ReportMetric(float64(b.N)*size*8e-6/took[httpapi.PathRelayed].Seconds(), "relayed-Mbit/s")
+	b.ReportMetric(float64(b.N)*turns*size*8e-6/took[httpapi.PathRelayed].Seconds(), "relayed-Mbit/s")
 	const least = 0.25 // the goal of 0.5 is missed, and this guards the current figure
 	if b.ReportMetric(ratio, "ratio"); ratio < least {
 		b.Errorf("the relay has %.2f of the direct throughput, want at least %v", ratio, least)
