@@ -21,6 +21,15 @@ import (
 // Payloads that need fragments, and many segments.
 const largeDatagram, largeStream = 4000, 64 << 10
 
+// streamSize limits a TCP message to one segment in a cluster that began with release 52b1347. On Linux 6.18, that
+// release's dnet-wireguard loses consecutive segments, and it can outlive its host's upgrade.
+func (l *lab) streamSize(wanted int) int {
+	if l.outdated != nil {
+		return min(wanted, 1000)
+	}
+	return wanted
+}
+
 // route is a probe with its addresses.
 type route struct {
 	model.Probe

@@ -177,7 +177,7 @@ func (d *load) start() error {
 			return fmt.Errorf("%s: %w", p, err)
 		}
 		d.repeat(ctx, onNewConnections, p, func() error { return l.send(r, l.ticket(guard), ticketSize, l.patience) })
-		done := d.repeat(ctx, onOneConnection, p, func() error { return l.echo(conn, l.ticket(guard), largeDatagram, l.patience) })
+		done := d.repeat(ctx, onOneConnection, p, func() error { return l.echo(conn, l.ticket(guard), l.streamSize(largeDatagram), l.patience) })
 		d.group.Go(func() {
 			<-done
 			_ = conn.Close() // every message has been answered or has failed
