@@ -42,7 +42,7 @@ func TestWhatDockerUsersType(t *testing.T) {
 		if strings.HasPrefix(line, "dnet ") { // the same as Docker's command
 			everyday++
 			if match := runFlags.FindStringSubmatch(strings.TrimSpace(line)); match != nil {
-				worksOrAdvises(match[1] + " alpine " + match[2])
+				worksOrAdvises(match[1] + " alpine:3 " + match[2]) // with a tag, an image name is no program of this host
 			}
 			if out, err := m.typed(strings.TrimSpace(line)); err != nil {
 				t.Errorf("%s: %v: %s", line, err, out)
