@@ -86,8 +86,8 @@ func (s segment) follows(previous segment) bool {
 
 // coalesce merges consecutive TCP segments of one stream, as GRO does. It copies packets[0] into buffer, and appends
 // the payload of each following packet that continues the stream. Each packet's data starts at offset. It returns the
-// virtio header, the merged packet and the number of packets consumed.
-func coalesce(buffer []byte, packets [][]byte, offset int) (h header, packet []byte, taken int) {
+// virtio header with the given GSO tunnel type, the merged packet and the number of packets consumed.
+func coalesce(buffer []byte, packets [][]byte, offset int, tunnelType byte) (h header, packet []byte, taken int) {
 	packet, taken = append(buffer[:0], packets[0][offset:]...), 1
 	first, ok := parseSegment(packets[0][offset:])
 	for last := first; ok && taken < len(packets) && last.size() == first.size(); taken++ {
@@ -107,11 +107,11 @@ func coalesce(buffer []byte, packets [][]byte, offset int) (h header, packet []b
 	resizeIP(packet[innerIPAt:], 0)
 	put16(packet[first.tcp+tcpChecksum:], segment{packet, first.tcp, first.payload}.pseudoHeaderSum())
 	h = header{
-		flags: needsChecksum, gsoType: gsoTCP6 | gsoInTunnel6, headers: first.payload, segmentSize: first.size(),
+		flags: needsChecksum, gsoType: gsoTCP6 | tunnelType, headers: first.payload, segmentSize: first.size(),
 		checksumStart: first.tcp, checksumOffset: tcpChecksum, outerUDP: outerUDPAt, innerIP: innerIPAt,
 	}
 	if first.is4() {
-		h.gsoType = gsoTCP4 | gsoInTunnel6
+		h.gsoType = gsoTCP4 | tunnelType
 	}
 	return h, packet, taken
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"sync"
 	"syscall"
 	"unsafe"
@@ -29,9 +30,8 @@ type link struct {
 
 	writing sync.Mutex // guards the fields below
 	out     [tunnelHeaderSize + largestPacket]byte
-	// tunnelTypes are the GSO tunnel types that the kernel has not rejected. Write marks coalesced packets with the
-	// first one, and does not coalesce if none is left.
-	tunnelTypes []byte
+	// tunnelTypes are the GSO tunnel types to try for a coalesced packet, with the last accepted one first.
+	tunnelTypes [2]byte
 }
 
 // newLink wraps a TUN device and enables the given offloads. If the kernel rejects them, it disables all offloads.
@@ -40,10 +40,10 @@ func newLink(device tun.Device, offloads uintptr) (*link, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The outer header is IPv6. But Linux 6.17 and 6.18 require room for an Ethernet header before it, which a TUN
-	// packet does not have (virtio_net_hdr_tnl_to_skb in include/linux/virtio_net.h). They use the tunnel type for that
-	// check alone, and the packet passes it as IPv4.
-	l := &link{Device: device, file: file, tunnelTypes: []byte{gsoInTunnel6, gsoInTunnel4}}
+	// The outer header is IPv6. But Linux 6.18 requires room for an Ethernet header before it, which a TUN packet
+	// does not have (virtio_net_hdr_tnl_to_skb in include/linux/virtio_net.h). It uses the tunnel type for that check
+	// alone, and the packet passes it as IPv4.
+	l := &link{Device: device, file: file, tunnelTypes: [2]byte{gsoInTunnel6, gsoInTunnel4}}
 	var refused syscall.Errno
 	err = file.Control(func(fd uintptr) {
 		if _, _, refused = syscall.Syscall(syscall.SYS_IOCTL, fd, syscall.TUNSETOFFLOAD, offloads); refused != 0 {
@@ -95,7 +95,7 @@ func (l *link) Read(packets [][]byte, sizes []int, offset int) (count int, err e
 }
 
 // Write implements tun.Device. If offloads are enabled, it coalesces consecutive TCP segments before passing them to
-// the kernel. If the kernel rejects a coalesced packet, Write sends its segments again in another form.
+// the kernel.
 func (l *link) Write(packets [][]byte, offset int) (int, error) {
 	if !l.offload {
 		return l.Device.Write(packets, offset)
@@ -104,24 +104,38 @@ func (l *link) Write(packets [][]byte, offset int) (int, error) {
 	defer l.writing.Unlock()
 	var errs error
 	for done := 0; done < len(packets); {
-		batch := packets[done:]
-		if len(l.tunnelTypes) == 0 {
-			batch = batch[:1]
-		}
-		h, packet, taken := coalesce(l.out[tunnelHeaderSize:], batch, offset)
-		if taken > 1 {
-			h.gsoType = h.gsoType&^gsoInTunnel | l.tunnelTypes[0]
-		}
-		h.put(l.out[:tunnelHeaderSize])
-		_, err := l.File().Write(l.out[:tunnelHeaderSize+len(packet)])
+		taken, err := l.writeNext(packets[done:], offset)
 		if errors.Is(err, syscall.EBADFD) {
 			return done, os.ErrClosed
-		}
-		if taken > 1 && errors.Is(err, syscall.EINVAL) {
-			l.tunnelTypes = l.tunnelTypes[1:]
-			continue
 		}
 		done, errs = done+taken, errors.Join(errs, err)
 	}
 	return len(packets), errs
+}
+
+// writeNext writes the first packet together with those that can be coalesced with it, and returns their number. If
+// the kernel rejects the coalesced packet with both tunnel types, writeNext writes its segments one by one.
+func (l *link) writeNext(packets [][]byte, offset int) (taken int, err error) {
+	body := l.out[tunnelHeaderSize:]
+	h, packet, taken := coalesce(body, packets, offset, l.tunnelTypes[0])
+	if err = l.send(h, len(packet)); taken == 1 || !errors.Is(err, syscall.EINVAL) {
+		return taken, err
+	}
+	h, packet, _ = coalesce(body, packets, offset, l.tunnelTypes[1])
+	if err = l.send(h, len(packet)); !errors.Is(err, syscall.EINVAL) {
+		slices.Reverse(l.tunnelTypes[:])
+		return taken, err
+	}
+	err = nil
+	for _, segment := range packets[:taken] {
+		err = errors.Join(err, l.send(header{}, copy(body, segment[offset:])))
+	}
+	return taken, err
+}
+
+// send writes the header and the packet of the given size that follows it in l.out.
+func (l *link) send(h header, size int) error {
+	h.put(l.out[:tunnelHeaderSize])
+	_, err := l.File().Write(l.out[:tunnelHeaderSize+size])
+	return err
 }

@@ -7,12 +7,14 @@ import (
 	"io"
 	"net"
 	"os/exec"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/vishvananda/netlink"
 	"golang.zx2c4.com/wireguard/conn"
 	"golang.zx2c4.com/wireguard/device"
 	"golang.zx2c4.com/wireguard/tun"
@@ -49,7 +51,7 @@ func (l lossless) Write(packets [][]byte, offset int) (int, error) {
 
 // startHost runs host 1 or 2: VXLAN in WireGuard over the link. Keys are derived from the hosts' numbers.
 // Neighbours are static, because ARP gives up sooner than WireGuard repeats a handshake.
-func startHost(t *testing.T, namespace, underlay, peer string, number, mtu int, offloads uintptr, tunnelTypes []byte) {
+func startHost(t *testing.T, namespace, underlay, peer string, number, mtu int, offloads uintptr) {
 	t.Helper()
 	other := 3 - number
 	check(t, kerneltest.Do(namespace, func() error {
@@ -63,9 +65,6 @@ func startHost(t *testing.T, namespace, underlay, peer string, number, mtu int, 
 		}
 		if l.offload && offloads == unknownOffload {
 			t.Error("the kernel's refusal went unnoticed")
-		}
-		if tunnelTypes != nil {
-			l.tunnelTypes = tunnelTypes
 		}
 		d := device.NewDevice(lossless{l, t}, fragmenting{inNamespace{newFamilies(), namespace}}, device.NewLogger(device.LogLevelSilent, ""))
 		t.Cleanup(d.Close)
@@ -124,29 +123,71 @@ func echo(t *testing.T, from, to, address string, data []byte) {
 
 func TestTransfers(t *testing.T) {
 	for name, c := range map[string]struct {
-		second      uintptr
-		mtu         int
-		ipv6        bool
-		tunnelTypes []byte
+		second uintptr
+		mtu    int
+		ipv6   bool
 	}{
-		"offloads":                 {tunnelOffloads, 1500, false, nil},
-		"a peer without, MTU 1280": {unknownOffload, 1280, false, nil},
-		"IPv6 hosts, MTU 1280":     {tunnelOffloads, 1280, true, nil},
-		// No kernel accepts both tunnel types at once.
-		"coalesced packets are rejected": {tunnelOffloads, 1500, false, []byte{gsoInTunnel}},
+		"offloads":                 {tunnelOffloads, 1500, false},
+		"a peer without, MTU 1280": {unknownOffload, 1280, false},
+		"IPv6 hosts, MTU 1280":     {tunnelOffloads, 1280, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			lan, first, second := kerneltest.NewLan(t), kerneltest.HostIPv4, kerneltest.NeighborIPv4
 			if c.ipv6 {
 				first, second = kerneltest.HostIPv6, kerneltest.NeighborIPv6
 			}
-			startHost(t, lan.Host, kerneltest.LanLink, second, 1, c.mtu, tunnelOffloads, nil)
-			startHost(t, lan.Neighbor, "eth0", first, 2, c.mtu, c.second, c.tunnelTypes)
+			startHost(t, lan.Host, kerneltest.LanLink, second, 1, c.mtu, tunnelOffloads)
+			startHost(t, lan.Neighbor, "eth0", first, 2, c.mtu, c.second)
 			for _, address := range []string{"10.0.0.2", "fd02::2"} {
 				echo(t, lan.Host, lan.Neighbor, address, random(kerneltest.Count(1<<18, 1<<24)))
 			}
 		})
 	}
+}
+
+// The device's packet counter shows whether the kernel got three segments as one packet or as three.
+func TestWriteCoalescesWheneverTheKernelAccepts(t *testing.T) {
+	const rejected = gsoInTunnel // no kernel accepts both tunnel types at once
+	check(t, kerneltest.Do(kerneltest.NewLan(t).Host, func() error {
+		plain, err := tun.CreateTUN("wg", device.DefaultMTU)
+		if err != nil {
+			return err
+		}
+		defer plain.Close() //nolint:errcheck // packets are not buffered
+		l, err := newLink(plain, tunnelOffloads)
+		if err := errors.Join(err, exec.Command("ip", "link", "set", "wg", "up").Run()); err != nil {
+			return err
+		}
+		var want uint64
+		write := func(step string, packets uint64) {
+			if !l.offload {
+				packets = 3
+			}
+			want += packets
+			segments := stream(false, 3, 100)
+			for i := range segments {
+				// Without spare capacity, wireguard-go's own offload coalesces nothing.
+				segments[i] = slices.Clip(append(make([]byte, tunnelHeaderSize), segments[i]...))
+			}
+			_, err := l.Write(segments, tunnelHeaderSize)
+			wg, linkErr := netlink.LinkByName("wg")
+			if err := errors.Join(err, linkErr); err != nil {
+				t.Errorf("%s: %v", step, err)
+			} else if got := wg.Attrs().Statistics.RxPackets; got != want {
+				t.Errorf("%s: the kernel has received %d packets, want %d", step, got, want)
+			}
+		}
+		write("a new link", 1)
+		accepted := l.tunnelTypes[0]
+		l.tunnelTypes = [2]byte{rejected, rejected}
+		write("both types are rejected", 3)
+		l.tunnelTypes[1] = accepted
+		write("the first type is rejected", 1)
+		if l.offload && l.tunnelTypes[0] != accepted {
+			t.Errorf("the next packet is tried with type %#x first, want %#x", l.tunnelTypes[0], accepted)
+		}
+		return nil
+	}))
 }
 
 func TestRepliesSurviveAnAddressChange(t *testing.T) {

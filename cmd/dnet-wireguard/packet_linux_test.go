@@ -68,7 +68,7 @@ func stream(ipv6 bool, count, size int) (out [][]byte) {
 func roundTrip(packets [][]byte) (out [][]byte, merged int) {
 	buffer, one := make([]byte, tunnelHeaderSize+largestPacket), make([]byte, largestPacket)
 	for ; len(packets) > 0; merged++ {
-		h, packet, taken := coalesce(buffer[tunnelHeaderSize:], packets, 0)
+		h, packet, taken := coalesce(buffer[tunnelHeaderSize:], packets, 0, gsoInTunnel6)
 		h.put(buffer[:tunnelHeaderSize])
 		s := newSegmenter(parseHeader(buffer[:tunnelHeaderSize]), packet)
 		for size := s.next(one); size > 0; size = s.next(one) {
@@ -119,7 +119,7 @@ func TestCoalescingLosesNoDifference(t *testing.T) {
 
 func FuzzSegmenter(f *testing.F) {
 	for _, ipv6 := range []bool{false, true} {
-		h, packet, _ := coalesce(nil, stream(ipv6, 3, 10), 0)
+		h, packet, _ := coalesce(nil, stream(ipv6, 3, 10), 0, gsoInTunnel6)
 		encoded := make([]byte, tunnelHeaderSize)
 		h.put(encoded)
 		f.Add(slices.Concat(encoded, packet))
@@ -134,7 +134,7 @@ func FuzzSegmenter(f *testing.F) {
 			return
 		}
 		packet, to := slices.Clone(read[tunnelHeaderSize:]), make([]byte, 200)
-		coalesce(nil, [][]byte{packet, packet}, 0)
+		coalesce(nil, [][]byte{packet, packet}, 0, gsoInTunnel6)
 		s := newSegmenter(parseHeader(read[:tunnelHeaderSize]), packet)
 		for count := 0; s.next(to) > 0; count++ {
 			if count > len(packet) {
