@@ -14,6 +14,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/test/scenario/model"
 )
@@ -21,10 +23,11 @@ import (
 // Payloads that need fragments, and many segments.
 const largeDatagram, largeStream = 4000, 64 << 10
 
-// streamSize limits a TCP message to one segment in a cluster that began with release 52b1347. On Linux 6.18, that
-// release's dnet-wireguard loses consecutive segments, and it can outlive its host's upgrade.
+// streamSize limits a TCP message to one segment on Linux 6.18 in a cluster that began with release 52b1347. There,
+// that release's dnet-wireguard loses consecutive segments, and it can outlive its host's upgrade.
 func (l *lab) streamSize(wanted int) int {
-	if l.outdated != nil {
+	var kernel unix.Utsname
+	if l.outdated != nil && unix.Uname(&kernel) == nil && bytes.HasPrefix(kernel.Release[:], []byte("6.18.")) {
 		return min(wanted, 1000)
 	}
 	return wanted
