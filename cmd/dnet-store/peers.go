@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/api/v3/version"
+	"go.etcd.io/etcd/client/pkg/v3/types"
 	"go.etcd.io/etcd/server/v3/etcdserver"
 
 	"github.com/docker/libnetwork/internal/cluster/membership"
@@ -38,19 +39,21 @@ const (
 type peerDoor struct {
 	member *etcdserver.EtcdServer
 	tls    *tls.Config
+	// initial lists the etcd members at the time when this one was added.
+	initial []netip.Addr
 }
 
 // openPeerDoor starts the peer proxy on this host's address, and returns a function that stops it.
-func openPeerDoor(folder membership.Directory, address netip.Addr, member *etcdserver.EtcdServer) (stop func(), err error) {
+func openPeerDoor(folder membership.Directory, host *membership.Host, member *etcdserver.EtcdServer) (stop func(), err error) {
 	configuration, err := folder.ServerTLS()
 	if err != nil {
 		return nil, err
 	}
-	listener, err := net.Listen("tcp", netip.AddrPortFrom(address, membership.PeerPort).String())
+	listener, err := net.Listen("tcp", netip.AddrPortFrom(host.ListenAddress(), membership.PeerPort).String())
 	if err != nil {
 		return nil, err
 	}
-	d := &peerDoor{member: member, tls: configuration}
+	d := &peerDoor{member: member, tls: configuration, initial: host.Peers}
 	bounded := membership.Bound(listener, mostPeers)
 	go func() {
 		for {
@@ -79,11 +82,7 @@ func (d *peerDoor) serve(raw net.Conn) {
 		return
 	}
 	if host.Worker || !d.keeps(host.Address) {
-		// Reply with 410 Gone, which makes a removed etcd member stop. The member accepts that reply only if it carries
-		// a compatible server version.
-		if _, err := http.ReadRequest(bufio.NewReader(io.LimitReader(conn, peerBuffer))); err == nil {
-			_, _ = io.WriteString(conn, "HTTP/1.1 410 Gone\r\nX-Server-Version: "+version.Version+"\r\nContent-Length: 0\r\nConnection: close\r\n\r\n")
-		}
+		d.refuse(conn)
 		return
 	}
 	_ = conn.SetDeadline(time.Time{})
@@ -101,6 +100,24 @@ func (d *peerDoor) serve(raw net.Conn) {
 	d.pass(conn, inner, host.Address)
 	_, _ = conn.Close(), inner.Close()
 	<-done
+}
+
+// refuse answers a request from a host that is not in the local member list. The status 410 Gone makes the sender's etcd
+// member stop, so it needs proof that the sender is out of date: the local list may be the stale one.
+func (d *peerDoor) refuse(conn net.Conn) {
+	request, err := http.ReadRequest(bufio.NewReader(io.LimitReader(conn, peerBuffer)))
+	if err != nil {
+		return
+	}
+	sender, err := types.IDFromString(request.Header.Get("X-Server-From"))
+	// A restore gives the cluster a new ID. The former members keep the old one.
+	replaced := request.Header.Get("X-Etcd-Cluster-ID") != d.member.Cluster().ID().String() && d.member.Leader() != 0
+	status := "503 Service Unavailable"
+	if err == nil && (d.member.IsIDRemoved(uint64(sender)) || replaced) {
+		status = "410 Gone"
+	}
+	// etcd ignores a reply without a compatible server version.
+	_, _ = io.WriteString(conn, "HTTP/1.1 "+status+"\r\nX-Server-Version: "+version.Version+"\r\nContent-Length: 0\r\nConnection: close\r\n\r\n")
 }
 
 // pass copies a peer connection in one direction, for as long as the host is an etcd member.
@@ -128,12 +145,16 @@ func (d *peerDoor) pass(to, from net.Conn, host netip.Addr) {
 // The local copy may be stale after the local member was down, but it still includes the current leader. That is
 // because no member can have been added meanwhile: while one of three members is down, the only membership change that
 // the other two can make is to remove it.
+//
+// A new member that restarts before it has caught up has an incomplete list, without itself. Until the leader has sent
+// the rest, the member's initial peers count too.
 func (d *peerDoor) keeps(host netip.Addr) bool {
+	cluster, own := d.member.Cluster(), d.member.MemberID()
 	url := at(host, membership.PeerPort)[0].String()
-	for _, m := range d.member.Cluster().Members() {
+	for _, m := range cluster.Members() {
 		if slices.Contains(m.PeerURLs, url) {
 			return true
 		}
 	}
-	return false
+	return cluster.Member(own) == nil && !d.member.IsIDRemoved(uint64(own)) && slices.Contains(d.initial, host)
 }
