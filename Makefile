@@ -103,6 +103,7 @@ bench: ## measure, for benchstat (BENCH=regexp, COUNT=5, BENCHTIME=1s)
 
 bench-page: ## measure what docs/performance.md says, and write it: some minutes, on a machine that does nothing else
 	@./scripts/install-deps bench
+	@mkdir -p bin
 	$(GO) test -timeout 30m -run '^$$' -count 3 -bench '^Benchmark(Detach|NewNetwork)$$' ./test/bench >bin/bench.txt
 	$(GO) test -timeout 30m -run '^$$' -count 3 \
 		-bench '^Benchmark(Attach|Floor|Scale|DNS)$$/^(store=bolt|present=.+|containers=.+|local|cached)$$' ./test/bench >>bin/bench.txt
