@@ -44,11 +44,7 @@ func rows() []row {
 	}
 }
 
-const head = `# Performance
-
-Each section names its command and machine. The machines differ, so compare figures only within a section.
-
-## One host
+const head = `## One host
 
 ` + "`make bench-page`" + `: medians of %d runs on %s idle cores (%s), with records on disk.
 *Kernel* is the time to create the same links, addresses and routes directly. The DNS client is ` + "`dnsperf`" + `, with 100 queries in flight.
@@ -63,30 +59,30 @@ type results map[[2]string][]float64
 var procs = regexp.MustCompile(`-(\d+)$`)
 
 func main() {
-	found, cpu, processors, err := read(os.Stdin)
-	if err == nil {
-		err = write(os.Stdout, found, cpu, processors)
-	}
-	if err == nil {
-		err = copySections(os.Stdout, "docs/performance.md")
-	}
-	if err != nil {
+	if err := run("docs/performance.md"); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
 }
 
-// copySections copies the hand-written sections that follow the generated table.
-func copySections(to io.Writer, page string) error {
+// run prints the page with its first section replaced by the results on standard input.
+func run(page string) error {
+	found, cpu, processors, err := read(os.Stdin)
+	if err != nil {
+		return err
+	}
 	old, err := os.ReadFile(page)
 	if err != nil {
 		return err
 	}
 	const heading = "\n## "
-	_, rest, _ := strings.Cut(string(old), heading) // the first section is the generated one
-	if _, sections, found := strings.Cut(rest, heading); found {
-		_, err = io.WriteString(to, heading+sections)
+	introduction, rest, _ := strings.Cut(string(old), heading)
+	_, sections, _ := strings.Cut(rest, heading)
+	fmt.Println(introduction)
+	if err := write(os.Stdout, found, cpu, processors); err != nil {
+		return err
 	}
+	_, err = fmt.Print(heading + sections)
 	return err
 }
 
