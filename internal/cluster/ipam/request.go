@@ -187,9 +187,9 @@ func (k *Keeper) contend(ctx context.Context, n *cnm.Network, r cnm.AddressReque
 			return allocated, err
 		}
 		switch waited := time.Since(start); {
-		case unaware == nil && waited > markTime, ctx.Err() != nil:
+		case unaware == nil && waited > k.markLimit(n, r, claims), ctx.Err() != nil:
 			return cnm.Address{}, refusal
-		case waited > restTime:
+		case unaware != nil && waited > restTime:
 			for i, node := range unaware {
 				unaware[i] = k.Table.NameOf(node)
 			}
@@ -202,6 +202,17 @@ func (k *Keeper) contend(ctx context.Context, n *cnm.Network, r cnm.AddressReque
 	}
 }
 
+// markLimit returns how long a request waits for an address to be marked as released. It waits longer if another live
+// host has claimed the requested address and has no endpoint at it, because a distant host needs several round trips
+// to write the mark.
+func (k *Keeper) markLimit(n *cnm.Network, r cnm.AddressRequest, claims []shared.Claim) time.Duration {
+	releasing := func(c shared.Claim) bool { return c.Address == r.Address && c.Node != k.Node && !k.Table.Down(c.Node) }
+	if slices.ContainsFunc(claims, releasing) && k.Table.Holder(n.ID, r.Address) == nil && !isAuxiliary(n, r.Address) {
+		return restTime
+	}
+	return markTime
+}
+
 func (k *Keeper) inUse(at key) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -212,7 +223,7 @@ func (k *Keeper) inUse(at key) bool {
 // may first have to give up the address or acknowledge its release. If no address can be taken yet, takeIdle returns
 // the IDs of the hosts that it is waiting for. The "start" parameter is the time at which the address request began.
 func (k *Keeper) takeIdle(ctx context.Context, n *cnm.Network, r cnm.AddressRequest, claims []shared.Claim, start time.Time) (_ netip.Addr, unaware []string, _ error) {
-	claims = slices.DeleteFunc(claims, func(c shared.Claim) bool { return !k.mayTake(n, r, c) })
+	claims = slices.DeleteFunc(slices.Clone(claims), func(c shared.Claim) bool { return !k.mayTake(n, r, c) })
 	slices.SortFunc(claims, func(a, b shared.Claim) int { return int(a.Count - b.Count) })
 	tried := make(map[string]bool) // hosts already tried; if a host's oldest address release is unacknowledged, so are its later ones
 	for _, c := range claims {
