@@ -255,11 +255,12 @@ const syncTime = 15 * time.Second
 
 func (h *host) inSync() bool { return !h.removed && time.Since(h.lastFault) > syncTime }
 
-// checkNames checks that no two containers hold one name. A host that is behind the store may not know yet that it has lost one.
+// checkNames checks that no two containers hold one name. A host that is behind the store may not know yet that it has lost one,
+// and one with a full disk cannot record that.
 func (s *simulation) checkNames() error {
 	holders := make(map[[2]string]*container)
 	for _, c := range s.containers {
-		if c.attached == nil || c.stopping || !c.host.inSync() || !c.holdsName() {
+		if c.attached == nil || c.stopping || !c.host.inSync() || !c.host.hasRoom() || !c.holdsName() {
 			continue
 		}
 		if other := holders[[2]string{c.network.ID, c.name}]; other != nil {

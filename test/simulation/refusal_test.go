@@ -72,7 +72,9 @@ func (s *simulation) collides(c *container, endpoints []storedEndpoint, pending 
 			free--
 		}
 	}
-	return used[c.address] || free < 0 || len(s.Store.List(networkKeys+c.network.ID)) == 0
+	// The address may be meant for a network of the same name that could not be created.
+	outside := c.address.IsValid() && !c.network.IPAM.IPv4[0].Pool.Contains(c.address)
+	return used[c.address] || outside || free < 0 || len(s.Store.List(networkKeys+c.network.ID)) == 0
 }
 
 // checkStart checks the outcome of a container's start.

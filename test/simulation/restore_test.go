@@ -1,6 +1,11 @@
 package simulation
 
-import "time"
+import (
+	"slices"
+	"time"
+
+	"github.com/docker/libnetwork/engine"
+)
 
 // restores tracks the one limit that the checks allow for. A restored store forgets who has claimed and released an address since the
 // backup, so such an address may get a second holder, or pass its rights on. The cluster must still converge.
@@ -24,6 +29,9 @@ func (s *simulation) noteRestore() {
 	for at := range s.moved {
 		s.forgotten[at] = true
 	}
+	for _, c := range s.containers { // the store may forget a claim whose address no kernel has yet
+		c.spansRestore = c.spansRestore || c.attached == nil
+	}
 	for _, h := range s.order {
 		h.lastFault = time.Now()
 	}
@@ -33,6 +41,15 @@ func (s *simulation) noteHeld(at location, c *container) {
 	if c.attached == nil || c.since.Equal(time.Now()) {
 		s.moved[at] = true
 	}
+	if c.spansRestore {
+		s.forgotten[at] = true
+	}
+}
+
+// hasLostNetwork reports whether a host has a network that a restore has removed from the store. Its services stay until the operator
+// deletes them.
+func (s *simulation) hasLostNetwork(h *host) bool {
+	return s.restored && slices.ContainsFunc(h.View().Networks(), func(n *engine.Network) bool { return len(s.Store.List(networkKeys+n.ID)) == 0 })
 }
 
 func (s *simulation) noteStored(at location, id string) {

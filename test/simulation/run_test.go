@@ -50,6 +50,8 @@ type container struct {
 	// began is when its start began. excused is true if there has been a reason to refuse that.
 	began   time.Time
 	excused bool
+	// spansRestore is true if the store was restored during its start.
+	spansRestore bool
 }
 
 func (c *container) String() string {
@@ -192,7 +194,7 @@ func (s *simulation) join(i int, previous bool) {
 	if previous {
 		s.Logf("%s has the previous record format", h)
 		s.stats.add(previousHost)
-		h.Configure = func(config *engine.Config) { config.Shared = newPreviousRelease(config.Shared, s.fail) }
+		h.Configure = func(config *engine.Config) { config.Shared = newPreviousRelease(config.Shared, h.ID, s.fail) }
 	}
 	s.hosts[i], s.order = h, append(s.order, h)
 	all := s.order
@@ -381,7 +383,7 @@ func (s *simulation) startContainer(h *host, n *engine.Network, spec containerSp
 	})
 }
 
-// stopContainer does what a runtime does. It deletes the namespace even if the daemon is down or fails.
+// stopContainer does what a runtime does. It tries twice, and deletes the namespace even if the daemon is down or fails.
 func (s *simulation) stopContainer(c *container) {
 	switch was := c.stopping; {
 	case was:
@@ -389,7 +391,15 @@ func (s *simulation) stopContainer(c *container) {
 	case !c.host.Running():
 		s.deleteNamespace(c)
 	default:
-		s.begin(c.host, stopContainer, func(d engine.Inside) error { return d.DeleteSandbox(s.ctx, c.attached.Sandbox) }, func(error) { s.deleteNamespace(c) })
+		deleteSandbox := func(d engine.Inside) error { return d.DeleteSandbox(s.ctx, c.attached.Sandbox) }
+		s.begin(c.host, stopContainer, deleteSandbox, func(err error) {
+			if err == nil || !c.host.Running() || !slices.Contains(s.containers, c) {
+				s.deleteNamespace(c)
+				return
+			}
+			// The daemon may have restarted during the call, and restored the sandbox.
+			s.begin(c.host, stopContainer, deleteSandbox, func(error) { s.deleteNamespace(c) })
+		})
 	}
 	c.stopping = true
 }
