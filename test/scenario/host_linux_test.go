@@ -97,6 +97,17 @@ func (h *host) followAdvice() error {
 	return err
 }
 
+// repeatAdvice follows doctor's advice again, as the manual asks after a network is created. Beside Docker, the advice names each
+// bridge, and the daemon opens only the chains whose policy Docker sets.
+func (l *lab) repeatAdvice() error {
+	return together(l.connected(), func(h *host) error {
+		if !h.ForwardDrop || h.Runtime != model.Docker {
+			return nil
+		}
+		return h.followAdvice()
+	})
+}
+
 func (h *host) start() error {
 	backend := "nftables"
 	if h.IPTables {

@@ -112,7 +112,7 @@ func (l *lab) step(index int, step model.Step) error {
 		l.flushes++
 	}
 	l.mu.Unlock()
-	err = inOrder(func() error { return l.do(step, before) }, l.awaitRecords, l.readAddresses, held.check)
+	err = inOrder(func() error { return l.do(step, before) }, l.awaitRecords, l.repeatAdvice, l.readAddresses, held.check)
 	if stop(); err != nil {
 		return err
 	}
