@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -14,7 +15,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/vishvananda/netlink"
 	"golang.zx2c4.com/wireguard/conn"
 	"golang.zx2c4.com/wireguard/device"
 	"golang.zx2c4.com/wireguard/tun"
@@ -170,10 +170,13 @@ func TestWriteCoalescesWheneverTheKernelAccepts(t *testing.T) {
 				segments[i] = slices.Clip(append(make([]byte, tunnelHeaderSize), segments[i]...))
 			}
 			_, err := l.Write(segments, tunnelHeaderSize)
-			wg, linkErr := netlink.LinkByName("wg")
-			if err := errors.Join(err, linkErr); err != nil {
+			out, showErr := exec.Command("ip", "-json", "-stats", "link", "show", "wg").Output()
+			var wg [1]struct {
+				Stats64 struct{ RX struct{ Packets uint64 } }
+			}
+			if err := errors.Join(err, showErr, json.Unmarshal(out, &wg)); err != nil {
 				t.Errorf("%s: %v", step, err)
-			} else if got := wg.Attrs().Statistics.RxPackets; got != want {
+			} else if got := wg[0].Stats64.RX.Packets; got != want {
 				t.Errorf("%s: the kernel has received %d packets, want %d", step, got, want)
 			}
 		}
