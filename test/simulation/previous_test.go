@@ -47,7 +47,7 @@ func previousFields(key string) []string {
 // code. But it announces the old format, neither reads nor writes a newer field, and fails the test on a record of a newer version.
 type previousRelease struct {
 	cnm.Store
-	hostID func() string
+	hostID string
 	fail   func(error)
 
 	mu sync.Mutex // guards original
@@ -55,7 +55,7 @@ type previousRelease struct {
 	original map[string][]byte
 }
 
-func newPreviousRelease(store cnm.Store, hostID func() string, fail func(error)) *previousRelease {
+func newPreviousRelease(store cnm.Store, hostID string, fail func(error)) *previousRelease {
 	return &previousRelease{Store: store, hostID: hostID, fail: fail, original: make(map[string][]byte)}
 }
 
@@ -76,7 +76,7 @@ func (p *previousRelease) convert(key string, value []byte, writes bool) []byte 
 		return value
 	}
 	maps.DeleteFunc(fields, func(name string, _ json.RawMessage) bool { return !slices.Contains(known, name) })
-	if writes && key == hostKeys+p.hostID() { // it also rewrites the record of a host that it removes
+	if writes && key == hostKeys+p.hostID { // it also rewrites the record of a host that it removes
 		fields["reads"] = fmt.Append(nil, previousFormat)
 	}
 	converted, err := json.Marshal(fields)

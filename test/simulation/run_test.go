@@ -194,7 +194,7 @@ func (s *simulation) join(i int, previous bool) {
 	if previous {
 		s.Logf("%s has the previous record format", h)
 		s.stats.add(previousHost)
-		h.Configure = func(config *engine.Config) { config.Shared = newPreviousRelease(config.Shared, h.ID, s.fail) }
+		h.Configure = func(config *engine.Config) { config.Shared = newPreviousRelease(config.Shared, config.ID, s.fail) }
 	}
 	s.hosts[i], s.order = h, append(s.order, h)
 	all := s.order
