@@ -128,3 +128,28 @@ func TestViewIsSavedWhenTheDiskHasRoom(t *testing.T) {
 		}
 	})
 }
+
+// A host with a full disk cannot store the new keys in its ingress tunnels, so its WireGuard peers wait. Its acknowledgements of
+// released addresses must not.
+func TestFullDiskDuringARotationHoldsNoAddress(t *testing.T) {
+	rig.Run(t, 3, func(c *rig.Cluster) {
+		n, ctx := c.CreateNetwork("shop", true), c.T.Context()
+		one, full := c.Hosts()[0], c.Hosts()[1]
+		populate(c, n)
+		old := one.MustAttach(n, engine.Endpoint{Name: "old"})
+		one.MustAttach(n, engine.Endpoint{Name: "backend", Service: "front", IngressPorts: []engine.PortBinding{{Protocol: 6, Port: 80, HostPort: 8080}}})
+		c.Advance(time.Minute)
+		full.SetDiskFull(true)
+		if _, err := one.Cluster().RotateKeys(ctx); err != nil {
+			c.T.Fatal(err)
+		}
+		c.Advance(5 * time.Second)
+		if err := one.DeleteSandbox(ctx, old.Sandbox); err != nil {
+			c.T.Fatal(err)
+		}
+		heir := engine.Endpoint{Name: "heir"}
+		heir.SetAddresses(old.Endpoint.IPv4.Addr(), netip.Addr{}, nil)
+		c.Hosts()[2].MustAttach(n, heir)
+		full.SetDiskFull(false)
+	})
+}

@@ -106,6 +106,22 @@ func (a *Acks) Applied(networkID string, cursor map[string]int64, policyRevision
 	notify(a.table.wake)
 }
 
+// AppliedReleases is like [Acks.Applied], but records only the address releases in the cursor.
+func (a *Acks) AppliedReleases(networkID string, cursor map[string]int64) {
+	a.table.mu.Lock()
+	defer a.table.mu.Unlock()
+	for key, count := range cursor {
+		if !strings.HasPrefix(key, knownReleased) || a.applied[networkID][key] == count {
+			continue
+		}
+		if a.applied[networkID] == nil {
+			a.applied[networkID] = make(known)
+		}
+		a.applied[networkID][key] = count
+		notify(a.table.wake)
+	}
+}
+
 // toAcknowledge returns the acknowledgements to write for the networks in which this host has containers. It returns
 // nil until the store has been read.
 func (a *Acks) toAcknowledge() map[string]known {

@@ -154,7 +154,7 @@ func (f *Feature) Applied(ctx context.Context, networkID string) error {
 func (f *Feature) apply(ctx context.Context, ids []string) map[string]error {
 	// Install the forwarding entries of all networks before adding WireGuard peers. Other hosts treat this host as
 	// ready as soon as they can reach it.
-	applied, errs := make(map[string]func()), f.protect(ctx, ids)
+	applied, errs := make(map[string]func(connected bool)), f.protect(ctx, ids)
 	for _, id := range ids {
 		n := f.Core.View().Network(id)
 		if n == nil || n.TunnelID == 0 {
@@ -165,20 +165,27 @@ func (f *Feature) apply(ctx context.Context, ids []string) map[string]error {
 		}
 	}
 	for id, acknowledge := range applied {
-		if errs[id] = cmp.Or(f.connect(ctx, id), errs[id]); errs[id] == nil {
-			acknowledge()
+		err := f.connect(ctx, id)
+		if errs[id] == nil {
+			acknowledge(err == nil)
 		}
+		errs[id] = cmp.Or(err, errs[id])
 	}
 	return errs
 }
 
 // acknowledgement captures the current version of a network's remote endpoints and policies. The returned function
-// tells other hosts that the kernel has applied that version.
-func (f *Feature) acknowledgement(n *cnm.Network) func() {
+// tells other hosts that the kernel has applied that version. If the WireGuard peers are not connected yet, it
+// acknowledges only the released addresses, which do not depend on them.
+func (f *Feature) acknowledgement(n *cnm.Network) func(connected bool) {
 	remote := f.Core.View().Elsewhere(n.ID)
-	return func() {
-		if f.table != nil && remote != nil {
+	return func(connected bool) {
+		switch {
+		case f.table == nil || remote == nil:
+		case connected:
 			f.table.Acks.Applied(n.ID, remote.Cursor, n.PolicyRevision)
+		default:
+			f.table.Acks.AppliedReleases(n.ID, remote.Cursor)
 		}
 	}
 }
