@@ -53,14 +53,15 @@ func (a *Agent) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.
 
 // catchUp waits until the local copy of the cluster store is up to date, if the change attaches this host's first
 // container to an overlay network. In a stale copy, a reused address would still have the DNS names and policy
-// permissions of its previous container.
+// permissions of its previous container. It also waits if the copy shows the container's address on another host: the
+// other hosts reuse addresses without this host's acknowledgement while it is down.
 func (a *Agent) catchUp(ctx context.Context, u *undo.Stack, after *cnm.View, c *cnm.Change) error {
 	for _, p := range c.Endpoints {
 		if !cnm.Joins(p) {
 			continue
 		}
 		n := after.Network(p.Is.NetworkID)
-		if !isGlobal(n) || n.TunnelID == 0 || n.Dynamic || a.Table.Awaited(n.ID) {
+		if !isGlobal(n) || n.TunnelID == 0 || n.Dynamic || a.Table.Awaited(n.ID) && !a.heldElsewhere(p.Is) {
 			continue
 		}
 		if p.Was != nil {
