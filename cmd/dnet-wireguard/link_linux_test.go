@@ -35,6 +35,9 @@ func check(t *testing.T, err error) {
 // unknownOffload makes every kernel refuse the offloads, as old ones do.
 const unknownOffload = tunnelOffloads | 1<<30
 
+// rejectedTypes returns tunnel types that no kernel accepts, because each has both the IPv4 and the IPv6 bit.
+func rejectedTypes() [2]byte { return [2]byte{gsoInTunnel, gsoInTunnel} }
+
 // lossless fails the test if the kernel rejects a packet. TCP would hide that by retransmitting.
 type lossless struct {
 	*link
@@ -51,7 +54,7 @@ func (l lossless) Write(packets [][]byte, offset int) (int, error) {
 
 // startHost runs host 1 or 2: VXLAN in WireGuard over the link. Keys are derived from the hosts' numbers.
 // Neighbours are static, because ARP gives up sooner than WireGuard repeats a handshake.
-func startHost(t *testing.T, namespace, underlay, peer string, number, mtu int, offloads uintptr) {
+func startHost(t *testing.T, namespace, underlay, peer string, number, mtu int, offloads uintptr, rejected bool) {
 	t.Helper()
 	other := 3 - number
 	check(t, kerneltest.Do(namespace, func() error {
@@ -65,6 +68,9 @@ func startHost(t *testing.T, namespace, underlay, peer string, number, mtu int, 
 		}
 		if l.offload && offloads == unknownOffload {
 			t.Error("the kernel's refusal went unnoticed")
+		}
+		if rejected {
+			l.tunnelTypes = rejectedTypes()
 		}
 		d := device.NewDevice(lossless{l, t}, fragmenting{inNamespace{newFamilies(), namespace}}, device.NewLogger(device.LogLevelSilent, ""))
 		t.Cleanup(d.Close)
@@ -123,21 +129,22 @@ func echo(t *testing.T, from, to, address string, data []byte) {
 
 func TestTransfers(t *testing.T) {
 	for name, c := range map[string]struct {
-		second uintptr
-		mtu    int
-		ipv6   bool
+		second         uintptr
+		mtu            int
+		ipv6, rejected bool
 	}{
-		"offloads":                 {tunnelOffloads, 1500, false},
-		"a peer without, MTU 1280": {unknownOffload, 1280, false},
-		"IPv6 hosts, MTU 1280":     {tunnelOffloads, 1280, true},
+		"offloads":                       {tunnelOffloads, 1500, false, false},
+		"a peer without, MTU 1280":       {unknownOffload, 1280, false, false},
+		"IPv6 hosts, MTU 1280":           {tunnelOffloads, 1280, true, false},
+		"coalesced packets are rejected": {tunnelOffloads, 1500, false, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			lan, first, second := kerneltest.NewLan(t), kerneltest.HostIPv4, kerneltest.NeighborIPv4
 			if c.ipv6 {
 				first, second = kerneltest.HostIPv6, kerneltest.NeighborIPv6
 			}
-			startHost(t, lan.Host, kerneltest.LanLink, second, 1, c.mtu, tunnelOffloads)
-			startHost(t, lan.Neighbor, "eth0", first, 2, c.mtu, c.second)
+			startHost(t, lan.Host, kerneltest.LanLink, second, 1, c.mtu, tunnelOffloads, false)
+			startHost(t, lan.Neighbor, "eth0", first, 2, c.mtu, c.second, c.rejected)
 			for _, address := range []string{"10.0.0.2", "fd02::2"} {
 				echo(t, lan.Host, lan.Neighbor, address, random(kerneltest.Count(1<<18, 1<<24)))
 			}
@@ -147,7 +154,6 @@ func TestTransfers(t *testing.T) {
 
 // The device's packet counter shows whether the kernel got three segments as one packet or as three.
 func TestWriteCoalescesWheneverTheKernelAccepts(t *testing.T) {
-	const rejected = gsoInTunnel // no kernel accepts both tunnel types at once
 	check(t, kerneltest.Do(kerneltest.NewLan(t).Host, func() error {
 		plain, err := tun.CreateTUN("wg", device.DefaultMTU)
 		if err != nil {
@@ -182,7 +188,7 @@ func TestWriteCoalescesWheneverTheKernelAccepts(t *testing.T) {
 		}
 		write("a new link", 1)
 		accepted := l.tunnelTypes[0]
-		l.tunnelTypes = [2]byte{rejected, rejected}
+		l.tunnelTypes = rejectedTypes()
 		write("both types are rejected", 3)
 		l.tunnelTypes[1] = accepted
 		write("the first type is rejected", 1)

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// A learner that restarts before it has received anything knows no members. It must not take the leader for a removed one.
+// A learner that restarts before it has received anything has an empty member list. It must not tell the leader to stop.
 func TestLearnerRestartsBeforeItCatchesUp(t *testing.T) {
 	beside(t, 3)
 	hosts := newHosts(t, 3)
@@ -41,7 +41,7 @@ func TestLearnerRestartsBeforeItCatchesUp(t *testing.T) {
 	}
 	for _, m := range hosts {
 		if log := m.daemon.log.String(); strings.Contains(log, "permanently removed") {
-			t.Errorf("a member was told that it had been removed:\n%s", log)
+			t.Errorf("an etcd member was told that it had been removed:\n%s", log)
 		}
 	}
 }

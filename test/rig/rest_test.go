@@ -155,17 +155,22 @@ func TestFullDiskDuringARotationHoldsNoAddress(t *testing.T) {
 }
 
 func TestStoppedDaemonDelaysOneStart(t *testing.T) {
-	rig.Run(t, 2, func(c *rig.Cluster) {
-		n := c.CreateNetwork("shop", true)
-		populate(c, n)
-		c.Advance(time.Minute)
-		c.Hosts()[1].Stop()
-		for i := range 3 {
-			start := time.Now()
-			c.Hosts()[0].MustAttach(n, engine.Endpoint{Name: fmt.Sprint("job", i)})
-			if took := time.Since(start); (took >= time.Second) != (i == 0) || took > 2*time.Second {
-				c.T.Errorf("start %d takes %s; only the first may wait a second for the acknowledgement", i, took)
+	for _, encrypted := range []bool{true, false} {
+		rig.Run(t, 2, func(c *rig.Cluster) {
+			one, n := c.Hosts()[0], c.CreateNetwork("shop", encrypted)
+			populate(c, n)
+			c.Advance(time.Minute)
+			c.Hosts()[1].Stop()
+			for i := range 4 {
+				start := time.Now()
+				job := one.MustAttach(n, engine.Endpoint{Name: fmt.Sprint("job", i)})
+				if took := time.Since(start); (took >= time.Second) != (i == 0) || took > 2*time.Second {
+					c.T.Errorf("encrypted %t: start %d takes %s; only the first may wait a second for the acknowledgement", encrypted, i, took)
+				}
+				if err := one.DeleteSandbox(c.T.Context(), job.Sandbox); err != nil {
+					c.T.Fatal(err)
+				}
 			}
-		}
-	})
+		})
+	}
 }

@@ -144,7 +144,7 @@ func (s *simulation) checkHolders(f *floatingState) error {
 		}
 	}
 	for _, h := range f.holders {
-		if up(h) && !slices.Contains(f.candidates, h) && !s.hasLostNetwork(h) {
+		if up(h) && !slices.Contains(f.candidates, h) && !s.hasLostService(h, f.address) {
 			note(failoverTime, h.Name+" holds it and is no candidate")
 		}
 	}
@@ -182,9 +182,9 @@ func (s *simulation) floatingConverged() error {
 	for _, f := range s.floating {
 		member := func(h *host) bool { return !h.removed }
 		candidates, holders := filter(f.candidates, member), filter(f.holders, member)
-		kept := slices.ContainsFunc(f.holders, func(h *host) bool { return !h.Running() }) // by a removed host's kernel
+		kept := slices.ContainsFunc(f.holders, func(h *host) bool { return h.removed && !h.Running() }) // by its kernel
 		switch {
-		case kept, len(holders) == 0 && len(candidates) == 0:
+		case kept && len(holders) <= 1, len(holders) == 0 && len(candidates) == 0:
 			continue
 		case len(f.holders) != 1 || len(holders) != 1 || !slices.Contains(candidates, holders[0]):
 			return fmt.Errorf("floating address %s has the holders %v, and the candidates %v", f.address, f.holders, candidates)

@@ -1,10 +1,12 @@
 package simulation
 
 import (
+	"net/netip"
 	"slices"
 	"time"
 
 	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/cnm"
 )
 
 // restores tracks the one limit that the checks allow for. A restored store forgets who has claimed and released an address since the
@@ -46,10 +48,16 @@ func (s *simulation) noteHeld(at location, c *container) {
 	}
 }
 
-// hasLostNetwork reports whether a host has a network that a restore has removed from the store. Its services stay until the operator
-// deletes them.
-func (s *simulation) hasLostNetwork(h *host) bool {
-	return s.restored && slices.ContainsFunc(h.View().Networks(), func(n *engine.Network) bool { return len(s.Store.List(networkKeys+n.ID)) == 0 })
+// hasLostService reports whether a host has a service at a floating address in a network that a restore has removed from the store.
+// Such a service stays until the operator deletes it.
+func (s *simulation) hasLostService(h *host, address netip.Addr) bool {
+	v := h.View()
+	at := func(ep *engine.Endpoint) bool {
+		return slices.Contains(cnm.FloatingAddresses(ep.IngressPorts), address)
+	}
+	return s.restored && slices.ContainsFunc(v.Networks(), func(n *engine.Network) bool {
+		return len(s.Store.List(networkKeys+n.ID)) == 0 && slices.ContainsFunc(v.EndpointsOf(n.ID), at)
+	})
 }
 
 func (s *simulation) noteStored(at location, id string) {
