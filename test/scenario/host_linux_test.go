@@ -28,6 +28,8 @@ type host struct {
 	api    *client.Client
 	// router is nil for a host on the LAN.
 	router *testhost.Machine
+	// advised lists the bridges that the host had when repeatAdvice last ran.
+	advised string
 }
 
 func (h *host) String() string         { return fmt.Sprint("h", h.number) }
@@ -97,13 +99,18 @@ func (h *host) followAdvice() error {
 	return err
 }
 
-// repeatAdvice follows doctor's advice again, as the manual asks after a network is created. Beside Docker, the advice names each
-// bridge, and the daemon opens only the chains whose policy Docker sets.
+// repeatAdvice follows doctor's advice again on hosts whose bridges have changed, as the manual asks. Beside Docker, the advice names
+// each bridge, and the daemon opens only the chains whose policy Docker sets.
 func (l *lab) repeatAdvice() error {
 	return together(l.connected(), func(h *host) error {
 		if !h.ForwardDrop || h.Runtime != model.Docker {
 			return nil
 		}
+		bridges, err := enter(h.init, "ip -brief link show type bridge | cut -d ' ' -f 1").Output()
+		if err != nil || string(bridges) == h.advised {
+			return err
+		}
+		h.advised = string(bridges)
 		return h.followAdvice()
 	})
 }
