@@ -3,6 +3,8 @@ package dnet
 import (
 	"errors"
 	"fmt"
+	"net/http"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -43,5 +45,51 @@ func TestLearnerRestartsBeforeItCatchesUp(t *testing.T) {
 		if log := m.daemon.log.String(); strings.Contains(log, "permanently removed") {
 			t.Errorf("an etcd member was told that it had been removed:\n%s", log)
 		}
+	}
+}
+
+// Only the status 410 stops an etcd member, so a host that is no member gets it only with proof that it is out of date.
+func TestPeerPortStopsOnlyFormerMembers(t *testing.T) {
+	beside(t, 3)
+	hosts := newCluster(t, 3)
+	one, three := hosts[0], hosts[2]
+	three.keep(3)
+	i := newIntruder(three, t)
+	list, err := i.store.MemberList(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	cluster, removed := list.Header.ClusterId, uint64(0)
+	for _, m := range list.Members {
+		if m.Name == "192.0.2.3" {
+			removed = m.ID
+		}
+	}
+	one.dnet("cluster", "rm", "--force", three.dnet("info", "--format", "{{.ControllerID}}"))
+
+	for name, c := range map[string]struct {
+		member, cluster uint64
+		want            int
+	}{
+		"a removed member":               {removed, cluster, http.StatusGone},
+		"a member from before a restore": {removed + 1, cluster + 1, http.StatusGone},
+		"an unknown member":              {removed + 1, cluster, http.StatusServiceUnavailable},
+	} {
+		request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "https://192.0.2.1:2388/raft/probing", nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		request.Header.Set("X-Server-From", strconv.FormatUint(c.member, 16))
+		request.Header.Set("X-Etcd-Cluster-ID", strconv.FormatUint(c.cluster, 16))
+		one.await("the status for "+name, func() error {
+			answer, err := i.web.Do(request)
+			if err != nil {
+				return err
+			}
+			if _ = answer.Body.Close(); answer.StatusCode != c.want {
+				return fmt.Errorf("got %s, want %d", answer.Status, c.want)
+			}
+			return nil
+		}, one.daemon.log)
 	}
 }

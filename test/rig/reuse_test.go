@@ -139,6 +139,38 @@ func TestFirstContainerRightAfterAnOutage(t *testing.T) {
 	})
 }
 
+// A host that was down gets a reused address before its view shows the release.
+func TestReusedAddressNeedsACurrentView(t *testing.T) {
+	rig.Run(t, 2, func(c *rig.Cluster) {
+		shop, stale := c.CreateNetwork("shop", false), c.Hosts()[1]
+		old := c.Hosts()[0].MustAttach(shop, engine.Endpoint{Name: "old"})
+		client := stale.MustAttach(shop, engine.Endpoint{Name: "client", Service: "web"}) // hosts with backends are probed
+		c.Advance(time.Minute)
+		stale.Uplink.SetLag(time.Hour)
+		stale.Uplink.SetCut(true)
+		c.Advance(10 * time.Second)
+		stop(c, old)
+		stop(c, old.Host.MustAttach(shop, heirOf(old))) // a container with the same rights then needs no acknowledgement
+		c.Advance(10 * time.Second)
+		stale.Uplink.SetCut(false)
+		c.Advance(5 * time.Second)
+		if !resolves(client, old) {
+			c.T.Fatal("the view is not stale")
+		}
+		if _, err := stale.Attach(c.T.Context(), shop, heirOf(old)); err == nil || !strings.Contains(err.Error(), "behind the cluster store") {
+			c.T.Fatalf("starting a container at an address that the view shows on another host: %v", err)
+		}
+		stale.MustAttach(shop, engine.Endpoint{Name: "other"})
+
+		stale.Uplink.SetLag(0)
+		c.Advance(time.Hour)
+		stale.MustAttach(shop, heirOf(old))
+		if resolves(client, old) {
+			c.T.Error("the name of the stopped container leads to the new holder of its address")
+		}
+	})
+}
+
 func TestAddressesOfRemovedHostRest(t *testing.T) {
 	for name, lags := range map[string]int{"the remover lags": 0, "a third host lags": 1} {
 		t.Run(name, func(t *testing.T) {
