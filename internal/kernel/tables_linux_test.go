@@ -39,7 +39,7 @@ func TestCompareTables(t *testing.T) {
 		{ingress, "flush ruleset", false},
 		{ingress, "delete table ip6 libnetwork-tables-ingress", false},
 		{ingress, "flush set ip libnetwork-tables-ingress services", true},
-		{ingress, "flush set ip libnetwork-tables-ingress limited4", true},
+		{ingress, "flush set ip libnetwork-tables-ingress limitedports4", true},
 	} {
 		t.Run(test.table.String()+"/"+test.command, func(t *testing.T) {
 			namespace := kerneltest.NewNamespace(t)

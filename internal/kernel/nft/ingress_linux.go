@@ -201,8 +201,10 @@ func (l ingressLayout) elements(want *netstate.Ingress) map[string]elements {
 		out[setTo].put(address, native(l.mark.value(fromUnits(h.Number))), []byte{reply})
 	}
 	for _, i := range want.Filters {
-		if e := clientElement(i); out[e.set] != nil { // skip elements of the other IP family, whose sets are not in this table
-			out[e.set].putInterval(nil, e.item.Key, e.item.KeyEnd)
+		for _, e := range clientElements(i) {
+			if out[e.set] != nil { // skip elements of the other IP family, whose sets are not in this table
+				out[e.set][string(join(e.item.Key, e.item.KeyEnd))] = e.item
+			}
 		}
 	}
 	tags := make(map[uint16]bool)

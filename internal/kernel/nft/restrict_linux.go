@@ -371,7 +371,7 @@ func restriction(i netstate.Intent) []element {
 	add := func(set string, e nftables.SetElement) { out = append(out, element{set: set, item: e}) }
 	switch i.Kind {
 	case netstate.FilterClients, netstate.AllowClients:
-		return []element{clientElement(i)}
+		return clientElements(i)
 	case netstate.Restrict:
 		key := join(native(uint32(i.Place)), linkName(i.Link))
 		add(setRestricted, nftables.SetElement{Key: key})
