@@ -61,7 +61,7 @@ func (f *firewall) followShared(ctx context.Context, changes netstate.Changes) e
 		return f.syncTransit(ctx, slices.ContainsFunc(changes, func(c netstate.Change) bool { return changesInbound(c) && c.Verb == netstate.Remove }))
 	}
 	if f.options.Brief { // a short-lived process must check the forwarding sysctls itself, since no daemon watches them
-		return f.liftTransit()
+		return f.liftTransit(ctx)
 	}
 	return nil
 }

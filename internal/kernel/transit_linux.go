@@ -180,12 +180,30 @@ func (f *firewall) cleanTransit(ctx context.Context) error {
 
 // liftTransit removes the transit table of each IP family in which another program has enabled forwarding. Forwarding
 // in that family is then no longer limited to container traffic. liftTransit is the cheap part of syncTransit.
-func (f *firewall) liftTransit() error {
+func (f *firewall) liftTransit(ctx context.Context) error {
 	return f.eachForwarding(func(s *openNamespace, key string) error {
 		if f.limits(s, key) {
 			return nil
 		}
-		return s.namespace.Do(f.transitTable(key).Delete)
+		return f.removeTransit(ctx, s, key)
+	})
+}
+
+// removeTransit deletes the transit table of an IP family whose forwarding is not limited to containers. Unless the
+// sysctl is 1, a table with links of another instance stays: that instance creates it before it writes the sysctl.
+func (f *firewall) removeTransit(ctx context.Context, s *openNamespace, key string) error {
+	table := f.transitTable(key)
+	if value, _ := s.sysctls.Read(key); value == "1" { // a kernel without IPv6 lacks the key
+		return s.namespace.Do(table.Delete)
+	}
+	return s.namespace.Do(func() error {
+		if present, err := table.Present(); !present {
+			return err
+		}
+		if others, err := table.Apply(nil, func() ([]string, error) { return routedLinks(ctx, s, key) }); err != nil || others > 0 {
+			return err
+		}
+		return table.Delete()
 	})
 }
 
@@ -222,7 +240,7 @@ func (f *firewall) syncTransitFamily(ctx context.Context, s *openNamespace, key 
 			return err
 		}
 	}
-	return s.namespace.Do(f.transitTable(key).Delete)
+	return f.removeTransit(ctx, s, key)
 }
 
 // forwardingTakenOver reports whether another program has overwritten a forwarding sysctl that we had set to

@@ -169,6 +169,19 @@ func TestControllersShareForwarding(t *testing.T) {
 	r.awaitTransitTables(0)
 }
 
+// A controller creates the transit tables before it writes the sysctls. Another one must not delete them in between.
+func TestTransitTablesOfAnotherControllerStay(t *testing.T) {
+	r := newRouter(t)
+	first := r.Open(t, config.OptionTransient())
+	r.network(first, "one")
+	first.Stop()
+	r.sh("sysctl -qw net.ipv4.ip_forward=0 net.ipv6.conf.all.forwarding=0")
+	fixture.Scratch{Host: r.Host, Data: t.TempDir(), Run: fixture.RunFolder(t)}.Open(t).Stop()
+	r.sh("sysctl -qw net.ipv4.ip_forward=2 net.ipv6.conf.all.forwarding=2")
+	r.wantClosed(privateServers()...)
+	fixture.Empty(t, r.Open(t, config.OptionTransient()))
+}
+
 // Docker enables forwarding and sets the policy DROP when it starts later. That must not cut off networks that nftables filters.
 func TestDockerPolicySparesNetworks(t *testing.T) {
 	for _, variant := range []string{"nft", "legacy"} {

@@ -85,13 +85,22 @@ func (t Transit) present(opened socket) (bool, error) {
 // instances. If that total is not zero and the table is missing or damaged, Apply re-creates the table. Only in that
 // case does it call the "routed" callback, to get the links from which any packet may be forwarded.
 func (t Transit) Apply(links []string, routed func() ([]string, error)) (total int, err error) {
-	const op = "nftables: limit forwarding to containers"
+	// Another instance may delete the table while we read it. The nftables library hides the errno of a failed read, so
+	// retry after any error.
+	for range attempts {
+		if total, err = t.attempt(links, routed); err == nil {
+			return total, nil
+		}
+	}
+	return 0, errno.Wrap("nftables: limit forwarding to containers", err)
+}
+
+func (t Transit) attempt(links []string, routed func() ([]string, error)) (total int, err error) {
 	opened, err := dial(Options{})
 	if err != nil {
 		return 0, err
 	}
 	defer t.CloseLater(opened.conn.CloseLasting)
-	defer func() { err = errno.Wrap(op, err) }()
 	l := t.layout()
 	sets := make(map[string]*nftables.Set)
 	for id, shape := range l.shapes {
