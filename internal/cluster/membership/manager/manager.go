@@ -168,10 +168,8 @@ func (m *Manager) startServices(flags ...string) (*localMember, error) {
 		m.member = m.startMember(flags...)
 	}
 	r := &reconciler{Manager: m, client: client, stopListening: func() {}}
-	m.stops = append(m.stops, background(context.Background(), func(ctx context.Context) {
-		r.listen(ctx, server, host)
-		r.run(ctx)
-	}))
+	r.listen(context.Background(), server, host) // r.run closes the port when it ends
+	m.stops = append(m.stops, background(context.Background(), r.run))
 	m.current.SetAccess(access)
 	m.current.SetHost(host)
 	m.server, m.finder = server, finder

@@ -91,7 +91,8 @@ func (m *Manager) newJoinServer() (*membership.JoinServer, error) {
 	return server, err
 }
 
-// listen closes any previous listener and opens the join port, unless this host is behind NAT.
+// listen closes any previous listener and opens the join port, unless this host is behind NAT. The port is open when
+// listen returns, so a join token works at once. If it cannot be opened, listen retries in the background.
 //
 // If server is nil, the port only completes TLS handshakes, which prove this host's identity. Otherwise the port serves
 // join requests. In that case listen opens the port in both IP families, so that single-stack hosts can join. If the
@@ -102,12 +103,14 @@ func (r *reconciler) listen(ctx context.Context, server *membership.JoinServer, 
 		return
 	}
 	at := netip.AddrPortFrom(host.ListenAddress(), membership.JoinPort).String()
+	listener, err := r.Network.Listen("tcp", at)
+	stopOther := func() {}
+	if server != nil && !host.Named {
+		stopOther = r.serveOtherFamily(ctx, server, host.Address)
+	}
 	r.stopListening = background(ctx, func(ctx context.Context) {
-		if server != nil && !host.Named {
-			defer background(ctx, func(ctx context.Context) { r.serveOtherFamily(ctx, server, host.Address) })()
-		}
+		defer stopOther()
 		for logged := false; ; logged = true { // keep retrying: while the host boots, the listen address may not exist yet
-			listener, err := r.Network.Listen("tcp", at)
 			if err == nil && server != nil {
 				err = server.Serve(ctx, listener)
 			} else if err == nil {
@@ -121,20 +124,24 @@ func (r *reconciler) listen(ctx context.Context, server *membership.JoinServer, 
 			if backoff.Sleep(ctx, listenRetry) != nil {
 				return
 			}
+			listener, err = r.Network.Listen("tcp", at)
 		}
 	})
 }
 
 // serveOtherFamily serves join requests on the IP family that this host's cluster address does not use. For example, it
-// listens on all IPv6 addresses if the cluster address is IPv4.
-func (m *Manager) serveOtherFamily(ctx context.Context, server *membership.JoinServer, own netip.Addr) {
+// listens on all IPv6 addresses if the cluster address is IPv4. It serves in the background until stop is called.
+// Errors are ignored, because only the host's own address is required.
+func (m *Manager) serveOtherFamily(ctx context.Context, server *membership.JoinServer, own netip.Addr) (stop func()) {
 	network := "tcp6"
 	if own.Is6() {
 		network = "tcp4"
 	}
-	if listener, err := m.Network.Listen(network, fmt.Sprint(":", membership.JoinPort)); err == nil {
-		_ = server.Serve(ctx, listener) // best effort: only the host's own address is required
+	listener, err := m.Network.Listen(network, fmt.Sprint(":", membership.JoinPort))
+	if err != nil {
+		return func() {}
 	}
+	return background(ctx, func(ctx context.Context) { _ = server.Serve(ctx, listener) })
 }
 
 // startJoinServer fetches the CA key from another host and starts a join server on this host. New hosts can then join
