@@ -146,7 +146,7 @@ func TestReusedAddressNeedsACurrentView(t *testing.T) {
 		old := c.Hosts()[0].MustAttach(shop, engine.Endpoint{Name: "old"})
 		client := stale.MustAttach(shop, engine.Endpoint{Name: "client", Service: "web"}) // hosts with backends are probed
 		c.Advance(time.Minute)
-		stale.Uplink.SetLag(time.Hour)
+		stale.Uplink.SetLag(3 * time.Minute)
 		stale.Uplink.SetCut(true)
 		c.Advance(10 * time.Second)
 		stop(c, old)
@@ -163,7 +163,7 @@ func TestReusedAddressNeedsACurrentView(t *testing.T) {
 		stale.MustAttach(shop, engine.Endpoint{Name: "other"})
 
 		stale.Uplink.SetLag(0)
-		c.Advance(time.Hour)
+		c.Advance(3 * time.Minute)
 		stale.MustAttach(shop, heirOf(old))
 		if resolves(client, old) {
 			c.T.Error("the name of the stopped container leads to the new holder of its address")
