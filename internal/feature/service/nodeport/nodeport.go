@@ -269,7 +269,7 @@ func (f *Feature) refresh(ctx context.Context) error {
 	}
 	tunnels, err := f.tunnels(all, cmp.Or(f.Core.View().Cluster(), &cnm.Cluster{}).Nodes)
 	if err == nil {
-		err = f.commitTunnels(ctx, tunnels)
+		err = f.commitTunnels(ctx, withRoutesOf(f.currentTunnels(), tunnels))
 	}
 	if err != nil { // continue with the old tunnels: backends and policies must still be updated
 		tunnels = f.currentTunnels()
@@ -288,6 +288,8 @@ func (f *Feature) refresh(ctx context.Context) error {
 		table.Disconnected = disconnected(v, before, ports)
 		return core.OnHost(table), nil
 	})
+	// Remove the routes that only the old table used.
+	taken = errors.Join(taken, f.commitTunnels(ctx, tunnels))
 	if err != nil && len(ports) == 0 && !f.open { // ignore the error if no port is published; the kernel may lack nftables
 		f.Log.Debug("close the ports of services that ended while no process ran", "error", err)
 		return taken

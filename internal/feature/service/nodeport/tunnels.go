@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"reflect"
+	"slices"
 
 	"github.com/docker/libnetwork/internal/cnm"
 )
@@ -32,6 +33,25 @@ func (f *Feature) LoadTunnels(ctx context.Context, disk cnm.Store) {
 }
 
 func (f *Feature) currentTunnels() []cnm.IngressTunnel { return f.Core.View().Self().IngressTunnels }
+
+// withRoutesOf returns the wanted tunnels, extended so that they keep the routes of the current ones. The routes must
+// stay until the forwarding table stops using them. Otherwise packets for a tunnel leave by the default route, and Linux
+// deletes the conntrack entries of masqueraded connections, which then cannot be reset.
+func withRoutesOf(current, wanted []cnm.IngressTunnel) []cnm.IngressTunnel {
+	out := slices.Clone(wanted)
+	for _, old := range current {
+		switch i := slices.IndexFunc(out, func(t cnm.IngressTunnel) bool { return t.Encrypted == old.Encrypted }); {
+		case old.Idle:
+		case i < 0:
+			out = append(out, old)
+		case out[i].Idle:
+			out[i] = old
+		default:
+			out[i].IPv6 = out[i].IPv6 || old.IPv6
+		}
+	}
+	return out
+}
 
 func (f *Feature) commitTunnels(ctx context.Context, tunnels []cnm.IngressTunnel) error {
 	if current := f.currentTunnels(); len(tunnels)+len(current) == 0 || reflect.DeepEqual(tunnels, current) {
