@@ -18,6 +18,7 @@ const (
 	tcpFlagsOriginal = 4 // CTA_PROTOINFO_TCP_FLAGS_ORIGINAL
 	tcpFlagsReply    = 5
 	tcpEstablished   = 3    // TCP_CONNTRACK_ESTABLISHED
+	tcpCloseInit     = 0x04 // IP_CT_TCP_FLAG_CLOSE_INIT
 	tcpLiberal       = 0x08 // IP_CT_TCP_FLAG_BE_LIBERAL
 	statusSeenReply  = 1 << 1
 	statusConfirmed  = 1 << 3
@@ -53,23 +54,26 @@ func (c *Conn) Establish(ctx context.Context, connections []Connection) error {
 
 // creation returns the request that creates a conntrack entry for an established TCP connection.
 func creation(c Connection) []byte {
-	return creationOf(c, tuple{c.From, c.To, c.Protocol}.encode(), establishedSeconds)
+	return creationOf(c, tuple{c.From, c.To, c.Protocol}.encode(), establishedSeconds, tcpEstablished)
 }
 
-// creationOf returns the request that creates a conntrack entry for an established TCP connection. The "original"
+// creationOf returns the request that creates a conntrack entry for a TCP connection in the given state. The "original"
 // parameter is the encoded tuple of the original direction, and may include a zone. The "seconds" parameter is the
 // entry's timeout. TCP window checks are off ("liberal" mode), as for a connection that the kernel picks up in
 // mid-stream, because the window scale is unknown without the handshake.
-func creationOf(c Connection, original []byte, seconds uint32) []byte {
+func creationOf(c Connection, original []byte, seconds uint32, state byte) []byte {
 	m := newMessage(messageNew, c.From.Addr().Is6())
 	binary.NativeEndian.PutUint16(m[6:], unix.NLM_F_CREATE|unix.NLM_F_EXCL)
 	m = appendNested(m, attributeOriginal, original)
 	m = appendNested(m, attributeReply, tuple{c.To, c.From, c.Protocol}.encode())
 	m = appendAttribute(m, attributeStatus, binary.BigEndian.AppendUint32(nil, statusConfirmed|statusSeenReply|statusAssured))
 	m = appendAttribute(m, attributeTimeout, binary.BigEndian.AppendUint32(nil, seconds))
-	tcp := appendAttribute(nil, protocolState, []byte{tcpEstablished})
+	tcp, flags := appendAttribute(nil, protocolState, []byte{state}), byte(tcpLiberal)
+	if state == tcpTimeWait {
+		flags |= tcpCloseInit // without this flag, the kernel does not let a SYN replace the entry
+	}
 	for _, direction := range []uint16{tcpFlagsOriginal, tcpFlagsReply} {
-		tcp = appendAttribute(tcp, direction, []byte{tcpLiberal, tcpLiberal}) // flags and mask
+		tcp = appendAttribute(tcp, direction, []byte{flags, flags}) // flags and mask
 	}
 	return appendNested(m, attributeProtocol, appendNested(nil, protocolTCP, tcp))
 }

@@ -38,9 +38,9 @@ type Selector func(*Tracked) bool
 // comes.
 //
 // Reset replaces each connection's conntrack entry. The new entry DNATs to port 0 of one of the namespace's own
-// addresses, where no socket can listen. The new entry is in the established state, so stateful firewalls pass the
-// segment and the RST. If a connection's handshake is unfinished, Reset just deletes the entry, so that the next SYN
-// goes through DNAT again.
+// addresses, where no socket can listen. Its TCP state is TIME_WAIT. Stateful firewalls therefore pass the segment and
+// the RST as established, while a SYN that reuses the client's port starts a new connection. If a connection's
+// handshake is unfinished, Reset just deletes the entry, so that the next SYN goes through DNAT again.
 //
 // The "own" parameter lists the namespace's addresses. Only connections of their IP families are considered.
 func (c *Conn) Reset(ctx context.Context, own []netip.Addr, selected Selector) error {
@@ -76,7 +76,7 @@ func (c *Conn) resetFamily(ctx context.Context, own []netip.Addr, selected Selec
 			t.Backend = e.reply.source.Addr()
 		}
 		switch {
-		case netstate.Protocol(e.original.protocol) != netstate.TCP || !e.open() || e.reply.source.Port() == 0 || !selected(&t):
+		case netstate.Protocol(e.original.protocol) != netstate.TCP || !e.open() || !selected(&t):
 		case e.state < tcpEstablished:
 			deletions = append(deletions, deletion(e, ipv6))
 		default:
@@ -107,7 +107,7 @@ func (c *Conn) resetFamily(ctx context.Context, own []netip.Addr, selected Selec
 // preferred, because any other address may be removed from the namespace sooner.
 func resetting(e *entry, own []netip.Addr, mark uint32) []byte {
 	from, to := e.original.source, e.original.destination
-	m := creationOf(Connection{e.original.protocol, from, to}, e.name.original, max(e.timeout, 1))
+	m := creationOf(Connection{e.original.protocol, from, to}, e.name.original, max(e.timeout, 1), tcpTimeWait)
 	if e.name.zone != nil {
 		m = appendAttribute(m, attributeZone, e.name.zone)
 	}

@@ -1,0 +1,80 @@
+package conntrack_test
+
+import (
+	"errors"
+	"io"
+	"net"
+	"net/netip"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/docker/libnetwork/internal/kernel/conntrack"
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+)
+
+// dialFromFixedPort connects to the host's port 5300, always from the same source port.
+func (w *world) dialFromFixedPort(host netip.Addr) (conn *net.TCPConn, err error) {
+	err = kerneltest.Do(w.lan.Neighbor, func() error {
+		dialer := net.Dialer{LocalAddr: &net.TCPAddr{Port: 40000}, Timeout: kerneltest.Limit}
+		c, err := dialer.Dial("tcp", netip.AddrPortFrom(host, 5300).String())
+		conn, _ = c.(*net.TCPConn)
+		return err
+	})
+	return conn, err
+}
+
+// afterReset calls test for each IP family, with an idle connection whose conntrack entry has been replaced by Reset.
+// The host has a stateful firewall.
+func afterReset(t *testing.T, test func(t *testing.T, w *world, host netip.Addr, conn *net.TCPConn)) {
+	w := newWorld(t)
+	run(t, w.lan.Host, "add chain inet test input { type filter hook input priority 0; }\n"+
+		"add rule inet test input meta l4proto tcp ct state != established drop", "nft", "-f", "-")
+	check(t, kerneltest.Do(w.containers["1"], func() error {
+		listener, err := net.Listen("tcp", ":80")
+		if err == nil {
+			t.Cleanup(func() { check(t, listener.Close()) })
+		}
+		return err
+	}))
+	for _, address := range []string{kerneltest.HostIPv4, kerneltest.HostIPv6} {
+		t.Run(address, func(t *testing.T) {
+			host := netip.MustParseAddr(address)
+			w.publish("tcp dport 5300 dnat ip to 172.18.1.2:80", "tcp dport 5300 dnat ip6 to [fd00:1::2]:80")
+			conn, err := w.dialFromFixedPort(host)
+			check(t, err)
+			defer func() { _ = conn.Close() }()
+			w.publish("tcp dport 5300 dnat ip to 172.18.2.2:53", "tcp dport 5300 dnat ip6 to [fd00:2::2]:53")
+			check(t, w.conn.Reset(t.Context(), []netip.Addr{host}, func(c *conntrack.Tracked) bool { return c.To.Port() == 5300 }))
+			test(t, w, host, conn)
+		})
+	}
+}
+
+func TestResetAnswersTheNextSegment(t *testing.T) {
+	afterReset(t, func(t *testing.T, w *world, _ netip.Addr, conn *net.TCPConn) {
+		_, err := io.WriteString(conn, "?")
+		check(t, errors.Join(err, conn.SetDeadline(time.Now().Add(kerneltest.Limit))))
+		if _, err := conn.Read(make([]byte, 1)); !errors.Is(err, unix.ECONNRESET) {
+			t.Errorf("got %v, want a reset\n%s", err, w.list())
+		}
+	})
+}
+
+// No segment of the old connection arrives if another host resets it first, or if the client is gone.
+func TestResetLetsANewConnectionReuseThePort(t *testing.T) {
+	afterReset(t, func(t *testing.T, w *world, host netip.Addr, old *net.TCPConn) {
+		raw, err := old.SyscallConn()
+		check(t, err)
+		// A socket in repair mode closes without sending a segment.
+		check(t, raw.Control(func(fd uintptr) { err = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_REPAIR, 1) }))
+		check(t, errors.Join(err, old.Close()))
+
+		conn, err := w.dialFromFixedPort(host)
+		if err != nil {
+			t.Fatalf("%v\n%s", err, w.list())
+		}
+		check(t, errors.Join(conn.SetLinger(0), conn.Close()))
+	})
+}
