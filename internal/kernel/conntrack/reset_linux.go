@@ -54,9 +54,10 @@ func (c *Conn) Reset(ctx context.Context, own []netip.Addr, selected Selector) e
 			continue
 		}
 		// Retry on EEXIST. A reset deletes a conntrack entry and then creates its replacement. If a segment arrives in
-		// between, the kernel creates a new entry, which may have to be reset too.
+		// between, the kernel creates a new entry, which has to be replaced too.
+		marks := make(map[string]uint32)
 		for range attempts {
-			if err = c.resetFamily(ctx, addresses, selected); !errors.Is(err, unix.EEXIST) {
+			if err = c.resetFamily(ctx, addresses, selected, marks); !errors.Is(err, unix.EEXIST) {
 				break
 			}
 		}
@@ -67,20 +68,31 @@ func (c *Conn) Reset(ctx context.Context, own []netip.Addr, selected Selector) e
 	return nil
 }
 
-func (c *Conn) resetFamily(ctx context.Context, own []netip.Addr, selected Selector) error {
+// resetFamily makes one attempt to reset the selected connections of an IP family. It records their new marks in marks,
+// by tuple and zone. A later attempt resets those connections without asking the selector, because an entry that the
+// kernel has created meanwhile may lack the DNAT and the mark by which they were selected.
+func (c *Conn) resetFamily(ctx context.Context, own []netip.Addr, selected Selector, marks map[string]uint32) error {
 	var replacements, deletions [][]byte
 	ipv6 := own[0].Is6()
 	err := c.read(ctx, filter{ipv6: ipv6, original: tuple{protocol: uint8(netstate.TCP)}}, func() { replacements, deletions = nil, nil }, func(e *entry) {
-		t := Tracked{To: e.original.destination, Mark: e.mark}
-		if e.translated {
-			t.Backend = e.reply.source.Addr()
+		if netstate.Protocol(e.original.protocol) != netstate.TCP || !e.open() {
+			return
 		}
-		switch {
-		case netstate.Protocol(e.original.protocol) != netstate.TCP || !e.open() || !selected(&t):
-		case e.state < tcpEstablished:
+		key := string(e.name.original) + string(e.name.zone)
+		if _, known := marks[key]; !known {
+			t := Tracked{To: e.original.destination, Mark: e.mark}
+			if e.translated {
+				t.Backend = e.reply.source.Addr()
+			}
+			if !selected(&t) {
+				return
+			}
+			marks[key] = t.Mark
+		}
+		if e.state < tcpEstablished {
 			deletions = append(deletions, deletion(e, ipv6))
-		default:
-			replacements = append(replacements, deletion(e, ipv6), resetting(e, own, t.Mark))
+		} else {
+			replacements = append(replacements, deletion(e, ipv6), resetting(e, own, marks[key]))
 		}
 	})
 	if err != nil {

@@ -2,6 +2,7 @@ package conntrack_test
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/netip"
@@ -25,9 +26,9 @@ func (w *world) dialFromFixedPort(host netip.Addr) (conn *net.TCPConn, err error
 	return conn, err
 }
 
-// afterReset calls test for each IP family, with an idle connection whose conntrack entry has been replaced by Reset.
-// The host has a stateful firewall.
-func afterReset(t *testing.T, test func(t *testing.T, w *world, host netip.Addr, conn *net.TCPConn)) {
+// withIdleConnection calls test for each IP family, with a connection to a backend that has been replaced. The host has
+// a stateful firewall.
+func withIdleConnection(t *testing.T, test func(t *testing.T, w *world, host netip.Addr, conn *net.TCPConn)) {
 	w := newWorld(t)
 	run(t, w.lan.Host, "add chain inet test input { type filter hook input priority 0; }\n"+
 		"add rule inet test input meta l4proto tcp ct state != established drop", "nft", "-f", "-")
@@ -46,25 +47,47 @@ func afterReset(t *testing.T, test func(t *testing.T, w *world, host netip.Addr,
 			check(t, err)
 			defer func() { _ = conn.Close() }()
 			w.publish("tcp dport 5300 dnat ip to 172.18.2.2:53", "tcp dport 5300 dnat ip6 to [fd00:2::2]:53")
-			check(t, w.conn.Reset(t.Context(), []netip.Addr{host}, func(c *conntrack.Tracked) bool { return c.To.Port() == 5300 }))
 			test(t, w, host, conn)
 		})
 	}
 }
 
+func translated(c *conntrack.Tracked) bool { return c.Backend.IsValid() }
+
+func (w *world) wantReset(t *testing.T, conn net.Conn) {
+	t.Helper()
+	_, err := io.WriteString(conn, "?")
+	check(t, errors.Join(err, conn.SetDeadline(time.Now().Add(kerneltest.Limit))))
+	if _, err := conn.Read(make([]byte, 1)); !errors.Is(err, unix.ECONNRESET) {
+		t.Errorf("got %v, want a reset\n%s", err, w.list())
+	}
+}
+
 func TestResetAnswersTheNextSegment(t *testing.T) {
-	afterReset(t, func(t *testing.T, w *world, _ netip.Addr, conn *net.TCPConn) {
-		_, err := io.WriteString(conn, "?")
-		check(t, errors.Join(err, conn.SetDeadline(time.Now().Add(kerneltest.Limit))))
-		if _, err := conn.Read(make([]byte, 1)); !errors.Is(err, unix.ECONNRESET) {
-			t.Errorf("got %v, want a reset\n%s", err, w.list())
-		}
+	withIdleConnection(t, func(t *testing.T, w *world, host netip.Addr, conn *net.TCPConn) {
+		check(t, w.conn.Reset(t.Context(), []netip.Addr{host}, translated))
+		w.wantReset(t, conn)
+	})
+}
+
+// A segment that arrives between an entry's deletion and its replacement creates an entry without DNAT if the service
+// is gone. The selector does not recognize that entry.
+func TestResetReplacesAnEntryCreatedMeanwhile(t *testing.T) {
+	withIdleConnection(t, func(t *testing.T, w *world, host netip.Addr, conn *net.TCPConn) {
+		check(t, w.conn.Reset(t.Context(), []netip.Addr{host}, func(c *conntrack.Tracked) bool {
+			if translated(c) {
+				w.insert(fmt.Sprint("tcp ", conn.LocalAddr(), " > ", c.To))
+			}
+			return translated(c)
+		}))
+		w.wantReset(t, conn)
 	})
 }
 
 // No segment of the old connection arrives if another host resets it first, or if the client is gone.
 func TestResetLetsANewConnectionReuseThePort(t *testing.T) {
-	afterReset(t, func(t *testing.T, w *world, host netip.Addr, old *net.TCPConn) {
+	withIdleConnection(t, func(t *testing.T, w *world, host netip.Addr, old *net.TCPConn) {
+		check(t, w.conn.Reset(t.Context(), []netip.Addr{host}, translated))
 		raw, err := old.SyscallConn()
 		check(t, err)
 		// A socket in repair mode closes without sending a segment.
