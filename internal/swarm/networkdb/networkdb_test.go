@@ -62,6 +62,7 @@ func TestErrors(t *testing.T) {
 		_, err := a.GetEntry("t", "net", "k")
 		check(err, cnm.NotFound, "get "+k+"this node has not joined the network: join it first")
 		m.joinAll("net")
+		m.complete(10*time.Second, "net")
 		must(t, a.JoinNetwork(t.Context(), "net")) // again
 		_, err = a.GetEntry("t", "net", "k")
 		check(err, cnm.NotFound, "get "+k+"not found")
@@ -101,6 +102,7 @@ func TestErrors(t *testing.T) {
 func TestLargeValues(t *testing.T) {
 	inBubble(t, 4, nil, func(t *testing.T, m *machines) {
 		m.joinAll("net")
+		m.complete(10*time.Second, "net")
 		for i, size := range []int{0, 1250, 1300, 1400, networkdb.MaxValueLength} {
 			value := bytes.Repeat([]byte{byte(i)}, size)
 			must(t, m.dbs[0].CreateEntry("t", "net", fmt.Sprint(size), value))
@@ -127,6 +129,7 @@ func TestMaxBytes(t *testing.T) {
 		}
 	}, func(t *testing.T, m *machines) {
 		m.joinAll("net")
+		m.complete(10*time.Second, "net")
 		var err error
 		made := 0
 		for err == nil && made < 100 {
@@ -154,6 +157,7 @@ func TestMaxBytes(t *testing.T) {
 func TestSlowReader(t *testing.T) {
 	inBubble(t, 2, nil, func(t *testing.T, m *machines) {
 		m.joinAll("net")
+		m.complete(10*time.Second, "net")
 		events, stop := m.dbs[1].Watch("t", "net", "")
 		for i := range 1000 {
 			k := fmt.Sprint(i % 10)

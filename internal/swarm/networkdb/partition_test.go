@@ -18,6 +18,7 @@ func TestHalvesComeTogether(t *testing.T) {
 			remember := func(c *networkdb.Config) { c.TombstoneTime = 2 * time.Minute }
 			inBubble(t, count, remember, func(t *testing.T, m *machines) {
 				m.joinAll("net")
+				m.complete(10*time.Second, "net")
 				for i := range count {
 					for k := range 10 {
 						must(t, m.dbs[i].CreateEntry("t", "net", fmt.Sprintf("%d/%d", i, k), []byte("before")))

@@ -331,6 +331,7 @@ func TestKeyRotation(t *testing.T) {
 		}
 		defer m.close()
 		m.joinAll("net")
+		m.complete(10*time.Second, "net")
 		each := func(do func(number int) error) {
 			t.Helper()
 			for i := range m.dbs {
