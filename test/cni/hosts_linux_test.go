@@ -44,6 +44,7 @@ $DNET container rm --force db
 await $DNET network rm app
 $DNET network rm docker_gwbridge
 touch $SHARED/gone
+await test -e $SHARED/clean # the second host learns of the deletion from this host's etcd member
 ` + awaitClean
 
 // secondHost has joined the first one, and goes on with the containers of podman.
@@ -58,7 +59,9 @@ const secondHostEnds = `
 touch $SHARED/done
 for i in $(seq 200); do test -e $SHARED/gone && break; sleep 0.1; done
 for i in $(seq 200); do $DNET network rm docker_gwbridge && break; sleep 0.1; done
-` + awaitClean
+` + awaitClean + `
+touch $SHARED/clean
+`
 
 // awaitClean lets a daemon finish with a deleted network before it is killed with its script.
 const awaitClean = `
