@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -122,6 +123,8 @@ func (m *member) node(manager *site) string {
 	return ""
 }
 
+var networkNotFound = regexp.MustCompile(`network \w+ not found`)
+
 // TestWorker has a host without an engine in a swarm of the installed engine, and kills what it consists of.
 func TestWorker(t *testing.T) {
 	manager, m := newSwarm(t)
@@ -175,7 +178,15 @@ func TestWorker(t *testing.T) {
 	t.Log("the engine is killed")
 	manager.end(&manager.engine, syscall.SIGKILL)
 	manager.startEngine()
-	manager.dockerDo("start", "theirs")
+	// The engine restores the container's old attachment, and deletes its copy of the network when it ends that. A start
+	// at that moment fails, and no command shows whether it has passed.
+	manager.await("the engine to end the old attachment", func() error {
+		out, err := manager.tryDocker("start", "theirs")
+		if err != nil && !networkNotFound.MatchString(out+err.Error()) {
+			t.Fatal(err, out)
+		}
+		return err
+	})
 	m.reachEachOther(manager)
 
 	t.Log("the host leaves")
