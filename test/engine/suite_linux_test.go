@@ -32,13 +32,17 @@ var suites = []struct{ program, run, skip string }{
 	},
 }
 
+// restoredBridge is the reason for the tests that delete docker0 and then start a second engine. That engine races with
+// the first one, which repairs the bridge, so either result is possible.
+const restoredBridge = "the engine beside it puts back its link docker0, which the test deletes"
+
 // differences are the tests that pass with the engine that is installed and fail with this library, and why.
 var differences = func() map[string]string {
 	out := make(map[string]string)
 	for reason, names := range map[string]string{
 		"it looks for rules of the other library in iptables": "TestHostIPv4BridgeLabel " +
 			"DaemonSuite/TestDaemonLinksIpTablesRulesWhenLinkAndUnlink Suite/TestRunDeallocatePortOnMissingIptablesRule",
-		"the engine beside it puts back its link docker0, which the test deletes": "TestDaemonDefaultNetworkPools DaemonSuite/TestDaemonBridgeIP " +
+		restoredBridge: "TestDaemonDefaultNetworkPools DaemonSuite/TestDaemonBridgeIP " +
 			"DaemonSuite/TestDaemonBridgeNone DaemonSuite/TestDaemonIPv6HostMode DaemonSuite/TestDaemonIPv6FixedCIDR DaemonSuite/TestDaemonIPv6FixedCIDRAndMac",
 		"resolv.conf has comments":                  "Suite/TestRunDNSDefaultOptions Suite/TestRunDNSOptions Suite/TestRunDNSRepeatOptions",
 		"an error has other words":                  "DaemonSuite/TestDaemonBridgeFixedCidr DaemonSuite/TestDaemonRestartRestoreBridgeNetwork Suite/TestDockerNetworkInternalMode",
@@ -85,7 +89,7 @@ func TestSuite(t *testing.T) {
 	for name, result := range results["built"] {
 		if reason, known := differences[name]; result == "FAIL" && results["installed"][name] == "PASS" && !known {
 			failed = append(failed, name)
-		} else if known && result == "PASS" {
+		} else if known && result == "PASS" && reason != restoredBridge {
 			t.Errorf("%s passes, though %s: take it off the list", name, reason)
 		}
 	}
