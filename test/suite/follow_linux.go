@@ -98,9 +98,6 @@ func (r *report) output(e testEvent) {
 			return
 		}
 	}
-	if e.Test == "" && strings.HasSuffix(e.Output, "\t(cached)\n") {
-		delete(r.cpu, e.Package) // the cache has replayed the figure of an earlier run
-	}
 	key := e.Package + " " + e.Test
 	if r.written[key] == nil {
 		r.written[key] = new(strings.Builder)

@@ -23,7 +23,7 @@ type tier struct {
 	race bool
 	// raceDaemon makes the tests start a dnetd with the race detector, from the directory in LIBNETWORK_RACE_PROGRAMS.
 	raceDaemon bool
-	// cached lets Go reuse the result of an unchanged package.
+	// cached lets Go reuse the result of an unchanged package. Such a tier runs whole packages, and has no budget.
 	cached bool
 	// jobs is the number of packages that run at once on two cores.
 	jobs int

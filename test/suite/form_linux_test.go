@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -120,6 +121,31 @@ func TestTierRunsItsSelection(t *testing.T) {
 	all.budget = time.Hour
 	if got := all.cost(time.Second, total, r.cpu); strings.Contains(got, "WARNING") {
 		t.Errorf("within the budget: %s", got)
+	}
+}
+
+func TestCachedTierReusesResults(t *testing.T) {
+	root, tree := scratchTree(t, map[string]string{
+		"go.mod":      "module github.com/docker/libnetwork\n",
+		"a/a_test.go": testFile("", "TestOne", "TestTwo"),
+	})
+	t.Chdir(root)
+	unit := tier{name: "unit", cached: true, jobs: 1, packages: whole("a")}
+	var out bytes.Buffer
+	for range 2 {
+		out.Reset()
+		r := newReport(&out, func([]skippedTest) {})
+		_, err := unit.run(t.Context(), tree, r)
+		if err := errors.Join(err, r.missing(unit.expected(tree))); err != nil {
+			t.Fatalf("%v\n%s", err, &out)
+		}
+	}
+	if !strings.Contains(out.String(), "(cached)") {
+		t.Errorf("the second run was not cached:\n%s", &out)
+	}
+	unit.packages = []selection{{dir: "a", only: []string{"TestOne"}}}
+	if _, err := unit.run(t.Context(), tree, newReport(&out, func([]skippedTest) {})); err == nil {
+		t.Error("a cached tier ignored a selection of tests")
 	}
 }
 

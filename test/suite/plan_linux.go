@@ -109,7 +109,7 @@ func shortForm(tree testTree) form {
 		}
 	}
 	return form{guest: noGuest, tiers: []tier{
-		{name: "unit", race: true, cached: true, jobs: 3, budget: 75 * time.Second, packages: unit},
+		{name: "unit", race: true, cached: true, jobs: 3, packages: unit},
 		{name: "kernel", jobs: 5, budget: 260 * time.Second, packages: slices.Concat(kernelTests(), sourceTests(), kernel)},
 		{name: "system", jobs: 3, budget: 100 * time.Second, packages: systemTests()},
 		{name: "smoke", raceDaemon: true, jobs: 1, budget: 15 * time.Second, packages: smokeTests()},

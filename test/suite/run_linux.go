@@ -62,6 +62,9 @@ func (r *report) missing(expected []testID) error {
 // cost describes the time that a tier took, with a warning if its tests exceeded the budget.
 // The warning does not fail the run, because CPU time depends on the machine.
 func (t tier) cost(elapsed, total time.Duration, byPackage map[string]time.Duration) string {
+	if t.cached {
+		return fmt.Sprintf("%6.0f s  %s: %.0f CPU s in tests, compiling and linking\n", elapsed.Seconds(), t.name, total.Seconds())
+	}
 	var tests time.Duration
 	for _, spent := range byPackage {
 		tests += spent
@@ -102,7 +105,8 @@ func (t tier) run(ctx context.Context, tree testTree, r *report) (total time.Dur
 	return total, errors.Join(errs...)
 }
 
-// command returns the `go test` for packages of one module. It starts each test binary through execTest.
+// command returns the `go test` for packages of one module. It starts each test binary through execTest,
+// except in a cached tier: Go caches no result under -exec.
 func (t tier) command(ctx context.Context, module string, packages []selection) (*exec.Cmd, error) {
 	self, err := os.Executable()
 	if err != nil {
@@ -116,15 +120,15 @@ func (t tier) command(ctx context.Context, module string, packages []selection) 
 	var dirs []string
 	for _, s := range packages {
 		for _, flag := range s.flags() {
+			if t.cached {
+				return nil, fmt.Errorf("tier %s is cached, and cannot run a part of %s", t.name, s.dir)
+			}
 			wrapper = append(wrapper, s.dir+":"+flag)
 		}
 		dirs = append(dirs, filepath.Join(root, s.dir))
 	}
 	// `make lint` includes vet.
-	arguments := []string{
-		"test", "-C", module, "-json", "-vet=off", "-timeout=1h", "-p", strconv.Itoa(t.jobs * max(1, runtime.NumCPU()/2)),
-		"-exec", strings.Join(append(wrapper, "--"), " "),
-	}
+	arguments := []string{"test", "-C", module, "-json", "-vet=off", "-timeout=1h", "-p", strconv.Itoa(t.jobs * max(1, runtime.NumCPU()/2))}
 	env := append(os.Environ(), rootVariable+"="+root, "CGO_ENABLED=0")
 	if t.race {
 		arguments, env = append(arguments, "-race"), append(env, "CGO_ENABLED=1")
@@ -133,7 +137,7 @@ func (t tier) command(ctx context.Context, module string, packages []selection) 
 		env = append(env, binaries.Variable+"="+os.Getenv("LIBNETWORK_RACE_PROGRAMS"))
 	}
 	if !t.cached {
-		arguments = append(arguments, "-count=1")
+		arguments = append(arguments, "-count=1", "-exec", strings.Join(append(wrapper, "--"), " "))
 	}
 	cmd := exec.CommandContext(ctx, "go", append(arguments, dirs...)...)
 	cmd.Env, cmd.Stderr = env, os.Stderr
