@@ -57,8 +57,8 @@ await $DNET network inspect app
 
 const secondHostEnds = `
 touch $SHARED/done
-for i in $(seq 200); do test -e $SHARED/gone && break; sleep 0.1; done
-for i in $(seq 200); do $DNET network rm docker_gwbridge && break; sleep 0.1; done
+await test -e $SHARED/gone
+await $DNET network rm docker_gwbridge
 ` + awaitClean + `
 touch $SHARED/clean
 `
