@@ -6,11 +6,14 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"net/netip"
 
+	"github.com/docker/libnetwork/config"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/kernel/iptables"
 	_ "github.com/docker/libnetwork/internal/legacy/dockerd" // run-time support that only Docker Engine needs
+	"github.com/docker/libnetwork/ipamutils"
 )
 
 // inEngine is true when the library is built into Docker Engine. It has two effects:
@@ -43,4 +46,18 @@ func firewall(ctx context.Context, asked string, bridge map[string]string) strin
 		}
 	}
 	return kernel.IPTables
+}
+
+// setDefaultBridgePools copies the IPv4 address pools to package ipamutils. Docker chooses the subnet of docker0 from
+// there, through netutils.ElectInterfaceAddresses, instead of asking the controller.
+func setDefaultBridgePools(pools []config.PoolPrefix) error {
+	const maxBits = 16 // ipamutils holds each subnet in memory, so it gets only the first 65,536 of a pool
+	var ranges []*ipamutils.NetworkToSplit
+	for _, pool := range pools {
+		if pool.Base.Addr().Is4() {
+			base := netip.PrefixFrom(pool.Base.Addr(), max(pool.Base.Bits(), pool.Size-maxBits))
+			ranges = append(ranges, &ipamutils.NetworkToSplit{Base: base.String(), Size: pool.Size})
+		}
+	}
+	return ipamutils.ConfigLocalScopeDefaultNetworks(ranges)
 }

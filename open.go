@@ -39,6 +39,9 @@ func open(ctx context.Context, cfg *config.Config) (*controller, error) {
 	// cannot fail.
 	mark, mask, _ := config.ParseMark(cfg.Daemon.AcceptMark)
 	pools, never, _ := cfg.Daemon.Pools()
+	if err := setDefaultBridgePools(pools); err != nil {
+		return nil, err
+	}
 	given, _ := cfg.Daemon.DriverCfg[substitute.Key].(substitute.Machine)
 	if cfg.Daemon.ClusterProvider != nil && nokernel.Selected(given.Host) {
 		return nil, nokernel.Unsupported("clusters")

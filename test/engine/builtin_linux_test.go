@@ -327,6 +327,25 @@ func TestBuiltInSettings(t *testing.T) {
 	}
 }
 
+// TestBuiltInAddressPools checks that docker0 and other networks take their subnets from --default-address-pool.
+func TestBuiltInAddressPools(t *testing.T) {
+	s := newBuiltHost(t)
+	subnet := func(network string) string {
+		return s.dockerDo("network", "inspect", "--format", "{{(index .IPAM.Config 0).Subnet}}", network)
+	}
+	s.startEngine()
+	s.importImage()
+	s.wantText("docker0 without pools", subnet("bridge"), "172.17.0.0/16")
+	s.end(&s.engine, syscall.SIGTERM)
+	// The first pool is the host's own subnet, and the second has two million subnets.
+	s.startEngine("--default-address-pool", "base=192.0.2.0/24,size=24", "--default-address-pool", "base=10.0.0.0/8,size=29")
+	s.wantText("docker0", subnet("bridge"), "10.0.0.0/29")
+	s.dockerDo("network", "create", "second")
+	s.wantText("the next network", subnet("second"), "10.0.0.8/29")
+	s.run("www")
+	s.ping("www", kerneltest.NeighborIPv4)
+}
+
 // beside returns the neighbouring host for another engine, which is not started yet.
 func (s *site) beside(daemon string) *site {
 	s.t.Helper()
