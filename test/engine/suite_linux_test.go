@@ -32,9 +32,16 @@ var suites = []struct{ program, run, skip string }{
 	},
 }
 
-// restoredBridge is the reason for the tests that delete docker0 and then start a second engine. That engine races with
-// the first one, which repairs the bridge, so either result is possible.
-const restoredBridge = "the engine beside it puts back its link docker0, which the test deletes"
+// deleteDocker0 are the tests that delete docker0 and then start a second engine. They run last, beside a first engine
+// without a default bridge, because one with this library would repair docker0.
+var deleteDocker0 = []struct{ program, run string }{
+	{"integration-network", "^TestDaemonDefaultNetworkPools$"},
+	{"integration-cli", "^TestDockerDaemonSuite$/^TestDaemonBridgeIP$"},
+	{"integration-cli", "^TestDockerDaemonSuite$/^TestDaemonBridgeNone$"},
+	{"integration-cli", "^TestDockerDaemonSuite$/^TestDaemonIPv6FixedCIDR$"},
+	{"integration-cli", "^TestDockerDaemonSuite$/^TestDaemonIPv6FixedCIDRAndMac$"},
+	{"integration-cli", "^TestDockerDaemonSuite$/^TestDaemonIPv6HostMode$"},
+}
 
 // differences are the tests that pass with the engine that is installed and fail with this library, and why.
 var differences = func() map[string]string {
@@ -42,8 +49,6 @@ var differences = func() map[string]string {
 	for reason, names := range map[string]string{
 		"it looks for rules of the other library in iptables": "TestHostIPv4BridgeLabel " +
 			"DaemonSuite/TestDaemonLinksIpTablesRulesWhenLinkAndUnlink Suite/TestRunDeallocatePortOnMissingIptablesRule",
-		restoredBridge: "TestDaemonDefaultNetworkPools DaemonSuite/TestDaemonBridgeIP " +
-			"DaemonSuite/TestDaemonBridgeNone DaemonSuite/TestDaemonIPv6HostMode DaemonSuite/TestDaemonIPv6FixedCIDR DaemonSuite/TestDaemonIPv6FixedCIDRAndMac",
 		"resolv.conf has comments":                  "Suite/TestRunDNSDefaultOptions Suite/TestRunDNSOptions Suite/TestRunDNSRepeatOptions",
 		"an error has other words":                  "DaemonSuite/TestDaemonBridgeFixedCidr DaemonSuite/TestDaemonRestartRestoreBridgeNetwork Suite/TestDockerNetworkInternalMode",
 		"two networks cannot have one name":         "Suite/TestAPINetworkCreateCheckDuplicate",
@@ -61,7 +66,7 @@ var differences = func() map[string]string {
 	return out
 }()
 
-// onlyVariable replaces the patterns of suites, as in LIBNETWORK_ENGINE_RUN=TestDockerSuite/TestRunDNS.
+// onlyVariable replaces the patterns of suites, as in LIBNETWORK_ENGINE_RUN=TestDockerSuite/TestRunDNS. Those of deleteDocker0 always run.
 const onlyVariable = "LIBNETWORK_ENGINE_RUN"
 
 // TestSuite runs the engine's own tests against the engine that is installed and against the one with this library.
@@ -89,7 +94,7 @@ func TestSuite(t *testing.T) {
 	for name, result := range results["built"] {
 		if reason, known := differences[name]; result == "FAIL" && results["installed"][name] == "PASS" && !known {
 			failed = append(failed, name)
-		} else if known && result == "PASS" && reason != restoredBridge {
+		} else if known && result == "PASS" {
 			t.Errorf("%s passes, though %s: take it off the list", name, reason)
 		}
 	}
@@ -121,8 +126,8 @@ func (s *site) runSuites(folder, logPath string) map[string]string {
 	defer func() { ok(s.t, log.Close()) }()
 	only := os.Getenv(onlyVariable)
 	results, counts := make(map[string]string), make(map[string]int)
-	for _, suite := range suites {
-		out := s.runSuite(folder, suite.program, cmp.Or(only, suite.run), suite.skip, log)
+	run := func(program, pattern, skip string) {
+		out := s.runSuite(folder, program, pattern, skip, log)
 		for _, found := range regexp.MustCompile(`(?m)^ *--- (PASS|FAIL|SKIP): (\S+)`).FindAllStringSubmatch(out, -1) {
 			// Suites in which one test failed are no tests themselves.
 			if !strings.HasSuffix(found[2], "Suite") {
@@ -131,8 +136,21 @@ func (s *site) runSuites(folder, logPath string) map[string]string {
 			}
 		}
 		if only == "" && !strings.Contains(out, "--- ") || strings.Contains(out, "panic: test timed out") {
-			s.t.Errorf("%s did not finish; see %s", suite.program, logPath)
+			s.t.Errorf("%s did not finish; see %s", program, logPath)
 		}
+	}
+	later := ""
+	for _, test := range deleteDocker0 {
+		later += "|" + test.run
+	}
+	for _, suite := range suites {
+		run(suite.program, cmp.Or(only, suite.run), suite.skip+later)
+	}
+	s.end(&s.engine, syscall.SIGTERM)
+	s.startEngine("--experimental", "--bridge", "none")
+	for _, test := range deleteDocker0 {
+		ok(s.t, kerneltest.Do(s.Host, exec.Command("sh", "-c", "ip link show docker0 || ip link add docker0 type bridge").Run))
+		run(test.program, test.run, "^$")
 	}
 	if len(results) == 0 {
 		s.t.Errorf("no test has run; see %s", logPath)
@@ -151,6 +169,7 @@ func (s *site) prepareSuite() {
 	s.t.Cleanup(func() { ok(s.t, os.RemoveAll("/run/docker/containerd")) }) // the next engine has its own
 	// Some tests use subnets that the host's link has.
 	ok(s.t, kerneltest.Do(s.Host, func() error { return exec.Command("ip", "-6", "address", "flush", "dev", kerneltest.LanLink).Run() }))
+	ok(s.t, kerneltest.Do(s.Host, exec.Command("ip", "-6", "route", "flush", "dev", kerneltest.LanLink).Run))
 	ok(s.t, os.MkdirAll(s.folder+"/bin", 0o755))
 	ok(s.t, os.MkdirAll(s.folder+"/tmp", 0o777))
 	text := fmt.Sprintf("#!/bin/sh\nexec %s --exec-opt native.cgroupdriver=cgroupfs --cgroup-parent /%s \"$@\"\n", program, s.cgroup)
