@@ -131,7 +131,7 @@ func TestToken(t *testing.T) {
 	if len(text) != 72 || strings.ToLower(text) != text {
 		t.Errorf("%q is not easily copied", text)
 	}
-	for _, wrong := range []string{"", "dnet-1-", text[1:], text[:len(text)-1], text + "a", strings.Replace(text, "-1-", "-2-", 1), text[:len(text)-1] + "\n", text[:len(text)-1] + "0"} {
+	for _, wrong := range []string{"", "dnet-1-", text[1:], text[:len(text)-1], text + "a", strings.Replace(text, "-1-", "-2-", 1), text[:len(text)-1] + "\n", text[:len(text)-1] + "0", text[:len(text)-1] + "\xff"} {
 		if _, err := ca.ParseToken(wrong); !errors.Is(err, cnm.Invalid) {
 			t.Errorf("%q: %v", wrong, err)
 		}

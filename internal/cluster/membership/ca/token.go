@@ -79,10 +79,10 @@ func ParseSecret(text string) (s Secret, ok bool) {
 }
 
 func parsePart(text string, into []byte) bool {
-	// Reject newlines here, because the decoder ignores them.
-	if len(text) != tokenEncoding().EncodedLen(len(into)) || strings.ContainsAny(text, "\r\n") {
+	if len(text) != tokenEncoding().EncodedLen(len(into)) {
 		return false
 	}
 	_, err := tokenEncoding().Decode(into, []byte(text))
-	return err == nil
+	// The decoder skips newlines and reads the byte 0xff as padding, so compare the text with the canonical form.
+	return err == nil && tokenEncoding().EncodeToString(into) == text
 }
