@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"unicode/utf8"
 	"time"
 
 	"github.com/docker/libnetwork/internal/netstate"
@@ -172,6 +173,8 @@ func (d Destination) checkQualifiers() error {
 	switch {
 	case d.Network != "" && len(d.Labels) == 0 && d.Service == "":
 		return errNoContainers()
+	case !utf8.ValidString(d.Network):
+		return invalid("the network's name is not UTF-8")
 	case d.Lookup && (d.Name == "" || d.Ports != PolicyPorts{}):
 		return invalid("want a DNS name without ports, as in lookup:_ldap._tcp.example.org")
 	}

@@ -27,7 +27,7 @@ func TestParseDestination(t *testing.T) {
 		"": "want a DNS name", ":80": "want a DNS name", "db:5432": "name=db", "none:80": "full DNS name", "a.*.org": "want a DNS name", "*a.org": "want a DNS name",
 		"10.0.0": "want a DNS name", "10.0.0.1/8": "host bits", "a.org:": "port", "a.org:0": "port 0", "a.org:https": "port", "https://a.org": "port",
 		"a.org:1-65": "at most 64", "service:": "want a DNS name", "app!=db": "operator", "bücher.de": "want a DNS name", "network:ci": "port",
-		"fe80::1%eth0": "port", "a..org": "want a DNS name",
+		"fe80::1%eth0": "port", "a..org": "want a DNS name", "app=\xe9": "UTF-8", "network:\xe9,app=db": "UTF-8",
 	} {
 		if _, err := ParseDestination(text); !errors.Is(err, Invalid) || !strings.Contains(err.Error(), says) {
 			t.Errorf("%q: got %v, want %q", text, err, says)

@@ -6,10 +6,14 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+	"unicode/utf8"
 )
 
 // ParseSelector splits a selector such as "app=web,tier=front" into its labels. Policy.Check validates them.
 func ParseSelector(text string) (map[string]string, error) {
+	if !utf8.ValidString(text) { // JSON would replace the bytes before the daemon checks them
+		return nil, invalid("selector %q: is not UTF-8", text)
+	}
 	out := make(map[string]string)
 	for pair := range strings.SplitSeq(text, ",") {
 		key, value, is := strings.Cut(pair, "=")
@@ -43,6 +47,8 @@ func CheckSelector(labels map[string]string) error {
 		switch {
 		case key == "":
 			problem = "the key is empty"
+		case !utf8.ValidString(key), !utf8.ValidString(value):
+			problem = "is not UTF-8"
 		case key != strings.TrimSpace(key), value != strings.TrimSpace(value), strings.ContainsFunc(key+value, unicode.IsControl):
 			problem = "has surrounding spaces or control characters"
 		case strings.ContainsAny(key, "!<>~"), second && first == "":
