@@ -279,9 +279,12 @@ func (c *container) holdsName() bool {
 // checkRights checks that each right leads to no container, or to one that is entitled to it.
 func (s *simulation) checkRights(holders map[location]*container) error {
 	for _, h := range s.order {
+		if h.inSync() {
+			delete(s.unlisted, h)
+		}
 		passed := func(r right) bool {
 			c := holders[r.location]
-			return c != nil && !c.entitled(r) && s.connected(c, h) && !s.forgotten[r.location]
+			return c != nil && !c.entitled(r) && s.connected(c, h) && !s.forgotten[r.location] && !slices.Contains(s.unlisted[h], r.networkID)
 		}
 		if h.removed || !slices.ContainsFunc(h.rights, passed) {
 			continue

@@ -10,24 +10,37 @@ import (
 )
 
 // restores tracks the one limit that the checks allow for. A restored store forgets who has claimed and released an address since the
-// backup, so such an address may get a second holder, or pass its rights on. The cluster must still converge.
+// backup, so such an address may get a second holder, or pass its rights on. It also forgets which hosts have joined a network since,
+// so no release waits for them until they have caught up. The cluster must still converge.
 type restores struct {
 	// holder has the endpoint that the store has had last at each address.
 	holder map[location]string
 	// moved has the addresses that have changed hands since the backup, and forgotten those that had at a restore.
 	moved, forgotten map[location]bool
+	// unlisted has, for each host that has not caught up since a restore, the networks in which the store lost all its containers.
+	unlisted map[*host][]string
 	// restored is true once the store has been restored.
 	restored bool
 }
 
 func newRestores() restores {
-	return restores{holder: make(map[location]string), moved: make(map[location]bool), forgotten: make(map[location]bool)}
+	return restores{
+		holder: make(map[location]string), moved: make(map[location]bool), forgotten: make(map[location]bool), unlisted: make(map[*host][]string),
+	}
 }
 
 func (s *simulation) noteBackup() { clear(s.moved) }
 
+// noteRestore is called right after a restore.
 func (s *simulation) noteRestore() {
 	s.restored = true
+	stored := s.storedEndpoints()
+	for _, c := range s.containers {
+		listed := func(e storedEndpoint) bool { return e.Node == c.host.ID() && e.NetworkID == c.network.ID && !e.Service }
+		if !slices.ContainsFunc(stored, listed) {
+			s.unlisted[c.host] = append(s.unlisted[c.host], c.network.ID)
+		}
+	}
 	for at := range s.moved {
 		s.forgotten[at] = true
 	}

@@ -218,8 +218,8 @@ func (s *simulation) apply(e event) {
 		s.noteBackup()
 	case e.kind == restore:
 		if s.restore != nil {
-			s.noteRestore()
 			s.restore()
+			s.noteRestore()
 			s.stats.add(string(e.kind))
 		}
 	case h != nil && (e.kind == fillDisk || e.kind == freeDisk):
