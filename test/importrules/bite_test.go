@@ -87,6 +87,7 @@ func TestImportRulesBite(t *testing.T) {
 		{".", "a.go", module + "/config", ""},
 		{"portallocator", "a.go", module + "/types", ""},
 		{"drivers/remote/api", "a.go", module + "/driverapi", ""},
+		{".", "a.go", module + "/ipamutils", ""},
 		{".", "a.go", module + "/portallocator", "does not use it"},
 		{"internal/core", "a.go", module + "/resolvconf/dns", "does not use it"},
 		{"config", "a.go", module + "/ipamutils", ""},

@@ -125,8 +125,13 @@ var rules = []rule{
 	},
 	{
 		// The settings have subnets in the form of ipamutils. The tests of networkdb cover networkdb/diagnostic.
-		of: []string{"..."}, except: slices.Concat(beside, aboveRoot, []string{"config", "networkdb"}), never: beside,
+		of: []string{"..."}, except: slices.Concat(beside, aboveRoot, []string{".", "config", "networkdb"}), never: beside,
 		why: "this package is for programs of 2017 to 2021, and a layer over the library, which does not use it",
+	},
+	{
+		// Docker Engine takes the subnet of docker0 from ipamutils.
+		of: []string{"."}, never: beside, allow: []string{"ipamutils"},
+		why: "this package is a layer over the root, which does not use it",
 	},
 	{
 		of: []string{"internal/core"}, only: []string{"std", "internal/cnm", "internal/netstate", "internal/util/undo", "internal/util/parallel", "internal/util/spelling", "internal/kernel"},
