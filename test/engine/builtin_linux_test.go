@@ -266,7 +266,7 @@ func builtinRefused(s *site) {
 		{"8080", "run --name again --publish 8080:80 " + image + " /bin/busybox true"},
 		{"null", "network create --ipam-driver null x"},
 		{"not a swarm manager", "network create -d overlay x"},
-		{"overlap", "network create x --subnet 172.17.128.0/24"},
+		{"overlap", "network create x --subnet 10.60.0.128/25"},
 	} {
 		_, err := s.tryDocker(strings.Fields(test.command)...)
 		if err == nil || !strings.Contains(err.Error(), test.why) {
