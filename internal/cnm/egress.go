@@ -4,8 +4,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-	"unicode/utf8"
 	"time"
+	"unicode/utf8"
 
 	"github.com/docker/libnetwork/internal/netstate"
 )
