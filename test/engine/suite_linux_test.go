@@ -49,6 +49,7 @@ var differences = func() map[string]string {
 	for reason, names := range map[string]string{
 		"it looks for rules of the other library in iptables": "TestHostIPv4BridgeLabel " +
 			"DaemonSuite/TestDaemonLinksIpTablesRulesWhenLinkAndUnlink Suite/TestRunDeallocatePortOnMissingIptablesRule",
+		"new address pools move an unused docker0":  "TestDaemonRestartWithLiveRestore",
 		"resolv.conf has comments":                  "Suite/TestRunDNSDefaultOptions Suite/TestRunDNSOptions Suite/TestRunDNSRepeatOptions",
 		"an error has other words":                  "DaemonSuite/TestDaemonBridgeFixedCidr DaemonSuite/TestDaemonRestartRestoreBridgeNetwork Suite/TestDockerNetworkInternalMode",
 		"two networks cannot have one name":         "Suite/TestAPINetworkCreateCheckDuplicate",
