@@ -35,6 +35,15 @@ func TestParseDestination(t *testing.T) {
 	}
 }
 
+// Go programs give labels as a map, which does not pass through ParseSelector.
+func TestSelectorMapMustBeUTF8(t *testing.T) {
+	for _, labels := range []map[string]string{{"app": "\xe9"}, {"\xe9": "db"}, {"\xc3": "\xa9"}} {
+		if err := CheckSelector(labels); !errors.Is(err, Invalid) || !strings.Contains(err.Error(), "UTF-8") {
+			t.Errorf("%q: got %v", labels, err)
+		}
+	}
+}
+
 // FuzzDestination: records store the text, so whatever is accepted reads back the same.
 func FuzzDestination(f *testing.F) {
 	for text := range destinations {
