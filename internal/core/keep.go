@@ -221,7 +221,7 @@ func (c *Core) RepairKept(ctx context.Context, r *Repair) (err error) {
 			failed = cmp.Or(failed, c.Queue.Err(kindRestore, id))
 		}
 		cancel()
-		if id == "" || c.View().Sandbox(id) != nil {
+		if failed != nil && (id == "" || !c.Ended(ctx, id)) {
 			err = joinKinds([]error{err, cnm.Wrap(c.subject(id), failed)})
 		}
 	}
