@@ -40,11 +40,12 @@ func benchScale(b *testing.B, count int) {
 		restart, cpu = restart+time.Since(began), cpu+processorTime(b)-used
 
 		network := fixture.Must[libnetwork.Network](b)(c.NetworkByName(networks[0].Name()))
-		repaired := make(chan time.Duration, 1)
+		repaired := make(chan error, 1)
 		go func() {
 			began := time.Now()
-			fixture.OK(b, fixture.Repair(b.Context(), c))
-			repaired <- time.Since(began)
+			err := fixture.Repair(b.Context(), c)
+			repairing += time.Since(began)
+			repaired <- err
 		}()
 		for done := false; !done; {
 			began := time.Now()
@@ -52,8 +53,9 @@ func benchScale(b *testing.B, count int) {
 			attaches = append(attaches, time.Since(began))
 			fixture.OK(b, sb.Delete())
 			select {
-			case took := <-repaired:
-				repairing, done = repairing+took, true
+			case err := <-repaired:
+				fixture.OK(b, err)
+				done = true
 			default:
 			}
 		}
