@@ -113,8 +113,9 @@ func floatingOutage(b *testing.B, systemd, clean bool) (floating, vrrp time.Dura
 		"--publish", hostPort(floating6, 443)+":80", "web.app")
 	master := startKeepalived(b, first, 101)
 	first.answeredBy(client, hostPort(vrrpAddress, 444), "member2", "member3")
-	for _, m := range hosts[1:] {
-		p := startKeepalived(b, m, 100)
+	for i, m := range hosts[1:] {
+		// Backups of equal priority take over together, and the client may learn the MAC address of the one that then yields.
+		p := startKeepalived(b, m, 100-50*i)
 		m.await("keepalived", func() error {
 			if !strings.Contains(p.Log.String(), "Entering BACKUP STATE") {
 				return errors.New("it has not started")

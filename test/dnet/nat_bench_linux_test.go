@@ -14,18 +14,38 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 )
 
+// answerTimeout is how long untilAnswer waits before it asks again.
+const answerTimeout = 100 * time.Millisecond
+
 // untilAnswer returns how long it takes until a container answers another.
 func untilAnswer(b *testing.B, from, to *site) time.Duration {
 	b.Helper()
 	start := time.Now()
 	namespace, address := from.namespace(), to.address("app", to.container())+":80"
 	for range kerneltest.Poll(kerneltest.Limit) {
-		if _, err := kerneltest.Ask(namespace, "udp", address, 100*time.Millisecond); err == nil {
+		if _, err := kerneltest.Ask(namespace, "udp", address, answerTimeout); err == nil {
 			return time.Since(start)
 		}
 	}
 	b.Fatalf("%s does not answer:\n%s", to.container(), from.daemon.log)
 	return 0
+}
+
+// relayBetween waits until two sites agree on a relay, and returns it. Right after a join, each may have chosen another.
+func relayBetween(one, two *site, relays []*site) (used *site) {
+	relayTo := func(from, to *site) string {
+		return strings.TrimSpace(from.dnet("cluster", "ls", "--format", fmt.Sprintf("{{if eq .Name %q}}{{.Relay}}{{end}}", to.name())))
+	}
+	one.await("a common relay", func() error {
+		there, back := relayTo(one, two), relayTo(two, one)
+		for _, used = range relays {
+			if there == used.name() && back == there {
+				return nil
+			}
+		}
+		return fmt.Errorf("the relays are %q and %q", there, back)
+	}, one.daemon.log)
+	return used
 }
 
 // BenchmarkGoalSites measures how long hosts behind NAT take to find a path. It needs programs with the intervals of a release.
@@ -41,11 +61,7 @@ func BenchmarkGoalSites(b *testing.B) {
 		{"join relayed", 3 * time.Second, []siteKind{publicSite, randomSite, blockedSite}, nil},
 		{"new mapping", 10 * time.Second, []siteKind{publicSite, homeSite, homeSite}, func(s []*site) { s[2].changePublicAddress() }},
 		{"relay dies", 10 * time.Second, []siteKind{publicSite, publicSite, randomSite, randomSite}, func(s []*site) {
-			used := s[0]
-			if strings.Contains(s[3].dnet("cluster", "ls", "--format", "{{.Name}}={{.Relay}}"), "rack3=rack2") {
-				used = s[1]
-			}
-			used.powerOff()
+			relayBetween(s[2], s[3], s[:2]).powerOff()
 		}},
 	} {
 		b.Run(goal.name, func(b *testing.B) {
@@ -58,7 +74,9 @@ func BenchmarkGoalSites(b *testing.B) {
 				if goal.event != nil {
 					from.hasPath(to, pathBetween(from, to))
 					goal.event(sites)
-					took = untilAnswer(b, from, to)
+					if took = untilAnswer(b, from, to); took < answerTimeout {
+						b.Errorf("the fault did not interrupt the traffic: an answer came after %v", took)
+					}
 				}
 				longest = max(longest, took)
 				for _, s := range sites {
