@@ -29,8 +29,13 @@ func TestRepairFindsNamespaceUnmounted(t *testing.T) {
 					}
 				}
 			}
-			if _, err := c.(libnetwork.Inspector).RepairWith(t.Context(), options); err != nil {
+			inspector := c.(libnetwork.Inspector)
+			if _, err := inspector.RepairWith(t.Context(), options); err != nil {
 				t.Error(err)
+			}
+			fixture.OK(t, fixture.Repair(t.Context(), c))
+			if left := inspector.Records().Sandboxes; len(left) > 0 {
+				t.Errorf("the next repair kept a sandbox without a namespace: %+v", left)
 			}
 			fixture.Empty(t, c)
 			s.WantEmpty(t)
