@@ -104,7 +104,7 @@ func Open(options Options) (Host, error) {
 
 // space returns the network namespace at the given path, or the host's namespace for "". The caller must release the
 // result. Open namespaces are cached, and reopened if the path now refers to a different namespace. space returns
-// NotFound if the path does not exist.
+// NotFound if there is no namespace at the path.
 func (h *host) space(name string) (*openNamespace, error) {
 	path := name
 	if name == "" {

@@ -136,7 +136,7 @@ func TestNamespaceThatIsInUseElsewhere(t *testing.T) {
 		all.Go(func() {
 			for ctx.Err() == nil {
 				_, err := host.Observe(context.Background(), path)
-				if err != nil && !errors.Is(err, cnm.NotFound) && !errors.Is(err, cnm.Invalid) {
+				if err != nil && !errors.Is(err, cnm.NotFound) {
 					t.Error(err)
 					return
 				}

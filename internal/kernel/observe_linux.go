@@ -64,9 +64,7 @@ func (h *host) existing(names []string) ([]*openNamespace, error) {
 	names = slices.Compact(slices.Sorted(slices.Values(names)))
 	spaces, errs := make([]*openNamespace, len(names)), make([]error, len(names))
 	parallel.Each(len(names), func(i int) {
-		spaces[i], errs[i] = h.space(names[i])
-		// Invalid means a plain file, which a namespace leaves at its path between being unmounted and being removed.
-		if errors.Is(errs[i], cnm.NotFound) || names[i] != "" && errors.Is(errs[i], cnm.Invalid) {
+		if spaces[i], errs[i] = h.space(names[i]); errors.Is(errs[i], cnm.NotFound) {
 			errs[i] = nil
 		}
 	})

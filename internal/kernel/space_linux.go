@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/errno"
 	"github.com/docker/libnetwork/internal/kernel/netns"
 	"github.com/docker/libnetwork/internal/kernel/rtnl"
@@ -46,7 +47,10 @@ func identify(path string) (identity, error) {
 
 func (h *host) openSpace(name, path string) (*openNamespace, error) {
 	namespace, err := netns.Open(path)
-	if err != nil {
+	if name != "" && errors.Is(err, cnm.Invalid) { // an unmounted namespace leaves a plain file until that is removed
+		h.forget(name)
+		return nil, cnm.E("", cnm.NotFound, fmt.Errorf("namespace %q: is not mounted", name))
+	} else if err != nil {
 		return nil, err
 	}
 	s := &openNamespace{name: name}
