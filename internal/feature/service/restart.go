@@ -6,12 +6,14 @@ import (
 )
 
 // Load records which networks have services, since their containers may still have VIP rules from a previous process.
-// Call it before a repair deletes any service.
+// A cluster network also counts if its saved view is missing, as after a full disk. Call Load before a repair deletes
+// any service.
 func (f *Feature) Load(v *cnm.View) {
 	f.catalogMu.Lock()
 	defer f.catalogMu.Unlock()
 	for _, n := range v.Networks() {
-		if anyService(v, n.ID) {
+		unknown := f.Table != nil && n.Scope == cnm.Global && !n.Dynamic && v.Elsewhere(n.ID) == nil
+		if unknown || anyService(v, n.ID) {
 			f.inherited[n.ID] = true
 			f.changed(n.ID)
 		}
