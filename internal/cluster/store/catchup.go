@@ -40,11 +40,27 @@ func (t *Table) Awaited(networkID string) bool {
 }
 
 // Listed reports whether this host has a container in a network, running or not. It consults only the local copy of the
-// cluster store, which may be out of date.
+// cluster store, which may be out of date, but skips the records that this host has deleted since.
 func (t *Table) Listed(networkID string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.containers[networkID][t.Node] > 0
+	count := t.containers[networkID][t.Node]
+	for key := range t.withdrawn {
+		if p := t.placeAt(key); p != nil && p.NetworkID == networkID && p.Node == t.Node && !p.MAC.IsZero() {
+			count--
+		}
+	}
+	return count > 0
+}
+
+// noteWithdrawn records that the given endpoint records are deleted, until the local copy of the store shows that too.
+func (t *Table) noteWithdrawn(keys []string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, key := range keys {
+		t.withdrawn[key] = true
+	}
+	maps.DeleteFunc(t.withdrawn, func(key string, _ bool) bool { return t.placeAt(key) == nil })
 }
 
 // Claiming reports whether an operation is creating, renaming or joining an endpoint in a network.

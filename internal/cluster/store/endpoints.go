@@ -272,6 +272,7 @@ func (t *Table) remove(ctx context.Context, gone map[string]*cluster.Place) erro
 			if err != nil {
 				return err
 			}
+			t.noteWithdrawn(keys)
 		}
 	}
 	return nil

@@ -109,6 +109,8 @@ type Table struct {
 	// claimed counts the running operations on each endpoint, by store key. An operation counts while it is changing
 	// the endpoint in the cluster store and has not yet committed the change locally.
 	claimed map[string]int
+	// withdrawn has the keys of the endpoint records that this host has deleted, but that the view may still show.
+	withdrawn map[string]bool
 	// stale has the keys of this host's endpoints that may differ from the store.
 	stale map[string]bool
 	// others holds the records of the other hosts, by store key. It is nil until they have been read. Each record's
@@ -138,7 +140,7 @@ func New(o Options) *Table {
 	t := &Table{
 		Node: o.Local.ID(), local: o.Local, liveness: o.Liveness, spares: o.Spares, disk: o.Disk, log: o.Log,
 		wake: signal(), recheck: signal(), unsaved: signal(), publishing: signal(),
-		view: newView(), vetting: newVetting(), claimed: make(map[string]int), stale: make(map[string]bool),
+		view: newView(), vetting: newVetting(), claimed: make(map[string]int), withdrawn: make(map[string]bool), stale: make(map[string]bool),
 	}
 	t.store, t.Acks, t.Requests = watched{watchable(o.Store), t}, newAcks(t), newRequests(t)
 	return t
