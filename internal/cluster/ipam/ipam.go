@@ -104,6 +104,8 @@ type claim struct {
 	busy bool
 	// lost is true if the store assigns the address to another host.
 	lost bool
+	// offered is true if the store may show the address as resting, which lets another host take it over.
+	offered bool
 	// private is true if no other host has seen the address in use. That is the case if the address was reserved in
 	// advance (a spare), and the endpoint that got it has not been written to the cluster store. When such an address
 	// is released, it becomes a spare again at once.
@@ -277,7 +279,7 @@ func (l *Ledger) current() record {
 	l.mu.Lock()
 	r := record{Schema: recordVersion, Fences: slices.Clone(l.fences)}
 	for at, c := range l.claims {
-		if c.state == spare && !c.busy || c.private && !c.lost {
+		if c.state == spare && !c.busy || c.private {
 			r.Spares = append(r.Spares, at)
 		}
 	}

@@ -124,14 +124,18 @@ func (k *Keeper) take(n *cnm.Network, r cnm.AddressRequest, fits func(*claim) bo
 }
 
 // takeBack reuses an address that was recently released on this host by an endpoint with the same names and labels as
-// the requesting endpoint. It returns the zero Addr if there is no such address.
+// the requesting endpoint. It returns the zero Addr if there is no such address. Without quorum it skips addresses that
+// another host may have taken over.
 func (k *Keeper) takeBack(ctx context.Context, n *cnm.Network, r cnm.AddressRequest) (netip.Addr, error) {
-	same := func(c *claim) bool { return c.state == resting && r.Rights != "" && c.rights == r.Rights }
+	offline := k.Table.Offline()
+	same := func(c *claim) bool {
+		return c.state == resting && r.Rights != "" && c.rights == r.Rights && (!offline || !c.offered)
+	}
 	address, busy := k.take(n, r, same)
 	for end := time.Now().Add(markTime); busy && time.Now().Before(end); address, busy = k.take(n, r, same) {
 		time.Sleep(contendPause / 20)
 	}
-	if !address.IsValid() || k.Table.Offline() {
+	if !address.IsValid() || offline {
 		return address, nil
 	}
 	at := key{r.PoolID, address}
@@ -140,6 +144,8 @@ func (k *Keeper) takeBack(ctx context.Context, n *cnm.Network, r cnm.AddressRequ
 	case own:
 		k.claimed(at, r)
 		return address, nil
+	case errors.Is(err, cnm.Unavailable) && k.putBackOffered(at):
+		return netip.Addr{}, nil
 	case errors.Is(err, cnm.Unavailable):
 		return address, nil
 	case err != nil:
@@ -149,6 +155,18 @@ func (k *Keeper) takeBack(ctx context.Context, n *cnm.Network, r cnm.AddressRequ
 	defer k.mu.Unlock()
 	delete(k.claims, at)
 	return netip.Addr{}, nil
+}
+
+// putBackOffered undoes take if another host may have taken over the address, and reports whether it did so.
+func (k *Keeper) putBackOffered(at key) bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	c := k.claims[at]
+	if c == nil || !c.offered {
+		return false
+	}
+	c.state, c.endpoint, c.stored = resting, "", nil
+	return true
 }
 
 // write edits c, the store record of an address, to make this host the address's owner. It does not write c to the

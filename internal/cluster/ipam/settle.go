@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/docker/libnetwork/internal/cluster/store"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/ipams/shared"
@@ -113,7 +114,7 @@ func (k *Keeper) verifyPool(ctx context.Context, n *cnm.Network, poolID string) 
 		case stored.Spare:
 			k.claims[key{poolID, address}] = &claim{state: spare, stored: stored}
 		default:
-			k.claims[key{poolID, address}] = &claim{state: resting, rights: stored.Rights, stored: stored}
+			k.claims[key{poolID, address}] = &claim{state: resting, rights: stored.Rights, stored: stored, offered: stored.Resting}
 		}
 	}
 	return nil
@@ -136,7 +137,7 @@ func (k *Keeper) settleClaims(ctx context.Context) error {
 	k.mu.Lock()
 	due := make(map[key]claim)
 	for at, c := range k.claims {
-		if c.state == resting || !c.lost && (c.stored == nil || *c.stored != shared.Idle{Spare: c.state == spare}) {
+		if c.state == resting || c.lost || c.stored == nil || *c.stored != (shared.Idle{Spare: c.state == spare}) {
 			due[at] = *c
 		}
 	}
@@ -184,11 +185,7 @@ func (k *Keeper) rest(ctx context.Context, n *cnm.Network, at key, c claim, acks
 			return cmp.Or(err, core.ErrPending)
 		}
 		c.release = &release
-		k.mu.Lock()
-		if now := k.claims[at]; now != nil && now.state == resting && now.endpoint == c.endpoint {
-			now.release = c.release
-		}
-		k.mu.Unlock()
+		k.setRelease(at, c.endpoint, c.release)
 	}
 	// Save the local copy of the cluster store first: after a restart, this host assumes that it still holds the
 	// address of every local endpoint in the saved copy.
@@ -196,9 +193,13 @@ func (k *Keeper) rest(ctx context.Context, n *cnm.Network, at key, c claim, acks
 		return err
 	}
 	if waiting, known := acks[n.ID]; !known || c.release.Count < waiting {
-		unaware, err := k.Table.Acks.Unaware(ctx, *c.release, false)
+		unaware, rolledBack, err := k.Table.Acks.Progress(ctx, *c.release, false)
 		if err != nil {
 			return err
+		}
+		if rolledBack { // a restore may have brought the endpoint back, so wait for its next deletion
+			k.setRelease(at, c.endpoint, nil)
+			return core.ErrPending
 		}
 		if len(unaware) == 0 {
 			return k.update(ctx, at, c, nil)
@@ -213,6 +214,15 @@ func (k *Keeper) rest(ctx context.Context, n *cnm.Network, at key, c claim, acks
 	return core.ErrPending
 }
 
+// setRelease records the release that a resting address waits for, unless another endpoint has had the address since.
+func (k *Keeper) setRelease(at key, endpoint string, release *store.Release) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if c := k.claims[at]; c != nil && c.state == resting && c.endpoint == endpoint {
+		c.release = release
+	}
+}
+
 // update marks an address as spare or resting (released, but not yet reusable) in the cluster store, or frees it if idle
 // is nil. The seen parameter is the caller's copy of the in-memory claim. Nothing is done if the claim has changed since
 // that copy was made, or is already being written.
@@ -223,7 +233,7 @@ func (k *Keeper) update(ctx context.Context, at key, seen claim, idle *shared.Id
 		k.mu.Unlock()
 		return nil
 	}
-	c.busy = true
+	c.busy, c.offered = true, c.offered || idle != nil && idle.Resting
 	k.mu.Unlock()
 	var err error
 	if idle == nil || seen.stored != nil && seen.stored.Spare {
@@ -245,17 +255,23 @@ func (k *Keeper) update(ctx context.Context, at key, seen claim, idle *shared.Id
 		}
 		return err
 	case own && idle != nil:
-		c.stored = idle
+		c.stored, c.lost = idle, false
 	case c.state == used:
-		c.lost = true
-		if ep := k.Core.View().Endpoint(c.endpoint); ep != nil && !ep.Balanced { // not an error for a service, whose VIP moves with it to another host
-			k.Log.Error("another host uses the address of a local container, which loses traffic; disconnect the container from the network, and reconnect it",
-				"endpoint", ep.Name, "address", at.Address)
-		}
+		k.lose(at, c)
+		return core.ErrPending // claim the address as soon as the other host frees it, or a third endpoint could get it
 	case k.claims[at] == c:
 		delete(k.claims, at)
 	}
 	return nil
+}
+
+// lose records that the store assigns the address of a local endpoint to another host. The caller holds mu.
+func (k *Keeper) lose(at key, c *claim) {
+	if ep := k.Core.View().Endpoint(c.endpoint); !c.lost && ep != nil && !ep.Balanced { // not an error for a service, whose VIP moves with it to another host
+		k.Log.Error("another host uses the address of a local container, which loses traffic; disconnect the container from the network, and reconnect it",
+			"endpoint", ep.Name, "address", at.Address)
+	}
+	c.lost, c.private = true, false
 }
 
 // rewrite marks a stored address claim as spare or resting (released, but not yet reusable), or frees the address if

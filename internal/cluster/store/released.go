@@ -74,15 +74,23 @@ func (a *Acks) withContainers(networkID, except string) []string {
 // still treat the address as belonging to its previous endpoint. Set urgent if a request is waiting for the address;
 // that shortens the wait for old hosts that send no acknowledgements.
 func (a *Acks) Unaware(ctx context.Context, r Release, urgent bool) ([]string, error) {
+	nodes, _, err := a.Progress(ctx, r, urgent)
+	return nodes, err
+}
+
+// Progress is like Unaware, and also reports whether the stored release counter is lower than r's, as after a restore
+// or the host's removal. The deleted endpoint may then be back in the store.
+func (a *Acks) Progress(ctx context.Context, r Release, urgent bool) (unaware []string, rolledBack bool, err error) {
 	nodes := a.withContainers(r.NetworkID, r.Node)
 	if len(nodes) == 0 {
-		return nil, nil
+		return nil, false, nil
 	}
 	var there map[string]receipt
-	err := a.table.store.View(ctx, func(tx cnm.Tx) error {
+	var stored int64
+	err = a.table.store.View(ctx, func(tx cnm.Tx) error {
 		value, err := get(tx, releasedKey(r.NetworkID, r.Node))
 		if err == nil {
-			r.Count = min(r.Count, decodeCount(value)) // the stored counter may be lower after a restore or the host's removal
+			stored = decodeCount(value)
 			there, err = a.readReceipts(tx, r.NetworkID, r.Node)
 		}
 		return err
@@ -91,8 +99,8 @@ func (a *Acks) Unaware(ctx context.Context, r Release, urgent bool) ([]string, e
 		if a.table.isLegacy(node) {
 			return a.table.legacyKnows(node, r.At, urgent)
 		}
-		return there[node].Released >= r.Count
-	}), err
+		return err == nil && there[node].Released >= min(r.Count, stored)
+	}), stored < r.Count, err
 }
 
 // Lagging returns the other hosts that have containers in a network and do not enforce its current policies yet.
