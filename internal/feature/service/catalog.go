@@ -26,6 +26,8 @@ type catalog struct {
 	// holders counts the endpoints that have each IP address. Clients' conntrack entries for an address are kept as long
 	// as any endpoint has it.
 	holders map[netip.Addr]int
+	// vips counts the services that have each VIP.
+	vips map[netip.Addr]int
 	// former is the set of IDs of the containers that are no longer backends, because their service was deleted or
 	// dropped the alias that selected them. Such a container may still serve connections to the service's VIP. Those
 	// connections must be reset when the container leaves.
@@ -57,7 +59,8 @@ func (x index) remove(name, id string) {
 func newCatalog() *catalog {
 	return &catalog{
 		named: make(map[string]cnm.Named), called: make(index), services: make(index), within: make(map[string]string),
-		sandboxes: make(map[string]int), holders: make(map[netip.Addr]int), former: make(map[string]bool),
+		sandboxes: make(map[string]int), holders: make(map[netip.Addr]int), vips: make(map[netip.Addr]int),
+		former: make(map[string]bool),
 	}
 }
 
@@ -126,6 +129,9 @@ func (u *update) put(id string, is cnm.Named) {
 	for _, address := range was.Addresses {
 		if was.Service {
 			u.addresses[address] = true
+			if u.vips[address]--; u.vips[address] == 0 {
+				delete(u.vips, address)
+			}
 		} else if !was.Ended {
 			u.holders[address]--
 			u.left = append(u.left, address)
@@ -141,7 +147,9 @@ func (u *update) put(id string, is cnm.Named) {
 		u.of(is).add(name, id)
 	}
 	for _, address := range is.Addresses {
-		if !is.Service && !is.Ended {
+		if is.Service {
+			u.vips[address]++
+		} else if !is.Ended {
 			u.holders[address]++
 		}
 	}

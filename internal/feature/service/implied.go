@@ -74,8 +74,9 @@ func (f *Feature) settle(ctx context.Context, networkID, name string) error {
 }
 
 // settleAll creates the missing services for this host's backends in a network, and deletes this host's automatically
-// created services that have no backends left.
-func (f *Feature) settleAll(ctx context.Context, networkID string) (err error) {
+// created services that have no backends left. It also resolves VIP conflicts.
+func (f *Feature) settleAll(ctx context.Context, networkID string) error {
+	err := f.resolveConflicts(ctx, networkID)
 	there, wanted := make(map[string]bool), make(map[string]bool)
 	all := f.Core.View().EndpointsOf(networkID)
 	f.with(networkID, func(c *catalog) {

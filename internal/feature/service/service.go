@@ -179,8 +179,8 @@ func (f *Feature) Follow(_ context.Context, _ *cnm.View, c *cnm.Change) {
 			}
 			f.note(ep)
 		}
-		if c.Here && p.Is == nil && p.Was.Balanced { // the service moved to another host, with the same ID
-			f.changed(p.Was.NetworkID)
+		if ep := cmp.Or(p.Is, p.Was); c.Here && ep.Balanced && (p.Is == nil || p.Was == nil) { // the service moved between hosts, with the same ID
+			f.changed(ep.NetworkID)
 		}
 		f.followDrain(p.Was, p.Is)
 		if cnm.ChangesMembership(p) {
