@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
@@ -150,6 +151,7 @@ func (s *simulation) readRights(h *host) (out []right) {
 	for _, c := range s.clients(h) {
 		if id := c.network.ID; !seen[id] {
 			seen[id] = true
+			s.noteOwnVIPs(h, id)
 			out = slices.Concat(out, s.permits(h, id), s.answers(c))
 		}
 		for vip, backends := range c.balancers() {
@@ -200,6 +202,17 @@ func (s *simulation) answers(c *container) (out []right) {
 func (s *simulation) noteVIP(at location, name string) {
 	if !slices.Contains(s.services[at], name) {
 		s.services[at] = append(s.services[at], name)
+	}
+}
+
+// noteOwnVIPs notes the VIPs of a host's services, which its daemon may have programmed but not published before it died.
+func (s *simulation) noteOwnVIPs(h *host, networkID string) {
+	for _, ep := range h.View().EndpointsOf(networkID) {
+		for _, address := range cnm.Addresses(ep) {
+			if ep.Balanced {
+				s.noteVIP(location{networkID, address}, ep.Name)
+			}
+		}
 	}
 }
 

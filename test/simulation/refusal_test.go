@@ -46,6 +46,9 @@ func (s *simulation) undisturbed(h *host, since time.Time) bool {
 
 // collides reports whether another endpoint may have the name or address that a starting container asks for, or the last free address.
 func (s *simulation) collides(c *container, endpoints []storedEndpoint, pending int) bool {
+	if s.declaring > 0 && c.address.IsValid() {
+		return true
+	}
 	used := make(map[netip.Addr]bool)
 	for _, other := range s.containers {
 		if other == c || other.network.ID != c.network.ID {

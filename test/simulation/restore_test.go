@@ -31,14 +31,21 @@ func newRestores() restores {
 
 func (s *simulation) noteBackup() { clear(s.moved) }
 
-// noteRestore is called right after a restore.
-func (s *simulation) noteRestore() {
+// noteRestore is called right after a restore, with the endpoints that the store had until then.
+func (s *simulation) noteRestore(before []storedEndpoint) {
 	s.restored = true
 	stored := s.storedEndpoints()
 	for _, c := range s.containers {
 		listed := func(e storedEndpoint) bool { return e.Node == c.host.ID() && e.NetworkID == c.network.ID && !e.Service }
 		if !slices.ContainsFunc(stored, listed) {
 			s.unlisted[c.host] = append(s.unlisted[c.host], c.network.ID)
+		}
+	}
+	for _, e := range stored { // a deleted service is back until its host withdraws it, and that host may free the VIP first
+		if e.Service && !slices.ContainsFunc(before, func(b storedEndpoint) bool { return b.id == e.id }) {
+			for _, address := range e.Addresses {
+				s.forgotten[location{e.NetworkID, address}] = true
+			}
 		}
 	}
 	for at := range s.moved {

@@ -82,6 +82,8 @@ type simulation struct {
 	// lastTrouble is the last time at which the cluster was not calm.
 	lastTrouble time.Time
 
+	// declaring counts the services that are being created. The store does not show their VIPs yet.
+	declaring int
 	// pending counts the operations under way. Each sends finished a function that records its outcome.
 	pending  int
 	finished chan func()
@@ -166,9 +168,16 @@ func (s *simulation) begin(h *host, what kind, operation func(engine.Inside) err
 		h.lastEdit = start
 	}
 	s.pending++
+	declares := what == createService || what == createFloating
+	if declares {
+		s.declaring++
+	}
 	go func() {
 		err := operation(daemon)
 		s.finished <- func() {
+			if declares {
+				s.declaring--
+			}
 			if h.changed.Store(true); err != nil {
 				s.Logf("REFUSED %s: %s: %v", h, what, err)
 				s.fail(s.checkRefusal(h, what, start, err))
@@ -218,8 +227,9 @@ func (s *simulation) apply(e event) {
 		s.noteBackup()
 	case e.kind == restore:
 		if s.restore != nil {
+			before := s.storedEndpoints()
 			s.restore()
-			s.noteRestore()
+			s.noteRestore(before)
 			s.stats.add(string(e.kind))
 		}
 	case h != nil && (e.kind == fillDisk || e.kind == freeDisk):

@@ -93,12 +93,6 @@ func (s *simulation) operate() {
 		return
 	}
 	members, networks := s.members(), s.storedNetworks()
-	for _, h := range s.order { // a removal has failed halfway, or a restore has undone it
-		if h.removed && (len(s.Store.List(hostKeys+h.ID())) > 0 || slices.ContainsFunc(s.storedEndpoints(), func(e storedEndpoint) bool { return e.Node == h.ID() })) {
-			s.removeHost(members[0], h, true)
-			return
-		}
-	}
 	for _, h := range members {
 		for _, n := range h.View().Networks() {
 			replaced := func(other *engine.Network) bool { return other.Name == n.Name || other.TunnelID == n.TunnelID }
@@ -107,12 +101,22 @@ func (s *simulation) operate() {
 			}
 		}
 	}
+	for _, h := range s.order { // a removal has failed halfway, or a restore has undone it
+		if h.removed && (len(s.Store.List(hostKeys+h.ID())) > 0 || slices.ContainsFunc(s.storedEndpoints(), func(e storedEndpoint) bool { return e.Node == h.ID() })) {
+			s.removeHost(members[0], h, true)
+			return
+		}
+	}
 	s.deleteSharedVIP(members[0])
-	for _, c := range slices.Clone(s.containers) { // a restore has given an address to two containers
+	for _, c := range slices.Clone(s.containers) { // a restore has given a container the address of another, or of a created service
 		shares := func(other *container) bool {
 			return other.network.ID == c.network.ID && !other.host.removed && slices.ContainsFunc(other.addresses, func(a netip.Addr) bool { return slices.Contains(c.addresses, a) })
 		}
-		if others := slices.DeleteFunc(slices.Clone(s.containers), func(o *container) bool { return o == c }); !c.host.removed && slices.ContainsFunc(others, shares) {
+		hasVIP := func(e storedEndpoint) bool {
+			return e.Service && !e.Implied && e.NetworkID == c.network.ID && slices.ContainsFunc(e.Addresses, func(a netip.Addr) bool { return slices.Contains(c.addresses, a) })
+		}
+		others := slices.DeleteFunc(slices.Clone(s.containers), func(o *container) bool { return o == c })
+		if !c.host.removed && (slices.ContainsFunc(others, shares) || slices.ContainsFunc(s.storedEndpoints(), hasVIP)) {
 			s.stopContainer(c)
 		}
 	}

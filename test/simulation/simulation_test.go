@@ -20,7 +20,7 @@ import (
 // fixedSeeds returns the seeds of `make test`. Together they have every kind of event.
 func fixedSeeds() []uint64 {
 	return []uint64{
-		409, 23, 88, 93, 122, 185, 384, 468, 1862, 1961, 4908, // ten hosts, and seeds that have found something
+		409, 23, 88, 93, 122, 185, 384, 468, 1862, 1961, 4681, 4908, 5928, 6471, 6865, 7940, 8179, 9282, 9286, 10929, 10968, // ten hosts, and seeds that have found something
 		1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 25, 26, 27, 28, 30, 31, 32, 33, 34, 36, 37, 38, 39, 41, 43,
 		44, 45, 46, 48, 49, 50, 51, 52, 53, 54, 55, 56, 57, 58, 59,
 	}
