@@ -14,7 +14,9 @@ func TestPeersOfBothFamilies(t *testing.T) {
 	namespace := kerneltest.NewNamespace(t)
 	var peers []net.PacketConn
 	err := kerneltest.Do(namespace, func() error {
-		err := exec.Command("sh", "-ec", "ip link set lo up; ip address add 2001:db8::1 dev lo nodad; ip address add 2001:db8::2 dev lo nodad").Run()
+		// The kernel adds the local route of an IPv6 address in the background, even with nodad, and drops packets until then.
+		err := exec.Command("sh", "-ec", `ip link set lo up; ip route add local 2001:db8::/64 dev lo
+			for i in 1 2; do ip address add 2001:db8::$i dev lo nodad noprefixroute; done`).Run()
 		for _, at := range []string{"127.0.0.1:7", "[2001:db8::1]:7", "127.0.0.2:7", "[2001:db8::2]:7"} {
 			var peer net.PacketConn
 			if err == nil {
