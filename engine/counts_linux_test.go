@@ -29,7 +29,7 @@ const (
 	// beforeAttach and afterAttach are no processes: asking for their groups marks the place in the list.
 	beforeAttach, afterAttach = 1 << 30, 1<<30 + 1
 	// counted is how many attachments are. The cheapest stands for all: the engine's periodic comparison may run during one.
-	counted = 3
+	counted = 10
 )
 
 // TestCostOfAttach counts what the kernel is asked for while another process attaches a container.

@@ -235,9 +235,13 @@ func ExampleEngine_CreatePolicy() {
 			if err := c.Command(ctx, "python3", "-m", "http.server", "80").Start(); err != nil {
 				log.Fatal(err)
 			}
+			// Wait until the server listens.
+			if err := c.Command(ctx, "curl", "--output", "/dev/null", "--retry", "6", "--retry-connrefused", "http://127.0.0.1/").Run(); err != nil {
+				log.Fatal(err)
+			}
 			continue
 		}
-		err = c.Command(ctx, "curl", "--output", "/dev/null", "--connect-timeout", "1", "--retry", "5", "--retry-connrefused", "--retry-max-time", "5", "http://server/").Run()
+		err = c.Command(ctx, "curl", "--output", "/dev/null", "--connect-timeout", "5", "http://server/").Run()
 		fmt.Println(app, "reaches the server:", err == nil)
 	}
 	cancel() // ends the server
