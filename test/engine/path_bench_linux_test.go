@@ -22,7 +22,7 @@ var (
 	pathPage   = flag.String("page", "", "the `file` whose table BenchmarkGoalPacketPath replaces")
 	pathScenes = flag.String("scenes", "dnet,full,busy,crowded,docker,netavark", "the scenes that BenchmarkGoalPacketPath builds; kernel needs WireGuard")
 	pathOnly   = flag.String("paths", "", "a regular `expression` for the scene/path/load that it measures, as for a profile")
-	pathRounds = flag.Int("rounds", 41, "how often it measures each round trip; streams take a quarter of that")
+	pathRounds = flag.Int("rounds", 161, "how often it measures each round trip; streams take a quarter of that")
 	pathStream = flag.Int("stream", 48, "the size of a stream, in MiB")
 	pathWrk    = flag.Int("wrk", 5, "how often it runs wrk against nginx on a path, for a second each; 0 leaves that out")
 )
