@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -55,36 +56,54 @@ func (m *machine) cpuTime() (used time.Duration) {
 }
 
 // BenchmarkGoalCycleAmongMany compares the CPU time that both daemons of a cluster take for a container's start and stop, beside 100
-// and 1,000 others on its host and network. The other host has one container.
+// and 1,000 others on its host and network. It measures two clusters in turns and takes medians, because a machine's speed drifts.
 func BenchmarkGoalCycleAmongMany(b *testing.B) {
-	const cycles = 150
-	const most = 1.95 // the goal of 1.5 is missed, and this guards the current figure
+	const rounds, cycles, most = 7, 50, 1.95
+	sizes := [2]int{100, 1000}
 	for b.Loop() {
-		hosts := newCluster(b, 2)
-		hosts[0].dnet("network", "create", "--driver", "overlay", "--subnet", "10.9.0.0/16", "app")
-		hosts[1].connect("app", "far")
-		c, running := hosts[0].client(), 0
-		beside := func(others int) float64 {
-			for ; running < others; running++ {
-				c.startContainer(b, fmt.Sprint("other", running))
+		clusters := [2][]*machine{newCrowdedCluster(b, sizes[0]), newCrowdedCluster(b, sizes[1])}
+		time.Sleep(5 * time.Second) // IPv6 autoconfiguration ends
+		samples := make(map[string][]float64)
+		add := func(unit string, value float64) { samples[unit] = append(samples[unit], value) }
+		for round := range rounds {
+			var total [2]float64
+			for i, hosts := range clusters {
+				c := hosts[0].client()
+				here, there := hosts[0].cpuTime(), hosts[1].cpuTime()
+				for n := range cycles {
+					c.cycle(b, fmt.Sprint("cycle", round, "-", n))
+				}
+				time.Sleep(time.Second) // the last addresses are released
+				here, there = (hosts[0].cpuTime()-here)/cycles, (hosts[1].cpuTime()-there)/cycles
+				c.Close()
+				add(fmt.Sprint("ms-here/", sizes[i]), here.Seconds()*1000)
+				add(fmt.Sprint("ms-there/", sizes[i]), there.Seconds()*1000)
+				total[i] = (here + there).Seconds()
 			}
-			time.Sleep(5 * time.Second) // IPv6 autoconfiguration ends
-			here, there := hosts[0].cpuTime(), hosts[1].cpuTime()
-			for i := range cycles {
-				c.cycle(b, fmt.Sprint("cycle", others, "-", i))
-			}
-			time.Sleep(time.Second) // the last addresses are released
-			here, there = (hosts[0].cpuTime()-here)/cycles, (hosts[1].cpuTime()-there)/cycles
-			b.ReportMetric(here.Seconds()*1000, fmt.Sprint("ms-here/", others))
-			b.ReportMetric(there.Seconds()*1000, fmt.Sprint("ms-there/", others))
-			return (here + there).Seconds()
+			add("ratio", total[1]/total[0])
 		}
-		few, many := beside(100), beside(1000)
-		c.Close()
-		if b.ReportMetric(many/few, "ratio"); many > most*few {
-			b.Errorf("a cycle takes %.1f ms beside 100 containers and %.1f ms beside 1,000; want at most %v times as much", few*1000, many*1000, most)
+		for unit, values := range samples {
+			slices.Sort(values)
+			b.ReportMetric(values[rounds/2], unit)
+		}
+		ratios := samples["ratio"]
+		if b.Logf("ratios: %.2f", ratios); ratios[rounds/2] > most {
+			b.Errorf("a cycle takes %.2f times as much CPU time beside 1,000 containers as beside 100; want at most %v", ratios[rounds/2], most)
 		}
 	}
+}
+
+// newCrowdedCluster creates a cluster of two hosts, with the given number of containers on the first and one on the second.
+func newCrowdedCluster(b *testing.B, containers int) []*machine {
+	hosts := newCluster(b, 2)
+	hosts[0].dnet("network", "create", "--driver", "overlay", "--subnet", "10.9.0.0/16", "app")
+	hosts[1].connect("app", "far")
+	c := hosts[0].client()
+	defer c.Close()
+	for i := range containers {
+		c.startContainer(b, fmt.Sprint("other", i))
+	}
+	return hosts
 }
 
 // storeBytes returns what each host's daemon has sent to etcd and got from it, with IP headers.
