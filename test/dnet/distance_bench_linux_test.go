@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/stats"
 )
 
 // BenchmarkGoalRoundTrips counts the round trips between hosts that a container's start and exit wait for, on each of three etcd
@@ -41,8 +42,7 @@ func BenchmarkGoalRoundTrips(b *testing.B) {
 				}
 				extra = append(extra, took[1]-took[0])
 			}
-			slices.Sort(extra)
-			trips = append(trips, float64(extra[runs/2])/float64(roundTrip))
+			trips = append(trips, float64(stats.Median(extra))/float64(roundTrip))
 		}
 		oneWay.Store(0)
 		leader, follower := slices.Min(trips), slices.Max(trips)

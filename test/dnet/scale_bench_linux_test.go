@@ -4,13 +4,13 @@ import (
 	"fmt"
 	"os"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/test/stats"
 )
 
 // flat is how much more a large cluster may cost than a small one.
@@ -68,14 +68,10 @@ func BenchmarkGoalCycleAmongMany(b *testing.B) {
 		for round := range rounds {
 			var total [2]float64
 			for i, hosts := range clusters {
-				c := hosts[0].client()
 				here, there := hosts[0].cpuTime(), hosts[1].cpuTime()
-				for n := range cycles {
-					c.cycle(b, fmt.Sprint("cycle", round, "-", n))
-				}
+				hosts[0].cycleMany(b, fmt.Sprint("cycle", round), cycles)
 				time.Sleep(time.Second) // the last addresses are released
 				here, there = (hosts[0].cpuTime()-here)/cycles, (hosts[1].cpuTime()-there)/cycles
-				c.Close()
 				add(fmt.Sprint("ms-here/", sizes[i]), here.Seconds()*1000)
 				add(fmt.Sprint("ms-there/", sizes[i]), there.Seconds()*1000)
 				total[i] = (here + there).Seconds()
@@ -83,13 +79,21 @@ func BenchmarkGoalCycleAmongMany(b *testing.B) {
 			add("ratio", total[1]/total[0])
 		}
 		for unit, values := range samples {
-			slices.Sort(values)
-			b.ReportMetric(values[rounds/2], unit)
+			b.ReportMetric(stats.Median(values), unit)
 		}
-		ratios := samples["ratio"]
-		if b.Logf("ratios: %.2f", ratios); ratios[rounds/2] > most {
-			b.Errorf("a cycle takes %.2f times as much CPU time beside 1,000 containers as beside 100; want at most %v", ratios[rounds/2], most)
+		b.Logf("ratios: %.2f", samples["ratio"])
+		if ratio := stats.Median(samples["ratio"]); ratio > most {
+			b.Errorf("a cycle takes %.2f times as much CPU time beside 1,000 containers as beside 100; want at most %v", ratio, most)
 		}
+	}
+}
+
+// cycleMany starts and stops count containers, one after the other.
+func (m *machine) cycleMany(b *testing.B, prefix string, count int) {
+	c := m.client()
+	defer c.Close()
+	for i := range count {
+		c.cycle(b, fmt.Sprint(prefix, "-", i))
 	}
 }
 

@@ -1,12 +1,10 @@
 package egress
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"net"
-	"slices"
 	"testing"
 	"time"
 
@@ -15,12 +13,8 @@ import (
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/test/fixture"
+	"github.com/docker/libnetwork/test/stats"
 )
-
-func median[T cmp.Ordered](all []T) T {
-	slices.Sort(all)
-	return all[len(all)/2]
-}
 
 // inTurns times each function once in each round, and returns their median times. So all meet the same load of the machine.
 func inTurns(b *testing.B, rounds int, all ...func() error) (medians []time.Duration) {
@@ -34,7 +28,7 @@ func inTurns(b *testing.B, rounds int, all ...func() error) (medians []time.Dura
 		}
 	}
 	for _, one := range times {
-		medians = append(medians, median(one))
+		medians = append(medians, stats.Median(one))
 	}
 	return medians
 }
@@ -79,7 +73,7 @@ func BenchmarkGoalOpenConnection(b *testing.B) {
 					more[i] = append(more[i], 100*(took[i+1].Seconds()/took[0].Seconds()-1))
 				}
 			}
-			selected, beside := median(more[0]), median(more[1])
+			selected, beside := stats.Median(more[0]), stats.Median(more[1])
 			b.ReportMetric(took[0].Seconds()*1e6/10, name+"-µs")
 			b.ReportMetric(selected, name+"-selected-%")
 			b.ReportMetric(beside, name+"-other-%")

@@ -16,6 +16,7 @@ import (
 
 	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/stats"
 )
 
 var (
@@ -175,7 +176,7 @@ func pathTable(probes map[string]*probe, versions map[string]string) (table stri
 		}
 		cells := []string{row.title, "", figure(tcp), figure(trip(row.name, loadIPv6)), figure(trip(row.name, loadUDP)), figure(rate), http(row.name)}
 		if tcp != 0 {
-			cells[1] = fmt.Sprintf("%.1f", middle(hand(loadTCP).costs)/1000)
+			cells[1] = fmt.Sprintf("%.1f", stats.Median(hand(loadTCP).costs)/1000)
 		}
 		for _, rival := range []string{"docker/", "netavark/"} {
 			name := strings.Replace(row.name, "dnet/", rival, 1)

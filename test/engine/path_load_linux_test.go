@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/stats"
 )
 
 // Loads that a path is measured with.
@@ -140,7 +141,7 @@ func (p *probe) trips(count int) error {
 		}
 		took[i] = float64(time.Since(start))
 	}
-	p.costs = append(p.costs, middle(took))
+	p.costs = append(p.costs, stats.Median(took))
 	return nil
 }
 
@@ -205,8 +206,6 @@ func cpuClocks() []int32 {
 	return clocks
 }
 
-func middle(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)/2] }
-
 // against returns the median, over the rounds, of a probe's cost divided by another's; zero if one is missing.
 func (p *probe) against(base *probe) float64 {
 	if p == nil || base == nil {
@@ -216,7 +215,7 @@ func (p *probe) against(base *probe) float64 {
 	for i := range ratios {
 		ratios[i] = p.costs[i] / base.costs[i]
 	}
-	return middle(ratios)
+	return stats.Median(ratios)
 }
 
 // globalAddresses returns those of a link, with a port.

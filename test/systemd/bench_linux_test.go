@@ -2,9 +2,10 @@ package systemd
 
 import (
 	"fmt"
-	"slices"
 	"strconv"
 	"testing"
+
+	"github.com/docker/libnetwork/test/stats"
 )
 
 // slowest is the goal: the median of the ratios of this tree's time to the previous release's.
@@ -59,12 +60,10 @@ func (c *cluster) compare(b *testing.B, pairs int, before, timed, after string) 
 		}
 	}
 	b.ReportMetric(0, "ns/op")
-	b.ReportMetric(median(previous), "previous-ms")
-	b.ReportMetric(median(current), "ms")
-	b.ReportMetric(median(ratios), "ratio")
-	if median(ratios) > slowest {
-		b.Errorf("takes %.2f times as long as in the previous release (%.1f and %.1f ms); the goal is %.2f", median(ratios), median(current), median(previous), slowest)
+	b.ReportMetric(stats.Median(previous), "previous-ms")
+	b.ReportMetric(stats.Median(current), "ms")
+	b.ReportMetric(stats.Median(ratios), "ratio")
+	if stats.Median(ratios) > slowest {
+		b.Errorf("takes %.2f times as long as in the previous release (%.1f and %.1f ms); the goal is %.2f", stats.Median(ratios), stats.Median(current), stats.Median(previous), slowest)
 	}
 }
-
-func median(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)/2] }
