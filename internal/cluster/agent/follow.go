@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cluster/local"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/netstate"
 )
@@ -19,6 +20,7 @@ func (a *Agent) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	if a.Table != nil {
 		a.followSelf(c.Self)
 		a.awaitOthers(v, c)
+		a.recheckNetworks(c)
 	}
 	for _, p := range c.Networks { // when a cluster network is created or deleted, do the same to the record of its remote endpoints
 		if n := cmp.Or(p.Is, p.Was); (p.Was == nil || p.Is == nil) && isGlobal(n) {
@@ -43,6 +45,14 @@ func (a *Agent) followSelf(p cnm.Pair[cnm.Self]) {
 	}
 }
 
+// recheckNetworks queues a comparison with the cluster store after this host has changed a cluster network. The store is
+// written first, so the watch may have reported a later change, such as a restore, before the local commit.
+func (a *Agent) recheckNetworks(c *cnm.Change) {
+	if !c.Here && !c.Repair && !a.options.Transient && slices.ContainsFunc(c.Networks, changesGlobal) {
+		a.core.Queue.Add(local.KindNetworks, "")
+	}
+}
+
 // selfChanged handles a change of this host's address or keys. It writes the new values to the cluster store. It also
 // recomputes this host's records of the other hosts, because the paths to those hosts depend on the new values.
 func (a *Agent) selfChanged() {
@@ -53,7 +63,7 @@ func (a *Agent) selfChanged() {
 // publish schedules an update to the other hosts about the local endpoints that a commit has affected. The update
 // travels through the cluster store or by gossip.
 func (a *Agent) publish(v *cnm.View, c *cnm.Change) {
-	if slices.ContainsFunc(c.Networks, func(p cnm.Pair[cnm.Network]) bool { return isGlobal(p.Is) || isGlobal(p.Was) }) {
+	if slices.ContainsFunc(c.Networks, changesGlobal) {
 		for _, table := range a.tables {
 			table.Look()
 		}
@@ -82,6 +92,8 @@ func (a *Agent) publish(v *cnm.View, c *cnm.Change) {
 }
 
 func isGlobal(n *cnm.Network) bool { return n != nil && n.Scope == cnm.Global }
+
+func changesGlobal(p cnm.Pair[cnm.Network]) bool { return isGlobal(p.Is) || isGlobal(p.Was) }
 
 // awaitOthers makes an operation wait briefly until the other hosts have acknowledged its new policies and containers.
 func (a *Agent) awaitOthers(v *cnm.View, c *cnm.Change) {
