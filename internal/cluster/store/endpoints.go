@@ -107,6 +107,7 @@ func (t *Table) claimName(tx cnm.Tx, networkID, name, id string) error {
 	switch {
 	case err != nil:
 	case p == nil:
+		err = t.renameLeftover(tx, networkID, name, owner)
 	case p.Service || !t.Down(p.Node):
 		err = errNameTaken()
 	default:
@@ -119,6 +120,19 @@ func (t *Table) claimName(tx cnm.Tx, networkID, name, id string) error {
 		return err
 	}
 	return put(tx, record.NameKey(networkID, name), id)
+}
+
+// renameLeftover takes a name from the record of a local endpoint that is deleted, but not yet withdrawn from the store.
+// Otherwise the record would keep the name without a reservation, and another host could claim the name too.
+func (t *Table) renameLeftover(tx cnm.Tx, networkID, name, id string) error {
+	if id == "" || t.local.Core.View().Endpoint(id) != nil {
+		return nil
+	}
+	p, err := getPlace(tx, placeKey(networkID, id))
+	if p == nil || p.Name != name {
+		return err
+	}
+	return p.edit(tx, func(p *cluster.Place) { yield(p, id) })
 }
 
 // yield gives an endpoint record a generated name (cnm.YieldedName), because another endpoint is taking over its current
