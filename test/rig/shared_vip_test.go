@@ -166,3 +166,18 @@ func TestRecreatedServiceLeavesSharedVIPToTheOther(t *testing.T) {
 		})
 	}
 }
+
+// The owner sees no outage, and the backup has its current host record and all its endpoints.
+func TestAddressFreedSinceBackupIsFreedAgain(t *testing.T) {
+	rig.Run(t, 2, func(c *rig.Cluster) {
+		shop, owner := c.CreateNetwork("shop", false), c.Hosts()[0]
+		old := owner.MustAttach(shop, engine.Endpoint{Name: "old"})
+		c.Advance(time.Minute)
+		restore := c.Store.Backup()
+		stop(c, old)
+		c.Advance(time.Second)
+		restore()
+		c.Advance(time.Minute)
+		c.Hosts()[1].MustAttach(shop, withAddress("new", old.Endpoint.IPv4.Addr()))
+	})
+}

@@ -228,12 +228,15 @@ func (t *Table) notePlaces(changes []cnm.StoreChange, dirty map[string][]byte) *
 	for _, change := range changes {
 		switch rest, counts := strings.CutPrefix(change.Key, keyReleased); {
 		case counts:
+			before := t.released[rest]
 			if t.released[rest] = decodeCount(change.Value); change.Deleted {
 				delete(t.released, rest)
 			}
 			dirty[change.Key] = change.Value
 			if networkID, node, _ := strings.Cut(rest, "/"); node != t.Node {
 				u.touched[networkID] = true
+			} else if t.released[rest] < before { // a restore may have brought back claims that this host has freed
+				t.outdated.Store(true)
 			}
 		case !strings.HasPrefix(change.Key, keyPlace): // ignore unknown keys, which a later release may write
 		case change.Deleted:
