@@ -96,3 +96,22 @@ func TestFullDiskFreesAddressesForOtherHosts(t *testing.T) {
 		full.MustAttach(shop, engine.Endpoint{Name: "spare"}) // its spares are on disk by now
 	})
 }
+
+// A host with a full disk cannot add a WireGuard peer, so a new host finds it down. Its daemon still answers.
+func TestSpareIsYieldedWhileTunnelIsDown(t *testing.T) {
+	rig.Run(t, 2, func(c *rig.Cluster) {
+		shop, owner := c.CreateNetwork("shop", true), c.Hosts()[1]
+		_, err := c.Hosts()[0].CreateEndpoint(c.T.Context(), engine.Endpoint{Name: "web", NetworkID: shop.ID, Balanced: true})
+		must(c, err)
+		owner.MustAttach(shop, engine.Endpoint{Name: "backend", Service: "web"})
+		address := spareOf(c, owner, shop)
+		owner.SetDiskFull(true)
+		asker := c.AddHost()
+		c.Advance(time.Second)
+		asker.MustAttach(shop, engine.Endpoint{Name: "client"})
+		if c.Advance(time.Minute); !strings.Contains(c.Trace(), "answers no probes") {
+			t.Fatal("the owner is not down")
+		}
+		asker.MustAttach(shop, withAddress("fixed", address))
+	})
+}

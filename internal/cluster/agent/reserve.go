@@ -86,11 +86,12 @@ func (a *Agent) catchUp(ctx context.Context, u *undo.Stack, after *cnm.View, c *
 }
 
 // heldElsewhere reports whether the local copy of the cluster store still shows another host's endpoint at one of ep's
-// addresses. This can happen if the address was reallocated to ep just before or after an outage.
+// addresses, or a service, which another host may have taken over and deleted. This can happen if the address was
+// reallocated to ep just before or after an outage.
 func (a *Agent) heldElsewhere(ep *cnm.Endpoint) bool {
 	return slices.ContainsFunc(cnm.Addresses(ep), func(address netip.Addr) bool {
 		p := a.Table.Holder(ep.NetworkID, address)
-		return p != nil && p.Node != a.Table.Node
+		return p != nil && (p.Node != a.Table.Node || p.Service)
 	})
 }
 

@@ -253,6 +253,7 @@ func (k *Keeper) takeIdle(ctx context.Context, n *cnm.Network, r cnm.AddressRequ
 			}
 		}
 		release := store.Release{NetworkID: n.ID, Node: c.Node, Count: c.Count, At: start}
+		acknowledged := !c.Resting
 		if c.Resting && (r.Rights == "" || c.Rights != r.Rights) {
 			if tried[c.Node] {
 				continue
@@ -264,6 +265,14 @@ func (k *Keeper) takeIdle(ctx context.Context, n *cnm.Network, r cnm.AddressRequ
 				continue
 			}
 			if err = errors.Join(err, k.fence(ctx, release, hosts)); err != nil {
+				return netip.Addr{}, nil, err
+			}
+			acknowledged = len(hosts) == 0
+		}
+		// Count another host's unacknowledged release as this host's own. If the request is rolled back, no endpoint's
+		// deletion is counted, and the address would be freed at once.
+		if !acknowledged && c.Node != k.Node {
+			if _, err := k.Table.AddRelease(ctx, n.ID); err != nil {
 				return netip.Addr{}, nil, err
 			}
 		}
@@ -279,8 +288,8 @@ func (k *Keeper) takeIdle(ctx context.Context, n *cnm.Network, r cnm.AddressRequ
 func (k *Keeper) mayTake(n *cnm.Network, r cnm.AddressRequest, c shared.Claim) bool {
 	wanted := r.Address == c.Address || !r.Address.IsValid() && automatic(n, r.PoolID).Contains(c.Address)
 	// A request may take any of this host's own spare addresses. It may take another host's spare address only if the
-	// request names that exact address and the other host is up.
-	spare := c.Spare && (c.Node == k.Node || r.Address.IsValid() && !k.Table.Down(c.Node))
+	// request names that exact address. That host is asked even if its tunnel is down, since its daemon may answer.
+	spare := c.Spare && (c.Node == k.Node || r.Address.IsValid())
 	return wanted && (spare || c.Resting) && !k.inUse(key{c.Pool, c.Address})
 }
 

@@ -117,7 +117,8 @@ func (t *Table) MarkStarting(ctx context.Context, ep *cnm.Endpoint) (release fun
 }
 
 // CatchUp waits until this host's copy of the cluster store shows all addresses that have been released in a network so
-// far. The copy can lag, because other hosts do not wait for a host that has no containers in the network.
+// far. The copy can lag, because other hosts do not wait for a host that has no containers in the network. It also
+// waits until this host has dropped the services that others have taken over, whose VIPs may have been released.
 //
 // CatchUp fails with cnm.Unavailable if there is no quorum, and with cnm.Timeout if the store answers but its changes
 // do not arrive.
@@ -125,7 +126,7 @@ func (t *Table) CatchUp(ctx context.Context, networkID string) error {
 	starting := func(id string, p *cluster.Place) bool {
 		return p.MAC == startingMAC() && t.claimed[placeKey(networkID, id)] > 0
 	}
-	return t.awaitView(ctx, func() (bool, error) {
+	err := t.awaitView(ctx, func() (bool, error) {
 		// First look for the record that MarkStarting wrote. The store's watch delivers changes in order, so once that
 		// record has arrived, all earlier address releases have arrived too. The code below instead compares the cached
 		// release counters with the stored ones. That is only a fallback, because the counters may never match while
@@ -144,17 +145,26 @@ func (t *Table) CatchUp(ctx context.Context, networkID string) error {
 		maps.DeleteFunc(known, func(key string, _ int64) bool { return !strings.HasPrefix(key, networkID+"/") })
 		return maps.Equal(known, stored), err
 	})
+	if err != nil {
+		return err
+	}
+	return t.awaitView(ctx, func() (bool, error) { return t.takenForgotten(ctx, networkID) })
 }
 
-// CountRelease increments this host's counter of address releases in a network, and waits until the local copy of the
-// cluster store has the new value. A host that acknowledges that value has seen all earlier releases too, including
-// those of a host that was removed.
-func (t *Table) CountRelease(ctx context.Context, networkID string) (Release, error) {
+// AddRelease increments this host's counter of address releases in a network. A host that acknowledges the new value
+// has seen all earlier releases too, including those of a host that was removed.
+func (t *Table) AddRelease(ctx context.Context, networkID string) (Release, error) {
 	r := Release{NetworkID: networkID, Node: t.Node, At: time.Now()}
 	err := t.store.Update(ctx, func(tx cnm.Tx) (err error) {
 		r.Count, err = t.countRelease(tx, networkID)
 		return err
 	})
+	return r, err
+}
+
+// CountRelease calls AddRelease, and waits until the local copy of the cluster store has the new value.
+func (t *Table) CountRelease(ctx context.Context, networkID string) (Release, error) {
+	r, err := t.AddRelease(ctx, networkID)
 	if err != nil {
 		return r, err
 	}

@@ -90,6 +90,23 @@ func (t *Table) KeepsService(ctx context.Context, id string) error {
 	})
 }
 
+// takenForgotten reports whether this host has deleted its records of a network's services that other hosts have taken
+// over. It queries the store only about services that the local copy of the store does not assign to this host.
+func (t *Table) takenForgotten(ctx context.Context, networkID string) (bool, error) {
+	for _, ep := range t.local.Core.View().EndpointsOf(networkID) {
+		if !ep.Balanced || t.hasOwn(networkID, func(id string, _ *cluster.Place) bool { return id == ep.ID }) {
+			continue
+		}
+		if err := t.KeepsService(ctx, ep.ID); errors.Is(err, cnm.Conflict) {
+			t.LookAt([]*cnm.Endpoint{ep})
+			return false, nil
+		} else if err != nil {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
 // ForgetTaken deletes this host's records of the services that other hosts have taken over.
 func (t *Table) ForgetTaken(ctx context.Context) error {
 	taken, err := t.list(ctx, takenKey(t.Node, ""))
