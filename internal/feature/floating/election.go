@@ -162,7 +162,7 @@ func (e *elector) tickAsStandby(ctx context.Context) {
 		}
 		e.claimed++
 	}
-	if time.Now().Before(e.alertUntil) {
+	if time.Now().Before(e.alertUntil) && e.claimed <= claims { // a cut-off host's extra claims keep their full pause
 		pause = alertPause
 	}
 	e.next = time.Now().Add(pause)
