@@ -143,14 +143,17 @@ func TestOpenConnectionsOutliveANewPolicy(t *testing.T) {
 			eachHost(t, func(s *site) {
 				build, twin, db, web := s.add("build", "build"), s.add("twin", "build"), s.add("db", "db"), s.add("web", "web")
 				fixture.OK(s, s.engine.CreatePolicy(s.Context(), s.network, fixture.Must[engine.Policy](s)(engine.NewPolicy("db", "app=db", []string{"app=build"}))))
+				// The first VIP starts conntrack in the client. It would not know an earlier idle connection, and a connection
+				// to a VIP could then get the same source port and backend.
+				dbs, webs := s.vips("dbs", build), s.vips("webs", build)
 				var open []stream
 				connect := func(name, client, server string, to []netip.Addr) {
 					open = append(open, s.connect(name, client, server, to, clientFirst, serverFirst)...)
 				}
 				connect("allowed", build.Namespace(), db.Namespace(), db.Addresses())
-				connect("allowed VIP", build.Namespace(), db.Namespace(), s.vips("dbs", build))
+				connect("allowed VIP", build.Namespace(), db.Namespace(), dbs)
 				connect("not allowed", build.Namespace(), web.Namespace(), web.Addresses())
-				connect("VIP not allowed", build.Namespace(), web.Namespace(), s.vips("webs", build))
+				connect("VIP not allowed", build.Namespace(), web.Namespace(), webs)
 				connect("accepted", web.Namespace(), build.Namespace(), build.Addresses())
 				connect("both selected", twin.Namespace(), build.Namespace(), build.Addresses())
 				connect("outside", build.Namespace(), s.Remote, remote())
