@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/docker/libnetwork/httpapi"
@@ -53,7 +54,7 @@ func Explain(ctx context.Context, o Options, from, to string, port int, protocol
 	}
 	w := &walk{
 		scene: newScene(records, machine, o.Engine.Statistics().Firewall), protocol: number, port: uint16(port),
-		resolve: o.Engine.Resolve, egress: o.Engine.Inside().Egress, elsewhere: o.Engine.Inside().Elsewhere,
+		resolve: o.Engine.Resolve, names: o.Engine.Inside().View().Names, egress: o.Engine.Inside().Egress, elsewhere: o.Engine.Inside().Elsewhere,
 		detention: func(id string) resolver.Detention { return o.Engine.Inside().Naming.Detention(ctx, id) },
 	}
 	if err := w.sender(from); err != nil {
@@ -162,7 +163,7 @@ func (w *walk) sender(from string) error {
 
 // one returns the only container that matches name, or an error.
 func (w *walk) one(name string) (*cnm.Sandbox, error) {
-	found := w.containers(name)
+	found := w.containers(name, !w.namesOther(name))
 	switch len(found) {
 	case 0:
 		known := []string{placeHost, placeOutside}
@@ -178,6 +179,19 @@ func (w *walk) one(name string) (*cnm.Sandbox, error) {
 		ids = append(ids, sb.ContainerID)
 	}
 	return nil, cnm.E("", cnm.Invalid, fmt.Errorf("container %q: matches %s; use a longer ID prefix", name, strings.Join(ids, ", ")))
+}
+
+// namesOther reports whether a service or another host's container has the name. Such a name is never taken for the ID
+// prefix of a local container, although "db" could be one.
+func (w *walk) namesOther(name string) bool {
+	for _, n := range w.records.Networks {
+		for _, one := range w.names(n.ID) {
+			if (one.Service || one.Host != "") && slices.ContainsFunc(one.Names, func(other string) bool { return strings.EqualFold(other, name) }) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // target resolves the destination given by the user, and sets the packet's destination address. If the name does not

@@ -129,6 +129,8 @@ func TestExplainRefuses(t *testing.T) {
 	p := town(t)
 	p.attach(t, p.network, "abc1")
 	p.attach(t, p.network, "abc2")
+	p.attach(t, p.network, "cafe01")
+	must[*engine.Endpoint](t)(p.engine.Inside().CreateEndpoint(t.Context(), engine.Endpoint{Name: "cafe", NetworkID: p.network.ID, Balanced: true}))
 	for _, c := range []struct {
 		from, to string
 		port     int
@@ -138,6 +140,8 @@ func TestExplainRefuses(t *testing.T) {
 		{"nobody", "web", 80, "tcp", cnm.NotFound},
 		{"host", "nobody", 80, "tcp", cnm.NotFound},
 		{"abc", "web", 80, "tcp", cnm.Invalid},
+		{"host", "cafe", 80, "tcp", cnm.NotFound}, // a service's name is no prefix of a container's ID
+		{"cafe", "web", 80, "tcp", cnm.NotFound},
 		{"web", "", 80, "tcp", cnm.Invalid},
 		{"web", "outside", 80, "tcp", cnm.Invalid},
 		{"web", "db", 0, "tcp", cnm.Invalid},

@@ -144,8 +144,8 @@ func (s *scene) holder(address netip.Addr) *cnm.Endpoint {
 }
 
 // containers returns the sandboxes that match name, trying in turn an ID or runtime name, an endpoint's name or alias,
-// and an ID prefix.
-func (s *scene) containers(name string) []*cnm.Sandbox {
+// and, if byPrefix is set, an ID prefix.
+func (s *scene) containers(name string, byPrefix bool) []*cnm.Sandbox {
 	for _, fits := range []func(*cnm.Sandbox) bool{
 		func(sb *cnm.Sandbox) bool { return sb.ContainerID == name || sb.ID == name || sb.Runtime.Name == name },
 		func(sb *cnm.Sandbox) bool {
@@ -154,7 +154,7 @@ func (s *scene) containers(name string) []*cnm.Sandbox {
 			})
 		},
 		func(sb *cnm.Sandbox) bool {
-			return strings.HasPrefix(sb.ContainerID, name) || strings.HasPrefix(sb.ID, name)
+			return byPrefix && (strings.HasPrefix(sb.ContainerID, name) || strings.HasPrefix(sb.ID, name))
 		},
 	} {
 		var found []*cnm.Sandbox

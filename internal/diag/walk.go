@@ -25,6 +25,8 @@ type walk struct {
 	*scene
 	resolve func(sandboxID, name string) (engine.Resolution, error)
 	egress  egressJudge
+	// names returns the DNS names of a network's containers and services, on all hosts.
+	names func(networkID string) cnm.Names
 	// detention reports whether the host refuses to forward a sandbox's DNS queries upstream. The host refuses if the
 	// sandbox's own firewall or VPN blocks DNS, because forwarding from the host would bypass that block.
 	detention func(sandboxID string) resolver.Detention

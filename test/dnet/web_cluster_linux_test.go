@@ -95,6 +95,7 @@ func wantLocalNetworksPrivate(t *testing.T, one, two *machine) {
 	t.Helper()
 	two.dnet("network", "create", "--subnet", "10.8.0.0/24", "private")
 	two.connect("private", "secret")
+	two.connect("private", "db01") // the name of the other host's container is a prefix of this ID
 	c := one.client()
 	defer c.Close()
 	for _, q := range []struct{ host, from, to, want string }{
