@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -239,10 +240,9 @@ func TestCloseEndsConnections(t *testing.T) {
 
 func TestAcceptAfterTrouble(t *testing.T) {
 	// The dialer's first connection fails: the proxy must take the next one.
-	first := true
+	var dialed atomic.Bool
 	flaky := func(ctx context.Context, network, address string) (net.Conn, error) {
-		if first {
-			first = false
+		if !dialed.Swap(true) {
 			return nil, errors.New("no descriptors left")
 		}
 		return new(net.Dialer).DialContext(ctx, network, address)
