@@ -93,8 +93,9 @@ func (t *Table) KeepsService(ctx context.Context, id string) error {
 // takenForgotten reports whether this host has deleted its records of a network's services that other hosts have taken
 // over. It queries the store only about services that the local copy of the store does not assign to this host.
 func (t *Table) takenForgotten(ctx context.Context, networkID string) (bool, error) {
+	live, own := t.Live(), t.OwnPlaces(networkID)
 	for _, ep := range t.local.Core.View().EndpointsOf(networkID) {
-		if !ep.Balanced || t.hasOwn(networkID, func(id string, _ *cluster.Place) bool { return id == ep.ID }) {
+		if !ep.Balanced || live && own[ep.ID] != nil {
 			continue
 		}
 		if err := t.KeepsService(ctx, ep.ID); errors.Is(err, cnm.Conflict) {
