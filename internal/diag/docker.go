@@ -107,15 +107,24 @@ func (w *walk) publisher(f filter) string {
 	if f.container != "" || !w.machine.Host.Local(w.destination) {
 		return ""
 	}
+	if sb := w.publishedByRuntime(); sb != nil {
+		return fmt.Sprintf(": Docker publishes the port for container %q", sb.Called())
+	}
+	return ""
+}
+
+// publishedByRuntime returns the container whose runtime publishes the packet's destination port, or nil if there is
+// none. The destination must be a host address.
+func (w *walk) publishedByRuntime() *cnm.Sandbox {
 	for _, sb := range w.records.Sandboxes {
 		if slices.ContainsFunc(sb.Runtime.Uplink.Ports, func(b cnm.PortBinding) bool {
 			at := !b.HostIP.IsValid() || b.HostIP.IsUnspecified() || b.HostIP == w.destination
 			return at && netstate.Protocol(b.Protocol) == w.protocol && b.HostPort <= w.port && int(w.port) < int(b.HostPort)+b.Count()
 		}) {
-			return fmt.Sprintf(": Docker publishes the port for container %q", sb.Called())
+			return sb
 		}
 	}
-	return ""
+	return nil
 }
 
 // relayed reports whether the process listening on the host port is probably a runtime's proxy, such as docker-proxy.

@@ -42,8 +42,19 @@ const (
 // An unknown sender is a NotFound error, and an ambiguous name is Invalid. An unknown destination is reported in the
 // explanation, not as an error.
 func Explain(ctx context.Context, o Options, from, to string, port int, protocol string) (httpapi.Explanation, error) {
-	op := fmt.Sprintf("explain the path from %q to %q", from, to)
-	p, number, err := checkQuestion(port, protocol)
+	return explain(ctx, o, question{from: from, to: to, port: port, protocol: protocol})
+}
+
+// question holds the parameters of Explain. sharedOnly is true for ExplainShared.
+type question struct {
+	from, to, protocol string
+	port               int
+	sharedOnly         bool
+}
+
+func explain(ctx context.Context, o Options, q question) (httpapi.Explanation, error) {
+	op := fmt.Sprintf("explain the path from %q to %q", q.from, q.to)
+	p, number, err := checkQuestion(q.port, q.protocol)
 	if err != nil {
 		return httpapi.Explanation{}, cnm.Wrap(op, err)
 	}
@@ -53,22 +64,23 @@ func Explain(ctx context.Context, o Options, from, to string, port int, protocol
 		return httpapi.Explanation{}, cnm.Wrap(op, err)
 	}
 	w := &walk{
-		scene: newScene(records, machine, o.Engine.Statistics().Firewall), protocol: number, port: uint16(port),
+		scene: newScene(records, machine, o.Engine.Statistics().Firewall), protocol: number, port: uint16(q.port),
 		resolve: o.Engine.Resolve, names: o.Engine.Inside().View().Names, egress: o.Engine.Inside().Egress, elsewhere: o.Engine.Inside().Elsewhere,
 		detention: func(id string) resolver.Detention { return o.Engine.Inside().Naming.Detention(ctx, id) },
 	}
-	if err := w.sender(from); err != nil {
+	w.sharedOnly = q.sharedOnly
+	if err := w.sender(q.from); err != nil {
 		return httpapi.Explanation{}, cnm.Wrap(op, err)
 	}
 	if w.from == placeContainer {
 		w.connectionUse = connectionUseOf(ctx, o.Engine.Inside())
 	}
-	w.byHostAccess(to)
-	known, err := w.target(to)
+	w.byHostAccess(q.to)
+	known, err := w.target(q.to)
 	if err != nil {
 		return httpapi.Explanation{}, cnm.Wrap(op, err)
 	}
-	out := httpapi.Explanation{From: from, To: to, Port: port, Protocol: p}
+	out := httpapi.Explanation{From: q.from, To: q.to, Port: q.port, Protocol: p}
 	if known {
 		out.Address = w.destination.String()
 		w.service, w.floating = o.Engine.Inside().PublishedAtAddress, o.Engine.FloatingAddresses()
@@ -86,6 +98,9 @@ func Explain(ctx context.Context, o Options, from, to string, port int, protocol
 			w.followMesh(ctx, o)
 		}
 		w.whichPath(ctx, o)
+	}
+	if w.endsHidden() {
+		return httpapi.Explanation{}, errLocalOnly
 	}
 	out.Allowed, out.Steps, out.Outcome, out.Next = w.arrived, w.steps, w.outcome(), w.next
 	if w.arrived && w.source.IsValid() {
@@ -168,7 +183,9 @@ func (w *walk) one(name string) (*cnm.Sandbox, error) {
 	case 0:
 		known := []string{placeHost, placeOutside}
 		for _, sb := range w.records.Sandboxes {
-			known = append(known, sb.ContainerID)
+			if !w.hidden(sb.ID) {
+				known = append(known, sb.ContainerID)
+			}
 		}
 		return nil, cnm.E("", cnm.NotFound, fmt.Errorf("container %q: not found, and not an IP address; %s", name, spelling.Advice(name, known)))
 	case 1:

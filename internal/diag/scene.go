@@ -19,6 +19,8 @@ type scene struct {
 	// filtered is true if a firewall backend is in use, so that our rules are enforced.
 	filtered bool
 	backend  string
+	// sharedOnly is true if the diagnosis is for another host, which may learn only about containers on cluster networks.
+	sharedOnly bool
 
 	networks  map[string]*cnm.Network    // by ID
 	sandboxes map[string]*cnm.Sandbox    // by ID
@@ -73,12 +75,12 @@ func (s *scene) byGatewayRank(a, b *cnm.Endpoint) int {
 }
 
 // named returns the endpoints to diagnose when the user specifies a container by name instead of by IP address. It omits
-// the container's endpoint on the default gateway network, and endpoints without an address. If that would leave none,
-// it returns all the container's endpoints.
+// the container's endpoint on the default gateway network, endpoints without an address and, for another host, endpoints
+// on single-host networks. If that would leave none, it returns all the container's endpoints.
 func (s *scene) named(sb *cnm.Sandbox) []*cnm.Endpoint {
 	own := slices.DeleteFunc(slices.Clone(s.members[sb.ID]), func(ep *cnm.Endpoint) bool {
 		n := s.networks[ep.NetworkID]
-		return n != nil && n.IsGateway() || !ep.IPv4.IsValid() && !ep.IPv6.IsValid()
+		return n != nil && n.IsGateway() || !ep.IPv4.IsValid() && !ep.IPv6.IsValid() || s.sharedOnly && !s.onClusterNetwork(ep)
 	})
 	if len(own) == 0 {
 		return s.members[sb.ID]
@@ -159,7 +161,7 @@ func (s *scene) containers(name string, byPrefix bool) []*cnm.Sandbox {
 	} {
 		var found []*cnm.Sandbox
 		for _, sb := range s.records.Sandboxes {
-			if name != "" && fits(sb) {
+			if name != "" && !s.hidden(sb.ID) && fits(sb) {
 				found = append(found, sb)
 			}
 		}

@@ -39,6 +39,8 @@ type Options struct {
 	Membership            Membership
 	Doctor, CheckFirewall func(context.Context) ([]httpapi.Finding, error)
 	Explain               func(ctx context.Context, from, to string, port int, protocol string) (httpapi.Explanation, error)
+	// ExplainShared is Explain for another host's request. It reveals no container that is on single-host networks only.
+	ExplainShared func(ctx context.Context, from, to string, port int, protocol string) (httpapi.Explanation, error)
 	// Reach measures the connectivity between the given cluster hosts, and returns the hosts with the results.
 	Reach func(context.Context, []httpapi.ReachHost) (httpapi.ClusterReach, error)
 	// Dump writes a support bundle.

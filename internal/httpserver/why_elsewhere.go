@@ -87,22 +87,22 @@ func printableExplanation(e httpapi.Explanation) httpapi.Explanation {
 	return e
 }
 
-// explainForHost answers another host's request to trace a packet. It refuses requests that involve this host's
-// single-host networks, because the requester could be a worker host, which is less trusted.
+// explainForHost answers another host's request to trace a packet. It refuses requests about containers that are on no
+// cluster network, because the requester could be a worker host, which is less trusted.
 func (s *Server) explainForHost(ctx context.Context, asked whyRequest) *whyReply {
 	ctx, cancel := context.WithTimeout(ctx, whyTime)
 	defer cancel()
 	var out httpapi.Explanation
 	from, err := s.sharedSender(asked.From)
 	switch {
-	case s.Explain == nil:
+	case s.ExplainShared == nil:
 		err = missing("why")
 	case err != nil:
 	case !s.sharedTarget(asked.To):
 		err = notShared(asked.To)
 	default:
-		if out, err = s.Explain(ctx, from, asked.To, asked.Port, asked.Protocol); errors.Is(err, cnm.NotFound) {
-			// Replace the NotFound error. It suggests similar names, which would reveal this host's containers.
+		if out, err = s.ExplainShared(ctx, from, asked.To, asked.Port, asked.Protocol); errors.Is(err, cnm.NotFound) {
+			// Replace the NotFound error. Its list of similar names is of no use to the other host.
 			err = cnm.E(quote("container", asked.To), cnm.NotFound, errors.New("not on this host; give its address"))
 		}
 	}

@@ -93,24 +93,41 @@ func TestWebCluster(t *testing.T) {
 // wantLocalNetworksPrivate checks that a host does not explain its local networks to others.
 func wantLocalNetworksPrivate(t *testing.T, one, two *machine) {
 	t.Helper()
-	two.dnet("network", "create", "--subnet", "10.8.0.0/24", "private")
-	two.connect("private", "secret")
-	two.connect("private", "db01") // the name of the other host's container is a prefix of this ID
+	two.dnet("network", "create", "--subnet", "10.8.0.0/24", "annex") // sorts before app, so it is tried first
+	two.connect("annex", "secret", "--publish", "8081:80")
+	two.connect("annex", "db01") // the name of the other host's container is a prefix of this ID
+	two.connect("annex", "db")   // the same name as the other host's container
+	two.dnet("network", "connect", "annex", "friend")
+	defer two.dnet("network", "disconnect", "annex", "friend")
 	c := one.client()
 	defer c.Close()
-	for _, q := range []struct{ host, from, to, want string }{
-		{"rack2", "secret", "db", "not on a cluster network"},
-		{"rack2", "host", "10.8.0.2", "not on a cluster network"},
-		{"rack2", "host", "db", "give its address"},
-		{"rack9", "host", "db", `host "rack9": not found`},
+	for _, q := range []struct {
+		host, from, to string
+		port           uint16
+		want           string
+	}{
+		{"rack2", "secret", "db", 80, "not on a cluster network"},
+		{"rack2", "host", "10.8.0.2", 80, "not on a cluster network"},
+		{"rack2", "host", "db", 80, "give its address"},
+		{"rack2", "outside", "db", 80, "give its address"},
+		{"rack2", "friend", "db", 80, "not on a cluster network"},
+		{"rack2", "host", "host", 8081, "not on a cluster network"},
+		{"rack2", "outside", "host", 8081, "not on a cluster network"},
+		{"rack2", "friend", "host", 8081, "not on a cluster network"},
+		{"rack9", "host", "db", 80, `host "rack9": not found`},
 	} {
 		one.await(fmt.Sprint("the refusal of ", q), func() error {
-			_, err := c.ExplainOn(t.Context(), q.host, q.from, q.to, 80, "")
+			_, err := c.ExplainOn(t.Context(), q.host, q.from, q.to, q.port, "")
 			if text := fmt.Sprint(err); !strings.Contains(text, q.want) || q.from != "secret" && strings.Contains(text, "secret") {
 				return errors.New(text)
 			}
 			return nil
 		}, one.daemon.log)
+	}
+	// A container on both kinds of network is traced at its address on the cluster network.
+	got, err := c.ExplainOn(t.Context(), "rack2", "host", "friend", 80, "")
+	if err != nil || !strings.HasPrefix(got.Address, "10.9.0.") || strings.Contains(fmt.Sprint(got), "annex") {
+		t.Errorf("from host to friend: %+v, %v; want a trace to its address on app", got, err)
 	}
 }
 

@@ -22,6 +22,9 @@ func (d *daemon) handler(s *session) *httpserver.Server {
 		Explain: func(ctx context.Context, from, to string, port int, protocol string) (httpapi.Explanation, error) {
 			return diag.Explain(ctx, o, from, to, port, protocol)
 		},
+		ExplainShared: func(ctx context.Context, from, to string, port int, protocol string) (httpapi.Explanation, error) {
+			return diag.ExplainShared(ctx, o, from, to, port, protocol)
+		},
 		Reach: func(ctx context.Context, hosts []httpapi.ReachHost) (httpapi.ClusterReach, error) {
 			return diag.Reach(ctx, o, hosts)
 		},
