@@ -380,7 +380,8 @@ func TestHostMoves(t *testing.T) {
 		t.Helper()
 		one.awaitFor(kerneltest.Limit, "a host at "+address, func() error {
 			out, err := one.try("cluster", "ls")
-			if err == nil && !strings.Contains(out, address+" ") {
+			// Without quorum the list is the last view, and a join would still be refused.
+			if err == nil && (!strings.Contains(out, address+" ") || strings.Contains(out, "no quorum")) {
 				err = errors.New(out)
 			}
 			return err
