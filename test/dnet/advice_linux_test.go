@@ -36,7 +36,7 @@ func TestFirewallAdvice(t *testing.T) {
 			}, entry.daemon.log)
 		}
 		entry.await("the overlay after "+after, func() error { return entry.fetch("peer", "db") }, entry.daemon.log)
-		if out := entry.dnet("why", "outside", "host:8080"); !strings.Contains(out, "arrives") {
+		if out := entry.why("outside", "host:8080"); !strings.Contains(out, "arrives") {
 			t.Errorf("after %s:\n%s", after, out)
 		}
 	}
@@ -52,7 +52,7 @@ func TestFirewallAdvice(t *testing.T) {
 	for _, m := range hosts {
 		run(t, m.host, "iptables", "-P", "FORWARD", "DROP")
 		_, err := kerneltest.Ask(client, "tcp", "192.0.2.1:8080", 200*time.Millisecond)
-		if out, _ := entry.try("why", "outside", "host:8080"); err == nil || strings.Contains(out, "arrives") || !strings.Contains(out, `"FORWARD"`) {
+		if out := entry.why("outside", "host:8080"); err == nil || strings.Contains(out, "arrives") || !strings.Contains(out, `"FORWARD"`) {
 			t.Errorf("with FORWARD DROP the client got %v, and why says\n%s", err, out)
 		}
 		out, _ := m.try("doctor")

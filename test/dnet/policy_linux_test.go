@@ -152,9 +152,7 @@ func TestPolicyCluster(t *testing.T) {
 	// Containers come on either host.
 	two.labeled("app", "web3", "web")
 	two.reaches("web3", db1, true)
-	if why, err := two.try("why", "other2", "db1:80"); err != nil || !strings.Contains(why, "that its policies allow") || !strings.Contains(why, "--from app=other") {
-		t.Errorf("why: %v\n%s", err, why)
-	}
+	two.explains("other2", "db1:80", "that its policies allow", "--from app=other")
 
 	one.wantBaseChainsWithService("app")
 

@@ -2,6 +2,7 @@ package dnet
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -39,13 +40,33 @@ func (m *machine) complains(wanted ...string) {
 	m.t.Fatalf("waited for the problems %q in\n%s\n%s", wanted, text, m.daemon.log)
 }
 
-// explains checks what a host says of the way to another one's container.
+// unreported is what "dnet why" says if the destination's daemon does not answer in time.
+const unreported = "its daemon did not report"
+
+// why returns the first trace that includes the answer of the destination's daemon. The command waits only 2.5 s for
+// that answer, which a daemon on a busy machine can miss.
+func (m *machine) why(from, to string) (out string) {
+	m.t.Helper()
+	m.await("the other daemon's part of the trace", func() error {
+		if out = m.dnet("why", from, to); strings.Contains(out, unreported) {
+			return errors.New(out)
+		}
+		return nil
+	}, m.daemon.log)
+	return out
+}
+
+// explains checks the trace to a container on another host, whose daemon is running.
 func (m *machine) explains(from, to string, wanted ...string) {
 	m.t.Helper()
-	out := m.dnet("why", from, to)
+	wantTrace(m.t, m.why(from, to), wanted...)
+}
+
+func wantTrace(t testing.TB, out string, wanted ...string) {
+	t.Helper()
 	for _, want := range wanted {
 		if !strings.Contains(out, want) {
-			m.t.Errorf("why %s %s does not say %q:\n%s", from, to, want, out)
+			t.Errorf("why does not say %q:\n%s", want, out)
 		}
 	}
 }
@@ -118,9 +139,9 @@ func TestClusterTop(t *testing.T) {
 
 	two.stop(syscall.SIGKILL)
 	one.complains("rack2: its daemon is up, but returned no measurements in time")
-	one.explains("c1", "c2:80", ": arrives\n", "its daemon did not report")
+	wantTrace(t, one.dnet("why", "c1", "c2:80"), ": arrives\n", unreported)
 	run(t, two.host, "ip", "link", "set", "eth0", "down")
-	one.explains("c1", "c2:80", "does not arrive", "no answer: ")
+	wantTrace(t, one.dnet("why", "c1", "c2:80"), "does not arrive", "no answer: ")
 	run(t, two.host, "ip", "link", "set", "eth0", "up")
 	two.start() // or the others wait for it when they leave
 }
