@@ -3,6 +3,7 @@ package nft
 import (
 	"encoding/binary"
 	mathbits "math/bits"
+	"slices"
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
@@ -20,8 +21,24 @@ import (
 type ingressLayout struct {
 	layout
 	family
-	links []string
-	mark  markFields
+	variant ingressVariant
+	links   []string
+	mark    markFields
+}
+
+// ingressVariant holds all that an ingressLayout depends on, apart from its IP family.
+type ingressVariant struct {
+	// table and filter are Ingress.Table and Ingress.Filter.
+	table, filter string
+	links         []string
+	mask          uint32
+	mtu, lastHost int
+	// zones is true if the kernel has conntrack zones.
+	zones bool
+	// floating and filtered are true if a port is published at a floating address, or admits only some clients.
+	floating, filtered bool
+	// unused is true for the IPv6 table while all services are IPv4-only.
+	unused bool
 }
 
 const (
@@ -39,10 +56,10 @@ const icmp6TooBig = 2
 
 // newIngressLayout returns the layout of one IP family's table for published service ports. Each family has a separate
 // table, because a shared inet table would have to test the packet's family in many rules.
-func newIngressLayout(f family, name string, want *netstate.Ingress) ingressLayout {
-	l := ingressLayout{family: f, links: want.Links, mark: markFields{want.Mask}}
+func newIngressLayout(f family, v ingressVariant) ingressLayout {
+	l := ingressLayout{family: f, variant: v, links: v.links, mark: markFields{v.mask}}
 	address := nftables.TypeIPAddr
-	if l.table = (&nftables.Table{Name: name, Family: nftables.TableFamilyIPv4}); f.suffix == ipv6 {
+	if l.table = (&nftables.Table{Name: v.table, Family: nftables.TableFamilyIPv4}); f.suffix == ipv6 {
 		address, l.table.Family = nftables.TypeIP6Addr, nftables.TableFamilyIPv6
 	}
 	proto, service, slot := nftables.TypeInetProto, nftables.TypeInetService, typeNumber
@@ -58,21 +75,41 @@ func newIngressLayout(f family, name string, want *netstate.Ingress) ingressLayo
 		{name: setBack, key: types(proto, service, slot), data: types(address, service)},
 	}
 	l.shapes = append(l.shapes, rangeShapes(address)...)
-	l.chains = append(l.noting(want.Hosts), l.came(), l.back(), l.take(), l.decide(), l.trueSource())
+	l.chains = append(l.noting(v.lastHost), l.came(), l.back(), l.take(), l.decide(), l.trueSource())
 	l.chains = append(l.chains, l.deciding()...)
 	l.chains = append(l.chains, l.routing()...)
-	l.chains = append(l.chains, l.restoring(want.MTU)...)
+	l.chains = append(l.chains, l.restoring(v.mtu)...)
+	if v.zones {
+		l.chains = append(l.chains, l.returning())
+	}
+	if v.floating {
+		l.addFloating()
+	}
+	if v.unused {
+		// Keep just one base chain. It drops new connections from an ingress tunnel, in case somebody enables IPv6 on the
+		// tunnel, and sees only the first packet of each connection.
+		l.chains = slices.DeleteFunc(l.chains, func(c chain) bool { return c.hook != nil && c.name != chainDecideIn })
+	}
+	if v.filtered {
+		l.addClientFilter(Options{Table: v.filter}, 0, f)
+	}
+	l.layout = l.withCachedMark()
 	return l
 }
 
-// noting returns the chains that record a remote host's number (IngressHost.Number) in the conntrack mark. Each number
-// has two chains: one for connections from that host, and one for connections to it. Chains are created for all numbers
-// up to the next power of two, so that adding a host rarely changes the table's layout.
-func (l ingressLayout) noting(hosts []netstate.IngressHost) []chain {
+// lastHost returns the highest host number that needs chains. It rounds up to the next power of two, so that adding a
+// host rarely changes the table's layout.
+func lastHost(hosts []netstate.IngressHost) int {
 	last := 7
 	for _, h := range hosts {
 		last = max(last, 1<<mathbits.Len(uint(h.Number))-1)
 	}
+	return last
+}
+
+// noting returns the chains that record a remote host's number (IngressHost.Number) in the conntrack mark. Each number
+// from 1 to last has two chains: one for connections from that host, and one for connections to it.
+func (l ingressLayout) noting(last int) []chain {
 	var out []chain
 	for number := 1; number <= last; number++ {
 		out = append(out,

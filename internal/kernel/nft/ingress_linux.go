@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	mathbits "math/bits"
+	"reflect"
 	"slices"
 
 	"github.com/google/nftables"
@@ -25,6 +26,8 @@ type Ingress struct {
 	Filter string
 	// made caches the tables that this process has written, by IP family.
 	made [2]madeIngress
+	// layouts caches the last layout of each IP family.
+	layouts [2]ingressLayout
 	// noZones is set for a kernel without CONFIG_NF_CONNTRACK_ZONES.
 	noZones bool
 }
@@ -73,26 +76,24 @@ func HasIngress(table string) (bool, error) {
 // Forget drops the cached state, so that the next Apply recreates the tables.
 func (i *Ingress) Forget() { i.made = [2]madeIngress{} }
 
+// layout returns one family's layout for a table. Building and hashing it costs more than changing a backend, so it is
+// reused while its variant stays the same.
 func (i *Ingress) layout(f family, want *netstate.Ingress) ingressLayout {
-	l := newIngressLayout(f, i.Table, want)
-	if !i.noZones {
-		l.chains = append(l.chains, l.returning())
+	is6 := f.suffix == ipv6
+	v := ingressVariant{
+		table: i.Table, filter: i.Filter, links: want.Links, mask: want.Mask, mtu: want.MTU, lastHost: lastHost(want.Hosts),
+		zones: !i.noZones, unused: want.IPv4Only && is6,
+		floating: slices.ContainsFunc(want.Ports, func(p netstate.IngressPort) bool { return p.Floating.IsValid() && p.Floating.Is6() == is6 }),
+		filtered: slices.ContainsFunc(want.Filters, func(filter netstate.Intent) bool { return filter.Is6() == is6 }),
 	}
-	if slices.ContainsFunc(want.Ports, func(p netstate.IngressPort) bool {
-		return p.Floating.IsValid() && p.Floating.Is6() == (f.suffix == ipv6)
-	}) {
-		l.addFloating()
+	l := &i.layouts[0]
+	if is6 {
+		l = &i.layouts[1]
 	}
-	if want.IPv4Only && f.suffix == ipv6 {
-		// Services are IPv4-only, so the IPv6 table keeps just one base chain. That chain drops new connections from an
-		// ingress tunnel, in case somebody enables IPv6 on the tunnel. It sees only the first packet of each
-		// connection.
-		l.chains = slices.DeleteFunc(l.chains, func(c chain) bool { return c.hook != nil && c.name != chainDecideIn })
+	if !reflect.DeepEqual(l.variant, v) {
+		*l = newIngressLayout(f, v)
 	}
-	if slices.ContainsFunc(want.Filters, func(filter netstate.Intent) bool { return filter.Is6() == (f.suffix == ipv6) }) {
-		l.addClientFilter(Options{Table: i.Filter}, 0, f)
-	}
-	return l
+	return *l
 }
 
 func (i *Ingress) applyFamilies(want *netstate.Ingress, check bool) (made bool, closeSocket func() error, err error) {
@@ -121,7 +122,7 @@ func (i *Ingress) apply(opened socket, f family, state *madeIngress, want *netst
 		if there, err := hasChain(f.protocol, i.Table, chainBack); !there {
 			return false, err
 		}
-		table := newIngressLayout(f, i.Table, &netstate.Ingress{}).table
+		table := newIngressLayout(f, ingressVariant{table: i.Table}).table
 		conn.AddTable(table) // add the table first, so that deleting it cannot fail
 		conn.DelTable(table)
 		return false, conn.Flush()

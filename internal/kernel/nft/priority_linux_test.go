@@ -6,8 +6,6 @@ import (
 	"testing"
 
 	"github.com/google/nftables"
-
-	"github.com/docker/libnetwork/internal/netstate"
 )
 
 func TestNoChainSharesAKernelPriority(t *testing.T) {
@@ -20,7 +18,7 @@ func TestNoChainSharesAKernelPriority(t *testing.T) {
 	}
 	layouts := Options{IPsec: true}.layouts()
 	for _, f := range families() {
-		layouts = append(layouts, newIngressLayout(f, "ingress", &netstate.Ingress{}).layout)
+		layouts = append(layouts, newIngressLayout(f, ingressVariant{table: "ingress"}).layout)
 	}
 	for _, l := range layouts {
 		for _, c := range l.chains {
