@@ -63,8 +63,13 @@ func (c *cluster) ways(t testing.TB) (out []way) {
 	return out
 }
 
-// startLoad starts the clients. connectPause paces those that open a connection for each short reply.
-func startLoad(t testing.TB, ways []way, connectPause time.Duration) *load {
+// otherClients are the clients that keep their connections for a while: for many short replies, or for downloads.
+func otherClients() []client {
+	return []client{{path: "/", keepAlive: true}, {path: "/download"}, {path: "/download", keepAlive: true}}
+}
+
+// startLoad starts, on each way, a client that opens a connection for each short reply, paced by connectPause, and the others.
+func startLoad(t testing.TB, ways []way, connectPause time.Duration, others ...client) *load {
 	l := &load{answers: make(map[string]int)}
 	var clients sync.WaitGroup
 	var stopped atomic.Bool
@@ -74,7 +79,7 @@ func startLoad(t testing.TB, ways []way, connectPause time.Duration) *load {
 	})
 	t.Cleanup(l.stop)
 	for _, w := range ways {
-		for _, c := range []client{{path: "/", pause: connectPause}, {path: "/", keepAlive: true}, {path: "/download"}, {path: "/download", keepAlive: true}} {
+		for _, c := range append([]client{{path: "/", pause: connectPause}}, others...) {
 			clients.Go(func() {
 				defer c.hangUp()
 				for !stopped.Load() && backoff.Sleep(t.Context(), cmp.Or(c.pause, requestPause)) == nil {
