@@ -3,6 +3,7 @@ package kerneltest
 import (
 	"errors"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -26,11 +27,28 @@ func reapUntil(pid int) (status unix.WaitStatus, _ error) {
 	}
 }
 
-// killOrphans kills all children, including the orphans that this process inherits from them.
+// guardName is the first argument of the processes that StartGuard starts.
+const guardName = "kerneltest-guard"
+
+// StartGuard starts a command that undoes something which would outlast a killed test. The command gets SIGTERM when the
+// test binary dies, and must then exit by itself: it is waited for, not killed, and signals to the test's process group
+// do not reach it.
+func StartGuard(command *exec.Cmd) error {
+	command.Args[0] = guardName
+	command.SysProcAttr = &unix.SysProcAttr{Setsid: true, Pdeathsig: unix.SIGTERM}
+	return StartChild(command)
+}
+
+func isGuard(pid int) bool {
+	arguments, _ := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/cmdline") // a process that has exited needs no sparing
+	return strings.HasPrefix(string(arguments), guardName+"\x00")
+}
+
+// killOrphans kills all children, including the orphans that this process inherits from them. It waits for guards.
 func killOrphans() {
 	for all := children(); len(all) > 0; all = children() {
 		for _, pid := range all {
-			if unix.Kill(pid, unix.SIGKILL) != nil { // the PID cannot have been reused: a child keeps it until it is reaped
+			if !isGuard(pid) && unix.Kill(pid, unix.SIGKILL) != nil { // the PID cannot have been reused: a child keeps it until it is reaped
 				return
 			}
 		}
