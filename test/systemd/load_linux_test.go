@@ -2,7 +2,6 @@ package systemd
 
 import (
 	"bufio"
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -63,13 +62,7 @@ func (c *cluster) ways(t testing.TB) (out []way) {
 	return out
 }
 
-// otherClients are the clients that keep their connections for a while: for many short replies, or for downloads.
-func otherClients() []client {
-	return []client{{path: "/", keepAlive: true}, {path: "/download"}, {path: "/download", keepAlive: true}}
-}
-
-// startLoad starts, on each way, a client that opens a connection for each short reply, paced by connectPause, and the others.
-func startLoad(t testing.TB, ways []way, connectPause time.Duration, others ...client) *load {
+func startLoad(t testing.TB, ways []way) *load {
 	l := &load{answers: make(map[string]int)}
 	var clients sync.WaitGroup
 	var stopped atomic.Bool
@@ -79,10 +72,10 @@ func startLoad(t testing.TB, ways []way, connectPause time.Duration, others ...c
 	})
 	t.Cleanup(l.stop)
 	for _, w := range ways {
-		for _, c := range append([]client{{path: "/", pause: connectPause}}, others...) {
+		for _, c := range []client{{path: "/"}, {path: "/", keepAlive: true}, {path: "/download"}, {path: "/download", keepAlive: true}} {
 			clients.Go(func() {
 				defer c.hangUp()
-				for !stopped.Load() && backoff.Sleep(t.Context(), cmp.Or(c.pause, requestPause)) == nil {
+				for !stopped.Load() && backoff.Sleep(t.Context(), requestPause) == nil {
 					l.request(w, &c)
 				}
 			})
@@ -94,7 +87,6 @@ func startLoad(t testing.TB, ways []way, connectPause time.Duration, others ...c
 type client struct {
 	path      string
 	keepAlive bool
-	pause     time.Duration
 	conn      net.Conn
 	replies   *bufio.Reader
 }

@@ -44,7 +44,7 @@ func (h *host) nginxAddress(t testing.TB) string {
 
 // rollingUpdates updates nginx ten times under load, with the runtimes' own commands.
 func (c *cluster) rollingUpdates(t *testing.T) {
-	l := startLoad(t, c.ways(t), requestPause, otherClients()...)
+	l := startLoad(t, c.ways(t))
 	for range 10 {
 		for _, h := range c.hosts {
 			c.update(t, l, h, "")
@@ -63,50 +63,39 @@ func (c *cluster) rollingUpdates(t *testing.T) {
 // longestRefusal is the goal: the median time for which Docker's stop of a backend refuses new connections.
 const longestRefusal = 20 * time.Millisecond
 
-// refusals runs updates under a load, and returns for how many milliseconds each of them refused new connections.
-func (c *cluster) refusals(b *testing.B, ways []way, others []client, count int, update func(l *load, i int) interval) (out []float64) {
-	l, began := startLoad(b, ways, 8*time.Millisecond, others...), time.Now()
-	var all []interval
-	for i := range count {
-		all = append(all, update(l, i))
-	}
-	l.stop()
-	check(b, errors.Join(l.broken...))
-	gap := time.Since(began) * time.Duration(len(c.hosts)) / time.Duration(l.connections)
-	for _, one := range all {
-		out = append(out, l.refusedFor(one, gap).Seconds()*1000)
-	}
-	b.Logf("refused for %.1f ms, with a connection to each backend every %s", out, gap.Round(100*time.Microsecond))
-	return out
-}
-
 // BenchmarkGoalUpdate measures for how long each update of one nginx refuses new connections. A backend that is disabled first,
 // as podman's is by its stop hook, must refuse none.
-//
-// Downloads can saturate the cores that the three hosts share, and the time is then mostly that of the run queue. The goal is
-// therefore judged without them, and the figure with them is reported beside it.
 func BenchmarkGoalUpdate(b *testing.B) {
 	c := newCluster(b, "LIBNETWORK_DEB", "docker", "docker", "podman")
 	c.install(b)
 	c.awaitApplication(b)
-	ways := c.ways(b)
-	stop := func(l *load, i int) interval { return c.update(b, l, c.hosts[i%2], "") }
-	disable := func(l *load, i int) interval {
-		h := c.hosts[i%len(c.hosts)]
-		return c.update(b, l, h, map[string]string{"docker": "dnet service disable shop-nginx-1\n"}[h.runtime])
-	}
-	var stopped, busy, disabled []float64
+	l, began := startLoad(b, c.ways(b)), time.Now()
+	var stopped, disabled []interval
 	for b.Loop() {
-		stopped = c.refusals(b, ways, nil, 12, stop)
-		busy = c.refusals(b, ways, otherClients(), 6, stop)
-		disabled = c.refusals(b, ways, otherClients(), 6, disable)
+		for i := range 16 {
+			stopped = append(stopped, c.update(b, l, c.hosts[i%2], ""))
+		}
+		for i := range 3 {
+			disabled = append(disabled, c.update(b, l, c.hosts[i%2], "dnet service disable shop-nginx-1\n"), c.update(b, l, c.hosts[2], ""))
+		}
 	}
+	l.stop()
+	check(b, errors.Join(l.broken...))
+	gap := time.Since(began) * time.Duration(len(c.hosts)) / time.Duration(l.connections)
+	milliseconds := func(all []interval) (out []float64) {
+		for _, one := range all {
+			out = append(out, l.refusedFor(one, gap).Seconds()*1000)
+		}
+		return out
+	}
+	afterStop, afterDisable := milliseconds(stopped), milliseconds(disabled)
+	b.Logf("refused for %.1f ms", afterStop)
 	b.ReportMetric(0, "ns/op")
-	b.ReportMetric(stats.Median(stopped), "refused-ms")
-	b.ReportMetric(slices.Max(stopped), "longest-ms")
-	b.ReportMetric(stats.Median(busy), "busy-refused-ms")
-	b.ReportMetric(slices.Max(disabled), "disabled-ms")
-	if stats.Median(stopped) > longestRefusal.Seconds()*1000 || slices.Max(disabled) > 0 {
-		b.Errorf("connections were refused for %.1f ms after a stop, and %.1f ms after a disable; the goals are a median of %s, and none", stopped, disabled, longestRefusal)
+	b.ReportMetric(gap.Seconds()*1000, "gap-ms")
+	b.ReportMetric(stats.Median(afterStop), "refused-ms")
+	b.ReportMetric(slices.Max(afterStop), "longest-ms")
+	b.ReportMetric(slices.Max(afterDisable), "disabled-ms")
+	if stats.Median(afterStop) > longestRefusal.Seconds()*1000 || slices.Max(afterDisable) > 0 {
+		b.Errorf("connections were refused for %.1f ms after a stop, and %.1f ms after a disable; the goals are a median of %s, and none", afterStop, afterDisable, longestRefusal)
 	}
 }
