@@ -25,6 +25,8 @@ type tier struct {
 	raceDaemon bool
 	// cached lets Go reuse the result of an unchanged package. Such a tier runs whole packages, and has no budget.
 	cached bool
+	// keep leaves the test binaries in bin/test, where the go command does not link an unchanged one again.
+	keep bool
 	// jobs is the number of packages that run at once on two cores.
 	jobs int
 	// budget is the CPU time of the tests, without compiling, above which the run warns.

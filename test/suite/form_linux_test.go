@@ -124,6 +124,24 @@ func TestTierRunsItsSelection(t *testing.T) {
 	}
 }
 
+func TestTierKeepsItsBinaries(t *testing.T) {
+	root, tree := scratchTree(t, map[string]string{
+		"go.mod":        "module github.com/docker/libnetwork\n",
+		"a/a_test.go":   testFile("", "TestOne"),
+		"b/a/a_test.go": testFile("", "TestTwo"),
+	})
+	t.Chdir(root)
+	var out bytes.Buffer
+	r, kept := newReport(&out, func([]skippedTest) {}), tier{name: "kept", keep: true, jobs: 1, packages: whole("a", "b/a")}
+	_, err := kept.run(t.Context(), tree, r)
+	if err := errors.Join(err, r.missing(kept.expected(tree))); err != nil {
+		t.Fatalf("%v\n%s", err, &out)
+	}
+	if found, _ := filepath.Glob("bin/test/kept-*/a.test"); len(found) != 2 {
+		t.Errorf("two packages of one name left %q", found)
+	}
+}
+
 func TestCachedTierReusesResults(t *testing.T) {
 	root, tree := scratchTree(t, map[string]string{
 		"go.mod":      "module github.com/docker/libnetwork\n",

@@ -106,8 +106,8 @@ func shortForm(tree testTree) form {
 	unit, kernel := splitByMain(tree, unlisted(tree, slices.Concat(systemTests(), kernelTests(), sourceTests(), whole(fullOnly()...))))
 	return form{guest: noGuest, tiers: []tier{
 		{name: "unit", race: true, cached: true, jobs: 3, packages: unit},
-		{name: "kernel", jobs: 5, budget: 260 * time.Second, packages: slices.Concat(kernelTests(), sourceTests(), kernel)},
-		{name: "system", jobs: 3, budget: 100 * time.Second, packages: systemTests()},
+		{name: "kernel", keep: true, jobs: 5, budget: 260 * time.Second, packages: slices.Concat(kernelTests(), sourceTests(), kernel)},
+		{name: "system", keep: true, jobs: 3, budget: 100 * time.Second, packages: systemTests()},
 		{name: "smoke", raceDaemon: true, jobs: 1, budget: 15 * time.Second, packages: smokeTests()},
 	}}
 }

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"os"
 	"os/exec"
+	"path"
 	"path/filepath"
 	"runtime"
 	"slices"
@@ -78,15 +79,33 @@ func (t tier) cost(elapsed, total time.Duration, byPackage map[string]time.Durat
 		t.name, t.budget.Seconds(), strings.Join(dirs[:min(3, len(dirs))], ", "))
 }
 
-// run runs `go test` once for each module, and returns the CPU time of all its processes.
-func (t tier) run(ctx context.Context, tree testTree, r *report) (total time.Duration, err error) {
-	byModule := make(map[string][]selection)
+// batch is the packages of one `go test`.
+type batch struct {
+	module   string
+	packages []selection
+}
+
+// batches splits a tier by module. The go command names a test binary after the last element of its package's path. In a
+// tier that keeps its binaries, a package whose name is taken therefore goes into a later batch.
+func (t tier) batches(tree testTree) (out []batch) {
 	for _, s := range t.packages {
-		byModule[tree[s.dir].module] = append(byModule[tree[s.dir].module], s)
+		module, namesake := tree[s.dir].module, func(o selection) bool { return path.Base(o.dir) == path.Base(s.dir) }
+		i := slices.IndexFunc(out, func(b batch) bool {
+			return b.module == module && (!t.keep || !slices.ContainsFunc(b.packages, namesake))
+		})
+		if i < 0 {
+			i, out = len(out), append(out, batch{module: module})
+		}
+		out[i].packages = append(out[i].packages, s)
 	}
+	return out
+}
+
+// run runs `go test` for each batch, and returns the CPU time of all its processes.
+func (t tier) run(ctx context.Context, tree testTree, r *report) (total time.Duration, err error) {
 	var errs []error
-	for _, module := range slices.Sorted(maps.Keys(byModule)) {
-		cmd, err := t.command(ctx, module, byModule[module])
+	for i, b := range t.batches(tree) {
+		cmd, err := t.command(ctx, b, i)
 		if err != nil {
 			return 0, err
 		}
@@ -105,9 +124,9 @@ func (t tier) run(ctx context.Context, tree testTree, r *report) (total time.Dur
 	return total, errors.Join(errs...)
 }
 
-// command returns the `go test` for packages of one module. It starts each test binary through execTest,
+// command returns the `go test` for a batch. It starts each test binary through execTest,
 // except in a cached tier: Go caches no result under -exec.
-func (t tier) command(ctx context.Context, module string, packages []selection) (*exec.Cmd, error) {
+func (t tier) command(ctx context.Context, b batch, number int) (*exec.Cmd, error) {
 	self, err := os.Executable()
 	if err != nil {
 		return nil, err
@@ -118,7 +137,7 @@ func (t tier) command(ctx context.Context, module string, packages []selection) 
 	}
 	wrapper := []string{"'" + self + "'", "exec"}
 	var dirs []string
-	for _, s := range packages {
+	for _, s := range b.packages {
 		for _, flag := range s.flags() {
 			if t.cached {
 				return nil, fmt.Errorf("tier %s is cached, and cannot run a part of %s", t.name, s.dir)
@@ -128,13 +147,16 @@ func (t tier) command(ctx context.Context, module string, packages []selection) 
 		dirs = append(dirs, filepath.Join(root, s.dir))
 	}
 	// `make lint` includes vet.
-	arguments := []string{"test", "-C", module, "-json", "-vet=off", "-timeout=1h", "-p", strconv.Itoa(t.jobs * max(1, runtime.NumCPU()/2))}
+	arguments := []string{"test", "-C", b.module, "-json", "-vet=off", "-timeout=1h", "-p", strconv.Itoa(t.jobs * max(1, runtime.NumCPU()/2))}
 	env := append(os.Environ(), rootVariable+"="+root, "CGO_ENABLED=0")
 	if t.race {
 		arguments, env = append(arguments, "-race"), append(env, "CGO_ENABLED=1")
 	}
 	if t.raceDaemon {
 		env = append(env, binaries.Variable+"="+os.Getenv("LIBNETWORK_RACE_PROGRAMS"))
+	}
+	if t.keep {
+		arguments = append(arguments, "-o", filepath.Join(root, "bin/test", fmt.Sprint(t.name, "-", number))+"/")
 	}
 	if !t.cached {
 		arguments = append(arguments, "-count=1", "-exec", strings.Join(append(wrapper, "--"), " "))
