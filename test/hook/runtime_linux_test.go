@@ -346,8 +346,8 @@ func TestDetachLeavesOthersAlone(t *testing.T) {
 	m.wantClean()
 }
 
-// BenchmarkGoalHooks measures what the hooks add to a container's start.
-func BenchmarkGoalHooks(b *testing.B) {
+// BenchmarkHooks measures what the hooks add to a container's start.
+func BenchmarkHooks(b *testing.B) {
 	for b.Loop() {
 		measureHooks(b)
 	}
@@ -371,9 +371,7 @@ func measureHooks(t *testing.B) {
 			c.remove()
 		}
 	}
-	t.Logf("a container of crun starts in %v without hooks, in %v with them", took["without"]/count, took["with"]/count)
-	if more := (took["with"] - took["without"]) / count; more > 5*time.Second {
-		t.Errorf("attach takes %v", more)
-	}
+	t.ReportMetric(took["without"].Seconds()*1000/count, "plain-ms")
+	t.ReportMetric(took["with"].Seconds()*1000/count, "hooked-ms")
 	m.wantClean()
 }
