@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"crypto/tls"
 	"net"
 	"net/netip"
 	"sync"
@@ -149,7 +148,7 @@ func (c *client) dialTLS(ctx context.Context, server *relay.Server, at netip.Add
 		return nil, err
 	}
 	config.ServerName = server.Name.String()
-	conn, err := (&tls.Dialer{Config: config}).DialContext(ctx, "tcp", at.String())
+	conn, err := membership.Handshake(ctx, membership.HostNetwork{}, at.String(), config)
 	if err != nil {
 		return nil, err
 	}

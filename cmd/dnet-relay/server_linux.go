@@ -60,7 +60,7 @@ func (s *server) listen(at string, folder membership.Directory) (*turn.Server, e
 		return nil, err
 	}
 	udp := udpbatch.New(socket.(*net.UDPConn))
-	tcp, err := net.Listen("tcp", at)
+	tcp, err := membership.HostNetwork{}.Listen("tcp", at)
 	if err != nil {
 		return nil, errors.Join(err, udp.Close())
 	}

@@ -49,7 +49,7 @@ func openPeerDoor(folder membership.Directory, host *membership.Host, member *et
 	if err != nil {
 		return nil, err
 	}
-	listener, err := net.Listen("tcp", netip.AddrPortFrom(host.ListenAddress(), membership.PeerPort).String())
+	listener, err := membership.HostNetwork{}.Listen("tcp", netip.AddrPortFrom(host.ListenAddress(), membership.PeerPort).String())
 	if err != nil {
 		return nil, err
 	}

@@ -133,7 +133,7 @@ func withJoinPort(text string) (string, error) {
 func dialTLS(ctx context.Context, n Network, at string, configuration *tls.Config) (*tls.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	conn, err := handshake(ctx, n, at, configuration)
+	conn, err := Handshake(ctx, n, at, configuration)
 	if err == nil {
 		return conn, nil
 	}

@@ -6,7 +6,15 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"syscall"
+
+	"github.com/docker/libnetwork/internal/kernel/tcpmss"
 )
+
+// segmentSize is the MSS of every TCP connection between hosts. It fills the 576 bytes that every IPv4 host must accept
+// (RFC 9293 section 3.7.1). TCP stalls on a path that drops long packets without an ICMP error, and the path MTU that
+// the tunnels measure comes too late: a host has to join first.
+const segmentSize = 536
 
 // Network abstracts a host's TCP stack. Programs use HostNetwork; tests use an in-memory implementation.
 type Network interface {
@@ -18,17 +26,32 @@ type Network interface {
 	Addresses() []netip.Prefix
 }
 
-// HostNetwork is the TCP stack of this process.
+// HostNetwork is the TCP stack of this process, with the MSS of cluster connections.
 type HostNetwork struct{}
 
 // Dial opens a TCP connection to host:port with a net.Dialer.
 func (HostNetwork) Dial(ctx context.Context, address string) (net.Conn, error) {
-	return new(net.Dialer).DialContext(ctx, "tcp", address)
+	return (&net.Dialer{Control: limitSegments}).DialContext(ctx, "tcp", address)
 }
 
-// Listen calls net.Listen.
+// Listen opens a TCP listener.
 func (HostNetwork) Listen(network, address string) (net.Listener, error) {
-	return net.Listen(network, address)
+	config := net.ListenConfig{Control: limitSegments}
+	config.SetMultipathTCP(false)
+	return config.Listen(context.Background(), network, address)
+}
+
+// LimitSegments gives the MSS of cluster connections to a listener that a library has opened without Multipath TCP.
+func LimitSegments(l *net.TCPListener) error {
+	socket, err := l.SyscallConn()
+	if err != nil {
+		return err
+	}
+	return tcpmss.Limit(socket, segmentSize)
+}
+
+func limitSegments(_, _ string, socket syscall.RawConn) error {
+	return tcpmss.Limit(socket, segmentSize)
 }
 
 // Addresses returns the addresses of the host's interfaces, or nil if they cannot be read.
@@ -61,8 +84,8 @@ type Client struct {
 // Client returns a Client that uses the directory's credentials and the real network.
 func (f Directory) Client() Client { return Client{f, HostNetwork{}} }
 
-// handshake opens a TLS connection to the address, like tls.Dialer, but dials through the given Network.
-func handshake(ctx context.Context, n Network, address string, configuration *tls.Config) (*tls.Conn, error) {
+// Handshake opens a TLS connection to the address, like tls.Dialer, but dials through the given Network.
+func Handshake(ctx context.Context, n Network, address string, configuration *tls.Config) (*tls.Conn, error) {
 	plain, err := n.Dial(ctx, address)
 	if err != nil {
 		return nil, err
