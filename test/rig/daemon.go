@@ -20,7 +20,7 @@ import (
 func RunDaemons(t *testing.T, hosts int, test func(*Cluster)) {
 	t.Helper()
 	Run(t, 0, func(c *Cluster) {
-		c.etcd = &etcd{store: c.Store, running: make(map[uint64]bool)}
+		c.etcd = &etcd{store: c.Store, running: make(map[uint64]bool), hanging: make(map[string]bool)}
 		for range hosts {
 			c.AddHost()
 		}

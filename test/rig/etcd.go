@@ -28,13 +28,20 @@ type etcd struct {
 	mu      sync.Mutex // guards what follows
 	members []*pb.Member
 	running map[uint64]bool
+	// hanging has the peer URLs of the members whose disks hang. They count as running, and complete no request.
+	hanging map[string]bool
 	lastID  uint64
 }
 
 // leader returns the ID of the leader; 0 without quorum. The caller holds mu.
 func (e *etcd) leader() uint64 {
+	return e.firstOfMost(func(m *pb.Member) bool { return e.running[m.ID] && !e.hanging[m.PeerURLs[0]] })
+}
+
+// firstOfMost returns the ID of the first voter that is up; 0 unless most are.
+func (e *etcd) firstOfMost(isUp func(*pb.Member) bool) uint64 {
 	voters := slices.DeleteFunc(slices.Clone(e.members), func(m *pb.Member) bool { return m.IsLearner })
-	up := slices.DeleteFunc(slices.Clone(voters), func(m *pb.Member) bool { return !e.running[m.ID] })
+	up := slices.DeleteFunc(slices.Clone(voters), func(m *pb.Member) bool { return !isUp(m) })
 	if 2*len(up) <= len(voters) {
 		return 0
 	}
@@ -65,7 +72,7 @@ func (e *etcd) find(id uint64) *pb.Member {
 
 // start marks a host's member as running, and returns its ID; 0 if it was removed.
 func (e *etcd) start(host *membership.Host, alone bool) (id uint64) {
-	peerURL := "https://" + netip.AddrPortFrom(host.Address, membership.PeerPort).String()
+	peerURL := peerURLOf(host.Address)
 	e.edit(func() {
 		if len(e.members) == 0 {
 			e.add(peerURL, false)
@@ -81,6 +88,33 @@ func (e *etcd) start(host *membership.Host, alone bool) (id uint64) {
 		id, own.Name, e.running[own.ID] = own.ID, host.Name, true
 	})
 	return id
+}
+
+func peerURLOf(host netip.Addr) string {
+	return "https://" + netip.AddrPortFrom(host, membership.PeerPort).String()
+}
+
+// HangMember makes the host's etcd member answer no more requests, while its connections stay open.
+func (h *Host) HangMember() {
+	e := h.cluster.etcd
+	e.edit(func() { e.hanging[peerURLOf(h.Address())] = true })
+}
+
+// HungRequests returns how many requests the host's etcd member has left unanswered.
+func (h *Host) HungRequests() int64 { return h.hungRequests.Load() }
+
+// hang is a grpc.UnaryServerInterceptor that holds the requests of a member that hangs.
+func (h hostEtcd) hang(ctx context.Context, request any, _ *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
+	e := h.host.cluster.etcd
+	e.mu.Lock()
+	hangs := e.hanging[peerURLOf(h.host.Address())]
+	e.mu.Unlock()
+	if !hangs {
+		return handle(ctx, request)
+	}
+	h.host.hungRequests.Add(1)
+	<-ctx.Done()
+	return nil, ctx.Err()
 }
 
 // hostEtcd implements manager.Etcd for one host.
@@ -116,7 +150,7 @@ func (h hostEtcd) Run(ctx context.Context, dir membership.Directory, flags []str
 		return fmt.Errorf("member %d was removed", host.MemberID)
 	}
 	defer e.edit(func() { delete(e.running, m.id) })
-	server := grpc.NewServer(grpc.Creds(credentials.NewTLS(tls)))
+	server := grpc.NewServer(grpc.Creds(credentials.NewTLS(tls)), grpc.UnaryInterceptor(h.hang))
 	pb.RegisterClusterServer(server, m)
 	pb.RegisterMaintenanceServer(server, m)
 	defer server.Stop()
@@ -183,7 +217,7 @@ func (s *memberServer) MemberRemove(_ context.Context, in *pb.MemberRemoveReques
 		switch {
 		case len(e.members) == len(before):
 			return rpctypes.ErrGRPCMemberNotFound
-		case e.leader() == 0:
+		case e.firstOfMost(func(m *pb.Member) bool { return e.running[m.ID] }) == 0:
 			e.members = before
 			return rpctypes.ErrGRPCUnhealthy
 		}

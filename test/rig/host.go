@@ -32,6 +32,7 @@ type Host struct {
 	diskWrites   atomic.Int64
 	diskFull     atomic.Bool
 	storeClients atomic.Int64
+	hungRequests atomic.Int64
 	// machine is nil while the power is off, and process while the daemon is stopped.
 	machine atomic.Pointer[machine]
 	process *process

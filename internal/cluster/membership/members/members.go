@@ -30,6 +30,7 @@ const (
 // Client reads and changes the etcd member list.
 type Client struct {
 	client *clientv3.Client
+	choice choice
 	worker bool
 	// own is the connection to this host's etcd member. It is nil until it is needed, and again after an error.
 	own *grpc.ClientConn
@@ -40,15 +41,17 @@ type Client struct {
 
 // Open returns a client for the etcd members listed in host.Stores. It does not connect yet.
 func Open(host *membership.Host, access membership.Access) (*Client, error) {
+	chosen := choice{access: access, own: host.Address}
+	chosen.among(host.Stores)
 	c, err := clientv3.New(clientv3.Config{
-		Endpoints: endpoints(host.Stores), TLS: access.TLS.Clone(), DialTimeout: connectTime,
+		Endpoints: chosen.endpoints(), TLS: access.TLS.Clone(), DialTimeout: connectTime,
 		DialKeepAliveTime: 3 * askTime, DialKeepAliveTimeout: askTime, Logger: zap.NewNop(),
 		DialOptions: []grpc.DialOption{grpc.WithContextDialer(access.Dial)},
 	})
 	if err != nil {
 		return nil, cnm.E("cluster store client", cnm.Invalid, err)
 	}
-	return &Client{client: c, worker: host.Worker}, nil
+	return &Client{client: c, choice: chosen, worker: host.Worker}, nil
 }
 
 func endpoints(stores []netip.AddrPort) (out []string) {
@@ -57,9 +60,6 @@ func endpoints(stores []netip.AddrPort) (out []string) {
 	}
 	return out
 }
-
-// Use replaces the client's etcd endpoints.
-func (c *Client) Use(stores []netip.AddrPort) { c.client.SetEndpoints(endpoints(stores)...) }
 
 // Close closes the client's connections.
 func (c *Client) Close() {
@@ -126,14 +126,6 @@ func (c *Client) List(ctx context.Context) ([]Member, error) {
 		out = append(out, Member{ID: m.ID, Address: address, Learner: m.IsLearner, Started: m.Name != ""})
 	}
 	return out, nil
-}
-
-func (c *Client) list(ctx context.Context) (*pb.MemberListResponse, error) {
-	if c.worker {
-		return listAsWorker(ctx, c.client.ActiveConnection())
-	}
-	answer, err := c.client.MemberList(ctx)
-	return (*pb.MemberListResponse)(answer), err
 }
 
 func (c *Client) status(ctx context.Context, of netip.Addr) (*clientv3.StatusResponse, error) {
@@ -225,6 +217,9 @@ func (c *Client) Retire(ctx context.Context, own netip.Addr) error {
 		i := slices.IndexFunc(members, func(m Member) bool { return m.Address == own })
 		if err == nil && i < 0 {
 			return nil
+		}
+		if err == nil {
+			err = c.canSpare(ctx, members, members[i])
 		}
 		if err == nil {
 			if err = c.remove(ctx, members[i].ID); err == nil {

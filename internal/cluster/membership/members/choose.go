@@ -1,0 +1,126 @@
+package members
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/docker/libnetwork/internal/cluster/membership"
+	"github.com/docker/libnetwork/internal/util/backoff"
+)
+
+// This file chooses the one etcd member that gets a Client's requests. A member whose disk hangs keeps its connections
+// open, so neither the etcd client's round robin nor the other members take it for dead.
+
+// headStart is how long the member in use has to list the members before the others are asked too.
+const headStart = 500 * time.Millisecond
+
+// choice is the member in use among the voting ones.
+type choice struct {
+	access membership.Access
+	own    netip.Addr
+	stores []netip.AddrPort
+	inUse  netip.AddrPort
+}
+
+// among replaces the voting members, and reports whether the one in use has changed. Its successor is this host's own
+// member, or else a random one, so that the members share the load.
+func (c *choice) among(stores []netip.AddrPort) (changed bool) {
+	if c.stores = stores; len(stores) == 0 || slices.Contains(stores, c.inUse) {
+		return false
+	}
+	if c.inUse = netip.AddrPortFrom(c.own, membership.StorePort); !slices.Contains(stores, c.inUse) {
+		c.inUse = stores[rand.N(len(stores))]
+	}
+	return true
+}
+
+func (c *choice) endpoints() []string { return endpoints([]netip.AddrPort{c.inUse}) }
+
+// Use replaces the voting members that the client chooses from.
+func (c *Client) Use(stores []netip.AddrPort) {
+	if c.choice.among(stores) {
+		c.client.SetEndpoints(c.choice.endpoints()...)
+	}
+}
+
+// isAnswer reports whether the result of listing the members comes from a member that works.
+func isAnswer(err error) bool { return err == nil || status.Code(err) == codes.PermissionDenied }
+
+// list returns the first answer of any member, and uses that member from then on. Every change of the members starts
+// with a list, so it goes to a member that has just answered.
+func (c *Client) list(ctx context.Context) (*pb.MemberListResponse, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	others := slices.DeleteFunc(slices.Clone(c.choice.stores), func(at netip.AddrPort) bool { return at == c.choice.inUse })
+	var answers []answer[*pb.MemberListResponse]
+	var group sync.WaitGroup
+	group.Go(func() {
+		for len(others) > 0 && backoff.Sleep(ctx, headStart) == nil {
+			answers = askEach(ctx, others, c.choice.access, func(ctx context.Context, conn *grpc.ClientConn) (*pb.MemberListResponse, error) {
+				out, err := c.listOn(ctx, conn)
+				if isAnswer(err) {
+					cancel()
+				}
+				return out, err
+			})
+		}
+	})
+	out, err := c.listInUse(ctx)
+	if isAnswer(err) {
+		cancel()
+	}
+	group.Wait()
+	for _, a := range answers {
+		if !isAnswer(err) && isAnswer(a.err) {
+			out, err, c.choice.inUse = a.value, a.err, a.at
+			c.client.SetEndpoints(c.choice.endpoints()...)
+		}
+	}
+	return out, err
+}
+
+// listInUse asks the member in use. Except on a worker, it waits for a member that is starting or has no leader.
+func (c *Client) listInUse(ctx context.Context) (*pb.MemberListResponse, error) {
+	if c.worker {
+		return listAsWorker(ctx, c.client.ActiveConnection())
+	}
+	answer, err := c.client.MemberList(ctx)
+	return (*pb.MemberListResponse)(answer), err
+}
+
+func (c *Client) listOn(ctx context.Context, conn *grpc.ClientConn) (*pb.MemberListResponse, error) {
+	if c.worker {
+		return listAsWorker(ctx, conn)
+	}
+	return listAsAdministrator(ctx, conn)
+}
+
+// canSpare returns an error unless most of the other voters work, so that they have quorum once a member is removed.
+// etcd checks only that they are connected.
+func (c *Client) canSpare(ctx context.Context, all []Member, leaving Member) error {
+	staying := voters(all, leaving.Address)
+	if leaving.Learner || len(staying) == 0 {
+		return nil
+	}
+	var silent []error
+	for _, a := range askEach(ctx, staying, c.choice.access, listAsAdministrator) {
+		if a.err != nil {
+			silent = append(silent, fmt.Errorf("the etcd member at %s does not answer, and quorum would depend on it", a.at.Addr()))
+		}
+	}
+	if 2*len(silent) < len(staying) {
+		return nil
+	}
+	return errors.Join(silent...)
+}
