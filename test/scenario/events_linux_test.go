@@ -34,6 +34,8 @@ func (l *lab) fail(h *host, fault model.Fault) error {
 		return h.stop(false)
 	case model.PoweredOff:
 		return h.powerOff()
+	case model.DiskHangs:
+		return h.disk.Hang(l.t)
 	}
 	return shell(l.router, fmt.Sprintf("nft 'table bridge partition { chain cut { type filter hook forward priority -200; iifname %s drop; oifname %[1]s drop; }; }'", h))
 }
@@ -44,6 +46,8 @@ func (l *lab) recover(h *host, fault model.Fault) error {
 		return h.start()
 	case model.PoweredOff:
 		return l.boot(h)
+	case model.DiskHangs:
+		return h.disk.Resume()
 	}
 	return shell(l.router, "nft delete table bridge partition")
 }
@@ -51,7 +55,7 @@ func (l *lab) recover(h *host, fault model.Fault) error {
 func (l *lab) reboot(r model.Reboot) error {
 	hosts := slices.DeleteFunc(slices.Clone(l.hosts), func(h *host) bool { return r.Host != 0 && h.number != r.Host })
 	if !r.PowerLoss {
-		if err := together(hosts, func(h *host) error { return h.stop(false) }); err != nil {
+		if err := together(hosts, (*host).shutDown); err != nil {
 			return err
 		}
 	}

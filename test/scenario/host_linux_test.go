@@ -28,6 +28,8 @@ type host struct {
 	api    *client.Client
 	// router is nil for a host on the LAN.
 	router *testhost.Machine
+	// disk is nil unless the model's host has one.
+	disk *testhost.Disk
 	// advised lists the bridges that the host had when repeatAdvice last ran.
 	advised string
 }
@@ -54,7 +56,10 @@ func digit(on bool) int {
 
 // boot powers the host on and starts its daemon.
 func (h *host) boot() error {
-	script := fmt.Sprintf("mkdir -p %[1]s; mount --bind %[1]s /var/lib; mount -t proc proc /proc\n", h.dir())
+	if err := h.mountDisk(); err != nil {
+		return err
+	}
+	script := fmt.Sprintf("mkdir -p %[1]s; mount --rbind %[1]s /var/lib; mount -t proc proc /proc\n", h.dir())
 	if h.Upstream {
 		script += "echo nameserver 192.0.2.254 >/var/lib/resolv.conf; mount --bind /var/lib/resolv.conf /etc/resolv.conf\n"
 	}
@@ -158,7 +163,7 @@ func (h *host) powerOff() error {
 	if h.init == nil {
 		return nil
 	}
-	err := errors.Join(shell(h.lab.router, "ip link delete "+h.String()), h.init.PowerOff())
+	err := errors.Join(shell(h.lab.router, "ip link delete "+h.String()), h.cutPower())
 	if h.daemon != nil {
 		_ = h.daemon.Wait() // it was killed
 	}

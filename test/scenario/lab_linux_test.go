@@ -148,7 +148,9 @@ func (l *lab) formCluster() error {
 func (l *lab) close() error {
 	var errs []error
 	for _, h := range l.hosts {
-		errs = append(errs, h.powerOff())
+		if errs = append(errs, h.powerOff()); h.disk != nil {
+			errs = append(errs, h.disk.Close())
+		}
 	}
 	l.closeSockets(func(model.Source) bool { return true })
 	if l.upstream != nil {

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"testing"
 	"time"
 
 	"github.com/docker/libnetwork/test/scenario/model"
@@ -19,6 +20,7 @@ import (
 const watchedEachStep, probesEachWhy = 3, 16
 
 type options struct {
+	t testing.TB
 	// programs is the directory of ours, and podman that of podman 5.
 	programs, podman string
 	// outdated has the directory of the previous release's programs for each host that runs them, by the host's number.

@@ -29,7 +29,7 @@ func TestMain(m *testing.M) { kerneltest.Main(m) }
 
 func newOptions(t *testing.T) options {
 	kerneltest.RequireRoot(t)
-	return options{programs: binaries.Dir(t), patience: *patience, probes: 40, spread: 4, resets: resetChecks(kerneltest.Count(int(noResets), int(onDisconnect))), totals: new(totals)}
+	return options{t: t, programs: binaries.Dir(t), patience: *patience, probes: 40, spread: 4, resets: resetChecks(kerneltest.Count(int(noResets), int(onDisconnect))), totals: new(totals)}
 }
 
 // subtests starts all at once. Each then waits for its hosts, whose limit replaces that of t.Parallel.

@@ -23,6 +23,14 @@ type Expectation struct {
 	Resolves, Refused bool
 }
 
+// either returns what holds if one of two expectations does, which differ only by policies.
+func either(a, b Expectation) Expectation {
+	a.May = slices.Concat(a.May, where(b.May, func(name string) bool { return !slices.Contains(a.May, name) }))
+	a.Must, a.Policy = a.Must && b.Must, a.Policy && b.Policy
+	a.Resolves, a.Refused = a.Resolves && b.Resolves, a.Refused && b.Refused
+	return a
+}
+
 // client is the source as a container sees it.
 type client struct {
 	// in is the address range, and subnet the network that the address is from, if any.

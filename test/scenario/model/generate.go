@@ -16,11 +16,13 @@ type Scenario struct {
 const randomSteps = 14
 
 // Seeds up to LANSeeds have all hosts on the LAN. Those up to SiteSeeds add NAT, VPNs and host access, and those up to RuntimeSeeds
-// Docker and podman. Higher ones have egress policies, and every third of them the runtimes too.
+// Docker and podman. Higher ones have egress policies, and every third of them the runtimes too. Those above EgressSeeds also
+// have disks: one hangs, and then some lose power.
 const (
 	LANSeeds     = 200
 	SiteSeeds    = 230
 	RuntimeSeeds = 240
+	EgressSeeds  = 270
 )
 
 // Odd seeds publish their first services as ranges. These start at firstRange, above the single ports, and end below 9000.
@@ -44,6 +46,10 @@ func Generate(seed uint64) Scenario {
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0)), world: &World{}}
 	for range pick(g, 1, 1, 2, 2, 2, 3, 4) {
 		g.world.Hosts = append(g.world.Hosts, Host{BridgeNetfilter: g.percent(60), IPTables: g.percent(30), StrictRPFilter: g.percent(30), ForwardDrop: g.percent(25)})
+	}
+	disks := seed > EgressSeeds
+	if disks {
+		g.addDisks()
 	}
 	for i := range g.world.Hosts { // draws nothing, so the seed's other choices stay
 		g.world.Hosts[i].FullPath = (seed+uint64(i))%3 == 2
@@ -73,11 +79,32 @@ func Generate(seed uint64) Scenario {
 	g.add(1, g.anyPolicy)
 	g.add(4, g.start)
 	g.add(2, g.anyPolicy)
-	g.add(randomSteps, g.step)
-	if g.world.Outage.Host != 0 {
-		g.steps = append(g.steps, Recover{})
+	if disks {
+		g.add(1, func() Step { return Outage{g.host(), DiskHangs} })
+		g.randomSteps(randomSteps / 2)
+		g.add(1, func() Step { return Reboot{pick(g, 0, g.host()), true} })
+		g.randomSteps(randomSteps / 4)
+	} else {
+		g.randomSteps(randomSteps)
 	}
 	return Scenario{g.world.Hosts, g.steps}
+}
+
+// randomSteps adds steps of any kind, and ends the outage that they leave.
+func (g *generator) randomSteps(count int) {
+	if g.add(count, g.step); g.world.Outage.Host != 0 {
+		g.add(1, func() Step { return Recover{} })
+	}
+}
+
+// addDisks gives a disk to each of at least two hosts, and mostly to enough for three etcd members.
+func (g *generator) addDisks() {
+	for least := pick(g, 2, 3, 3, 3); len(g.world.Hosts) < least; {
+		g.world.Hosts = append(g.world.Hosts, g.world.Hosts[0])
+	}
+	for i := range g.world.Hosts {
+		g.world.Hosts[i].Disk = true
+	}
 }
 
 // spread puts at least two hosts at sites. The others can call all but the last.

@@ -91,12 +91,16 @@ func (w *World) Probes() map[Probe]Expectation {
 	for _, c := range w.Containers {
 		sources = append(sources, Source{Container: c.Name, Host: c.Host})
 	}
-	out := make(map[Probe]Expectation)
+	out, current := make(map[Probe]Expectation), *w
+	current.lastKnown = w.Policies
 	for _, to := range w.targets() {
 		for _, from := range sources {
 			for _, p := range []Probe{{from, to, false, false}, {from, to, false, true}, {from, to, true, false}, {from, to, true, true}} {
 				if !w.Has(from.Host, PoweredOff) && w.addressable(p) {
 					e := w.expect(p)
+					if w.policyChanged {
+						e = either(e, current.expect(p))
+					}
 					e.Unfragmented = w.losesFragments(p, e.May)
 					out[p] = e
 				}

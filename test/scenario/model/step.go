@@ -52,6 +52,16 @@ func (w *World) editable(n Network, host int) bool {
 	return n.On(host) && w.Outage.Host != host && (!n.Overlay || w.Quorum(host))
 }
 
+// editPolicy is editable for a policy. While a disk hangs it allows one change on overlay networks, so that the host has
+// either the policies before it or those after it.
+func (w *World) editPolicy(n Network, host int) bool {
+	again := false
+	if n.Overlay && w.Outage.Fault == DiskHangs {
+		again, w.policyChanged = w.policyChanged, true
+	}
+	return !again && w.editable(n, host)
+}
+
 // note records a change that the host with the outage does not learn of.
 func (w *World) note(network string, released bool) {
 	if w.changed != nil {
@@ -89,7 +99,7 @@ func (p Policy) apply(w *World) bool {
 		}
 	}
 	w.Policies = append(w.Policies, p)
-	return w.editable(n, p.Host)
+	return w.editPolicy(n, p.Host)
 }
 
 func (e Endpoint) apply(w *World) bool {
@@ -122,7 +132,7 @@ func drop[T any](all *[]T, is func(T) bool) (found bool) {
 func (r Remove) apply(w *World) bool {
 	switch o := r.Step.(type) {
 	case Policy:
-		return w.editable(w.Network(o.Network), o.Host) && drop(&w.Policies, func(p Policy) bool { return p.Name == o.Name })
+		return w.editPolicy(w.Network(o.Network), o.Host) && drop(&w.Policies, func(p Policy) bool { return p.Name == o.Name })
 	case Service:
 		w.note(o.Network, true)
 		w.removed = append(w.removed, o.Name)
@@ -169,7 +179,7 @@ func (Restart) apply(w *World) bool { return w.Outage.Host == 0 }
 
 // Docker does not restore its own rules.
 func (f Flush) apply(w *World) bool {
-	return !w.Has(f.Host, Stopped) && !w.Has(f.Host, PoweredOff) && w.Hosts[f.Host-1].Runtime != Docker
+	return !w.Has(f.Host, Stopped) && !w.Has(f.Host, PoweredOff) && !w.Has(f.Host, DiskHangs) && w.Hosts[f.Host-1].Runtime != Docker
 }
 
 func (r Reboot) apply(w *World) bool {
@@ -189,14 +199,14 @@ func (r Reboot) apply(w *World) bool {
 }
 
 func (o Outage) apply(w *World) bool {
-	possible := w.Outage.Host == 0 && (len(w.Hosts) > 1 || o.Fault == Stopped)
+	possible := w.Outage.Host == 0 && (len(w.Hosts) > 1 || o.Fault == Stopped) && (o.Fault != DiskHangs || w.Hosts[o.Host-1].Disk)
 	w.Outage, w.lastKnown, w.changed = o, slices.Clone(w.Policies), make(map[string]bool)
 	return possible
 }
 
 func (Recover) apply(w *World) bool {
 	was := w.Outage
-	w.Outage, w.lastKnown, w.changed = Outage{}, nil, nil
+	w.Outage, w.lastKnown, w.changed, w.policyChanged = Outage{}, nil, nil, false
 	return was.Host != 0 && (was.Fault != PoweredOff || Reboot{Host: was.Host}.apply(w))
 }
 

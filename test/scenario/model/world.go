@@ -20,6 +20,8 @@ type Host struct {
 	FullPath bool
 	// ConnectionLimit is the setting conntracklimit; zero for the default.
 	ConnectionLimit int
+	// Disk gives the daemon a disk that can hang, and that loses what was not synced with the power.
+	Disk bool
 }
 
 // Runtime starts containers beside those of dnet.
@@ -125,6 +127,8 @@ const (
 	Stopped     Fault = "daemon stopped"
 	PoweredOff  Fault = "power loss"
 	Partitioned Fault = "partition"
+	// DiskHangs leaves the daemon running. Its host may or may not apply what the others change.
+	DiskHangs Fault = "disk hangs"
 )
 
 // World is the state of all hosts. At most one has an outage.
@@ -138,6 +142,8 @@ type World struct {
 	Outage     Outage
 	// lastKnown are the policies at the start of the outage.
 	lastKnown []Policy
+	// policyChanged says that a policy of an overlay network has changed while a disk hangs.
+	policyChanged bool
 	// changed has the networks whose endpoints changed during the outage; true if one was removed.
 	changed map[string]bool
 	// removed are the names of the containers and services that have been removed.
