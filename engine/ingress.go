@@ -2,9 +2,11 @@ package engine
 
 import (
 	"context"
+	"errors"
 	"net/netip"
 	"slices"
 
+	"github.com/docker/libnetwork/internal/cluster/liveness"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/feature/service/nodeport"
 	"github.com/docker/libnetwork/internal/netstate"
@@ -60,6 +62,17 @@ type ServiceRange = nodeport.Range
 
 // ServiceRanges returns the port ranges that this host publishes for services.
 func (e Inside) ServiceRanges() []ServiceRange { return e.nodeport.Ranges() }
+
+// Probe sends liveness probes to another host through the encrypted or the unencrypted tunnel, for up to a second, and reports
+// whether one is answered. An error means that none could be sent.
+func (e Inside) Probe(ctx context.Context, hostID string, encrypted bool) (bool, error) {
+	for _, tunnel := range e.View().Self().IngressTunnels {
+		if tunnel.Encrypted == encrypted {
+			return liveness.Once(ctx, e.host.Ports(), tunnel, hostID)
+		}
+	}
+	return false, cnm.E("", cnm.NotFound, errors.New("this host has no tunnel for probes"))
+}
 
 // Connect opens a TCP connection from the host's namespace, and closes it without sending data.
 func (e Inside) Connect(ctx context.Context, to netip.AddrPort) error {

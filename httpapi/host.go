@@ -32,6 +32,9 @@ type Host struct {
 	// Status is HostUp, HostDown or HostNoQuorum, as seen by the host that served the request. It is empty if unknown,
 	// for example without an overlay network.
 	Status string `json:"status,omitempty"`
+	// Daemon is DaemonRunning or DaemonSilent, as seen by the host that served the request. It is empty if unknown. A host
+	// that is down and whose daemon is running has a blocked tunnel.
+	Daemon string `json:"daemon,omitempty"`
 	// Format is the newest format version of cluster store records that the host can read.
 	Format int `json:"format,omitempty"`
 	// NAT is true if the host is behind NAT, so that other hosts cannot connect to it. It then has no Address.
@@ -67,6 +70,14 @@ const (
 	// HostNoQuorum is the status that the host serving the request reports for itself while it cannot reach the cluster
 	// store. The response then lists the hosts as they were last read from the store.
 	HostNoQuorum = "no quorum"
+)
+
+// Values of Host.Daemon.
+const (
+	// DaemonRunning means that the host's daemon was heard lately, and reached the cluster store then.
+	DaemonRunning = "running"
+	// DaemonSilent means that the daemon has sent no heartbeat for 45 seconds. The host's containers may still work.
+	DaemonSilent = "silent"
 )
 
 // ClusterReach is the response of GET /cluster/reach: a fresh measurement of container connectivity between the

@@ -22,10 +22,9 @@ func (s *Server) flowHosts(r *request) ([]httpapi.FlowHost, error) {
 	if out[0].Name = s.flowHostName(s.engine.ID()); local {
 		return out, nil
 	}
-	status := s.statusOfHosts(false)
-	for _, h := range s.engine.Shared.Others() {
+	for _, h := range s.engine.Agent.Peers() {
 		one := httpapi.FlowHost{ID: h.ID, Name: s.hostName(h.ID)}
-		if status[h.ID] == httpapi.HostDown {
+		if h.Down() {
 			one.Error = "it is down"
 		}
 		out = append(out, one)

@@ -12,6 +12,8 @@ import (
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cluster/agent"
+	"github.com/docker/libnetwork/internal/cluster/hoststate"
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
@@ -70,21 +72,25 @@ func (s *Server) readHosts(ctx context.Context, lastView bool) (hosts []engine.C
 	return hosts, true, nil
 }
 
-// statusOfHosts returns the API status of each host whose state is known, by host ID. The stale parameter is true if
-// the cluster store is unreachable; this host is then reported as having no quorum.
-func (s *Server) statusOfHosts(stale bool) map[string]string {
-	status := map[string]string{s.engine.ID(): httpapi.HostUp}
-	if stale {
-		status[s.engine.ID()] = httpapi.HostNoQuorum
-	}
+// statesOf returns the state of each of the listed hosts, by ID. The stale parameter is true if the cluster store is
+// unreachable; this host is then reported as having no quorum.
+func (s *Server) statesOf(hosts []engine.ClusterHost, stale bool) map[string]hoststate.State {
+	peers, out := make(map[string]agent.Peer), make(map[string]hoststate.State)
 	for _, p := range s.engine.Agent.Peers() {
-		if p.Down() {
-			status[p.ID] = httpapi.HostDown
-		} else if p.Up() {
-			status[p.ID] = httpapi.HostUp
-		}
+		peers[p.ID] = p
 	}
-	return status
+	outage := s.engine.Shared.Outage()
+	for _, h := range hosts {
+		p := peers[h.ID]
+		p.Seen = h.Seen // the list also has hosts without a valid record, and heartbeats from before this daemon's start
+		out[h.ID] = hoststate.Of(p, outage)
+	}
+	own := hoststate.State{Status: httpapi.HostUp, Daemon: httpapi.DaemonRunning}
+	if stale {
+		own.Status = httpapi.HostNoQuorum
+	}
+	out[s.engine.ID()] = own
+	return out
 }
 
 // reachHosts returns the cluster's hosts in API form, with their networks. If lastView is true, it falls back to cached
@@ -94,7 +100,7 @@ func (s *Server) reachHosts(r *request, lastView bool) ([]httpapi.ReachHost, err
 	if err != nil {
 		return nil, err
 	}
-	status := s.statusOfHosts(stale)
+	states := s.statesOf(hosts, stale)
 	var keepers []netip.Addr
 	if s.Membership != nil {
 		keepers = s.Membership.Members()
@@ -111,8 +117,8 @@ func (s *Server) reachHosts(r *request, lastView bool) ([]httpapi.ReachHost, err
 		out = append(out, httpapi.ReachHost{Networks: networks, Host: httpapi.Host{
 			ID: h.ID, Name: h.Name, Address: h.Address, Seen: h.Seen, Endpoints: h.Endpoints,
 			Rotation: h.Rotation, Keys: len(h.Keys), Waits: h.Waits,
-			Store: slices.Contains(keepers, h.Address), Self: h.ID == s.engine.ID(), Status: status[h.ID], Format: formatOf(h),
-			NAT: h.Reach != nil && h.Reach.NAT, MTU: h.MTU,
+			Store: slices.Contains(keepers, h.Address), Self: h.ID == s.engine.ID(), Format: formatOf(h),
+			Status: states[h.ID].Status, Daemon: states[h.ID].Daemon, NAT: h.Reach != nil && h.Reach.NAT, MTU: h.MTU,
 		}})
 	}
 	s.addPaths(out, hosts)

@@ -111,7 +111,7 @@ func (s *Server) lagging(ctx context.Context, n *engine.Network) (warnings []str
 		return nil // "dnet doctor" reports an unreachable store
 	}
 	for _, node := range nodes {
-		warnings = append(warnings, fmt.Sprintf("host %q does not enforce the current policies of network %q yet; it will when its daemon reaches the cluster store", s.hostName(node), n.Name))
+		warnings = append(warnings, fmt.Sprintf("host %q does not enforce the current policies of network %q yet; if that lasts, find out why: dnet doctor", s.hostName(node), n.Name))
 	}
 	return warnings
 }

@@ -85,6 +85,7 @@ func hostView() view[httpapi.Host] {
 			{"PATH", func(h httpapi.Host, _ bool) string { return hostPath(h) }},
 			{"MTU", func(h httpapi.Host, _ bool) string { return hostMTU(h) }},
 			{"FLOATING", func(h httpapi.Host, _ bool) string { return joined(*cmp.Or(h.Floating, new([]netip.Addr))) }},
+			{"DAEMON", func(h httpapi.Host, _ bool) string { return h.Daemon }},
 		},
 		filters: map[string]func(httpapi.Host, string) bool{
 			"name": func(h httpapi.Host, v string) bool { return h.Name == v },
@@ -102,7 +103,8 @@ func (a *app) clusterListCommand() *cobra.Command {
 
 SEEN is when a host's daemon was last heard, STATUS whether the host answers probes through its
 tunnels, and FORMAT the highest version of shared records that it reads. PATH says whether
-encrypted traffic from this host goes there directly or through a relay.
+encrypted traffic from this host goes there directly or through a relay. DAEMON is "running" or
+"silent" by its heartbeats: if a host is down and its daemon is running, its tunnel is blocked.
 
 In a cluster created by "dnet cluster init", STORE shows which hosts are etcd members.`,
 		Example: "  dnet cluster ls",

@@ -29,8 +29,10 @@ type Overview struct {
 // These constants are the values of Host.State.
 const (
 	StateUp = "up"
-	// StateDown is for a host that answers no probes.
+	// StateDown is for a host that answers no probes, and whose daemon has not been heard since.
 	StateDown = "down"
+	// StateUnreachable is for a host that answers no probes, although its daemon runs.
+	StateUnreachable = "unreachable"
 	// StateSilent is for a host whose daemon sends no heartbeats. Its containers may still work.
 	StateSilent = "silent"
 	// StateUnknown means that nothing is known about the host: it is not probed, and its heartbeats cannot be read from
@@ -38,13 +40,8 @@ const (
 	StateUnknown = "unknown"
 )
 
-const (
-	// heardTime is the age up to which a heartbeat counts as recent. It exceeds the 10 seconds between heartbeats.
-	heardTime = 15 * time.Second
-	// silentTime is the time without heartbeats after which a host is StateSilent. It exceeds the 30 seconds between
-	// heartbeats in the oldest release.
-	silentTime = 45 * time.Second
-)
+// heardTime is the age up to which a heartbeat counts as recent. It exceeds the 10 seconds between heartbeats.
+const heardTime = 15 * time.Second
 
 // ReadOverview builds an Overview from several requests to the daemon. If the list of hosts cannot be read, that is
 // reported as a Problem, not as an error.
@@ -86,7 +83,7 @@ func (b *builder) overview(health httpapi.Health, unlisted error) Overview {
 	for _, h := range b.hosts {
 		listed[h.ID] = h
 	}
-	down := make(map[string]bool)
+	reasons := make(map[string]string) // by host name
 	for i := range out.Hosts {
 		host := &out.Hosts[i]
 		h := listed[host.ID]
@@ -94,19 +91,18 @@ func (b *builder) overview(health httpapi.Health, unlisted error) Overview {
 		if i > 0 {
 			host.State = stateOf(h, out.LastView)
 		}
-		// For an unresponsive host, record the time of its last heartbeat. Omit the time if the heartbeat is recent. A
-		// host can be down and still send heartbeats if only its overlay traffic is blocked.
+		// Omit the time of a recent heartbeat: the host's tunnel may be blocked, and its next heartbeat on the way.
 		if host.State == StateSilent || host.State == StateDown && time.Since(h.Seen) > heardTime {
 			host.Silent = h.Seen.Truncate(time.Second)
 		}
-		down[host.Name] = host.State == StateDown
+		reasons[host.Name] = map[string]string{StateDown: hostDown, StateUnreachable: hostUnreachable}[host.State]
 	}
 	// Mark every backend on a down host as failing. The daemon's own report is not enough: if a service has no other
 	// backends, the daemon keeps using these and may not report them as failing.
 	for _, s := range out.Services {
 		for i := range s.Members {
-			if m := &s.Members[i]; down[m.Host] {
-				m.State, m.Reason = httpapi.MemberFailing, hostDown
+			if m := &s.Members[i]; reasons[m.Host] != "" {
+				m.State, m.Reason = httpapi.MemberFailing, reasons[m.Host]
 			}
 		}
 	}
@@ -114,18 +110,23 @@ func (b *builder) overview(health httpapi.Health, unlisted error) Overview {
 	return out
 }
 
-// hostDown is the Reason of a Member whose host is down.
-const hostDown = "its host is down"
+// These are the Reasons of a Member whose host answers no probes.
+const (
+	hostDown        = "its host is down"
+	hostUnreachable = "its host is unreachable"
+)
 
 // stateOf returns the state of another host, such as StateUp. If lastView is true, the cluster store is unreachable, so
 // heartbeats cannot be read and only probe results count.
 func stateOf(h httpapi.Host, lastView bool) string {
 	switch {
+	case h.Status == httpapi.HostDown && h.Daemon == httpapi.DaemonRunning:
+		return StateUnreachable
 	case h.Status == httpapi.HostDown:
 		return StateDown
 	case h.ID == "", lastView && h.Status != httpapi.HostUp:
 		return StateUnknown
-	case !lastView && time.Since(h.Seen) > silentTime:
+	case h.Daemon == httpapi.DaemonSilent:
 		return StateSilent
 	}
 	return StateUp

@@ -32,6 +32,7 @@ func racks(statuses ...string) *builder {
 func TestProblems(t *testing.T) {
 	const up, down, noQuorum = httpapi.HostUp, httpapi.HostDown, httpapi.HostNoQuorum
 	longAgo := func(b *builder) { b.hosts[1].Seen = time.Now().Add(-time.Hour) }
+	silent := func(b *builder) { b.hosts[1].Daemon = httpapi.DaemonSilent }
 	failing := func(b *builder) {
 		b.services[0].Members[0].Membership = httpapi.Membership{State: httpapi.MemberFailing, Reason: "refused"}
 	}
@@ -47,11 +48,15 @@ func TestProblems(t *testing.T) {
 			b: racks(up, up, down), states: "up up down", titles: []string{"rack3 is down"},
 			detail: "1 container is unreachable. Backends left: web.app 2 of 3. etcd members down: 1 of 3.",
 		},
+		"blocked tunnel": {
+			b: racks(up, up, down), change: func(b *builder) { b.hosts[2].Daemon = httpapi.DaemonRunning }, states: "up up unreachable",
+			titles: []string{"rack3 is unreachable"}, detail: "1 container is unreachable. Backends left: web.app 2 of 3.\n",
+		},
 		"cut off": {
 			b: racks(noQuorum, down, down), states: "up down down",
 			titles: []string{"No quorum", "2 of 3 hosts are down: rack2, rack3"}, detail: "the fault may be its own",
 		},
-		"no heartbeats":               {b: racks(up, ""), change: longAgo, states: "up silent", titles: []string{"rack2 sends no heartbeats"}},
+		"no heartbeats":               {b: racks(up, ""), change: silent, states: "up silent", titles: []string{"rack2 sends no heartbeats"}},
 		"heartbeats without a quorum": {b: racks(noQuorum, up, ""), change: longAgo, states: "up up unknown", titles: []string{"No quorum"}},
 		"no list of hosts": {
 			b: racks(up, up), change: func(b *builder) { b.hosts = nil }, unlisted: errors.New("refused"),
@@ -78,7 +83,7 @@ func TestProblems(t *testing.T) {
 		for _, p := range o.Problems {
 			titles, details = append(titles, p.Title), append(details, p.Detail)
 		}
-		if diff := cmp.Diff(c.titles, titles); diff != "" || strings.Join(states, " ") != c.states || !strings.Contains(strings.Join(details, "\n"), c.detail) {
+		if diff := cmp.Diff(c.titles, titles); diff != "" || strings.Join(states, " ") != c.states || !strings.Contains(strings.Join(details, "\n")+"\n", c.detail) {
 			t.Errorf("%s: states %q, want %q; details %q, want %q; titles: %s", name, states, c.states, details, c.detail, diff)
 		}
 	}

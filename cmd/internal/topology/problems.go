@@ -35,6 +35,10 @@ func (o *Overview) problems(health httpapi.Health, unlisted error) []Problem {
 	if down := o.hostsIn(StateDown); len(down) > 0 {
 		out = append(out, Problem{httpapi.LevelError, o.subject(down, "is down", "are down"), o.impact(down), "dnet cluster top"})
 	}
+	if cut := o.hostsIn(StateUnreachable); len(cut) > 0 {
+		detail := "Heartbeats still arrive, so a firewall or a route is blocking the tunnel. " + o.impact(cut)
+		out = append(out, Problem{httpapi.LevelError, o.subject(cut, "is unreachable", "are unreachable"), detail, "dnet doctor"})
+	}
 	if silent := o.hostsIn(StateSilent); len(silent) > 0 {
 		out = append(out, Problem{
 			httpapi.LevelWarning, o.subject(silent, "sends no heartbeats", "send no heartbeats"),
@@ -70,7 +74,7 @@ func (o *Overview) subject(hosts []Host, one, many string) string {
 	return fmt.Sprintf("%d of %d hosts %s: %s", len(hosts), len(o.Hosts), many, some(names))
 }
 
-// impact describes how the hosts that are down affect containers and services.
+// impact describes how hosts that answer no probes affect containers and services.
 func (o *Overview) impact(down []Host) string {
 	containers := make(map[[2]string]bool)
 	for _, h := range down {
@@ -93,18 +97,22 @@ func (o *Overview) impact(down []Host) string {
 	}
 	var reduced []string
 	for _, s := range o.Services {
-		if slices.ContainsFunc(s.Members, func(m Member) bool { return m.Reason == hostDown }) && s.ready() > 0 {
+		if slices.ContainsFunc(s.Members, Member.lost) && s.ready() > 0 {
 			reduced = append(reduced, fmt.Sprintf("%s.%s %d of %d", s.Name, s.Network, s.ready(), len(s.Members)))
 		}
 	}
 	if len(reduced) > 0 {
 		out += " Backends left: " + some(reduced) + "."
 	}
-	if lost := countEtcd(down); lost > 0 {
+	// A member behind a blocked tunnel still works. Without quorum, no heartbeat tells a blocked tunnel from a dead host.
+	if lost := countEtcd(down); lost > 0 && down[0].State == StateDown && !o.LastView {
 		out += fmt.Sprintf(" etcd members down: %d of %d.", lost, countEtcd(o.Hosts))
 	}
 	return out
 }
+
+// lost reports whether the backend's host answers no probes.
+func (m Member) lost() bool { return m.Reason == hostDown || m.Reason == hostUnreachable }
 
 func countEtcd(hosts []Host) (members int) {
 	for _, h := range hosts {
@@ -131,7 +139,7 @@ func serviceProblem(s Service) (p Problem, has bool) {
 	name, none := s.Name+"."+s.Network, s.ready() == 0
 	var reasons []string
 	for _, m := range s.Members {
-		if none || m.State == httpapi.MemberFailing && m.Reason != hostDown {
+		if none || m.State == httpapi.MemberFailing && !m.lost() {
 			reasons = append(reasons, fmt.Sprintf("%s (%s)", m.Name, cmp.Or(m.Reason, m.State)))
 		}
 	}

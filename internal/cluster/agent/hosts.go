@@ -112,6 +112,8 @@ type Peer struct {
 	cluster.Host
 	// Plain and Encrypted are the states of the unencrypted and encrypted tunnels to the host.
 	Plain, Encrypted liveness.State
+	// DownSince is when a tunnel last went down, if one is down by probes.
+	DownSince time.Time
 	// Fenced has the names of the networks from which this host blocks the peer.
 	Fenced []string
 }
@@ -127,7 +129,7 @@ func (a *Agent) Peers() (out []Peer) {
 	networks, _ := a.clusterNetworks()
 	for _, h := range a.Table.Others() {
 		p := Peer{Host: h, Plain: a.monitor.State(liveness.Path{Node: h.ID}), Encrypted: a.monitor.State(liveness.Path{Node: h.ID, Encrypted: true})}
-		p.Name = cmp.Or(p.Name, cluster.ShortNode(p.ID))
+		p.Name, p.DownSince = cmp.Or(p.Name, cluster.ShortNode(p.ID)), a.monitor.DownSince(p.ID)
 		for _, n := range networks {
 			if a.Fences(n.ID, h.ID) {
 				p.Fenced = append(p.Fenced, n.Name)

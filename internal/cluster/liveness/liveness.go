@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"maps"
 	"sync"
+	"time"
 
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
@@ -53,6 +54,8 @@ const (
 type path struct {
 	Path
 	State
+	// since is when the path last went down.
+	since    time.Time
 	mac      netstate.MAC
 	backends bool
 	// wanted is the number of the last tick in which the caller asked to probe this path. answered is the number of the
@@ -105,6 +108,18 @@ func (m *Monitor) State(p Path) State {
 func (m *Monitor) Down(node string) bool {
 	plain, encrypted := m.State(Path{node, false}), m.State(Path{node, true})
 	return (plain == Down || encrypted == Down) && plain != Up && encrypted != Up
+}
+
+// DownSince returns when the last of a host's paths that are down went down, or the zero time if none is.
+func (m *Monitor) DownSince(node string) (since time.Time) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, encrypted := range []bool{false, true} {
+		if p := m.paths[Path{node, encrypted}]; p != nil && p.State == Down && p.since.After(since) {
+			since = p.since
+		}
+	}
+	return since
 }
 
 // Up reports whether a host answers probes on its encrypted or its unencrypted path.
@@ -242,8 +257,8 @@ func (m *Monitor) advance(p *path) (due, changed bool) {
 	p.age, p.idle = p.age+1, p.idle+1
 	if p.answered == m.ticks {
 		p.State, p.idle, p.misses = Up, 0, 0
-	} else if p.misses >= intervals.Get().Misses {
-		p.State = Down
+	} else if p.misses >= intervals.Get().Misses && !wasDown {
+		p.State, p.since = Down, time.Now()
 	}
 	first := firstIdleTicks
 	if p.backends {

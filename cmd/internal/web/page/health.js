@@ -46,7 +46,7 @@ function verdict(model, contact, problems) {
 	if (contact.error) return "State unknown";
 	const hosts = model?.cluster ? model.hosts : [];
 	const parts = model?.overview.last_view ? ["No quorum"] : [];
-	for (const state of ["down", "silent", "unknown"]) {
+	for (const state of ["down", "unreachable", "silent", "unknown"]) {
 		const found = hosts.filter((host) => host.state === state).length;
 		if (found) parts.push(`${found} of ${count(hosts.length, "host", "hosts")} ${state}`);
 	}

@@ -4,7 +4,7 @@
  * @typedef {{protocol: string, container_port: number, container_port_end?: number, host_ip?: string, host_port?: number, host_port_end?: number}} Port
  * @typedef {{id: string, name: string, endpoint?: string, interface?: string, addresses: string[], ports: Port[], exposed: string[], policies?: string[]}} Container
  * @typedef {{id: string, name: string, driver: string, shared: boolean, internal: boolean, subnets: string[]}} NetworkFacts
- * @typedef {{id?: string, name: string, address?: string, state: "up" | "down" | "silent" | "unknown", silent?: string, etcd?: boolean, relay?: string}} HostFacts
+ * @typedef {{id?: string, name: string, address?: string, state: "up" | "down" | "unreachable" | "silent" | "unknown", silent?: string, etcd?: boolean, relay?: string}} HostFacts
  * @typedef {{name: string, endpoint: string, state: string, reason?: string}} Member
  * @typedef {{name: string, network_id: string, addresses: string[], ports: Port[], port_hosts: string[], floating?: Floating[], members: Member[]}} Service
  * @typedef {{address: string, host?: string, host_id?: string}} Floating

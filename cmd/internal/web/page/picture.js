@@ -1,6 +1,6 @@
 // The picture: the hosts, and each network once, with its services, containers and policies.
 import { count, digits, element, oneTabStop, portText, some } from "./dom.js";
-import { containerTile, hostTile, outsideTile, policyRow, serviceTile } from "./tiles.js";
+import { containerTile, hostTile, isLost, outsideTile, policyRow, serviceTile } from "./tiles.js";
 
 /** @import { Model, Network, Placed, Service } from "./model.js" */
 
@@ -24,7 +24,7 @@ function more(key, rest) {
 	for (const one of rest.slice(0, mostDots)) {
 		const dot = document.createElement("i");
 		if (one.interface) dot.dataset.traffic = `${one.id}/${one.interface}`;
-		if (one.host.state === "down") dot.className = "down";
+		if (isLost(one.host)) dot.className = "down";
 		dots.append(dot);
 	}
 	dots.style.width = `${Math.max(16, Math.ceil(Math.sqrt(rest.length * 4))) * 0.5}rem`;
@@ -83,7 +83,7 @@ export class Picture {
 	hosts() {
 		const { hosts, containers, cluster } = this.model;
 		const sizes = Map.groupBy(containers.values(), (one) => one.host);
-		const rank = { down: 0, silent: 1, unknown: 2, up: 2 };
+		const rank = { down: 0, unreachable: 0, silent: 1, unknown: 2, up: 2 };
 		const tiles = hosts.toSorted((a, b) => rank[a.state] - rank[b.state]).map((host) => hostTile(host, sizes.get(host)?.length ?? 0, hosts.length > detailedHosts));
 		const items = (cluster ? [...tiles, outsideTile()] : [outsideTile(), ...tiles]).map((tile) => element("li", null, tile));
 		if (!cluster) return element("ul", { class: "places", "aria-label": "Host and outside" }, ...items);
@@ -113,7 +113,7 @@ export class Picture {
 		const hosts = new Set(network.containers.map((one) => one.host));
 		const where = network.shared ? `on ${count(hosts.size, "host", "hosts")}` : this.model.cluster && `${this.model.hosts[0].name || "this host"} only`;
 		const about = [...network.subnets, network.driver, network.internal && "internal: no egress", where].filter(Boolean).join(" · ");
-		const lost = network.containers.filter((one) => one.host.state === "down").length;
+		const lost = network.containers.filter((one) => isLost(one.host)).length;
 		return element("section", { class: `network ${this.hue(network)}`, "aria-label": network.id ? `network ${network.name}` : network.name, "data-network": network.name },
 			element("h3", null, element("bdi", null, network.name), element("small", null, about),
 				lost ? element("small", { class: "failing" }, `${digits(lost)} of ${digits(network.containers.length)} unreachable`) : null, element("small", { class: "rate" })),
@@ -125,7 +125,7 @@ export class Picture {
 		const members = network.services.flatMap((service) => service.members);
 		const failing = new Set(members.filter((member) => member.state === "failing").map((member) => member.endpoint));
 		/** @param {Placed} one */
-		const failed = (one) => one.host.state === "down" || failing.has(one.endpoint ?? "");
+		const failed = (one) => isLost(one.host) || failing.has(one.endpoint ?? "");
 		/** @param {Placed} one what has failed comes first, then what others reach, so that both stay when the rest is folded */
 		const weight = (one) => (failed(one) ? 0 : one.ports.length ? 1 : 2);
 		const sorted = shown.toSorted((a, b) => weight(a) - weight(b));

@@ -35,11 +35,11 @@ export function hostTile(host, containers, brief) {
 		line(out, "this machine");
 		return out;
 	}
-	out.classList.add(host.state);
+	out.classList.add(isLost(host) ? "down" : host.state);
 	const notes = [host.own && "this host", host.etcd && "etcd", host.relay && `relayed by ${host.relay}`].filter(Boolean).join(" · ");
 	const size = [host.address, count(containers, "container", "containers")].filter(Boolean).join(" · ");
 	if (host.state !== "up") line(out, host.state + (host.silent ? `, last seen ${clock(new Date(host.silent))}` : ""), "state");
-	if (brief && host.state !== "down" && host.state !== "silent") {
+	if (brief && !isLost(host) && host.state !== "silent") {
 		out.title = size;
 		out.classList.add("brief");
 	} else {
@@ -61,9 +61,9 @@ export function containerTile(network, one, { within, cluster, member, others })
 	if (one.id && one.id !== one.name) out.title = one.id;
 	if (!one.id) line(out, "endpoint without a container");
 	line(out, one.addresses.join(" "));
-	if (one.host.state === "down") {
+	if (isLost(one.host)) {
 		out.classList.add("down");
-		line(out, `${one.host.name} is down`, "failing");
+		line(out, `${one.host.name} is ${one.host.state}`, "failing");
 	} else {
 		if (cluster && network.shared) line(out, `on ${one.host.name || "this host"}`);
 		if (member && member.state !== "ready") line(out, member.reason ? `${member.state}: ${member.reason}` : member.state, "failing");
@@ -118,4 +118,12 @@ export function policyRow(policy, selected) {
 		...(egress ? egressRule(egress) : ingressRule(policy)), " ",
 		element("small", null, `${egress?.audit ? "audits" : "selects"} ${count(selected, "container", "containers")}`),
 		...(policy.warnings ?? []).map((warning) => element("p", { class: "unknown" }, warning)));
+}
+
+/**
+ * isLost reports whether a host answers no probes, so that its containers cannot be reached.
+ * @param {{state: string}} host
+ */
+export function isLost(host) {
+	return host.state === "down" || host.state === "unreachable";
 }

@@ -1,7 +1,7 @@
 // The question whether packets arrive: its form, what is chosen in the picture, and the answer.
 import { curve } from "./curve.js";
 import { all, byId, element } from "./dom.js";
-import { subjects } from "./tiles.js";
+import { isLost, subjects } from "./tiles.js";
 
 /**
  * @import { Host, Model } from "./model.js"
@@ -49,7 +49,7 @@ export class Why {
 		this.model = model;
 		const hosts = this.field("host");
 		const was = hosts.value;
-		hosts.replaceChildren(...model.hosts.map((host) => element("option", { value: host.key }, (host.name || "this host") + (host.state === "down" ? " (down)" : ""))));
+		hosts.replaceChildren(...model.hosts.map((host) => element("option", { value: host.key }, (host.name || "this host") + (isLost(host) ? ` (${host.state})` : ""))));
 		if (model.hosts.some((host) => host.key === was)) hosts.value = was;
 		byId("on").hidden = model.hosts.length === 1;
 		const names = [...model.containers.values()].map((one) => one.name);
