@@ -33,6 +33,8 @@ type hostQuestion struct {
 	// Connect lists TCP ports of the requesting host. If it is set, the answering host opens test connections to them,
 	// and skips its ping tests.
 	Connect []uint16 `json:"connect,omitempty"`
+	// Faults asks for a faultReport instead of a measurement.
+	Faults bool `json:"faults,omitempty"`
 }
 
 // measurement is a host's answer to a hostQuestion: the results of its connectivity tests. In each element of Pairs,
@@ -77,14 +79,15 @@ type meter struct {
 	heard, failing map[cluster.PublicKey]time.Time
 }
 
-// AnswerHosts registers the handlers for diagnostic requests from other hosts: connectivity measurements, packet traces
-// and test connections.
+// AnswerHosts registers the handlers for diagnostic requests from other hosts: connectivity measurements, packet traces,
+// test connections and this host's faults.
 func AnswerHosts(o Options) {
 	shared := o.Engine.Inside().Shared
 	if shared == nil {
 		return
 	}
 	m := &meter{Options: o, heard: make(map[cluster.PublicKey]time.Time), failing: make(map[cluster.PublicKey]time.Time)}
+	store.Handle(shared.Requests, "faults", (&reporter{Options: o}).report)
 	store.Handle(shared.Requests, "connect", func(ctx context.Context, from string, ports []uint16) measurement {
 		return measurement{Connections: m.connectBack(ctx, from, ports[:min(len(ports), mostConnections)])}
 	})

@@ -3,16 +3,21 @@ package diag
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cluster/agent"
+	"github.com/docker/libnetwork/internal/cluster/hoststate"
 	"github.com/docker/libnetwork/internal/cluster/liveness"
 	"github.com/docker/libnetwork/internal/cluster/store"
 	"github.com/docker/libnetwork/internal/core"
+	"github.com/docker/libnetwork/internal/drivers/overlay"
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
@@ -29,10 +34,16 @@ type clusterHealth struct {
 	legacy  []string
 	paths   pathHealth
 	ignored []store.Ignored
-	// lagging lists the hosts that do not yet enforce a network's current policies, as {network name, host name} pairs.
-	lagging  [][2]string
-	failures []core.Failure
+	lagging []lag
+	// laggingErr is the reason why lagging may be incomplete.
+	laggingErr error
+	// inquiries has what doctor has learned about each peer, by host ID.
+	inquiries map[string]inquiry
+	failures  []core.Failure
 }
+
+// lag is a host, by ID and name, that does not yet enforce the current policies of a network, by name.
+type lag struct{ host, hostName, network string }
 
 func healthOf(e engine.Inside) clusterHealth {
 	h := clusterHealth{member: e.Shared != nil, failures: e.Failures()}
@@ -45,18 +56,27 @@ func healthOf(e engine.Inside) clusterHealth {
 
 func (h *clusterHealth) quorum() bool { return h.outage == nil && h.live }
 
+func (h *clusterHealth) stateOf(p agent.Peer) hoststate.State { return hoststate.Of(p, h.outage) }
+
 // findLagging fills in h.lagging from the store, waiting at most answerTime.
 func (h *clusterHealth) findLagging(ctx context.Context, e engine.Inside) {
-	if !h.member || !h.quorum() {
+	if !h.member {
+		return
+	}
+	if !h.quorum() {
+		h.laggingErr = errors.New("the cluster store does not answer")
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
 	for _, n := range e.View().Networks() {
-		if nodes, err := e.Shared.Acks.Lagging(ctx, n); err == nil {
-			for _, node := range nodes {
-				h.lagging = append(h.lagging, [2]string{n.Name, plain(e.Shared.NameOf(node))})
-			}
+		nodes, err := e.Shared.Acks.Lagging(ctx, n)
+		if err != nil {
+			h.laggingErr = err
+			continue
+		}
+		for _, node := range nodes {
+			h.lagging = append(h.lagging, lag{node, plain(e.Shared.NameOf(node)), n.Name})
 		}
 	}
 }
@@ -65,8 +85,13 @@ func (x *examination) checkQuorum() []complaint {
 	const fix = "start the etcd members and check the path to them; until then, this host works from its last view"
 	switch h := x.cluster; {
 	case h.outage != nil:
-		return []complaint{wrong(fix, "the cluster store is unreachable or has no quorum (for %s): networks, services and policies cannot change: %s",
-			time.Since(h.outage.Since).Round(time.Second), plain(h.outage.Err.Error()))}
+		found := wrong(fix, "the cluster store is unreachable or has no quorum (for %s): networks, services and policies cannot change: %s",
+			time.Since(h.outage.Since).Round(time.Second), plain(h.outage.Err.Error()))
+		if i := slices.IndexFunc(h.peers, func(p agent.Peer) bool { return h.stateOf(p).Daemon == httpapi.DaemonRunning }); i >= 0 {
+			found.message += fmt.Sprintf("; host %q reaches the store, so the others have quorum", plain(h.peers[i].Name))
+			found.fix = "restore this host's path to the etcd members; until then, it works from its last view"
+		}
+		return []complaint{found}
 	case h.member && !h.live:
 		return []complaint{warn(fix, "the cluster store has not answered since the daemon started")}
 	case h.trouble != nil:
@@ -77,18 +102,20 @@ func (x *examination) checkQuorum() []complaint {
 
 func (x *examination) checkPeers() (out []complaint) {
 	for _, p := range x.cluster.peers {
-		name := plain(p.Name)
-		if p.Down() {
-			out = append(out, warn("if it is up, check the firewalls between the hosts with: dnet cluster top; if it is lost: "+shellcmd.Line("dnet cluster rm", p.Name),
-				"host %q answers no probes through %s: its backends get no new connections", name, downTunnels(p)))
+		if found := x.absence(p); found != nil {
+			out = append(out, x.explained(*found, withID(p.ID)))
 		}
 		for _, network := range p.Fenced {
-			out = append(out, warn("start its daemon", "host %q is cut off from network %q: addresses that it knows have been reassigned", name, network))
+			found := warn("start its daemon", "host %q is cut off from network %q: addresses that it knows have been reassigned", plain(p.Name), network)
+			out = append(out, x.explained(found, withID(p.ID)))
 		}
 	}
 	for _, l := range x.cluster.lagging {
-		out = append(out, warn("check that its daemon is running and can reach the cluster store",
-			"host %q does not enforce the current policies of network %q yet", l[1], l[0]))
+		found := warn(fixDaemon, "host %q does not enforce the current policies of network %q yet", l.hostName, l.network)
+		out = append(out, x.explained(found, withID(l.host)))
+	}
+	if err := x.cluster.laggingErr; err != nil && len(x.cluster.peers) > 0 {
+		out = append(out, unchecked("whether other hosts are behind: %s", plain(err.Error())))
 	}
 	out = append(out, x.cluster.paths.complaints(x.cluster.peers)...)
 	if len(x.cluster.legacy) > 0 {
@@ -98,13 +125,50 @@ func (x *examination) checkPeers() (out []complaint) {
 	return out
 }
 
+// absence returns the finding about a host whose tunnel or daemon does not answer, or nil if both do.
+func (x *examination) absence(p agent.Peer) *complaint {
+	const noProbes = "host %q answers no probes through %s%s: its backends get no new connections"
+	name, state, found := plain(p.Name), x.cluster.stateOf(p), x.cluster.inquiries[p.ID]
+	remove := "" // without quorum no host can be removed, and this one may be the host that is cut off
+	if x.cluster.quorum() {
+		remove = "; if it is lost: " + shellcmd.Line("dnet cluster rm", p.Name)
+	}
+	switch {
+	case state.Status == httpapi.HostDown && state.Daemon == httpapi.DaemonRunning:
+		return new(warn(x.tunnelAdvice("allow these UDP ports between the hosts, also in a provider's firewall or security group; this shows the direction: dnet cluster top"),
+			noProbes, name, downTunnels(p), ", although its daemon runs, so a firewall or a route blocks the tunnel"))
+	case state.Status == httpapi.HostDown:
+		return new(warn(x.tunnelAdvice("start the host; if it is up, check the firewalls between the hosts with: dnet cluster top"+remove),
+			noProbes, name, downTunnels(p), ", and its daemon is not heard, so it is off or cut off"))
+	case state.Daemon == httpapi.DaemonSilent:
+		return new(warn(fixDaemon+remove, "the daemon of host %q has sent no heartbeat for %s: it is stopped, or does not reach the cluster store",
+			name, time.Since(p.Seen).Round(time.Second)))
+	case found.asked && !found.answered:
+		return new(warn(fixDaemon, "the daemon of host %q did not answer within %s: it is stopped, or does not reach the cluster store", name, inquiryTime))
+	}
+	return nil
+}
+
+const fixDaemon = "start that host's daemon; if it runs, run there: dnet doctor"
+
+// tunnelAdvice returns the given advice for a tunnel that fails, unless this host's own routes or firewall are known to be at fault.
+func (x *examination) tunnelAdvice(otherwise string) string {
+	if len(x.diverted) > 0 {
+		return x.diverted[0].fix
+	}
+	if slices.ContainsFunc(x.closedClusterPorts(), func(c complaint) bool { return c.runs }) {
+		return "open this host's firewall: dnet doctor --fix"
+	}
+	return otherwise
+}
+
 func downTunnels(p agent.Peer) string {
 	var tunnels []string
 	if p.Encrypted == liveness.Down {
 		tunnels = append(tunnels, fmt.Sprintf("the encrypted tunnel (UDP %d and %d)", cluster.OtherPort, cluster.EncryptedPort))
 	}
 	if p.Plain == liveness.Down {
-		tunnels = append(tunnels, "the unencrypted tunnel")
+		tunnels = append(tunnels, fmt.Sprintf("the unencrypted tunnel (UDP %d)", overlay.UDPPort))
 	}
 	return strings.Join(tunnels, " or ")
 }

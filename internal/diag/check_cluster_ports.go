@@ -37,33 +37,51 @@ func underlayOf(ctx context.Context, e *engine.Engine) underlay {
 	return out
 }
 
-// checkClusterPorts reports firewall input chains that are certain to drop cluster traffic from other hosts. Outside a
-// cluster, the finding is only informational.
+// checkClusterPorts reports firewall input chains that drop traffic from other hosts or from WireGuard peers.
 func (x *examination) checkClusterPorts() (out []complaint) {
-	link := cmp.Or(linkWith(x.machine.Host, x.underlay.address), otherLink)
 	for _, c := range x.foreignChains("input") {
-		out = append(out, x.closedToPeers(c, link)...)
-		closed, first := x.closedIn(c, link)
-		if len(closed) == 0 {
-			continue
-		}
-		var names []string
-		for _, o := range closed {
-			if o.link == "" {
-				names = append(names, fmt.Sprintf("%s/%s", o.portText("-"), o.protocol))
-			} else {
-				names = append(names, "VXLAN on interfaces "+o.link)
-			}
-		}
-		fix := x.openInput(c, link, first, closed)
-		const message = "chain %q of table \"%s %s\" drops %s: %s"
-		if x.cluster.member {
-			out = append(out, warn(fix, message, c.Name, c.Family, c.Table, "traffic from other hosts", strings.Join(names, ", ")).runnable())
-		} else {
-			out = append(out, inform(fix, message, c.Name, c.Family, c.Table, "traffic that a cluster would need", strings.Join(names, ", ")))
+		out = append(out, x.closedToPeers(c, x.clusterLink())...)
+	}
+	return append(out, x.closedClusterPorts()...)
+}
+
+func (x *examination) clusterLink() string {
+	return cmp.Or(linkWith(x.machine.Host, x.underlay.address), otherLink)
+}
+
+// closedClusterPorts reports firewall input chains that are certain to drop cluster traffic from other hosts, and notes those that
+// may. Outside a cluster, the finding is only informational.
+func (x *examination) closedClusterPorts() (out []complaint) {
+	const message = "chain %q of table \"%s %s\" %s: %s"
+	link := x.clusterLink()
+	for _, c := range x.foreignChains("input") {
+		closed, first := x.closedIn(c, link, survey.Dropped)
+		unsure, _ := x.closedIn(c, link, survey.Undecided)
+		switch {
+		case len(closed) > 0 && x.cluster.member:
+			out = append(out, warn(x.openInput(c, link, first, closed), message, c.Name, c.Family, c.Table, "drops traffic from other hosts", describe(closed)).runnable())
+		case len(closed) > 0:
+			out = append(out, inform(x.openInput(c, link, first, closed), message, c.Name, c.Family, c.Table, "drops traffic that a cluster would need", describe(closed)))
+		case len(unsure) > 0 && x.cluster.member:
+			out = append(out, unchecked(message, c.Name, c.Family, c.Table, "has rules that cannot be evaluated, and may drop", describe(unsure)))
 		}
 	}
 	return out
+}
+
+func describe(openings []opening) string {
+	var names []string
+	for _, o := range openings {
+		o.ports = o.blocked
+		name := fmt.Sprintf("%s/%s", o.portText("-"), o.protocol)
+		if o.link != "" {
+			name = fmt.Sprintf("VXLAN on interfaces %s (%s)", o.link, name)
+		} else if o.source.IsValid() {
+			name += " from " + o.source.String()
+		}
+		names = append(names, name)
+	}
+	return strings.Join(names, ", ")
 }
 
 // closedToPeers reports the UDP ports for WireGuard peers that a firewall chain blocks.
@@ -87,28 +105,52 @@ func (x *examination) openInput(c survey.Chain, uplink string, first int, closed
 	return x.openCommand(c, first, closed)
 }
 
-// closedIn returns the cluster ports whose traffic a chain drops. It also returns the index of the first rule that
+// clusterSources returns the addresses from which other hosts send cluster traffic to this one, as far as they are known.
+func (x *examination) clusterSources() (out []netip.Addr) {
+	for _, p := range x.cluster.peers {
+		if p.Address.IsValid() && p.Address.Is6() == x.underlay.address.Is6() {
+			out = append(out, p.Address)
+		}
+	}
+	return out
+}
+
+// closedIn returns the cluster ports for whose traffic a chain has the given verdict. If the verdict depends on the sender, there is
+// one opening for each host, so that a fix keeps the port closed to strangers. closedIn also returns the index of the first rule that
 // drops such traffic, or -1 if only the chain's default policy drops it.
-func (x *examination) closedIn(c survey.Chain, uplink string) (closed []opening, first int) {
+func (x *examination) closedIn(c survey.Chain, uplink string, verdict survey.Verdict) (closed []opening, first int) {
 	first = -1
-	try := func(o opening, p survey.Packet) {
-		dropped := false
+	add := func(o opening, p survey.Packet) {
 		for port := int(o.ports.First); port <= int(o.ports.Last); port++ {
-			p.Protocol, p.Port, p.Local = o.protocol, uint16(port), true
-			if c.Verdict(p) != survey.Dropped {
+			if p.Port = uint16(port); c.Verdict(p) != verdict {
 				continue
 			}
-			dropped = true
+			o.blocked = netstate.PortRange{First: cmp.Or(o.blocked.First, p.Port), Last: p.Port}
 			if at := c.Blocker(p); at >= 0 && (first < 0 || at < first) {
 				first = at
 			}
 		}
-		if dropped {
+		if o.blocked.First != 0 {
 			closed = append(closed, o)
+		}
+	}
+	sources := x.clusterSources()
+	try := func(o opening, p survey.Packet) {
+		p.Protocol, p.Local = o.protocol, true
+		if o.link != "" || len(sources) == 0 || x.ofFirewalld(c) || !undecidedIn(c, o.ports, p) {
+			add(o, p)
+			return
+		}
+		for _, source := range sources {
+			o.source, p.Source = source, source
+			add(o, p)
 		}
 	}
 	vxlan := opening{protocol: netstate.UDP, ports: netstate.PortRange{First: overlay.UDPPort, Last: overlay.UDPPort}}
 	if outer := (survey.Packet{In: uplink, IPv6: x.underlay.address.Is6()}); coversFamily(c.Family, x.underlay.address) && !x.cluster.paths.behindNAT() {
+		if uplink != otherLink { // behind 1:1 NAT, packets arrive for another address
+			outer.Destination = x.underlay.address
+		}
 		if x.etcd != nil || !x.cluster.member {
 			try(opening{protocol: netstate.TCP, ports: netstate.PortRange{First: membership.JoinPort, Last: membership.PeerPort}}, outer)
 		}
@@ -126,4 +168,14 @@ func (x *examination) closedIn(c survey.Chain, uplink string) (closed []opening,
 		try(vxlan, survey.Packet{In: vxlan.link, IPv6: true})
 	}
 	return closed, first
+}
+
+// undecidedIn reports whether a chain's verdict on one of the ports depends on something that the packet leaves open.
+func undecidedIn(c survey.Chain, ports netstate.PortRange, p survey.Packet) bool {
+	for port := int(ports.First); port <= int(ports.Last); port++ {
+		if p.Port = uint16(port); c.Verdict(p) == survey.Undecided {
+			return true
+		}
+	}
+	return false
 }

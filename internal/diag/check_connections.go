@@ -11,8 +11,8 @@ import (
 	"slices"
 
 	"github.com/docker/libnetwork/engine"
-	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cluster/agent"
+	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
@@ -34,7 +34,7 @@ type attempt struct {
 // clients. Any port that no other host has tested is then tested from this host.
 func (x *examination) tryServices(ctx context.Context, e engine.Inside) {
 	outside := e.Self().Address
-	x.serviceRanges = e.ServiceRanges()
+	x.serviceRanges, x.unserved = e.ServiceRanges(), unservedServices(e)
 	ports := make(map[netip.Addr][]uint16)
 	for _, port := range e.ServicePorts(netstate.TCP) {
 		for _, to := range x.heldHere() {
@@ -50,7 +50,7 @@ func (x *examination) tryServices(ctx context.Context, e engine.Inside) {
 			}
 		}
 	}
-	x.attempts = x.askClients(ctx, e, outside, ports[outside])
+	x.attempts = x.cluster.askClients(ctx, e, outside, ports[outside], mostClients)
 	ports[outside] = slices.DeleteFunc(ports[outside], func(port uint16) bool {
 		return slices.ContainsFunc(x.attempts, func(a attempt) bool { return a.Port == port })
 	})
@@ -86,19 +86,40 @@ func (x *examination) entrance(service engine.PublishedService, outside netip.Ad
 	return netip.Addr{}
 }
 
-// askClients asks other hosts to open test connections to the given ports of this host. A host that runs an older
-// release answers without connecting.
-func (x *examination) askClients(ctx context.Context, e engine.Inside, outside netip.Addr, ports []uint16) (out []attempt) {
+// unservedServices reports the published services that have no ready backend, and so refuse every connection.
+func unservedServices(e engine.Inside) (out []complaint) {
+	v := e.View()
+	for _, n := range v.Networks() {
+		published := e.DeclaredPorts(n.ID)
+		for _, service := range slices.Sorted(maps.Keys(published)) {
+			all, name := v.Backends(n.ID, service), service+"."+n.Name
+			switch {
+			case len(published[service]) == 0 || slices.ContainsFunc(all, func(b cnm.Backend) bool { return b.Reason == "" }):
+			case len(all) == 0:
+				out = append(out, warn("start a container on that network with the label dnet.service="+plain(service)+", or "+addBackend(n.Name, service),
+					"service %q is published, but has no backends", name))
+			default:
+				out = append(out, warn("list its backends: "+shellcmd.Line("dnet service inspect", name),
+					"service %q is published, but none of its %d backends is ready, such as %q: %s", name, len(all), all[0].Names[0], plain(all[0].Reason)))
+			}
+		}
+	}
+	return out
+}
+
+// askClients asks up to "most" other hosts to open test connections to the given ports of this host. A host that
+// runs an older release answers without connecting.
+func (h *clusterHealth) askClients(ctx context.Context, e engine.Inside, outside netip.Addr, ports []uint16, most int) (out []attempt) {
 	// Skip hosts that are down, and hosts that are reached through a relay, whose path differs from a real client's.
-	clients := slices.DeleteFunc(slices.Clone(x.cluster.peers), func(p agent.Peer) bool {
-		path, steered := x.cluster.paths.paths[p.ID]
+	clients := slices.DeleteFunc(slices.Clone(h.peers), func(p agent.Peer) bool {
+		path, steered := h.paths.paths[p.ID]
 		return p.Down() || steered && !path.Endpoint.IsValid()
 	})
-	if len(ports) == 0 || len(clients) == 0 || !x.cluster.quorum() {
+	if len(ports) == 0 || len(clients) == 0 || !h.quorum() {
 		return nil
 	}
 	rand.Shuffle(len(clients), func(i, j int) { clients[i], clients[j] = clients[j], clients[i] })
-	clients = clients[:min(len(clients), mostClients)]
+	clients = clients[:min(len(clients), most)]
 	var ids []string
 	for _, p := range clients {
 		ids = append(ids, p.ID)
@@ -129,6 +150,7 @@ func (c connections) plausible() bool {
 // checkServiceConnections reports each published port at which test connections failed, and lists the ports that were
 // not tested from another host.
 func (x *examination) checkServiceConnections() (out []complaint) {
+	out = slices.Clone(x.unserved)
 	failed, tried, fromOutside := make(map[netip.AddrPort]bool), make(map[uint16]bool), make(map[uint16]bool)
 	for _, a := range x.attempts {
 		tried[a.Port] = tried[a.Port] || a.Tried > 0
@@ -147,14 +169,14 @@ func (x *examination) checkServiceConnections() (out []complaint) {
 	}
 	for _, r := range x.serviceRanges {
 		if ports := r.HostPorts(); netstate.Protocol(r.Protocol) == netstate.TCP {
-			out = append(out, complaint{level: httpapi.LevelOK, message: fmt.Sprintf("ports %d-%d of service %q were not tried: they are a range", ports.First, ports.Last, r.Service)})
+			out = append(out, inform("", "ports %d-%d of service %q were not tried: they are a range", ports.First, ports.Last, r.Service))
 		}
 	}
 	if len(guarded) > 0 {
-		out = append(out, complaint{level: httpapi.LevelOK, message: fmt.Sprintf("ports %v were not tried: policies admit only certain clients", guarded)})
+		out = append(out, inform("to check one client: dnet why ADDRESS host:PORT", "ports %v were not tried: policies admit only certain clients, or none", guarded))
 	}
 	if len(local) > 0 {
-		out = append(out, complaint{level: httpapi.LevelOK, message: fmt.Sprintf("ports %v were tried from this host only: no other host could play an outside client", local)})
+		out = append(out, inform("", "ports %v were tried from this host only, so a firewall in front of it would go unnoticed: no other host played an outside client", local))
 	}
 	return out
 }

@@ -56,32 +56,6 @@ func (x *examination) checkResolvConf() []complaint {
 	return nil
 }
 
-// Thresholds for reporting a nearly full file system. The first two are in free bytes, and littleFile is in free inodes.
-// The thresholds can be low, because a record takes only a few KiB and the store is rewritten page by page.
-const (
-	lowDiskBytes      = 64 << 20
-	criticalDiskBytes = 4 << 20
-	littleFile        = 256
-)
-
-func (x *examination) checkDisk() []complaint {
-	var out []complaint
-	for _, f := range x.machine.Folders {
-		switch {
-		case f.ReadOnly:
-			out = append(out, wrong("remount its file system: mount -o remount,rw", "directory %q is on a read-only file system", f.Path))
-		case f.Available < criticalDiskBytes:
-			out = append(out, wrong("free up disk space", "directory %q has %d KiB left: writes will soon fail", f.Path, f.Available>>10))
-		case f.Available < lowDiskBytes:
-			out = append(out, warn("free up disk space", "directory %q has %d MiB left", f.Path, f.Available>>20))
-		}
-		if f.Files > 0 && f.FilesAvailable < littleFile {
-			out = append(out, warn("delete files on that file system", "the file system of directory %q has only %d free inodes", f.Path, f.FilesAvailable))
-		}
-	}
-	return out
-}
-
 // writableByOthers is the mask of the group and world write permission bits.
 const writableByOthers = 0o022
 

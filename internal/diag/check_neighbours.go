@@ -55,6 +55,8 @@ func (x *examination) checkNeighbors() (out []complaint) {
 			if needed > defaultNeighbors {
 				out = append(out, inform(fix+", as root in the initial network namespace, if it is lower",
 					"containers may need %d entries of %s, whose limit (gc_thresh3, by default %d) cannot be read or raised from this namespace", needed, subject, defaultNeighbors))
+			} else if family.key == keyThresh4 { // the one for IPv6 is also missing on a kernel without IPv6
+				out = append(out, unchecked("the neighbour tables and their limits cannot be read from this namespace"))
 			}
 		case full && table.Overflows > 0:
 			out = append(out, wrong(fix, "%s has %d entries of %d (gc_thresh3), and has overflowed %d times, which drops packets", subject, table.Entries, limit, table.Overflows))

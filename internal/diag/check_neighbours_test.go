@@ -26,7 +26,7 @@ func TestNeighbors(t *testing.T) {
 		"nearly full":           {limit: "1024", table: survey.NeighborTable{Entries: 900}, want: httpapi.LevelWarning},
 		"overflowing":           {limit: "1024", table: survey.NeighborTable{Entries: 1024, Overflows: 3}, want: httpapi.LevelError},
 		"raised after overflow": {limit: "65536", table: survey.NeighborTable{Entries: 1560, Overflows: 3}, want: httpapi.LevelInfo},
-		"unknown limit, few":    {networks: 1, containers: 31},
+		"unknown limit, few":    {networks: 1, containers: 31, want: httpapi.LevelInfo},
 		"unknown limit, many":   {networks: 1, containers: 40, want: httpapi.LevelInfo},
 	} {
 		var records engine.Records

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/docker/libnetwork/internal/cluster/agent"
 	"github.com/docker/libnetwork/internal/cluster/membership"
 	"github.com/docker/libnetwork/internal/cluster/membership/ca"
 )
@@ -48,18 +49,17 @@ func raised(h *membership.Health, alarm string) bool {
 // checkStore reports the availability, database size and alarms of the built-in etcd.
 func (x *examination) checkStore() (out []complaint) {
 	h := x.etcd
-	if h == nil || len(h.Members) == 0 {
+	if h == nil {
 		return nil
+	}
+	if len(h.Members) == 0 {
+		return []complaint{unchecked("this host cannot ask the etcd members")}
 	}
 	var largest membership.MemberHealth
 	up := 0
 	for _, m := range h.Members {
 		if m.Err != nil {
-			fix := `start that host; if it is lost, "dnet cluster rm" it, or without quorum run "dnet cluster recover" on a surviving member`
-			if misdated(h, time.Now()) != nil || m.CertificateExpired {
-				fix = "check the clocks of this host and of that one: a certificate is out of date"
-			}
-			out = append(out, warn(fix, "the cluster's etcd member at %s is unavailable: %v", m.Address, m.Err))
+			out = append(out, x.unavailable(m))
 		} else {
 			up++
 		}
@@ -68,8 +68,10 @@ func (x *examination) checkStore() (out []complaint) {
 		}
 	}
 	switch tolerance := h.Tolerance(); {
+	case tolerance < 0 && x.cluster.quorum():
+		out = append(out, warn(fixMember, "%d of %d etcd members are available to this host, although the cluster has quorum", up, len(h.Members)))
 	case tolerance < 0:
-		out = append(out, inform("", "%d of %d etcd members are available: no quorum", up, len(h.Members)))
+		out = append(out, warn(fixNoQuorum, "%d of %d etcd members are available to this host: no quorum here", up, len(h.Members)))
 	case len(h.Members) == 1:
 		out = append(out, inform("for high availability, use three administrator hosts that are not behind NAT", "the only etcd member is at %s; the fault tolerance is 0", h.Members[0].Address))
 	default:
@@ -92,6 +94,26 @@ func (x *examination) checkStore() (out []complaint) {
 	return out
 }
 
+// Advice about etcd members. None of it names the command that forces a new quorum: members that this host cannot reach may have
+// quorum among themselves, and the cluster would split. Only the operator can know that they are gone.
+const (
+	fixMember   = "start that host and its daemon; if they run, run there: dnet doctor"
+	fixClocks   = "check the clocks of this host and of that one: a certificate is out of date"
+	fixNoQuorum = "start the members, or restore the path to them: they may have quorum without this host; only if they are gone for good, see docs/operations/backup.md"
+)
+
+// unavailable returns the finding about an etcd member that serves no requests.
+func (x *examination) unavailable(m membership.MemberHealth) complaint {
+	found := warn(fixMember, "the cluster's etcd member at %s is unavailable: %s", m.Address, plain(m.Err.Error()))
+	switch {
+	case misdated(x.etcd, time.Now()) != nil || m.CertificateExpired:
+		found.fix = fixClocks
+	case m.Address == x.underlay.address:
+		found.fix = "it runs on this host: fix the problems above, or read the daemon's log"
+	}
+	return x.explained(found, func(p agent.Peer) bool { return p.Address == m.Address })
+}
+
 // misdated returns an error finding if this host's clock is clearly wrong, or if the clock's time is outside the
 // validity period of a cluster certificate. Otherwise it returns nil.
 func misdated(h *membership.Health, now time.Time) *complaint {
@@ -102,7 +124,7 @@ func misdated(h *membership.Health, now time.Time) *complaint {
 	case now.Year() < earliestYear:
 		return new(wrong(setClock, "%s, so the cluster certificates that it issues or checks get wrong dates", clock))
 	case !h.CAExpires.IsZero() && (now.Before(h.CAStarts) || now.After(h.CAExpires)):
-		return new(wrong(setClock+`; if it is right, the cluster was created under a wrong clock: run "dnet cluster leave --force" on all hosts, and create it again`,
+		return new(wrong(setClock+"; if all hosts' clocks are right, the cluster was created under a wrong clock, and must be created again",
 			"the cluster CA is valid from %s to %s, and %s", day(h.CAStarts), day(h.CAExpires), clock))
 	case now.Before(h.Starts):
 		return new(wrong(setClock+"; "+renewalPath, "the cluster certificate is not valid before %s, and %s", day(h.Starts), clock))
@@ -130,6 +152,8 @@ func (x *examination) checkIdentity() (out []complaint) {
 		return append(out, *finding)
 	}
 	switch left, day := time.Until(h.Expires), h.Expires.Format(time.DateOnly); {
+	case h.Expires.IsZero() && x.diskErr != nil: // the file may be whole
+		return append(out, wrong("repair the disk first", "the cluster certificate cannot be read"))
 	case h.Expires.IsZero():
 		return append(out, wrong(`run "dnet cluster leave --force", and join again`, "the cluster certificate cannot be read"))
 	case left > ca.HostLife+ca.ClockSkew:

@@ -1,13 +1,14 @@
 // Package diag diagnoses an engine and its host. [NewCollector] exports Prometheus metrics, [Doctor] looks for current
 // and upcoming problems, [Explain] traces why a packet does or does not arrive, and [Dump] writes a support bundle.
 //
-// Nothing here changes the host. Package kernel/survey reads the machine's state, and the checks are pure functions of
+// Nothing here changes the host, except for one temporary file. Package kernel/survey reads the machine's state, and the checks are pure functions of
 // that state and the engine's records.
 package diag
 
 import (
 	"cmp"
 	"context"
+	"net/netip"
 	"slices"
 
 	"github.com/docker/libnetwork/engine"
@@ -37,6 +38,19 @@ type Options struct {
 	// Cluster returns the state of the built-in etcd, or nil if the host is not in a cluster that uses it. The field
 	// itself may be nil.
 	Cluster func(context.Context) *membership.Health
+	// Members returns the addresses of the built-in etcd's members, without asking them. It may be nil.
+	Members func() []netip.Addr
+	// Disk is shared by all diagnoses of one daemon. If it is nil, each uses its own.
+	Disk *DiskProbe
+}
+
+func (o Options) disk() *DiskProbe { return cmp.Or(o.Disk, new(DiskProbe)) }
+
+func (o Options) members() []netip.Addr {
+	if o.Members == nil {
+		return nil
+	}
+	return o.Members()
 }
 
 func (o Options) resolvConf() string { return cmp.Or(o.ResolvConf, "/etc/resolv.conf") }

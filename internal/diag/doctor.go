@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"os"
 	"slices"
+	"sync"
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
@@ -27,6 +28,10 @@ type examination struct {
 	// resolvConf is the content of the host's resolv.conf.
 	resolvConf string
 	dataDir    string
+	// diskErr is the result of a test write in the data directory.
+	diskErr error
+	// skipped has the reason why a check could not run, by the check's name. Such a check does not pass.
+	skipped map[string]string
 	// dnsAddress is the address of the daemon's DNS server on the host, or zero if there is none.
 	dnsAddress netip.Addr
 	// etcd is the health of the built-in etcd. It is nil unless this host is in a cluster that uses the built-in etcd.
@@ -35,6 +40,8 @@ type examination struct {
 	defaultNetwork string
 	features       []kernel.FeatureStatus
 	crossings      []pingTest
+	// unpinged names the overlay networks in which some other host's containers were not pinged.
+	unpinged []string
 	// ingress is the error from publishing service ports, if any.
 	ingress error
 	// handsOver is true if some connections to published services are forwarded to other hosts.
@@ -42,6 +49,8 @@ type examination struct {
 	floating  []engine.FloatingAddress
 	// attempts are the results of test connections to published services.
 	attempts []attempt
+	// unserved has the published services that have no ready backend.
+	unserved []complaint
 	// serviceRanges are the port ranges that services publish. Doctor makes no test connections to these ranges,
 	// because few ports in a range have a listener.
 	serviceRanges []engine.ServiceRange
@@ -56,6 +65,8 @@ type examination struct {
 	dropped       []complaint
 	diverted      []complaint
 	detained      []complaint
+	loopback      []complaint
+	full          []complaint
 	cluster       clusterHealth
 	underlay      underlay
 	connectionUse connectionUse
@@ -85,7 +96,7 @@ type examine struct {
 	look func(*examination) []complaint
 }
 
-// checks returns all of Doctor's checks, in output order.
+// checks returns all of Doctor's checks.
 func checks() []examine {
 	return []examine{
 		{"kernel", "the kernel has all required features", (*examination).checkKernel},
@@ -105,10 +116,13 @@ func checks() []examine {
 		{"other-controllers", "no other controller has links on this host", (*examination).checkOtherControllers},
 		{"link-managers", "no other program manages the links of networks", (*examination).checkManagers},
 		{"subnets", "no other link or route of the host overlaps a network", (*examination).checkSubnets},
+		{"addresses", "every network has free addresses", func(x *examination) []complaint { return x.full }},
+		{"routing-rules", "no routing rule diverts the encrypted tunnel", func(x *examination) []complaint { return x.diverted }},
 		{"default-network", "the default network exists, if one is configured", (*examination).checkDefaultNetwork},
 		{"published-ports", "published host ports are reserved", (*examination).checkPorts},
 		{"published-services", "service ports are published, and connections survive a failover", (*examination).checkIngress},
 		{"service-connections", "published TCP services accept connections", (*examination).checkServiceConnections},
+		{"listeners", "no container's server listens only on loopback", func(x *examination) []complaint { return x.loopback }},
 		{"floating-addresses", "every floating address has a holder", (*examination).checkFloating},
 		{"ephemeral-ports", "no published port range overlaps the ephemeral ports", (*examination).checkEphemeral},
 		{"bridge-ports", "the bridges have free ports", (*examination).checkBridgePorts},
@@ -116,6 +130,7 @@ func checks() []examine {
 		{"other-hosts", "containers on other hosts answer pings, including full-size ones", (*examination).checkTunnels},
 		{"quorum", "the cluster store, if any, is reachable", (*examination).checkQuorum},
 		{"peers", "no other host is down or behind", (*examination).checkPeers},
+		{"peer-faults", "other hosts report no faults, and the ports of etcd members answer", (*examination).checkPeerFaults},
 		{"shared-records", "the records of other hosts are readable and valid", (*examination).checkSharedRecords},
 		{"background-work", "all updates from other hosts and health checks are applied", (*examination).checkQueue},
 		{"encryption", "container traffic between hosts is encrypted", (*examination).checkEncryption},
@@ -127,60 +142,108 @@ func checks() []examine {
 		{"neighbours", "the neighbour tables have free space", (*examination).checkNeighbors},
 		{"connections", "the conntrack table has free space", (*examination).checkConnections},
 		{"connection-limit", "no container is near its limit of tracked connections", (*examination).checkConnectionLimit},
-		{"resolv-conf", "the host has usable name servers", (*examination).checkResolvConf},
+		{"resolv-conf", "the host has name servers, and those on loopback are running", (*examination).checkResolvConf},
 		{"dns-kill-switch", "no container's own firewall or VPN route stops its DNS queries", func(x *examination) []complaint { return x.detained }},
 		{"cluster-store", "the built-in etcd, if used, has all its members, free space and no alarm", (*examination).checkStore},
 		{"cluster-identity", "the host is not a clone, and its cluster certificate, if any, is current", (*examination).checkIdentity},
-		{"disk", "there is enough free disk space", (*examination).checkDisk},
+		{"disk", "the data directory can be written, and there is enough free disk space", (*examination).checkDisk},
 		{"data-dir", "the data directory is persistent, and writable only by its owner", (*examination).checkDataDir},
 	}
 }
 
-// Doctor checks the host for current and upcoming problems. Each check yields at least one finding, in a fixed order; a
-// check that passes yields one with level ok. Doctor changes nothing, but it pings between containers on different
-// hosts, connects to published TCP services without sending data, and tests containers' own firewalls with an empty
-// datagram. It returns an error only if the host cannot be examined at all.
+// Doctor checks the host for current and upcoming problems. Each check yields at least one finding. One that passes yields
+// the level ok, and one that could not run never does. Problems come first, and causes before their symptoms.
+//
+// Doctor changes nothing, but it writes a temporary file, pings between containers on different hosts, connects to published
+// TCP services and to etcd members without sending data, asks the other hosts for their faults, and tests containers' own
+// firewalls with an empty datagram. It returns an error only if the host cannot be examined at all.
 func Doctor(ctx context.Context, o Options) ([]httpapi.Finding, error) {
 	const op = "examine the host"
-	records := o.Engine.Inside().Records()
+	e := o.Engine.Inside()
+	x := &examination{dataDir: e.Config.DataDir, instance: engine.ShortID(e.ID()), defaultNetwork: o.DefaultNetwork}
+	if x.diskErr = o.disk().test(ctx, x.dataDir, diskTime); errors.Is(x.diskErr, errDiskHangs) {
+		return x.diskOnly(), nil
+	}
+	records := e.Records()
 	machine, err := o.survey(ctx, records, heldPorts(records))
 	if err != nil {
 		return nil, cnm.Wrap(op, err)
 	}
+	x.scene = newScene(records, machine, o.Engine.Statistics().Firewall)
+	x.skipUnread()
 	var out []httpapi.Finding
 	for _, err := range machine.Errors {
 		out = append(out, httpapi.Finding{Check: "survey", Level: httpapi.LevelWarning, Message: err.Error(), Fix: "run it as root"})
 	}
-	backend := o.Engine.Statistics().Firewall
-	x := &examination{
-		scene: newScene(records, machine, backend), dataDir: o.Engine.Inside().Config.DataDir, instance: engine.ShortID(o.Engine.ID()),
-		defaultNetwork: o.DefaultNetwork, ingress: o.Engine.Inside().IngressTrouble(), handsOver: o.Engine.Inside().HandsOver(),
-		floating: o.Engine.FloatingAddresses(),
+	note := func(check string, err error) {
+		if err != nil {
+			out = append(out, httpapi.Finding{Check: "survey", Level: httpapi.LevelWarning, Message: err.Error()})
+			x.skipped[check] = err.Error()
+		}
 	}
-	if x.differences, err = o.Engine.Repair(ctx, engine.RepairOptions{DryRun: true}); err != nil {
-		out = append(out, httpapi.Finding{Check: "survey", Level: httpapi.LevelWarning, Message: err.Error()})
-	}
-	x.unmatched, x.runtimes = unmatchedSelectors(o.Engine), runtimeComplaints(o.Engine)
-	x.remoteEndpoints, x.unconfined = remoteEndpoints(o.Engine), o.Engine.Inside().Egress.Problems(ctx)
-	x.placeInCluster(ctx, o)
-	x.cluster.findLagging(ctx, o.Engine.Inside())
-	x.dropped, x.diverted = x.droppedSources(ctx, o.Engine), x.divertedTunnel(ctx, o.Engine.Inside())
-	x.crossings, x.connectionUse = pingTests(o.Engine), connectionUseOf(ctx, o.Engine.Inside())
-	x.detained = x.detainedContainers(ctx, o.Engine.Inside())
-	x.dnsAddress = o.Engine.Inside().Config.DNS.Unmap()
-	x.runtimes = append(x.runtimes, x.checkDNSAddress(o.Engine.Inside().Naming.OutsideError())...)
-	x.crossings = x.crossings[:min(len(x.crossings), crossedAtMost)]
-	cross(ctx, x.crossings)
-	x.tryServices(ctx, o.Engine.Inside())
+	x.differences, err = o.Engine.Repair(ctx, engine.RepairOptions{DryRun: true})
+	note("records", err)
 	text, err := os.ReadFile(o.resolvConf())
-	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		out = append(out, httpapi.Finding{Check: "survey", Level: httpapi.LevelWarning, Message: err.Error()})
+	if x.resolvConf = string(text); !errors.Is(err, os.ErrNotExist) {
+		note("resolv-conf", err)
 	}
-	x.resolvConf, x.etcd = string(text), o.etcd(ctx)
-	if x.features, err = kernel.Features(ctx); err != nil {
-		out = append(out, httpapi.Finding{Check: "survey", Level: httpapi.LevelWarning, Message: err.Error()})
+	x.features, err = kernel.Features(ctx)
+	note("features", err)
+	x.readContainers(ctx, e)
+	x.sendProbes(ctx, o)
+	return causesFirst(append(out, x.all()...)), nil
+}
+
+// diskOnly returns the findings for a host whose disk hangs. The other checks could hang too, on a file or on the lock of an
+// operation that waits for the disk.
+func (x *examination) diskOnly() []httpapi.Finding {
+	x.scene = newScene(engine.Records{}, &survey.Report{}, "")
+	all := checks()
+	for i := range all {
+		if all[i].name != "disk" {
+			all[i].look = func(*examination) []complaint { return []complaint{unchecked("the disk hangs")} }
+		}
 	}
-	return append(out, x.all()...), nil
+	return causesFirst(x.findings(all))
+}
+
+// skipUnread marks the checks whose part of the host could not be read.
+func (x *examination) skipUnread() {
+	x.skipped = make(map[string]string)
+	for i, source := range x.machine.Unread {
+		for _, check := range readers(source) {
+			x.skipped[check] = x.machine.Errors[i].Error()
+		}
+	}
+}
+
+// readContainers collects what the engine and the containers' namespaces tell.
+func (x *examination) readContainers(ctx context.Context, e engine.Inside) {
+	x.ingress, x.handsOver, x.floating = e.IngressTrouble(), e.HandsOver(), e.FloatingAddresses()
+	x.unmatched, x.runtimes, x.full = unmatchedSelectors(e.Engine), runtimeComplaints(e.Engine), fullSubnets(e.Engine)
+	x.remoteEndpoints, x.unconfined = remoteEndpoints(e.Engine), e.Egress.Problems(ctx)
+	x.dropped, x.diverted = x.droppedSources(ctx, e.Engine), x.divertedTunnel(ctx, e)
+	x.connectionUse, x.detained, x.loopback = connectionUseOf(ctx, e), x.detainedContainers(ctx, e), x.loopbackListeners(ctx, e)
+	x.dnsAddress = e.Config.DNS.Unmap()
+	x.runtimes = append(x.runtimes, x.checkDNSAddress(e.Naming.OutsideError())...)
+}
+
+// sendProbes collects what takes packets to find out. The probes run side by side, because a dead host lets each time out.
+func (x *examination) sendProbes(ctx context.Context, o Options) {
+	e := o.Engine.Inside()
+	x.placeInCluster(ctx, o)
+	x.crossings = pingTests(o.Engine)
+	x.crossings = x.crossings[:min(len(x.crossings), crossedAtMost)]
+	x.unpinged = unpingedNetworks(o.Engine, x.crossings)
+	var group sync.WaitGroup
+	group.Go(func() { x.etcd = o.etcd(ctx) })
+	group.Go(func() { cross(ctx, x.crossings) })
+	x.cluster.findLagging(ctx, e)
+	x.cluster.inquiries = x.cluster.inquire(ctx, o)
+	x.tryServices(ctx, e) // after the inquiry, because a host keeps only its latest answer to each asker
+	if group.Wait(); x.cluster.member {
+		x.cluster.peers, x.cluster.outage = e.Agent.Peers(), e.Shared.Outage() // the probes have taken time, and brought news
+	}
 }
 
 // CheckFirewall runs only the checks of [Doctor] that look for other programs' firewall rules that drop container or
@@ -192,6 +255,7 @@ func CheckFirewall(ctx context.Context, o Options) ([]httpapi.Finding, error) {
 		return nil, cnm.Wrap("examine the host", err)
 	}
 	x := &examination{scene: newScene(records, machine, o.Engine.Statistics().Firewall), dnsAddress: o.Engine.Inside().Config.DNS.Unmap()}
+	x.skipUnread()
 	x.placeInCluster(ctx, o)
 	if len(x.foreignChains("input")) > 0 {
 		x.etcd = o.etcd(ctx)
@@ -212,7 +276,9 @@ func (x *examination) findings(of []examine) []httpapi.Finding {
 	var out []httpapi.Finding
 	for _, c := range of {
 		found := c.look(x)
-		if len(found) == 0 {
+		if reason, skipped := x.skipped[c.name]; len(found) == 0 && skipped {
+			found = []complaint{unchecked("%s", reason)}
+		} else if len(found) == 0 {
 			found = []complaint{{level: httpapi.LevelOK, message: c.fine}}
 		}
 		for _, f := range found {
@@ -268,6 +334,11 @@ func warn(fix, format string, values ...any) complaint {
 
 func wrong(fix, format string, values ...any) complaint {
 	return complaint{level: httpapi.LevelError, message: fmt.Sprintf(format, values...), fix: fix}
+}
+
+// unchecked returns the note of a check that had no evidence, and therefore does not pass.
+func unchecked(format string, values ...any) complaint {
+	return inform("", "not checked: "+format, values...)
 }
 
 func inform(fix, format string, values ...any) complaint {

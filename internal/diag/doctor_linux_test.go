@@ -201,7 +201,9 @@ func TestDoctorOnAHealthyHost(t *testing.T) {
 	for name, findings := range p.examine(t) {
 		for _, f := range findings {
 			// What the kernel lacks is the kernel's, and not the host's health.
-			if f.Level != httpapi.LevelOK && name != "features" {
+			// The neighbour tables are the machine's, and a namespace cannot read them.
+			unread := name == "neighbours" && strings.HasPrefix(f.Message, "not checked")
+			if f.Level != httpapi.LevelOK && name != "features" && !unread {
 				t.Errorf("%s: %+v", name, f)
 			}
 		}

@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/netip"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/docker/libnetwork/httpapi"
@@ -36,8 +38,9 @@ const (
 // The to parameter is the destination: "host", an address, or a name, which is resolved as the sender would resolve it.
 // The protocol is "tcp" (the default), "udp", "sctp", or "icmp" for a ping, which has no port.
 //
-// If the destination is a container on another host, Explain pings it and asks that host's daemon. For an external
-// name, Explain tests the sender's own firewall with an empty datagram. It sends nothing else.
+// If the destination is a container on another host, Explain pings it and asks that host's daemon. If the
+// ping is forbidden or unanswered, it probes the tunnel. For a published TCP service, it has another host connect from
+// outside. For an external name, it tests the sender's own firewall with an empty datagram. It sends nothing else.
 //
 // An unknown sender is a NotFound error, and an ambiguous name is Invalid. An unknown destination is reported in the
 // explanation, not as an error.
@@ -69,13 +72,14 @@ func explain(ctx context.Context, o Options, q question) (httpapi.Explanation, e
 		names: o.Engine.Inside().View().Names, egress: o.Engine.Inside().Egress, elsewhere: o.Engine.Inside().Elsewhere,
 		detention: func(id string) resolver.Detention { return o.Engine.Inside().Naming.Detention(ctx, id) },
 	}
-	w.sharedOnly = q.sharedOnly
+	w.sharedOnly, w.asked = q.sharedOnly, targetText(q.to, w.port, number)
 	if err := w.sender(q.from); err != nil {
 		return httpapi.Explanation{}, cnm.Wrap(op, err)
 	}
 	if w.from == placeContainer {
 		w.connectionUse = connectionUseOf(ctx, o.Engine.Inside())
 	}
+	w.doubtUnread()
 	w.byHostAccess(q.to)
 	known, err := w.target(q.to)
 	if err != nil {
@@ -84,21 +88,7 @@ func explain(ctx context.Context, o Options, q question) (httpapi.Explanation, e
 	out := httpapi.Explanation{From: q.from, To: q.to, Port: q.port, Protocol: p}
 	if known {
 		out.Address = w.destination.String()
-		w.service, w.floating = o.Engine.Inside().PublishedAtAddress, o.Engine.FloatingAddresses()
-		if w.withinAccess() && w.toService(o.Engine.Inside()) && w.leavesSender(ctx) {
-			w.start()
-		}
-		if w.reached != nil && !w.entersReceiver(ctx) {
-			w.reached, w.arrived = nil, false
-		}
-		w.listening(ctx)
-		if w.remote != nil {
-			w.follow(ctx, o)
-		}
-		if w.mesh != nil && w.arrived {
-			w.followMesh(ctx, o)
-		}
-		w.whichPath(ctx, o)
+		w.trace(ctx, o)
 	}
 	if w.endsHidden() {
 		return httpapi.Explanation{}, errLocalOnly
@@ -108,6 +98,48 @@ func explain(ctx context.Context, o Options, q question) (httpapi.Explanation, e
 		out.Source = w.source.String()
 	}
 	return out, nil
+}
+
+// trace follows the packet to its resolved destination.
+func (w *walk) trace(ctx context.Context, o Options) {
+	e := o.Engine.Inside()
+	w.service, w.floating = e.PublishedAtAddress, e.FloatingAddresses()
+	if w.withinAccess() && w.toService(e) && w.leavesSender(ctx) {
+		w.start()
+	}
+	if w.reached != nil && !w.entersReceiver(ctx) {
+		w.reached, w.arrived = nil, false
+	}
+	w.listening(ctx)
+	if w.remote != nil {
+		w.follow(ctx, o)
+	}
+	if w.mesh != nil && w.arrived {
+		w.followMesh(ctx, o)
+	}
+	if w.mesh != nil && w.from == placeOutside && w.outcome() == httpapi.OutcomeArrives && !w.sharedOnly {
+		w.connectFromOutside(ctx, e)
+	}
+	w.whichPath(ctx, o)
+}
+
+// doubtUnread adds a step for each part of the host that could not be read. Whatever it holds may drop the packet.
+func (w *walk) doubtUnread() {
+	for _, err := range w.machine.Errors {
+		w.doubt(placeHost, err.Error(), "find the cause: dnet doctor")
+	}
+}
+
+// targetText returns a destination in the syntax of dnet why.
+func targetText(to string, port uint16, protocol netstate.Protocol) string {
+	if protocol == anyICMP {
+		return to
+	}
+	text := net.JoinHostPort(strings.Trim(to, "[]"), strconv.Itoa(int(port)))
+	if protocol != netstate.TCP {
+		text += "/" + protocol.String()
+	}
+	return text
 }
 
 func (w *walk) outcome() string {

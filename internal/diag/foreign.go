@@ -3,11 +3,14 @@ package diag
 import (
 	"context"
 	"fmt"
+	"net/netip"
 	"slices"
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cluster/agent"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/netstate"
 )
 
 // meshPacket is a packet for a published service, as it enters this host.
@@ -20,7 +23,7 @@ type meshPacket struct {
 // followMesh traces a packet for a published service to the backends on other hosts, and checks the firewalls and
 // policies on the way.
 func (w *walk) followMesh(ctx context.Context, o Options) {
-	m := w.mesh
+	m := *w.mesh
 	m.Ingress = cnm.IngressTunnel{Encrypted: o.Engine.Plan(m.service.Network).Encrypted}.Link()
 	var ids []string
 	for id, ready := range m.service.Ready {
@@ -50,15 +53,62 @@ func (w *walk) followMesh(ctx context.Context, o Options) {
 		_, answers, _ = o.gather(ctx, hostQuestion{Packet: &m.packet}, hosts, ids) // on error, no host has an answer
 	}
 	for _, id := range ids {
-		if there := answers[id].Packet; there == nil {
-			w.doubt(fmt.Sprintf("host %q", called(hosts, id)), "its daemon did not report whether its firewall and policies allow the packet", "")
-		} else if there.Refused {
-			w.tell(called(hosts, id), there.Steps[:min(len(there.Steps), mostSteps)], drop)
-			w.arrived, w.next = false, relayedAdvice(there.Next)
-		} else if there.Unsure {
-			w.tell(called(hosts, id), there.Steps[:min(len(there.Steps), mostSteps)], "")
-			w.undecided = true
-		}
+		w.atBackendHost(ctx, o.Engine.Inside(), id, called(hosts, id), answers[id].Packet)
+	}
+	w.noListener = w.noListener && w.arrived
+}
+
+// atBackendHost adds what happens to a packet for a published service on its way to another host, and there. The report is nil if
+// that host did not answer.
+func (w *walk) atBackendHost(ctx context.Context, e engine.Inside, id, name string, there *arrival) {
+	if there != nil && there.Refused {
+		w.tell(name, there.Steps[:min(len(there.Steps), mostSteps)], drop)
+		w.arrived, w.next = false, relayedAdvice(there.Next)
+		return
+	}
+	if !w.arrived { // one host that loses the packet settles the outcome, and each further probe could take a second
+		return
+	}
+	switch w.arrived = w.crossesTunnel(ctx, e, w.mesh.service.Network, id); {
+	case !w.arrived:
+	case there == nil:
+		w.doubt(fmt.Sprintf("host %q", name), "its daemon did not report whether its firewall and policies allow the packet", "")
+	case there.Unsure || there.Unheard:
+		w.tell(name, there.Steps[:min(len(there.Steps), mostSteps)], "")
+		w.undecided, w.noListener = w.undecided || there.Unsure, w.noListener || there.Unheard
+		w.next = doctorThere
+	}
+}
+
+// connectFromOutside has another host connect to the published TCP port, because no rule on this host shows a firewall in front of
+// it. The result is certain only if that host is the packet's source: a firewall may treat other clients differently.
+func (w *walk) connectFromOutside(ctx context.Context, e engine.Inside) {
+	h, at := healthOf(e), netip.AddrPortFrom(w.mesh.Address, w.mesh.Port)
+	if len(h.peers) == 0 || w.protocol != netstate.TCP || at.Addr() != e.Self().Address {
+		return
+	}
+	i := slices.IndexFunc(h.peers, func(p agent.Peer) bool { return p.Address.IsValid() && p.Address == w.mesh.Source })
+	if i >= 0 {
+		h.peers = h.peers[i : i+1]
+	}
+	attempts := h.askClients(ctx, e, at.Addr(), []uint16{at.Port()}, 1)
+	if len(attempts) == 0 || attempts[0].Tried == 0 {
+		w.step(placeOutside, "a firewall in front of this host would go unnoticed: no other host played an outside client", "", "")
+		return
+	}
+	const next = "allow the port in the firewalls in front of this host, such as a provider's security group"
+	a := attempts[0]
+	what := fmt.Sprintf("%d of %d test connections from host %q to %s got no answer", a.Lost, a.Tried, plain(a.client.Name), at)
+	switch {
+	case a.Lost == a.Tried && i >= 0:
+		w.drop(placeOutside, what, "", next)
+		w.arrived = false
+	case a.Lost > 0:
+		w.doubt(placeOutside, what, next)
+	case a.Refused > 0:
+		w.doubt(placeOutside, fmt.Sprintf("%d of %d test connections from host %q to %s were refused", a.Refused, a.Tried, plain(a.client.Name), at), "find the cause: dnet doctor")
+	default:
+		w.step(placeOutside, fmt.Sprintf("host %q connects to %s", plain(a.client.Name), at), "", pass)
 	}
 }
 
@@ -74,16 +124,17 @@ func (o Options) hostsOf(ctx context.Context, ids ...string) (hosts []httpapi.Re
 }
 
 // receiveForwarded checks a packet from another host against this host's firewall and, for a published service, against
-// its policies.
+// its policies and its backend.
 func receiveForwarded(ctx context.Context, o Options, p packet) arrival {
 	machine, err := o.surveyPath(ctx)
 	if err != nil {
-		return arrival{}
+		return arrival{Steps: []httpapi.Step{{Where: placeHost, What: "cannot tell: " + err.Error()}}, Unsure: true}
 	}
 	w := &walk{
 		scene:    newScene(o.Engine.Inside().Records(), machine, o.Engine.Statistics().Firewall),
 		protocol: p.Protocol, source: p.Source, destination: p.Address, port: p.Port,
 	}
+	w.doubtUnread()
 	passes := true
 	if n := w.networks[p.Network]; n != nil {
 		passes = w.bridged(bridgeOf(w.records, n).Name)
@@ -94,7 +145,24 @@ func receiveForwarded(ctx context.Context, o Options, p packet) arrival {
 			return arrival{Steps: w.steps, Refused: true, Next: w.next}
 		}
 		way, _ := machine.Host.Way(w.destination)
-		passes = w.forwards() && w.foreign(p.Ingress, way.Link)
+		passes = w.forwards() && w.foreign(p.Ingress, way.Link) && w.entersBackend(ctx, entry)
 	}
-	return arrival{Steps: w.steps, Refused: !passes && !w.unknown, Unsure: w.unknown || w.undecided, Next: doctorThere}
+	return arrival{Steps: w.steps, Refused: !passes && !w.unknown, Unsure: w.unknown || w.undecided, Unheard: w.noListener, Next: doctorThere}
+}
+
+// entersBackend evaluates the firewall and the sockets of the backend that has the packet's destination address, and reports whether
+// the packet passes. The endpoint is nil if the address is on a runtime's own bridge.
+func (w *walk) entersBackend(ctx context.Context, entry *cnm.Endpoint) bool {
+	if w.reached = w.behindUplink(); entry != nil {
+		w.reached = w.sandboxes[entry.SandboxID]
+	}
+	if w.reached == nil {
+		w.doubt(placeHost, "the backend has just been removed", "")
+		return true
+	}
+	if !w.entersReceiver(ctx) {
+		return false
+	}
+	w.listening(ctx)
+	return true
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -62,7 +61,11 @@ func (w *walk) deliver() {
 	}
 	if !slices.ContainsFunc(w.machine.Sockets, w.takes) {
 		w.noListener = true
-		w.drop(placeHost, fmt.Sprintf("%s is a host address, but the port is not published and no process listens on it", at), "",
+		what := fmt.Sprintf("%s is a host address, but the port is not published and no process listens on it", at)
+		if other, found := w.boundElsewhere(w.machine.Sockets); found {
+			what += fmt.Sprintf("; the port is bound only on %s", other)
+		}
+		w.drop(placeHost, what, "",
 			fmt.Sprintf("list the host's listening sockets: ss %s; or publish a container port on it: dnet run --publish %d:PORT", w.listenerFlags(), w.port))
 		return
 	}
@@ -229,11 +232,7 @@ func (w *walk) publishedAs() string {
 		if w.container != nil {
 			from = w.container.Called()
 		}
-		to = net.JoinHostPort(to, strconv.Itoa(int(b.HostPort+w.port-b.Port)))
-		if w.protocol != netstate.TCP {
-			to += "/" + w.protocol.String()
-		}
-		return "the port is published; use the host's address: " + shellcmd.Line("dnet why", from, to)
+		return "the port is published; use the host's address: " + shellcmd.Line("dnet why", from, targetText(to, b.HostPort+w.port-b.Port, w.protocol))
 	}
 	return ""
 }
@@ -340,13 +339,31 @@ func (w *walk) listening(ctx context.Context) {
 	if w.reached == nil || w.protocol != netstate.TCP && w.protocol != netstate.UDP {
 		return
 	}
-	sockets, err := survey.Sockets(ctx, w.reached.NamespacePath())
-	if err == nil && !slices.ContainsFunc(sockets, w.takes) {
-		w.noListener = true
-		w.step(fmt.Sprintf("container %q", w.reached.Called()),
-			fmt.Sprintf("no process in it listens on %s", netip.AddrPortFrom(w.destination, w.port)), "", "")
-		w.next = "list its listening sockets: " + shellcmd.New("dnet exec", w.reached.Called()).Program("ss", w.listenerFlags()).String()
+	where := fmt.Sprintf("container %q", w.reached.Called())
+	sockets, err := socketsOf(ctx, w.reached)
+	if err != nil {
+		w.doubt(where, "its sockets cannot be read: "+err.Error(), "")
+		return
 	}
+	if slices.ContainsFunc(sockets, w.takes) {
+		return
+	}
+	what := fmt.Sprintf("no process in it listens on %s", netip.AddrPortFrom(w.destination, w.port))
+	w.noListener, w.next = true, "list its listening sockets: "+shellcmd.New("dnet exec", w.reached.Called()).Program("ss", w.listenerFlags()).String()
+	if other, found := w.boundElsewhere(sockets); found {
+		what, w.next = fmt.Sprintf("%s; one listens only on %s", what, other), fixLoopback
+	}
+	w.step(where, what, "", "")
+}
+
+// boundElsewhere returns a socket that has the packet's port, for a message that says why none receives the packet.
+func (w *walk) boundElsewhere(sockets []survey.Port) (netip.AddrPort, bool) {
+	for _, s := range sockets {
+		if s.Protocol == w.protocol && s.Address.Port() == w.port {
+			return s.Address, true
+		}
+	}
+	return netip.AddrPort{}, false
 }
 
 // takes reports whether socket s would receive the packet.

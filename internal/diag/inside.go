@@ -3,6 +3,7 @@ package diag
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -12,16 +13,24 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// containerFilter reads a container's links and firewall. It returns false if the namespace cannot be read, or if the
-// sandbox is not a container but serves host access or a WireGuard peer.
-func containerFilter(ctx context.Context, sb *cnm.Sandbox) (f filter, space survey.Space, ok bool) {
-	if sb.Access.Kind != "" || sb.NamespacePath() == "" {
+var errNoNamespace = errors.New("its runtime has not reported its network namespace")
+
+// containerFilter reads a container's links and firewall. It returns false if the sandbox is not a container but serves host
+// access or a WireGuard peer. It also does if the namespace cannot be read, and then leaves the trace undecided.
+func (w *walk) containerFilter(ctx context.Context, sb *cnm.Sandbox) (f filter, space survey.Space, ok bool) {
+	if sb.Access.Kind != "" {
 		return f, space, false
 	}
 	f = filter{where: fmt.Sprintf("container %q", sb.Called()), container: sb.Called()}
-	space, err := survey.Look(ctx, sb.NamespacePath())
+	err := errNoNamespace
+	if sb.NamespacePath() != "" {
+		space, err = survey.Look(ctx, sb.NamespacePath())
+	}
 	if err == nil {
 		f.chains, err = survey.Chains(ctx, sb.NamespacePath())
+	}
+	if err != nil {
+		w.doubt(f.where, "its routes and firewall cannot be read: "+err.Error(), "find the cause: dnet doctor")
 	}
 	return f, space, err == nil
 }
@@ -32,7 +41,7 @@ func (w *walk) leavesSender(ctx context.Context) bool {
 	if w.from != placeContainer {
 		return true
 	}
-	f, space, ok := containerFilter(ctx, w.container)
+	f, space, ok := w.containerFilter(ctx, w.container)
 	w.senderSpace = space
 	way, routed := space.Way(w.destination)
 	if !ok || !routed || space.Local(w.destination) {
@@ -56,7 +65,7 @@ func (w *walk) leavesSender(ctx context.Context) bool {
 // entersReceiver evaluates the firewall rules inside the destination container, and reports whether the trace
 // continues.
 func (w *walk) entersReceiver(ctx context.Context) bool {
-	f, space, ok := containerFilter(ctx, w.reached)
+	f, space, ok := w.containerFilter(ctx, w.reached)
 	if !ok {
 		return true
 	}

@@ -2,6 +2,7 @@ package diag
 
 import (
 	"fmt"
+	"net/netip"
 	"strconv"
 	"strings"
 
@@ -19,6 +20,10 @@ type opening struct {
 
 	protocol netstate.Protocol
 	ports    netstate.PortRange
+	// blocked is the part of ports that a firewall drops, for messages.
+	blocked netstate.PortRange
+	// source, if valid, limits an opening without a link to one sender.
+	source netip.Addr
 }
 
 // portText formats the port, or the first and last port of a range joined by separator.
@@ -40,6 +45,8 @@ func (o opening) interfaceWord() string {
 
 func (o opening) ufw() string {
 	switch {
+	case o.source.IsValid():
+		return fmt.Sprintf("ufw allow from %s to any port %s proto %s", o.source, o.portText(":"), o.protocol)
 	case o.link == "":
 		return fmt.Sprintf("ufw allow %s/%s", o.portText(":"), o.protocol)
 	case o.protocol != 0:
@@ -52,6 +59,8 @@ func (o opening) ufw() string {
 
 func (o opening) iptables() string {
 	switch {
+	case o.source.IsValid():
+		return fmt.Sprintf("-s %s -p %s --dport %s -j ACCEPT", o.source, o.protocol, o.portText(":"))
 	case o.link == "":
 		return fmt.Sprintf("-p %s --dport %s -j ACCEPT", o.protocol, o.portText(":"))
 	case o.protocol != 0:
@@ -64,6 +73,9 @@ func (o opening) iptables() string {
 
 func (o opening) nft() []string {
 	switch {
+	case o.source.IsValid():
+		family := map[bool]string{false: "ip", true: "ip6"}[o.source.Is6()]
+		return []string{fmt.Sprintf("%s saddr %s %s dport %s accept", family, o.source, o.protocol, o.portText("-"))}
 	case o.link == "":
 		return []string{fmt.Sprintf("%s dport %s accept", o.protocol, o.portText("-"))}
 	case o.protocol != 0:

@@ -1,6 +1,7 @@
 package diag
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -108,7 +109,7 @@ func (w *walk) allowedBy(selecting []uint32, ep *cnm.Endpoint, from sender) bool
 	}
 	w.step(where, what, strings.Join(names, ", "), drop)
 	if w.next = w.permission(selecting[0], from); !from.address.IsValid() {
-		w.next = "retry with the source address: " + shellcmd.Line("dnet why ADDRESS", w.destination.String())
+		w.next = "retry with the source address: " + shellcmd.Line("dnet why ADDRESS", cmp.Or(w.asked, targetText(w.destination.String(), w.port, w.protocol)))
 	}
 	return false
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cluster/hoststate"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/echo"
 	"github.com/docker/libnetwork/internal/util/shellcmd"
@@ -19,8 +20,6 @@ const (
 	// answerTime is how long to wait for another host's measurement. It allows for three rounds of unanswered pings,
 	// plus the store's delay.
 	answerTime = 3*echo.Limit + time.Second
-	// quietAfter is how long after its last heartbeat a host's daemon counts as gone. Heartbeats come every 30 s.
-	quietAfter = 90 * time.Second
 	// several is the minimum number of peers with which a host's tests must fail before the host itself is blamed,
 	// rather than the paths to those peers.
 	several   = 2
@@ -87,7 +86,7 @@ func (o Options) gather(ctx context.Context, q hostQuestion, hosts []httpapi.Rea
 	return out, answers, nil
 }
 
-func quiet(h httpapi.ReachHost) bool { return time.Since(h.Seen) > quietAfter }
+func quiet(h httpapi.ReachHost) bool { return hoststate.Silent(h.Seen) }
 
 // problems derives per-host and per-pair problems from a reachability result.
 func problems(r httpapi.ClusterReach) []httpapi.ReachProblem {

@@ -12,6 +12,7 @@ import (
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/echo"
 	"github.com/docker/libnetwork/internal/kernel/survey"
 	"github.com/docker/libnetwork/internal/netstate"
@@ -120,7 +121,8 @@ func (w *walk) follow(ctx context.Context, o Options) {
 	p, network, size := *w.remote, fmt.Sprintf("network %q", w.networkName(w.remote.Network)), longest(o.Engine, w.by)
 	place := placeOf(o.Engine, p.Network, p.Address)
 	if place == nil {
-		return // the endpoint was just deleted
+		w.doubt(network, "the container has just been removed", askAgain)
+		return
 	}
 	p.Host = place.Node
 	if !pingable(o.Engine, w.by, place, p.Address) {
@@ -138,10 +140,11 @@ func (w *walk) follow(ctx context.Context, o Options) {
 	r, there, err := o.askReceiver(ctx, p)
 	ping := <-pings
 	name := called(r.Hosts, p.Host)
-	if w.arrived = ping.trip != 0; w.arrived && ping.whole {
-		w.step(network, fmt.Sprintf("pings are answered in %s", ping.trip.Round(time.Microsecond)), "", pass)
-	} else if w.arrived {
-		w.drop(network, fmt.Sprintf("a small ping is answered, but one of %d bytes is not: connections will stall", size), "", fixNarrow)
+	if w.pinged(network, ping); ping.trip != 0 && !w.arrived { // the path is too narrow
+		if there != nil {
+			w.conclude(name, there)
+		}
+		return
 	}
 	if !w.arrived && (there == nil || !there.Gone && !there.Refused) && disconnected(r) {
 		w.blameTunnel(r)
@@ -155,51 +158,93 @@ func (w *walk) follow(ctx context.Context, o Options) {
 		return
 	}
 	if !w.arrived && !there.Gone && !there.Refused {
-		w.step(network, "packets reach its host, but the container answers no pings", "", "")
-		w.tell(name, there.Filters, drop)
-		w.next = "allow the packet in the chains that drop it"
-		w.arrived = len(there.Filters) == 0 // the container may ignore pings and still accept the traced packet
-		if w.arrived && probesFail(o.Engine, p) {
-			w.blameProbes(name)
+		w.step(network, "the container answers no pings", "", "")
+		w.arrived = w.crossesTunnel(ctx, o.Engine.Inside(), w.networks[p.Network], p.Host) // it may ignore pings and still accept the traced packet
+		if len(there.Filters) > 0 {
+			w.tell(name, there.Filters, drop)
+			w.arrived, w.next = false, doctorThere
 		}
 	}
 	w.conclude(name, there)
 }
 
+// pinged adds the result of pinging the destination to the trace.
+func (w *walk) pinged(network string, ping pingTest) {
+	switch w.arrived = ping.trip != 0; {
+	case !w.arrived:
+	case ping.whole:
+		w.step(network, fmt.Sprintf("pings are answered in %s", ping.trip.Round(time.Microsecond)), "", pass)
+	case ping.err != nil:
+		w.doubt(network, "a small ping is answered, but a full-size one could not be sent: "+ping.err.Error(), askAgain)
+	default:
+		w.drop(network, fmt.Sprintf("a small ping is answered, but one of %d bytes is not: connections will stall", ping.size), "", fixNarrow)
+		w.arrived = false
+	}
+}
+
 // followUnpinged traces a packet to a container on another host, when policies forbid pinging that container. It tests
-// the tunnel with pings between other containers instead.
+// the tunnel with a probe, and with pings between other containers.
 func (w *walk) followUnpinged(ctx context.Context, o Options, p packet) {
 	w.step(fmt.Sprintf("network %q", w.networkName(p.Network)), "policies do not allow pings to the container, so none is sent", "", "")
-	switch r, there, err := o.askReceiver(ctx, p); {
-	case there == nil && probesFail(o.Engine, p):
-		w.blameProbes(called(r.Hosts, p.Host))
-	case there == nil:
-		w.unexplained(called(r.Hosts, p.Host), err)
-	case !there.Gone && !there.Refused && disconnected(r):
+	r, there, err := o.askReceiver(ctx, p)
+	name := called(r.Hosts, p.Host)
+	switch {
+	case there != nil && (there.Gone || there.Refused):
+	case there != nil && disconnected(r):
 		w.blameTunnel(r)
-	case !there.Gone && !there.Refused && probesFail(o.Engine, p):
-		w.blameProbes(called(r.Hosts, p.Host))
+		return
+	case !w.crossesTunnel(ctx, o.Engine.Inside(), w.networks[p.Network], p.Host):
+		w.arrived = false
+		return
+	case there == nil:
+		w.unexplained(name, err)
+		return
 	default:
-		w.conclude(called(r.Hosts, p.Host), there)
+		w.blameNarrow(r, longest(o.Engine, w.by))
+	}
+	w.conclude(name, there)
+}
+
+// blameNarrow adds a step if pings between other containers of the two hosts show that packets of the given size are lost.
+func (w *walk) blameNarrow(r httpapi.ClusterReach, size int) {
+	if i := slices.IndexFunc(r.Pairs, func(p httpapi.ReachPair) bool { return p.Microseconds != 0 && !p.Whole && p.Size <= size }); i >= 0 {
+		w.drop(betweenHosts, fmt.Sprintf("between other containers, a small ping is answered, but one of %d bytes is not: connections will stall", r.Pairs[i].Size), "", fixNarrow)
+		w.arrived = false
 	}
 }
 
 func (w *walk) blameTunnel(r httpapi.ClusterReach) {
 	w.arrived = false
 	for _, problem := range r.Problems {
-		w.drop("between the hosts", problem.Message, "", problem.Fix)
+		w.drop(betweenHosts, problem.Message, "", problem.Fix)
 	}
 }
 
-// probesFail reports whether the packet's destination host answers no liveness probes through its network's tunnel.
-func probesFail(e *engine.Engine, p packet) bool {
-	there := e.View().Elsewhere(p.Network)
-	return there != nil && there.Down[p.Host]
-}
+// betweenHosts is the place of the steps that concern a tunnel.
+const betweenHosts = "between the hosts"
 
-func (w *walk) blameProbes(host string) {
-	w.arrived = false
-	w.drop("between the hosts", fmt.Sprintf("host %q answers no probes through the tunnel", host), "", "run on both hosts: dnet doctor")
+// crossesTunnel looks for evidence that a network's tunnel to a host carries packets. It returns false if the host is known to be
+// down, by the liveness that services and the list of hosts use. Otherwise a probe must be answered now, or the trace is undecided.
+func (w *walk) crossesTunnel(ctx context.Context, e engine.Inside, n *cnm.Network, hostID string) bool {
+	const next = "run on both hosts: dnet doctor"
+	if e.Shared == nil {
+		w.doubt(betweenHosts, "the hosts of a swarm answer no probes", next)
+		return true
+	}
+	host := plain(e.Shared.NameOf(hostID))
+	if e.Agent.Down(n, hostID) {
+		w.drop(betweenHosts, fmt.Sprintf("host %q answers no probes through the tunnel", host), "", next)
+		return false
+	}
+	switch answered, err := e.Probe(ctx, hostID, e.Plan(n).Encrypted); {
+	case err != nil:
+		w.doubt(betweenHosts, fmt.Sprintf("no probe could be sent to host %q: %v", host, err), next)
+	case !answered:
+		w.doubt(betweenHosts, fmt.Sprintf("host %q did not answer a probe through the tunnel just now", host), next)
+	default:
+		w.step(betweenHosts, fmt.Sprintf("host %q answers a probe through the tunnel", host), "", pass)
+	}
+	return true
 }
 
 // conclude finishes the trace with the destination host's answer.
@@ -224,7 +269,7 @@ func (w *walk) unexplained(host string, err error) {
 		what += ": " + err.Error()
 	}
 	if !w.arrived {
-		w.drop("between the hosts", "no answer: the other host is down, or its tunnel's UDP port is blocked for this host", "", "check that it is running: dnet cluster ls")
+		w.drop(betweenHosts, "no answer: the other host is down, or its tunnel's UDP port is blocked for this host", "", "check that it is running: dnet cluster ls")
 	}
 	w.step(fmt.Sprintf("host %q", host), what, "", "")
 }

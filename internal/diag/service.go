@@ -78,7 +78,6 @@ func (w *walk) toPublishedService(a engine.PublishedService) {
 	case total == 0:
 		w.dropWithoutBackend(placeHost, what, a)
 	case len(a.Own) == 0:
-		w.next = "run the same command on one of those hosts to check whether a process listens"
 		w.arrive(placeHost, fmt.Sprintf("%s: this host forwards it to one of %d backends on other hosts, which see %s", what, total, w.seen()))
 	default:
 		w.toOwnBackend(a)

@@ -173,21 +173,50 @@ func longest(e *engine.Engine, ep *cnm.Endpoint) (mtu int) {
 	return mtu
 }
 
-func (x *examination) checkTunnels() []complaint {
-	if len(x.diverted) > 0 {
-		return x.diverted
+// unpingedNetworks returns the names of the overlay networks with containers on this host and on another that the tests do not cover.
+func unpingedNetworks(e *engine.Engine, tests []pingTest) (out []string) {
+	covered := make(map[[2]string]bool)
+	for _, c := range tests {
+		covered[[2]string{c.network.ID, c.node}] = true
 	}
-	var out []complaint
-	for _, c := range x.crossings {
-		switch {
-		case c.err != nil:
-		case c.trip == 0:
-			out = append(out, wrong(fmt.Sprintf("allow UDP port %d on both hosts and between them; check that the other host's daemon is running: dnet cluster ls", c.port),
-				"in network %q no container of the host at %s answers (%d pinged, such as %s)", c.network.Name, c.host, len(c.asked), c.asked[0]))
-		case !c.whole:
-			out = append(out, wrong(fixNarrow,
-				"in network %q small packets reach the host at %s, but %d-byte packets do not: connections will stall", c.network.Name, c.host, c.size))
+	v := e.View()
+	for _, n := range v.Networks() {
+		here := slices.ContainsFunc(v.EndpointsOf(n.ID), func(ep *cnm.Endpoint) bool { return ep.SandboxID != "" })
+		missed := func(p *cluster.Place) bool { return p.Host.IsValid() && !covered[[2]string{n.ID, p.Node}] }
+		if here && n.TunnelID != 0 && !n.Ingress && slices.ContainsFunc(e.Inside().Elsewhere(n.ID), missed) {
+			out = append(out, n.Name)
 		}
 	}
 	return out
+}
+
+func (x *examination) checkTunnels() (out []complaint) {
+	for _, c := range x.crossings {
+		switch {
+		case c.err != nil:
+			out = append(out, unchecked("in network %q no ping could be sent to the host at %s: %v", c.network.Name, c.host, c.err))
+		case c.trip == 0:
+			found := wrong(x.silenceAdvice(c), "in network %q no container of the host at %s answers (%d pinged, such as %s)", c.network.Name, c.host, len(c.asked), c.asked[0])
+			out = append(out, x.explained(found, withID(c.node)))
+		case !c.whole:
+			out = append(out, wrong(fixNarrow,
+				"in network %q small packets reach the host at %s, but %d-byte packets do not: connections will stall", c.network.Name, c.host, c.size))
+		case c.size == 0:
+			out = append(out, unchecked("in network %q the MTU is not known, so only small packets were sent to the host at %s", c.network.Name, c.host))
+		}
+	}
+	for _, network := range x.unpinged {
+		out = append(out, unchecked("in network %q some hosts were not pinged, so a narrow path would go unnoticed: policies forbid pings, or there are over %d paths", network, crossedAtMost))
+	}
+	return out
+}
+
+// silenceAdvice returns the advice for a ping test that got no reply. If the host is known to be absent, the advice for that applies.
+func (x *examination) silenceAdvice(c pingTest) string {
+	if i := slices.IndexFunc(x.cluster.peers, withID(c.node)); i >= 0 {
+		if found := x.absence(x.cluster.peers[i]); found != nil {
+			return found.fix
+		}
+	}
+	return x.tunnelAdvice(fmt.Sprintf("allow UDP port %d on both hosts and between them; check that the other host's daemon is running: dnet cluster ls", c.port))
 }

@@ -47,6 +47,9 @@ type walk struct {
 	senderSpace   survey.Space
 	connectionUse connectionUse
 
+	// asked is the destination and port as the user gave them, for commands that repeat the question.
+	asked string
+
 	// The following fields describe the traced packet at the current step of the trace, after any NAT so far.
 	protocol            netstate.Protocol
 	source, destination netip.Addr

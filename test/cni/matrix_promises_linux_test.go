@@ -331,7 +331,8 @@ func doctorIsQuiet(s *subject) error {
 	ignored := []string{"features", "disk", "data-dir", "cluster-store", "neighbours", "connections"}
 	return s.soon("no problem", func() error {
 		found := slices.DeleteFunc(append(s.doctor(s.here), s.doctor(s.there)...), func(f httpapi.Finding) bool {
-			return f.Level == httpapi.LevelInfo || slices.Contains(ignored, f.Check)
+			unused := strings.HasSuffix(f.Message, "but has no backends") // the services of the other scenes
+			return f.Level == httpapi.LevelInfo || unused || slices.Contains(ignored, f.Check)
 		})
 		if len(found) > 0 {
 			return fmt.Errorf("doctor reports %v", found)

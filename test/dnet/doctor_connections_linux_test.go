@@ -17,7 +17,7 @@ func TestDoctorConnectsToServices(t *testing.T) {
 	m.connect("app", "db", "--service", "web", "--publish-service", "8080:80")
 	m.says(`1 of 1 connections from this host to service "web.app" at 192.0.2.1:8080 failed: 1 refused`, "doctor")
 	kerneltest.Serve(t, m.dnet("sandbox", "key", "db"), "db", 80)
-	m.says("ok service-connections: ports [8080] were tried from this host only", "doctor", "--all")
+	m.says("info service-connections: ports [8080] were tried from this host only", "doctor", "--all")
 
 	other.dnet(join...)
 	const well = "ok service-connections: published TCP services accept connections"
@@ -28,12 +28,13 @@ func TestDoctorConnectsToServices(t *testing.T) {
 	m.says("at 192.0.2.1:8080 failed: 0 refused, 1 unanswered fix: check any firewall between the hosts, and follow the packet: dnet why 192.0.2.2 192.0.2.1:8080", "doctor")
 	run(t, other.host, "nft", "flush table ip way; add rule ip way out tcp dport 8080 drop") // as a provider's does
 	m.says(`from host "rack2" to service "web.app" at 192.0.2.1:8080 failed: 0 refused, 1 unanswered`, "doctor")
+	m.says("dropped", "why", "--format", "{{.Outcome}}", "192.0.2.2", "192.0.2.1:8080")
 	run(t, other.host, "nft", "delete table ip way")
 
-	// A port that a policy closes is not a fault.
+	// A port that a policy closes is no fault, and no pass either.
 	m.dnet("policy", "create", "closed.app", "--from", "none")
-	m.says("ports [8080] were not tried: policies admit only certain clients", "doctor", "--all")
-	if out, _ := m.try("doctor"); strings.Contains(out, "service-connections") {
+	m.says("info service-connections: ports [8080] were not tried: policies admit only certain clients", "doctor")
+	if out, _ := m.try("doctor"); strings.Contains(out, "warning  service-connections") {
 		t.Errorf("doctor reports a port that a policy closes:\n%s", out)
 	}
 }

@@ -27,7 +27,7 @@ type Options struct {
 	// Ports are the ports to test by binding them; see Report.Free.
 	Ports []Port
 	// PathOnly limits the report to what affects a packet's path: links, routes, sysctls, chains, sockets and the
-	// firewall commands.
+	// firewall commands. Folders are inspected too.
 	PathOnly bool
 	// Firewalld makes Take check whether firewalld is running, even if PathOnly is set.
 	Firewalld bool
@@ -74,6 +74,8 @@ type Report struct {
 	Folders []Folder
 	// Errors describe what could not be read, and why.
 	Errors []error
+	// Unread names the source of each error, such as "firewall" or "sysctls".
+	Unread []string
 }
 
 // Bridge identifies a bridge and one IP family of its traffic.

@@ -46,7 +46,7 @@ func Take(ctx context.Context, options Options) (*Report, error) {
 		{"neighbour tables", t.neighborTables, false},
 		{"sockets", t.sockets, true},
 		{"programs", t.programs, true},
-		{"folders", t.folders, false},
+		{"folders", t.folders, true},
 	} {
 		if options.PathOnly && !source.path {
 			continue
@@ -57,6 +57,7 @@ func Take(ctx context.Context, options Options) (*Report, error) {
 		}
 		if err != nil {
 			t.report.Errors = append(t.report.Errors, cnm.Wrap("inspect "+source.name, err))
+			t.report.Unread = append(t.report.Unread, source.name)
 		}
 	}
 	return t.report, nil

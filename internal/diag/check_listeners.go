@@ -1,0 +1,103 @@
+package diag
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/kernel/survey"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+const fixLoopback = "configure the server to listen on 0.0.0.0 or ::"
+
+// loopbackListeners reports containers whose TCP servers listen only on loopback, where no client from outside the container reaches
+// them. That is a warning for a port that the container offers to others, and a note if the container has no other listener.
+func (s *scene) loopbackListeners(ctx context.Context, e engine.Inside) (out []complaint) {
+	services := servedPorts(e)
+	for _, sb := range s.records.Sandboxes {
+		if sb.Access.Kind != "" || sb.Namespace.Kind == cnm.HostNamespace || len(s.members[sb.ID]) == 0 {
+			continue
+		}
+		sockets, err := socketsOf(ctx, sb)
+		if err != nil {
+			out = append(out, unchecked("container %q: %v", sb.Called(), err))
+			continue
+		}
+		local, reachable := tcpListeners(sockets)
+		offered := s.offeredPorts(sb, services)
+		for _, at := range local {
+			const message = "container %q listens on port %d only at %s, which is not reachable from outside the container"
+			switch {
+			case slices.Contains(reachable, at.Port()):
+			case slices.Contains(offered, at.Port()):
+				out = append(out, warn(fixLoopback, message, sb.Called(), at.Port(), at.Addr()))
+			case len(reachable) == 0:
+				out = append(out, inform("if others need it, "+fixLoopback, message, sb.Called(), at.Port(), at.Addr()))
+			}
+		}
+	}
+	return out
+}
+
+// socketsOf returns a container's listening sockets.
+func socketsOf(ctx context.Context, sb *cnm.Sandbox) ([]survey.Port, error) {
+	if sb.NamespacePath() == "" {
+		return nil, errNoNamespace
+	}
+	return survey.Sockets(ctx, sb.NamespacePath())
+}
+
+// tcpListeners returns one loopback listener for each port that has any, and the ports of the other listeners. It leaves out the
+// DNS server that the daemon or Docker runs in the container.
+func tcpListeners(sockets []survey.Port) (local []netip.AddrPort, reachable []uint16) {
+	dns := netip.AddrFrom4([4]byte{127, 0, 0, 11})
+	for _, s := range sockets {
+		switch at := s.Address; {
+		case s.Protocol != netstate.TCP || at.Addr() == dns:
+		case !at.Addr().IsLoopback():
+			reachable = append(reachable, at.Port())
+		case !slices.ContainsFunc(local, func(other netip.AddrPort) bool { return other.Port() == at.Port() }):
+			local = append(local, at)
+		}
+	}
+	return local, reachable
+}
+
+// servedPorts returns the TCP ports to which published services forward, by the backend's endpoint ID.
+func servedPorts(e engine.Inside) map[string][]uint16 {
+	v, out := e.View(), make(map[string][]uint16)
+	for _, n := range v.Networks() {
+		for service, bindings := range e.DeclaredPorts(n.ID) {
+			for _, backend := range v.Backends(n.ID, service) {
+				out[backend.ID] = append(out[backend.ID], tcpPorts(bindings)...)
+			}
+		}
+	}
+	return out
+}
+
+func tcpPorts(bindings []cnm.PortBinding) (out []uint16) {
+	for _, b := range bindings {
+		if netstate.Protocol(b.Protocol) == netstate.TCP {
+			out = append(out, b.Port)
+		}
+	}
+	return out
+}
+
+// offeredPorts returns the TCP ports that a container publishes, exposes or serves for a service.
+func (s *scene) offeredPorts(sb *cnm.Sandbox, services map[string][]uint16) []uint16 {
+	out, exposed := tcpPorts(sb.Runtime.Uplink.Ports), slices.Clone(sb.ExposedPorts)
+	for _, ep := range s.members[sb.ID] {
+		out, exposed = slices.Concat(out, tcpPorts(ep.Published), services[ep.ID]), append(exposed, ep.ExposedPorts...)
+	}
+	for _, p := range exposed {
+		if netstate.Protocol(p.Protocol) == netstate.TCP {
+			out = append(out, p.Port)
+		}
+	}
+	return out
+}

@@ -1,0 +1,249 @@
+package diag
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cluster/agent"
+	"github.com/docker/libnetwork/internal/cluster/hoststate"
+	"github.com/docker/libnetwork/internal/cluster/membership"
+	"github.com/docker/libnetwork/internal/kernel/survey"
+)
+
+// This file has what doctor learns from other hosts. Only a host itself can see that its disk fails, and only another host can see
+// that a firewall in front of it drops a port.
+
+const (
+	// askedDiskTime is diskTime for another host's request. The asker waits for it, so it is shorter.
+	askedDiskTime = 2 * time.Second
+	// inquiryTime is how long doctor waits for other hosts to report their faults.
+	inquiryTime = askedDiskTime + answerTime
+	// mostFaults limits the faults that are taken from one host.
+	mostFaults = 3
+)
+
+// faultReport is a host's answer to hostQuestion.Faults.
+type faultReport struct {
+	// Checked is false in the answer of an earlier release, which takes the request for another.
+	Checked bool     `json:"checked"`
+	Faults  []string `json:"faults,omitempty"`
+}
+
+// inquiry is what doctor has learned about another host.
+type inquiry struct {
+	faultReport
+	asked, answered bool
+	// lost has the TCP ports of the host's etcd member at which connections got no answer.
+	lost []uint16
+	// alive is true if the host has answered a connection or a probe, so that lost ports are not explained by its being off.
+	alive bool
+}
+
+// reporter answers requests for this host's faults. It keeps the result briefly, because any host may ask, and each examination
+// writes to the disk.
+type reporter struct {
+	Options
+	mu   sync.Mutex // held during an examination; guards the fields below
+	last faultReport
+	at   time.Time
+}
+
+func (r *reporter) report(ctx context.Context, _ string, _ bool) faultReport {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if time.Since(r.at) > measuredFor {
+		r.last = r.ownFaults(ctx)
+		r.at = time.Now()
+	}
+	return r.last
+}
+
+// ownFaults runs the checks whose failure other hosts can notice. Their messages name no container or local network, since a worker
+// may ask.
+func (o Options) ownFaults(ctx context.Context) faultReport {
+	e := o.Engine.Inside()
+	x := &examination{scene: newScene(engine.Records{}, &survey.Report{}, ""), dataDir: e.Config.DataDir}
+	x.diskErr = o.disk().test(ctx, x.dataDir, askedDiskTime)
+	if errors.Is(x.diskErr, errDiskHangs) {
+		return reportOf(x.checkDisk())
+	}
+	machine, err := survey.Take(ctx, survey.Options{
+		HostNamespace: e.Config.HostNamespace, Bus: o.Bus, PathOnly: true, Firewalld: true, Folders: []string{x.dataDir},
+	})
+	if err != nil {
+		return faultReport{}
+	}
+	x.scene = newScene(e.Records(), machine, o.Engine.Statistics().Firewall)
+	x.placeInCluster(ctx, o)
+	ended, cancel := context.WithCancel(ctx)
+	cancel() // read this host's own state, and wait for no etcd member
+	x.etcd = o.etcd(ended)
+	failures := slices.DeleteFunc(slices.Concat(x.checkDisk(), x.checkIdentity(), x.divertedTunnel(ctx, e)), func(c complaint) bool { return c.level != httpapi.LevelError })
+	return reportOf(append(failures, x.closedClusterPorts()...))
+}
+
+func reportOf(found []complaint) faultReport {
+	out := faultReport{Checked: true}
+	for _, c := range found {
+		if c.level != httpapi.LevelInfo {
+			out.Faults = append(out.Faults, c.message)
+		}
+	}
+	return out
+}
+
+// inquire asks the other hosts for their faults, and connects to the ports of the etcd members. It returns the results by host ID.
+func (h *clusterHealth) inquire(ctx context.Context, o Options) map[string]inquiry {
+	out := make(map[string]inquiry)
+	if !h.member || o.Cluster == nil { // only daemons answer, and this program is none
+		return out
+	}
+	e := o.Engine.Inside()
+	members := o.members()
+	ports := make([]inquiry, len(h.peers))
+	var group sync.WaitGroup
+	for i, p := range h.peers {
+		if slices.Contains(members, p.Address) && !h.paths.behindNAT() {
+			group.Go(func() { ports[i] = tryMemberPorts(ctx, e, p, slices.Contains(members, e.Self().Address)) })
+		}
+	}
+	asked, answers := h.askForFaults(ctx, e, members)
+	group.Wait()
+	for i, p := range h.peers {
+		one := ports[i]
+		one.asked = slices.Contains(asked, p.ID)
+		if text, answered := answers[p.ID]; answered && json.Unmarshal(text, &one.faultReport) == nil {
+			one.answered, one.alive = true, true
+			one.Faults = one.Faults[:min(len(one.Faults), mostFaults)]
+			e.Shared.Heard(p.ID)
+		}
+		out[p.ID] = one
+	}
+	return out
+}
+
+// askForFaults returns the IDs of the hosts that it has asked, and their answers. In a large cluster it asks the etcd members, the
+// hosts that are down or behind, and a sample of the others.
+func (h *clusterHealth) askForFaults(ctx context.Context, e engine.Inside, members []netip.Addr) (asked []string, answers map[string]json.RawMessage) {
+	var others []string
+	for _, p := range h.peers {
+		lags := slices.ContainsFunc(h.lagging, func(l lag) bool { return l.host == p.ID })
+		switch {
+		case p.Down() && hoststate.Silent(p.Seen): // known to be off
+		case p.Down() || lags || slices.Contains(members, p.Address):
+			asked = append(asked, p.ID)
+		default:
+			others = append(others, p.ID)
+		}
+	}
+	rand.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
+	if asked = append(asked, others...); len(asked) == 0 || !h.quorum() {
+		return nil, nil
+	}
+	asked = asked[:min(len(asked), crossedAtMost)]
+	ctx, cancel := context.WithTimeout(ctx, inquiryTime)
+	defer cancel()
+	answers, err := e.Shared.Requests.AskAll(ctx, asked, hostQuestion{Faults: true})
+	if err != nil { // the request may not have reached them
+		return nil, nil
+	}
+	return asked, answers
+}
+
+// tryMemberPorts connects to the TCP ports that this host needs on an etcd member's host. Only another member needs the peer port.
+func tryMemberPorts(ctx context.Context, e engine.Inside, p agent.Peer, asMember bool) (out inquiry) {
+	ctx, cancel := context.WithTimeout(ctx, connectTime)
+	defer cancel()
+	ports := []uint16{membership.JoinPort, membership.StorePort}
+	if asMember {
+		ports = append(ports, membership.PeerPort)
+	}
+	errs := make([]error, len(ports))
+	var group sync.WaitGroup
+	for i, port := range ports {
+		group.Go(func() { errs[i] = e.Connect(ctx, netip.AddrPortFrom(p.Address, port)) })
+	}
+	for _, tunnel := range e.View().Self().IngressTunnels {
+		if !out.alive {
+			out.alive, _ = e.Probe(ctx, p.ID, tunnel.Encrypted) // an error is no sign of life
+		}
+	}
+	group.Wait()
+	for i, err := range errs {
+		if err == nil || errors.Is(err, syscall.ECONNREFUSED) {
+			out.alive = true
+		} else {
+			out.lost = append(out.lost, ports[i])
+		}
+	}
+	return out
+}
+
+// memberOn returns the etcd member that a host runs, or nil.
+func (x *examination) memberOn(p agent.Peer) *membership.MemberHealth {
+	for i := 0; x.etcd != nil && i < len(x.etcd.Members); i++ {
+		if x.etcd.Members[i].Address == p.Address {
+			return &x.etcd.Members[i]
+		}
+	}
+	return nil
+}
+
+// faultsOf returns the known causes of trouble with another host.
+func (x *examination) faultsOf(p agent.Peer) (out []complaint) {
+	name, found, member := plain(p.Name), x.cluster.inquiries[p.ID], x.memberOn(p)
+	for _, fault := range found.Faults {
+		out = append(out, warn(doctorThere, "host %q reports: %s", name, plain(fault)))
+	}
+	if member == nil {
+		return out
+	}
+	if member.CertificateExpired {
+		out = append(out, warn(fixClocks, "the clock of host %q or of this host is wrong: one finds the other's certificate out of date", name))
+	}
+	detour := member.Err == nil && slices.Contains(found.lost, membership.StorePort) // through another host's join server
+	if found.alive && len(found.lost) > 0 && !detour {
+		ports := strings.ReplaceAll(strings.Trim(fmt.Sprint(found.lost), "[]"), " ", ", ")
+		out = append(out, warn(fmt.Sprintf("allow TCP ports %d-%d between the hosts, also in a provider's firewall or security group", membership.JoinPort, membership.PeerPort),
+			"a firewall drops connections to TCP port %s of host %q, which runs an etcd member and answers otherwise", ports, name))
+	}
+	return out
+}
+
+// checkPeerFaults reports what other hosts find wrong with themselves, and what keeps this host from their etcd members.
+func (x *examination) checkPeerFaults() (out []complaint) {
+	var unknown []string
+	for _, p := range x.cluster.peers {
+		out = append(out, x.faultsOf(p)...)
+		if !x.cluster.inquiries[p.ID].Checked {
+			unknown = append(unknown, p.Name)
+		}
+	}
+	if len(unknown) > 0 {
+		out = append(out, unchecked("there is no report from %s", plain(strings.Join(unknown, ", "))))
+	}
+	return out
+}
+
+// explained adds the first known cause to a finding about another host, and replaces its advice, which is only a guess.
+func (x *examination) explained(c complaint, is func(agent.Peer) bool) complaint {
+	if i := slices.IndexFunc(x.cluster.peers, is); i >= 0 {
+		if causes := x.faultsOf(x.cluster.peers[i]); len(causes) > 0 {
+			c.message, c.fix = c.message+"; "+causes[0].message, causes[0].fix
+		}
+	}
+	return c
+}
+
+func withID(id string) func(agent.Peer) bool { return func(p agent.Peer) bool { return p.ID == id } }
