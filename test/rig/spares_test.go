@@ -57,8 +57,13 @@ func TestSpareIsYieldedForGood(t *testing.T) {
 		owner.Kill()
 		owner.Start()
 		c.Advance(30 * time.Second)
-		for i := range 4 { // the owner has replaced the spare
-			if owner.MustAttach(shop, engine.Endpoint{Name: fmt.Sprint("local", i)}).Endpoint.IPv4.Addr() == address {
+		for i := range 4 {
+			local, err := owner.Attach(c.T.Context(), shop, engine.Endpoint{Name: fmt.Sprint("local", i)})
+			if i == 3 && errors.Is(err, cnm.Unavailable) {
+				break // the owner replaces the spare in the background, and was killed first
+			}
+			must(c, err)
+			if local.Endpoint.IPv4.Addr() == address {
 				t.Errorf("two containers have %s", address)
 			}
 		}
