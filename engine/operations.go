@@ -165,7 +165,7 @@ func (e Inside) Join(ctx context.Context, a Attachment) (err error) {
 	// (single-operation) engine, whose caller runs a full repair instead. A transient engine does not watch the kernel,
 	// so more than this network may be missing.
 	if errors.Is(err, cnm.NotFound) && !cnm.IsSubject(err) && !e.config.Transient {
-		if restored, _ := e.core.RestoreOwner(ctx, "network/"+a.Endpoint.NetworkID); restored {
+		if restored, _, _ := e.core.RestoreOwner(ctx, "network/"+a.Endpoint.NetworkID); restored {
 			err = e.core.Join(ctx, a)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"testing"
 
@@ -154,16 +155,19 @@ func TestRepairGoesOn(t *testing.T) {
 // TestTry gives up at once where another operation is under way, and a deadline ends the wait of others.
 func TestTry(t *testing.T) {
 	m := newCore(t)
-	if err := m.create(t, "web"); err != nil {
+	if err := errors.Join(m.create(t, "web"), m.create(t, "free")); err != nil {
 		t.Fatal(err)
 	}
 	began, end := make(chan struct{}), make(chan struct{})
-	m.first.wait = func() { began <- struct{}{}; <-end }
+	m.first.wait = func() { m.first.wait = nil; began <- struct{}{}; <-end }
 	deleted := make(chan error)
 	go func() { deleted <- m.DeleteNetwork(context.Background(), "web", false) }()
 	<-began
 	if err := m.RepairSome(t.Context(), &core.Repair{Try: true}, m.View().Networks(), nil); !errors.Is(err, cnm.Conflict) {
 		t.Errorf("a repair meanwhile: %v, want a conflict", err)
+	}
+	if _, busy, _ := m.RestoreOwner(t.Context(), ""); !slices.Equal(busy, []string{"network/web"}) {
+		t.Errorf("a repair of all networks is to be retried for %q, want only the locked one", busy)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -171,7 +175,7 @@ func TestTry(t *testing.T) {
 		t.Errorf("a second deletion, whose caller has gone: %v, want a time-out", err)
 	}
 	close(end)
-	if err := <-deleted; err != nil || len(m.View().Networks()) > 0 {
+	if err := <-deleted; err != nil || len(m.View().Networks()) > 1 {
 		t.Errorf("the first deletion: %v, and %d networks are left", err, len(m.View().Networks()))
 	}
 }

@@ -32,6 +32,8 @@ type Repair struct {
 
 	// Differences collects the mismatches that the repair finds.
 	Differences []Difference
+	// Busy collects the owner tags, such as "network/ID", of the objects that a repair with Try has skipped.
+	Busy []string
 }
 
 // Difference is a mismatch between the kernel state and the records.
@@ -172,6 +174,15 @@ func (c *Core) repairAll(ctx context.Context, r *Repair, s *observation, network
 		})
 	})
 	r.Differences = append(r.Differences, slices.Concat(differences...)...)
+	for i, err := range errs {
+		switch {
+		case !r.Try || !errors.Is(err, cnm.Conflict):
+		case i < len(networks):
+			r.Busy = append(r.Busy, networks[i].Owner())
+		default:
+			r.Busy = append(r.Busy, sandboxes[i-len(networks)].Owner())
+		}
+	}
 	c.repairBlocked(ctx, r, sandboxes, errs[len(networks):])
 	return joinKinds(errs)
 }

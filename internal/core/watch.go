@@ -84,14 +84,16 @@ func (c *Core) restoreLinks(ctx context.Context, owners []string, pauses map[str
 			time.AfterFunc(wait, func() { c.Queue.Add(kindLinks, owner) })
 			continue
 		}
-		restored, err := c.RestoreOwner(ctx, owner)
-		if errors.Is(err, cnm.Conflict) {
-			conflicts[owner] = c.retryLinks(owner, conflicts[owner])
-		} else {
+		restored, busy, err := c.RestoreOwner(ctx, owner)
+		if !slices.Contains(busy, owner) {
 			delete(conflicts, owner)
-			if err != nil && ctx.Err() == nil {
-				c.log.Error("restore what other programs changed on the host", "owner", owner, "error", err)
-			}
+		}
+		// Retry only what was skipped. Among many networks, a whole pass rarely finds every lock free.
+		for _, skipped := range busy {
+			conflicts[skipped] = c.retryLinks(skipped, conflicts[skipped])
+		}
+		if err != nil && !errors.Is(err, cnm.Conflict) && ctx.Err() == nil {
+			c.log.Error("restore what other programs changed on the host", "owner", owner, "error", err)
 		}
 		if restored {
 			pauses[owner] = pauses[owner].next()
@@ -141,8 +143,9 @@ func (p *pause) next() *pause {
 
 // RestoreOwner repairs the kernel objects that have the given owner tag, such as "network/ID". It reports whether any
 // of them differed from the desired state. An empty tag repairs all networks. The tag is empty after an IP address was
-// deleted, because the kernel's notification does not identify the address's owner.
-func (c *Core) RestoreOwner(ctx context.Context, owner string) (restored bool, err error) {
+// deleted, because the kernel's notification does not identify the address's owner. The result busy has the tags of the
+// networks and sandboxes that another operation had locked.
+func (c *Core) RestoreOwner(ctx context.Context, owner string) (restored bool, busy []string, err error) {
 	v := c.View()
 	var networks []*cnm.Network
 	var sandboxes []*cnm.Sandbox
@@ -150,6 +153,8 @@ func (c *Core) RestoreOwner(ctx context.Context, owner string) (restored bool, e
 		if sb := v.Sandbox(ep.SandboxID); sb != nil {
 			sandboxes = append(sandboxes, sb)
 		}
+	} else if sb := v.Sandbox(OwnerID("sandbox", owner)); sb != nil {
+		sandboxes = append(sandboxes, sb)
 	} else if n := v.Network(OwnerID("network", owner)); n != nil {
 		networks = append(networks, n)
 		// Deleting a bridge detaches its ports, so repair its sandboxes too.
@@ -162,12 +167,12 @@ func (c *Core) RestoreOwner(ctx context.Context, owner string) (restored bool, e
 		networks = v.Networks()
 	}
 	if len(networks)+len(sandboxes) == 0 {
-		return false, nil
+		return false, nil, nil
 	}
 	r := &Repair{Try: true}
 	err = c.RepairSome(ctx, r, networks, sandboxes)
 	if len(r.Differences) == 0 {
-		return false, err
+		return false, r.Busy, err
 	}
 	var details []string
 	for _, d := range r.Differences {
@@ -175,5 +180,5 @@ func (c *Core) RestoreOwner(ctx context.Context, owner string) (restored bool, e
 		details = append(details, fmt.Sprintf("%s: %d differences", d.Subject, len(d.Changes)))
 	}
 	c.Repaired(details...)
-	return true, err
+	return true, r.Busy, err
 }

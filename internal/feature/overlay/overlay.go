@@ -17,6 +17,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"net/netip"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -115,7 +116,7 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 		case p.Is == nil:
 			f.created.Delete(p.Was.ID)
 		case p.Is.TunnelID == 0:
-		case p.Was == nil || c.Repair: // a newly created link has no forwarding entries
+		case p.Was == nil || c.Repair && slices.ContainsFunc(c.Applied, func(a netstate.Change) bool { return a.Verb != netstate.Write }): // a newly created link has no forwarding entries
 			if slices.ContainsFunc(c.Applied, func(a netstate.Change) bool {
 				link, is := a.Object.(netstate.Link)
 				return is && a.Verb == netstate.Create && link.Tunnel.ID == p.Is.TunnelID
@@ -164,8 +165,9 @@ func (f *Feature) apply(ctx context.Context, ids []string) map[string]error {
 			errs[id] = f.refresh(ctx, id)
 		}
 	}
+	connect := sync.OnceValues(func() (map[netip.Addr]bool, error) { return f.connect(ctx) }) // all networks share the peers
 	for id, acknowledge := range applied {
-		err := f.connect(ctx, id)
+		err := f.connected(id, connect)
 		if errs[id] == nil {
 			acknowledge(err == nil)
 		}

@@ -21,29 +21,35 @@ func (f *Feature) encrypted(v *cnm.View) []*cnm.Network {
 	return slices.DeleteFunc(v.Tunneled(), func(n *cnm.Network) bool { return !f.Drivers.PlanOf(n).Encrypted })
 }
 
-// connect configures the WireGuard peers if the network is encrypted. It returns errUnknown until every host with
-// endpoints in the network is configured as a peer.
-func (f *Feature) connect(ctx context.Context, networkID string) error {
-	n := f.Core.View().Network(networkID)
-	if n == nil || n.TunnelID == 0 || !f.Drivers.PlanOf(n).Encrypted || f.Core.View().Cluster() == nil {
-		return nil
-	}
+// connect configures the WireGuard peers, and returns their tunnel addresses.
+func (f *Feature) connect(ctx context.Context) (reached map[netip.Addr]bool, err error) {
 	var peers []netstate.WireGuardPeer
-	err := f.Core.KeepWithSelf(ctx, peersScope(), func(v *cnm.View) (_ core.Kept, err error) {
+	err = f.Core.KeepWithSelf(ctx, peersScope(), func(v *cnm.View) (_ core.Kept, err error) {
 		if peers, err = f.peers(v); err != nil {
 			return core.Kept{}, err
 		}
 		return f.configure(v, peers), nil
 	})
-	forwarding := f.Core.View().Forwarding(networkID)
-	if err != nil || forwarding == nil {
-		return err
-	}
-	reached := make(map[netip.Addr]bool)
+	reached = make(map[netip.Addr]bool)
 	for _, p := range peers {
 		for _, source := range p.Sources {
 			reached[source] = true
 		}
+	}
+	return reached, err
+}
+
+// connected calls connect if the network is encrypted. It returns errUnknown until every host with endpoints in the
+// network is configured as a peer.
+func (f *Feature) connected(networkID string, connect func() (map[netip.Addr]bool, error)) error {
+	n := f.Core.View().Network(networkID)
+	if n == nil || n.TunnelID == 0 || !f.Drivers.PlanOf(n).Encrypted || f.Core.View().Cluster() == nil {
+		return nil
+	}
+	reached, err := connect()
+	forwarding := f.Core.View().Forwarding(networkID)
+	if err != nil || forwarding == nil {
+		return err
 	}
 	for host := range forwarding.Hosts {
 		// Return errUnknown if a host is not a WireGuard peer yet, unless that host was removed from the cluster.
