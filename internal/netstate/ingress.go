@@ -2,9 +2,13 @@ package netstate
 
 import "net/netip"
 
-// IngressSlots is the number of load-balancing slots of a published port. A hash of the client's address and port
-// selects the slot, and so the backend. The number is constant so that all hosts choose alike.
+// IngressSlots is the number of load-balancing slots of a published port with few backends. A hash of the client's
+// address and port selects the slot, and so the backend.
 const IngressSlots = 256
+
+// IngressSizes returns the numbers of slots that a published port can have, in ascending order. There are few, because
+// each needs its own firewall rules.
+func IngressSizes() []int { return []int{IngressSlots, 1024, 8192} }
 
 // ServiceMark is a bit of the packet mark that lets Docker's firewall accept service traffic. The bit is set on the
 // forwarded packets, in both directions, of each connection that this host has DNATed to a backend of a published
@@ -52,7 +56,7 @@ type IngressHost struct {
 }
 
 // IngressPort is a service port, or port range, that is published on all hosts of the cluster. Its fields IPv4 and IPv6
-// each hold IngressSlots load-balancing slots, or none if no backend serves that family.
+// each hold load-balancing slots, as many as one of IngressSizes, or none if no backend serves that family.
 type IngressPort struct {
 	Protocol Protocol
 	Port     uint16

@@ -53,29 +53,29 @@ func (l *ingressLayout) addFloating() {
 				l.serviceBy(l.nextHeader()), inSet(setFloating), isLocal(&expr.Fib{FlagSADDR: true}), setOriginalZone(returningZone)))
 		}
 	}
-	take := chain{name: chainFloatingTake, rules: []rule{
-		static("forward to the host of the client's slot", l.rangeSlot(), verdictMap(setRangeFront)),
-		static("otherwise use a local backend", l.mark.set(hereUnits), goTo(chainFloatingBack)),
-	}}
+	take, back := chain{name: chainFloatingTake}, chain{name: chainFloatingBack}
+	for _, size := range l.variant.sizes {
+		take.rules = append(take.rules, static("forward to the host of the client's slot", l.rangeSlot(size), verdictMap(setRangeFront)))
+		back.rules = append(back.rules, l.floatingBack(size)...)
+	}
+	take.rules = append(take.rules, static("otherwise use a local backend", l.mark.set(hereUnits), goTo(chainFloatingBack)))
 	// Insert the new chains early: a chain must exist before the rules that jump to it.
-	l.chains = slices.Insert(l.chains, slices.IndexFunc(l.chains, func(c chain) bool { return c.name == chainBack }), l.floatingBack(), take)
+	l.chains = slices.Insert(l.chains, slices.IndexFunc(l.chains, func(c chain) bool { return c.name == chainBack }), back, take)
 }
 
-// floatingBack returns the chain that DNATs a connection for a floating address to a backend on this host.
-func (l ingressLayout) floatingBack() chain {
+// floatingBack returns the rules that DNAT a connection for a floating address to a backend on this host.
+func (l ingressLayout) floatingBack(size int) (out []rule) {
 	to := func(port uint32) match {
 		return match{&expr.NAT{Type: expr.NATTypeDestNAT, Family: uint32(l.protocol), RegAddrMin: register1, RegProtoMin: port}}
 	}
 	shifted := all(meta(expr.MetaKeyPRIORITY, register2), destinationPort(behindOneAnd16),
 		match{&expr.Lookup{SourceRegister: register2, SetName: setFloatingShifted, DestRegister: register2, IsDestRegSet: true}})
-	out := chain{name: chainFloatingBack}
 	// Use one rule per protocol: the nft program cannot load a port translation without a protocol match.
 	for _, protocol := range []netstate.Protocol{netstate.TCP, netstate.UDP, netstate.SCTP} {
-		out.rules = append(out.rules, static("DNAT to a local backend that listens on a different port",
-			transport(), equals(byte(protocol)), l.rangeSlot(), inMap(setShiftedBack), shifted, to(register2)))
+		out = append(out, static("DNAT to a local backend that listens on a different port",
+			transport(), equals(byte(protocol)), l.rangeSlot(size), inMap(setShiftedBack), shifted, to(register2)))
 	}
-	out.rules = append(out.rules, static("DNAT to a local backend, keeping the port", l.rangeSlot(), inMap(setRangeBack), to(0)))
-	return out
+	return append(out, static("DNAT to a local backend, keeping the port", l.rangeSlot(size), inMap(setRangeBack), to(0)))
 }
 
 // addFloatingPort adds the set elements for a port or range published at a floating address. The port gets a numeric

@@ -33,6 +33,8 @@ type ingressVariant struct {
 	links         []string
 	mask          uint32
 	mtu, lastHost int
+	// sizes holds the numbers of slots that ports have.
+	sizes []int
 	// zones is true if the kernel has conntrack zones.
 	zones bool
 	// floating and filtered are true if a port is published at a floating address, or admits only some clients.
@@ -142,9 +144,14 @@ func (l ingressLayout) sparingTooBig() []rule {
 // back returns the chain that DNATs a connection for a published service port to a backend on this host. A hash of the
 // client's address and port selects the backend.
 func (l ingressLayout) back() chain {
-	return chain{name: chainBack, rules: append([]rule{static("DNAT to the local backend of the client's slot", l.slot(), inMap(setBack), match{
-		&expr.NAT{Type: expr.NATTypeDestNAT, Family: uint32(l.protocol), RegAddrMin: register1, RegProtoMin: l.afterAddress},
-	})}, l.rangeBack()...)}
+	out := chain{name: chainBack}
+	for _, size := range l.variant.sizes {
+		out.rules = append(out.rules, static("DNAT to the local backend of the client's slot", l.slot(size), inMap(setBack), match{
+			&expr.NAT{Type: expr.NATTypeDestNAT, Family: uint32(l.protocol), RegAddrMin: register1, RegProtoMin: l.afterAddress},
+		}))
+		out.rules = append(out.rules, l.rangeBack(size)...)
+	}
+	return out
 }
 
 // returningZone is the conntrack zone for this host's own connections that another host forwards back to it. The number
@@ -189,12 +196,13 @@ func (l ingressLayout) decide() chain {
 
 // take returns the chain that assigns a new connection to another host or to a local backend.
 func (l ingressLayout) take() chain {
-	return chain{name: chainTake, rules: []rule{
-		static("skip packets to other addresses than the host's", isNotLocal(&expr.Fib{FlagDADDR: true}), leave()),
-		static("forward to the host of the client's slot", l.slot(), verdictMap(setFront)),
-		static("forward connections to a port range to the host of the client's slot", tagRange(), l.rangeSlot(), verdictMap(setRangeFront)),
-		static("otherwise use a local backend", l.mark.set(hereUnits), goTo(chainBack)),
-	}}
+	rules := []rule{static("skip packets to other addresses than the host's", isNotLocal(&expr.Fib{FlagDADDR: true}), leave())}
+	for _, size := range l.variant.sizes {
+		rules = append(rules,
+			static("forward to the host of the client's slot", l.slot(size), verdictMap(setFront)),
+			static("forward connections to a port range to the host of the client's slot", tagRange(), l.rangeSlot(size), verdictMap(setRangeFront)))
+	}
+	return chain{name: chainTake, rules: append(rules, static("otherwise use a local backend", l.mark.set(hereUnits), goTo(chainBack)))}
 }
 
 // deciding returns the base chains that pick a backend. They are of type nat, so they see only a connection's first
@@ -313,16 +321,27 @@ func (l ingressLayout) compareLink(link expr.MetaKey, op expr.CmpOp) match {
 const slotSeed = 1
 
 // slot loads the protocol, the destination port, and a slot number hashed from the source address and port.
-func (l ingressLayout) slot() match { return l.slotBy(destinationPort(behindOne)) }
+func (l ingressLayout) slot(size int) match { return l.slotBy(destinationPort(behindOne), size) }
 
 // slotBy loads the key for a map of backends. The key's three fields are the protocol, a value that identifies the
 // service, and a load-balancing slot. The "second" expression loads the second field. The slot is a hash of the source
 // address and port.
-func (l ingressLayout) slotBy(second match) match {
+func (l ingressLayout) slotBy(second match, size int) match {
 	const chooser = unix.NFT_REG32_08 // past the registers of the map's key
 	sourcePort := &expr.Payload{Base: expr.PayloadBaseTransportHeader, Offset: offsetSourcePort, Len: 2, DestRegister: chooser + l.bytes/4}
 	return all(l.address(l.source, chooser), match{sourcePort}, transport(), second, match{
-		&expr.Hash{SourceRegister: chooser, DestRegister: behindTwo, Length: l.bytes + 4, Modulus: netstate.IngressSlots, Seed: slotSeed, Type: expr.HashTypeJenkins},
+		&expr.Hash{SourceRegister: chooser, DestRegister: behindTwo, Length: l.bytes + 4, Modulus: uint32(size), Offset: firstSlot(size), Seed: slotSeed, Type: expr.HashTypeJenkins},
+	})
+}
+
+// firstSlot returns the number of the first slot of a port that has size slots. The sizes share their maps, and have
+// disjoint numbers, so that only the rule for a port's own size finds its elements.
+func firstSlot(size int) uint32 { return uint32(size - netstate.IngressSlots) }
+
+// slotSizes returns the smallest of netstate.IngressSizes, and the others that a port has.
+func slotSizes(ports []netstate.IngressPort) []int {
+	return slices.DeleteFunc(netstate.IngressSizes(), func(size int) bool {
+		return size != netstate.IngressSlots && !slices.ContainsFunc(ports, func(p netstate.IngressPort) bool { return len(p.IPv4) == size || len(p.IPv6) == size })
 	})
 }
 

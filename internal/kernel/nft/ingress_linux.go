@@ -82,7 +82,7 @@ func (i *Ingress) layout(f family, want *netstate.Ingress) ingressLayout {
 	is6 := f.suffix == ipv6
 	v := ingressVariant{
 		table: i.Table, filter: i.Filter, links: want.Links, mask: want.Mask, mtu: want.MTU, lastHost: lastHost(want.Hosts),
-		zones: !i.noZones, unused: want.IPv4Only && is6,
+		sizes: slotSizes(want.Ports), zones: !i.noZones, unused: want.IPv4Only && is6,
 		floating: slices.ContainsFunc(want.Ports, func(p netstate.IngressPort) bool { return p.Floating.IsValid() && p.Floating.Is6() == is6 }),
 		filtered: slices.ContainsFunc(want.Filters, func(filter netstate.Intent) bool { return filter.Is6() == is6 }),
 	}
@@ -227,7 +227,7 @@ func (l ingressLayout) elements(want *netstate.Ingress) map[string]elements {
 			l.open(out, p)
 		}
 		for number, slot := range slots {
-			key := [][]byte{protocol, port(p.Port), native(uint32(number))}
+			key := [][]byte{protocol, port(p.Port), native(firstSlot(len(slots)) + uint32(number))}
 			if slot.Host != 0 {
 				out[setFront].lead(expr.VerdictGoto, chainTo(slot.Host), key...)
 			}

@@ -18,6 +18,8 @@ import (
 // mesh is hosts that hand packets over to each other, as strict as hosts come, and a client beside them. The first host has
 // no member of the service, and each other one has one.
 type mesh struct {
+	// sizes are the numbers of slots that ingress gives its ports in turn; nil for the smallest.
+	sizes  []int
 	hosts  []*scratch
 	client string
 }
@@ -135,7 +137,11 @@ func (m *mesh) ingress(host int) *netstate.Ingress {
 		out.Hosts = append(out.Hosts, netstate.IngressHost{Number: number(other), MAC: meshMAC(other), IPv4: netip.MustParseAddr(four), IPv6: netip.MustParseAddr(six)})
 	}
 	slots := func(target string) (all []netstate.IngressSlot) {
-		for i := range netstate.IngressSlots {
+		size := netstate.IngressSlots
+		if m.sizes != nil { // ports and families differ in their sizes
+			size, m.sizes = m.sizes[0], append(m.sizes[1:], m.sizes[0])
+		}
+		for i := range size {
 			slot, taker := netstate.IngressSlot{}, 1+i%(len(m.hosts)-1)
 			if taker != host {
 				slot.Host = number(taker)
@@ -171,6 +177,7 @@ func (m *mesh) apply(t testing.TB, host int, ingress *nft.Ingress, want *netstat
 // TestIngress asks each host for the service, those too that have no member: members see the client.
 func TestIngress(t *testing.T) {
 	m := newMesh(t, 3)
+	m.sizes = netstate.IngressSizes()
 	for i, s := range m.hosts {
 		s.run("nft", `table inet others { chain marks { type filter hook prerouting priority -170; ct mark set ct mark | 0x7; }; }`)
 		m.apply(t, i, &nft.Ingress{Table: "libnetwork-ingress"}, m.ingress(i))

@@ -2,8 +2,6 @@ package nodeport
 
 import (
 	"cmp"
-	"crypto/sha256"
-	"encoding/binary"
 	"fmt"
 	"maps"
 	"math/bits"
@@ -161,62 +159,4 @@ func (p publication) backends(number func(host string) int) (out []netstate.Ingr
 		}
 	}
 	return out
-}
-
-// slots returns the port's load-balancing table for an address family.
-//
-// Other hosts forward connections here until they learn that this host's last backend is no longer ready. That backend
-// still gets those connections. Dropped, they would hang, because the other host never moves a connection.
-func (p publication) slots(family int, number func(host string) int) []netstate.IngressSlot {
-	out := slots(p.members, family, p.port, number)
-	if len(out) == 0 || out[0].Target.IsValid() {
-		return out
-	}
-	own := slices.DeleteFunc(slices.Clone(p.withheld), func(m member) bool { return m.host != "" })
-	for i, slot := range slots(own, family, p.port, number) {
-		out[i].Target = slot.Target
-	}
-	return out
-}
-
-// slots fills a port's load-balancing table with the backends that are reachable in an address family. It uses
-// rendezvous hashing, so all hosts compute the same table without coordination, and removing a backend changes only that
-// backend's slots. Each slot also gets a local backend, chosen the same way, for connections that other hosts forward to
-// this one.
-func slots(members []member, family int, port uint16, number func(host string) int) []netstate.IngressSlot {
-	out := make([]netstate.IngressSlot, netstate.IngressSlots)
-	weights, own := make([]uint64, len(out)), make([]uint64, len(out))
-	any := false
-	for _, m := range members {
-		if !m.reached[family] || m.host != "" && number(m.host) == 0 {
-			continue
-		}
-		any = true
-		sum := sha256.Sum256([]byte(m.id))
-		seed := binary.BigEndian.Uint64(sum[:])
-		for i := range out {
-			weight := mix(seed + uint64(i))
-			if weight > weights[i] {
-				weights[i], out[i].Host = weight, 0
-				if m.host != "" {
-					out[i].Host = number(m.host)
-				}
-			}
-			if m.host == "" && weight > own[i] {
-				own[i], out[i].Target = weight, netip.AddrPortFrom(m.targets[family], port)
-			}
-		}
-	}
-	if !any {
-		return nil
-	}
-	return out
-}
-
-// mix scrambles x so that each input bit affects half of the output bits. It is the finalizer of splitmix64 (Steele,
-// Lea and Flood, OOPSLA 2014).
-func mix(x uint64) uint64 {
-	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9
-	x = (x ^ x>>27) * 0x94d049bb133111eb
-	return x ^ x>>31
 }

@@ -3,7 +3,6 @@ package nodeport
 import (
 	"fmt"
 	"net/netip"
-	"slices"
 	"testing"
 
 	"github.com/docker/libnetwork/internal/cnm"
@@ -29,8 +28,7 @@ func numberOf(host string) (n int) {
 	return n
 }
 
-// TestSlots: all hosts agree who takes a slot, a host that gets a slot's connections has the same member for them, and when a
-// member goes, nobody else's slots change.
+// TestSlots: all hosts agree who takes a slot, and a host that gets a slot's connections has the same member for them.
 func TestSlots(t *testing.T) {
 	const count, hosts = 6, 3
 	views := make([][]netstate.IngressSlot, hosts)
@@ -56,13 +54,6 @@ func TestSlots(t *testing.T) {
 		}
 	}
 	all := onHosts(count, 1, 0)
-	before, left := slots(all, four, 80, numberOf), all[2].targets[four]
-	after := slots(slices.Delete(all, 2, 3), four, 80, numberOf)
-	for i := range before {
-		if before[i].Target.Addr() != left && after[i] != before[i] {
-			t.Fatalf("slot %d went from %s to %s, and neither has left", i, before[i].Target, after[i].Target)
-		}
-	}
 	if got := slots(all, six, 80, numberOf); got != nil {
 		t.Errorf("members without IPv6 take %v", got[0])
 	}
