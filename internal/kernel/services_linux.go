@@ -35,7 +35,7 @@ func (c container) within(op, namespace string, do func() error) error {
 // reads the kernel's rules and corrects them.
 func (c container) balance(ctx context.Context, want netstate.Balancers, before netstate.Table) error {
 	write := func(was, is map[netip.Addr][]netip.Addr) error {
-		fresh, closeSocket, err := nft.Balance{Table: balanceTable, Targets: is, Was: was}.Apply()
+		fresh, closeSocket, err := nft.Balance{Table: balanceTable, Targets: is, Was: was, Unchanged: want.CountsExcept(is)}.Apply()
 		c.closeLater(closeSocket)
 		if err != nil {
 			return err

@@ -52,7 +52,7 @@ func sceneVIPs() netstate.Balancers {
 	for vip, backend := range map[string]string{"10.0.1.200": "10.0.1.2", "fd00:1::200": "fd00:1::2", "10.0.1.201": "10.0.1.1", "fd00:1::201": "fd00:1::1"} {
 		slots[netip.MustParseAddr(vip)] = []netip.Addr{netip.MustParseAddr(backend)}
 	}
-	return netstate.Balancers{Groups: []*netstate.BalancerGroup{{Slots: slots}}}
+	return netstate.Balancers{Groups: []*netstate.BalancerGroup{{Backends: slots}}}
 }
 
 func TestForwardedVIP(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 // TestCompareTables changes each kind of table with nft. Compare names it, and its change undoes that.
 func TestCompareTables(t *testing.T) {
 	vip, backend := netip.MustParseAddr("10.0.0.9"), netip.MustParseAddr("10.0.0.1")
-	balancers := netstate.Balancers{Groups: []*netstate.BalancerGroup{{Slots: map[netip.Addr][]netip.Addr{vip: {backend}}}}}
+	balancers := netstate.Balancers{Groups: []*netstate.BalancerGroup{{Backends: map[netip.Addr][]netip.Addr{vip: {backend}}}}}
 	slots := make([]netstate.IngressSlot, netstate.IngressSlots)
 	for i := range slots {
 		slots[i].Target = netip.AddrPortFrom(backend, 80)

@@ -333,8 +333,3 @@ const (
 // forwarding. The kernel treats it like 1. Other programs do not treat it as enabled, so Docker still sets its DROP
 // policy. If the value later becomes 1, we know that another program needs forwarding.
 const ForwardingForContainers = "2"
-
-// ServiceSlots returns the allowed sizes of a service's load-balancing table, as numbers of slots in ascending order.
-// Each slot holds a backend, and a hash of the client's port selects the slot. A service has a single slot if each
-// client always uses the same backend. Only a few sizes are allowed, because each size needs its own firewall rule.
-func ServiceSlots() []int { return []int{1, 16, 128, 2048} }

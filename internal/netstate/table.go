@@ -29,25 +29,38 @@ type Balancers struct {
 
 // BalancerGroup holds the VIPs and backends of a subset of the services in a [Balancers] table.
 type BalancerGroup struct {
-	// Slots maps each VIP to the backend address of each of its slots. The number of slots is one of ServiceSlots.
-	Slots map[netip.Addr][]netip.Addr
+	// Backends maps each VIP to the addresses of its backends, of which there is at least one.
+	Backends map[netip.Addr][]netip.Addr
 }
 
 // Except returns the VIPs of b that are missing from o or have different backends in o. It maps each of them to its
 // backends in b.
 func (b Balancers) Except(o Balancers) map[netip.Addr][]netip.Addr {
-	out := slotsOutside(b.Groups, o.Groups)
-	for vip, slots := range slotsOutside(o.Groups, b.Groups) {
-		if slices.Equal(out[vip], slots) {
+	out := backendsOutside(b.Groups, o.Groups)
+	for vip, backends := range backendsOutside(o.Groups, b.Groups) {
+		if slices.Equal(out[vip], backends) {
 			delete(out, vip)
 		}
 	}
 	return out
 }
 
-// slotsOutside returns the backends, by VIP, of those groups that are not also in the "others" list. Groups are
+// CountsExcept returns the backend counts of b's VIPs, apart from the given ones.
+func (b Balancers) CountsExcept(vips map[netip.Addr][]netip.Addr) map[int]bool {
+	out := make(map[int]bool)
+	for _, g := range b.Groups {
+		for vip, backends := range g.Backends {
+			if !out[len(backends)] && vips[vip] == nil {
+				out[len(backends)] = true
+			}
+		}
+	}
+	return out
+}
+
+// backendsOutside returns the backends, by VIP, of those groups that are not also in the "others" list. Groups are
 // compared by pointer.
-func slotsOutside(groups, others []*BalancerGroup) map[netip.Addr][]netip.Addr {
+func backendsOutside(groups, others []*BalancerGroup) map[netip.Addr][]netip.Addr {
 	known := make(map[*BalancerGroup]bool, len(others))
 	for _, g := range others {
 		known[g] = true
@@ -55,7 +68,7 @@ func slotsOutside(groups, others []*BalancerGroup) map[netip.Addr][]netip.Addr {
 	out := make(map[netip.Addr][]netip.Addr)
 	for _, g := range groups {
 		if !known[g] {
-			maps.Copy(out, g.Slots)
+			maps.Copy(out, g.Backends)
 		}
 	}
 	return out

@@ -169,8 +169,8 @@ func (f *Feature) describe(ctx context.Context, sb *cnm.Sandbox, own []*cnm.Endp
 	}
 	before := func(vip netip.Addr) netip.Addr {
 		for _, g := range c.sticky {
-			if slots := g.Slots[vip]; len(slots) == 1 {
-				return slots[0]
+			if backends := g.Backends[vip]; len(backends) == 1 {
+				return backends[0]
 			}
 		}
 		return observed[vip]

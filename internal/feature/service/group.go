@@ -31,8 +31,7 @@ type backendSet struct {
 // group, the group is immutable, and changes are made to a copy.
 type group struct {
 	behind map[netip.Addr]backendSet
-	// shared holds the load-balancing tables, which map slots to backends, of the services without session affinity.
-	// They are the same for all clients.
+	// shared holds the backends of the services without session affinity. They are the same for all clients.
 	shared *netstate.BalancerGroup
 }
 
@@ -46,32 +45,32 @@ func (g *group) has(vip netip.Addr, is backendSet) bool {
 
 func (g *group) clone() *group {
 	if g == nil {
-		return &group{make(map[netip.Addr]backendSet), &netstate.BalancerGroup{Slots: make(map[netip.Addr][]netip.Addr)}}
+		return &group{make(map[netip.Addr]backendSet), &netstate.BalancerGroup{Backends: make(map[netip.Addr][]netip.Addr)}}
 	}
-	return &group{maps.Clone(g.behind), &netstate.BalancerGroup{Slots: maps.Clone(g.shared.Slots)}}
+	return &group{maps.Clone(g.behind), &netstate.BalancerGroup{Backends: maps.Clone(g.shared.Backends)}}
 }
 
 func (g *group) set(vip netip.Addr, is backendSet) {
 	delete(g.behind, vip)
-	delete(g.shared.Slots, vip)
+	delete(g.shared.Backends, vip)
 	if len(is.members) == 0 {
 		return
 	}
 	if g.behind[vip] = is; !is.affinity {
-		g.shared.Slots[vip] = slots(is.members, enough(len(is.members)))
+		g.shared.Backends[vip] = is.members
 	}
 }
 
 // sticky reports whether the group has services with affinity.
-func (g *group) sticky() bool { return len(g.behind) > len(g.shared.Slots) }
+func (g *group) sticky() bool { return len(g.behind) > len(g.shared.Backends) }
 
 // of returns the group's load-balancing tables for the client that has the given endpoints. Each service with session
 // affinity gets a single backend. The callback must return the client's current backend for a VIP.
 func (g *group) of(own []*cnm.Endpoint, before func(vip netip.Addr) netip.Addr) *netstate.BalancerGroup {
-	out := &netstate.BalancerGroup{Slots: maps.Clone(g.shared.Slots)}
+	out := &netstate.BalancerGroup{Backends: maps.Clone(g.shared.Backends)}
 	for vip, b := range g.behind {
 		if b.affinity {
-			out.Slots[vip] = []netip.Addr{choose(own, b.members, before(vip))}
+			out.Backends[vip] = []netip.Addr{choose(own, b.members, before(vip))}
 		}
 	}
 	return out

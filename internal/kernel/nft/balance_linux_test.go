@@ -8,12 +8,12 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/internal/kernel/nft"
-	"github.com/docker/libnetwork/internal/netstate"
 )
 
 // TestBalance has a client, which serves itself, ask for the address of a service that it has in common with others.
@@ -38,7 +38,7 @@ func TestBalance(t *testing.T) {
 		kerneltest.Serve(t, space, name, 80)
 	}
 	var now map[netip.Addr][]netip.Addr // what the client's namespace has
-	// apply leads to the members that use names, by a number of slots; with part it writes only what differs.
+	// apply leads to the members that use names, as a number of backends; with part it writes only what differs.
 	apply := func(slots int, part bool, use func(slot int) int) {
 		t.Helper()
 		balance := nft.Balance{Table: "libnetwork-services", Targets: make(map[netip.Addr][]netip.Addr)}
@@ -80,10 +80,14 @@ func TestBalance(t *testing.T) {
 			slots, want int
 			part        bool
 			use         func(int) int
-		}{{16, 3, false, all}, {16, 1, false, last}, {128, 3, true, all}, {16, 1, true, last}, {16, 3, true, all}, {1, 1, true, last}, {2048, 3, true, all}} {
+		}{{3, 3, false, all}, {3, 1, false, last}, {2, 2, true, all}, {2, 1, true, last}, {3, 3, true, all}, {1, 1, true, last}, {1000, 3, true, all}, {2, 2, false, all}} {
 			apply(step.slots, step.part, step.use)
 			if got := answers(family); len(got) != step.want {
-				t.Errorf("%s: %d serve by %d slots, answers are from %v", family, step.want, step.slots, got)
+				t.Errorf("%s: %d serve as %d backends, answers are from %v", family, step.want, step.slots, got)
+			}
+			listed := s.run("nsenter", "--net="+spaces[0], "nft", "list", "ruleset")
+			if chains := strings.Count(listed, "chain among-"); chains != min(step.slots-1, 1) || strings.Count(listed, "10.0.0.200 . ") != chains*step.slots {
+				t.Errorf("%d backends: want an element for each, and no unused chain:\n%s", step.slots, listed)
 			}
 		}
 	}
@@ -91,6 +95,43 @@ func TestBalance(t *testing.T) {
 	_, err := applyIn(spaces[0], nft.Balance{Table: "libnetwork-services", Was: map[netip.Addr][]netip.Addr{netip.MustParseAddr("10.0.0.201"): targets["tcp4"][:1]}})
 	if !errors.Is(err, nft.ErrOtherwise) {
 		t.Errorf("a service that is not there is taken away: %v", err)
+	}
+}
+
+// TestBalanceIsReplaced: a table that a container or another version has written is noticed and replaced. A VIP that it served
+// is not fresh, because that would cost the VIP its connections.
+func TestBalanceIsReplaced(t *testing.T) {
+	s, space := newScratch(t, nft.Options{}), kerneltest.NewNamespace(t)
+	address := func(last byte) netip.Addr { return netip.AddrFrom4([4]byte{10, 0, 0, last}) }
+	b := nft.Balance{Table: "vips", Targets: map[netip.Addr][]netip.Addr{
+		address(200): {address(1), address(2)}, address(201): {address(1), address(2), address(3)}, address(202): {address(4)},
+	}}
+	holds := func() (same bool) {
+		t.Helper()
+		if err := kerneltest.Do(space, func() (err error) { same, err = b.Holds(); return err }); err != nil {
+			t.Fatal(err)
+		}
+		return same
+	}
+	const earlier = `delete table inet vips; table inet vips {
+		map slots4-a { type ipv4_addr : ipv4_addr; elements = { 10.0.0.202 : 10.0.0.4 }; }
+		map slots4-b { type ipv4_addr . mark : ipv4_addr; elements = { 10.0.0.200 . 0 : 10.0.0.1, 10.0.0.201 . 0 : 10.0.0.1 }; }
+		chain services { type nat hook output priority -100; dnat ip to ip daddr map @slots4-a; }; }`
+	for _, c := range []struct {
+		change string
+		fresh  int
+	}{
+		{"add table inet vips", 3}, {earlier, 0}, {"flush chain inet vips among-3", 0}, {"flush map inet vips counts4", 0}, {"flush chain inet vips forwarded", 0},
+		{"delete element inet vips counts4 { 10.0.0.201 }; add element inet vips counts4 { 10.0.0.201 : goto among-2 }", 0},
+		{"delete element inet vips backends4 { 10.0.0.201 . 1 }", 0}, {"add element inet vips backends4 { 10.0.0.200 . 4000000000 : 10.0.0.9 }", 0},
+		{"add element inet vips slots4-a { 10.0.0.200 : 10.0.0.9 }", 0}, {"flush map inet vips slots4-a", 1}, {"flush table inet vips", 3},
+	} {
+		if s.run("nsenter", "--net="+space, "nft", c.change); holds() {
+			t.Errorf("%s: not noticed", c.change)
+		}
+		if fresh, err := applyIn(space, b); err != nil || len(fresh) != c.fresh || !holds() {
+			t.Errorf("%s: the fresh VIPs are %v, want %d; restored: %t, %v", c.change, fresh, c.fresh, holds(), err)
+		}
 	}
 }
 
@@ -111,14 +152,14 @@ func BenchmarkBalanceChange(b *testing.B) {
 			space, all := kerneltest.NewNamespace(b), make(map[netip.Addr][]netip.Addr)
 			address := netip.MustParseAddr("10.0.0.1")
 			for range services {
-				all[address] = slices.Repeat([]netip.Addr{address}, netstate.ServiceSlots()[1])
+				all[address] = slices.Repeat([]netip.Addr{address}, 3)
 				address = address.Next()
 			}
 			first, other := netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2")
 			if _, err := applyIn(space, nft.Balance{Table: "libnetwork-services", Targets: all}); err != nil {
 				b.Fatal(err)
 			}
-			was, is := all[first], slices.Repeat([]netip.Addr{first, other}, netstate.ServiceSlots()[1]/2)
+			was, is := all[first], slices.Repeat([]netip.Addr{first, other}, 2)
 			var took []time.Duration
 			err := kerneltest.Do(space, func() error {
 				for b.Loop() {

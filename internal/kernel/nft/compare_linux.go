@@ -37,11 +37,28 @@ func hasRules(family byte, table, chain string) (bool, error) {
 	return count > 0, err
 }
 
+// elementsIfPresent returns a set's elements, or none if the set does not exist. The library's error lacks the errno, so
+// it asks the kernel for the set.
+func elementsIfPresent(conn *nftables.Conn, set *nftables.Set) ([]nftables.SetElement, error) {
+	found, err := conn.GetSetElements(set)
+	if err == nil {
+		return found, nil
+	}
+	request := nl.NewNetlinkRequest(unix.NFNL_SUBSYS_NFTABLES<<8|unix.NFT_MSG_GETSET, 0)
+	request.AddData(&nl.Nfgenmsg{NfgenFamily: byte(set.Table.Family), Version: unix.NFNETLINK_V0})
+	request.AddData(nl.NewRtAttr(unix.NFTA_SET_TABLE, nl.ZeroTerminated(set.Table.Name)))
+	request.AddData(nl.NewRtAttr(unix.NFTA_SET_NAME, nl.ZeroTerminated(set.Name)))
+	if _, absent := request.Execute(unix.NETLINK_NETFILTER, 0); errors.Is(absent, unix.ENOENT) {
+		return nil, nil
+	}
+	return nil, err
+}
+
 // holds reports whether a set contains exactly the wanted elements. Verdicts are not compared.
 func holds(conn *nftables.Conn, set *nftables.Set, want elements) (bool, error) {
-	found, err := conn.GetSetElements(set)
-	if errors.Is(err, unix.ENOENT) || err == nil && len(found) != len(want) {
-		return false, nil
+	found, err := elementsIfPresent(conn, set)
+	if err != nil || len(found) != len(want) {
+		return false, err
 	}
 	byKey := make(map[string][]byte, len(want))
 	for _, e := range want {
@@ -50,30 +67,6 @@ func holds(conn *nftables.Conn, set *nftables.Set, want elements) (bool, error) 
 	for _, e := range found {
 		if value, wanted := byKey[string(e.Key)]; !wanted || value != nil && !bytes.Equal(value, e.Val) {
 			return false, nil
-		}
-	}
-	return err == nil, err
-}
-
-// Present reports whether the table exists and has its rules.
-func (b Balance) Present() (bool, error) {
-	own, forwarded, err := b.chains()
-	return own && forwarded, err
-}
-
-// Holds reports whether the kernel's table contains exactly the VIPs and backends in b.Targets.
-func (b Balance) Holds() (same bool, err error) {
-	if own, forwarded, err := b.chains(); !own || !forwarded {
-		return !own && len(b.Targets) == 0, err
-	}
-	opened, err := dial(Options{})
-	if err != nil {
-		return false, err
-	}
-	defer opened.conn.CloseLasting() //nolint:errcheck // nothing was written
-	for _, m := range slottedMaps(&nftables.Table{Name: b.Table, Family: tableFamily}) {
-		if same, err := holds(opened.conn, m.set, m.elements(b.Targets)); !same {
-			return false, errno.Wrap("nftables: read services", err)
 		}
 	}
 	return true, nil
