@@ -80,10 +80,7 @@ func Generate(seed uint64) Scenario {
 	g.add(4, g.start)
 	g.add(2, g.anyPolicy)
 	if disks {
-		g.add(1, func() Step { return Outage{g.host(), DiskHangs} })
-		g.randomSteps(randomSteps / 2)
-		g.add(1, func() Step { return Reboot{pick(g, 0, g.host()), true} })
-		g.randomSteps(randomSteps / 4)
+		g.diskFaults()
 	} else {
 		g.randomSteps(randomSteps)
 	}
@@ -95,6 +92,22 @@ func (g *generator) randomSteps(count int) {
 	if g.add(count, g.step); g.world.Outage.Host != 0 {
 		g.add(1, func() Step { return Recover{} })
 	}
+}
+
+// diskFaults adds steps while a disk hangs, and after a power loss.
+func (g *generator) diskFaults() {
+	g.add(1, func() Step { return Outage{g.host(), DiskHangs} })
+	g.add(randomSteps/2, func() Step {
+		for {
+			s := g.step()
+			if _, ends := s.(Recover); !ends {
+				return s
+			}
+		}
+	})
+	g.add(1, func() Step { return Recover{} })
+	g.add(1, func() Step { return Reboot{pick(g, 0, g.host()), true} })
+	g.randomSteps(randomSteps / 4)
 }
 
 // addDisks gives a disk to each of at least two hosts, and mostly to enough for three etcd members.
