@@ -23,6 +23,7 @@ import (
 	bolterrors "go.etcd.io/bbolt/errors"
 
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/util/durable"
 )
 
 // bucket is the name of the bbolt bucket that holds all entries. Early libnetwork releases used the same name.
@@ -66,7 +67,7 @@ func Open(path string, options Options) (_ *Store, err error) {
 	op := fmt.Sprintf("open store %q", path)
 	defer recoverDamage(op, path, &err)
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+	if err := durable.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return nil, storeError(op, path, err)
 	}
 	s := &Store{path: path, options: options}
@@ -143,6 +144,10 @@ func (s *Store) begin(op string) (err error) {
 	})
 	if err == nil && fresh {
 		err = s.db.Update(func(t *bbolt.Tx) error {
+			// bbolt does not sync the name of a new file. Do it first, so that no file with a bucket lacks that.
+			if err := durable.SyncParent(s.path); err != nil {
+				return err
+			}
 			_, err := t.CreateBucketIfNotExists(bucket)
 			return err
 		})
