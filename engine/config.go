@@ -8,6 +8,7 @@ import (
 
 	"github.com/docker/libnetwork/internal/cluster/nat/paths"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/datastore/discovery"
 	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/plugin"
@@ -108,6 +109,8 @@ type Config struct {
 	// Proxies keeps the userland proxies of published ports running while this process closes and reopens its engine.
 	// Only the daemon sets it; other programs leave it nil.
 	Proxies *portmap.Standby
+	// Earlier is what is known of this host from outside its store, in case that is lost. Only the daemon sets it.
+	Earlier core.Earlier
 	// Log is the engine's logger. Nil means slog.Default.
 	Log *slog.Logger
 

@@ -98,6 +98,9 @@ func (e Inside) Failures() []core.Failure {
 	return slices.DeleteFunc(e.core.Queue.Failures(), func(f core.Failure) bool { return f.Kind == nodeport.Kind || f.Kind == core.KindFirewall })
 }
 
+// Losses returns the losses of local records that no Repair has acknowledged yet.
+func (e Inside) Losses() []core.Loss { return e.core.Losses() }
+
 // WaitIdle waits until the queue of background work is empty. Tests call it before they compare the kernel with the records.
 func (e Inside) WaitIdle(ctx context.Context) error { return e.core.Queue.WaitIdle(ctx) }
 

@@ -104,7 +104,8 @@ type RepairOptions struct {
 
 // Repair reconciles the kernel state with the records. It restores whatever differs, deletes sandboxes whose namespace
 // is gone, and removes kernel objects that are marked as this engine's but have no record. It returns the differences
-// sorted by subject, even on error. Sysctls are rewritten without comparison and are not reported.
+// sorted by subject, even on error. Sysctls are rewritten without comparison and are not reported. It also
+// acknowledges the loss of records, which doctor then stops reporting.
 func (e *Engine) Repair(ctx context.Context, options RepairOptions) (_ []Difference, err error) {
 	defer e.begin("repair")(&err)
 	if options.Controller != "" {
@@ -114,6 +115,10 @@ func (e *Engine) Repair(ctx context.Context, options RepairOptions) (_ []Differe
 	r := &core.Repair{DryRun: options.DryRun, Sandbox: options.Sandbox, Progress: options.Progress}
 	if err = e.repair(ctx, r); e.core.Running() == nil {
 		err = errors.Join(err, e.core.RepairKept(ctx, r))
+	}
+	// Until the cluster store has answered, a restart needs the losses to save this host's services.
+	if !options.DryRun && options.Sandbox == "" && !e.config.Transient && e.core.Running() == nil && (e.shared == nil || e.shared.Live()) {
+		err = errors.Join(err, e.core.ForgetLosses(ctx))
 	}
 	slices.SortStableFunc(r.Differences, func(a, b Difference) int { return strings.Compare(a.Subject, b.Subject) })
 	return r.Differences, named("repair", err)

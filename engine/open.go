@@ -78,7 +78,7 @@ func (e opening) open(ctx context.Context, settings bridge.Config) (err error) {
 		}
 	}
 	if e.id == "" {
-		if e.id, err = core.Identity(ctx, e.store, core.NewID); err != nil {
+		if e.id, err = core.Identity(ctx, e.store, e.config.Earlier, e.config.Log); err != nil {
 			return errors.Join(err, e.store.Close())
 		}
 	}

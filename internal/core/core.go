@@ -37,6 +37,7 @@ type Core struct {
 	underWay owners
 	kept     holdings
 	stopped  atomic.Bool
+	losses   atomic.Pointer[[]Loss]
 	// Repaired is called with a description of each repair made in response to a kernel notification.
 	Repaired func(details ...string)
 	// RecordFirst makes every commit write the store before it changes the kernel. Set it in a process that exits after

@@ -5,7 +5,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
 )
@@ -122,9 +125,12 @@ func (c *Core) Load(ctx context.Context) ([]*cnm.Message, error) {
 	}
 	l.connect()
 	c.dropExecChecks(&l)
-	for key, damage := range l.damaged {
-		c.log.Error("load: a record is damaged; it is set aside, and its resources are removed", "record", key, "error", damage.err)
+	for _, key := range slices.Sorted(maps.Keys(l.damaged)) {
+		cause := l.damaged[key].err
+		c.log.Error("load: a record is damaged; it is set aside, and its resources are removed", "record", key, "error", cause)
+		l.losses = append(l.losses, Loss{Record: key, Cause: cause.Error(), Found: time.Now()})
 	}
+	c.losses.Store(&l.losses)
 	if err := c.setAside(ctx, &l); err != nil {
 		c.log.Error("load: damaged records stay where they are", "error", err)
 	}
@@ -155,6 +161,9 @@ func (c *Core) setAside(ctx context.Context, l *loaded) error {
 		b.deletes = append(b.deletes, key)
 		b.puts = append(b.puts, cnm.KeyValue{Key: keyDamaged + key, Value: damage.value})
 	}
+	if len(l.damaged) > 0 {
+		b.put(keyLosses, l.losses)
+	}
 	b.deletes = append(b.deletes, l.replaced...)
 	for _, m := range l.fresh {
 		b.put(keyMessage+m.Key(), m)
@@ -173,6 +182,7 @@ type loaded struct {
 	cnm.Change
 	messages []*cnm.Message
 	damaged  map[string]damage
+	losses   []Loss
 	// fresh holds the outbox messages converted from entries of older schemas.
 	fresh []*cnm.Message
 	// replaced holds the store keys of the older-schema entries that were converted to outbox messages, and are to be
@@ -207,6 +217,9 @@ func (l *loaded) read(tx cnm.Tx) error {
 		l.messages = append(l.messages, m.Is)
 	}
 	if err != nil {
+		return err
+	}
+	if l.losses, err = readLosses(tx); err != nil {
 		return err
 	}
 	return l.readTold(tx)
@@ -341,39 +354,3 @@ func (l *loaded) readTold(tx cnm.Tx) error {
 	}
 	return nil
 }
-
-// keyController is the store key of the controller's ID.
-const keyController = "controller"
-
-// Identity returns the controller ID kept in store. On first use it creates one with newID and stores it.
-func Identity(ctx context.Context, store cnm.Store, newID func() string) (string, error) {
-	var record struct {
-		Schema int    `json:"schema"`
-		ID     string `json:"id"`
-	}
-	err := store.View(ctx, func(tx cnm.Tx) error {
-		value, err := tx.Get(keyController)
-		if err != nil {
-			return err
-		}
-		if err := json.Unmarshal(value, &record); err != nil || len(record.ID) < shortestID {
-			return cnm.E("", cnm.Internal, fmt.Errorf("record %q: is damaged: %w", keyController, errors.Join(err, errors.New("it names no controller"))))
-		}
-		if record.Schema > cnm.SchemaVersion {
-			return tooNew(keyController, record.Schema)
-		}
-		return nil
-	})
-	if !errors.Is(err, cnm.NotFound) {
-		return record.ID, err
-	}
-	record.Schema, record.ID = cnm.SchemaVersion, newID()
-	value, err := json.Marshal(record)
-	if err != nil {
-		return "", err
-	}
-	return record.ID, store.Update(ctx, func(tx cnm.Tx) error { return tx.Put(keyController, value) })
-}
-
-// shortestID is the minimum length of a controller ID. Its first 12 characters appear in link and socket names.
-const shortestID = 12

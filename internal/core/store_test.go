@@ -156,7 +156,7 @@ func TestDamagedRecords(t *testing.T) {
 	}
 	want := []string{
 		"damaged/endpoint/orphan", "damaged/network/broken", "damaged/network/moved", "damaged/outbox/x", "damaged/sandbox/broken",
-		"endpoint/e", "network/n", "sandbox/s",
+		"endpoint/e", "losses", "network/n", "sandbox/s",
 	}
 	if diff := cmp.Diff(want, keys(t, store)); diff != "" {
 		t.Errorf("keys (-want +got):\n%s", diff)

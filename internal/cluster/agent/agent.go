@@ -201,6 +201,7 @@ func (a *Agent) followStore(ctx context.Context) {
 	group.Go(func() { a.Table.FollowNetworks(ctx) })
 	group.Go(func() { a.probe(ctx) })
 	group.Go(func() { a.ping(ctx) })
+	a.Table.ReclaimServices(ctx)
 	a.Table.Run(ctx)
 	group.Wait()
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"os"
+	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -38,7 +40,18 @@ func (d *daemon) Engine() *engine.Engine {
 // engine to the next: the containers' DNS sockets, the userland proxies and the cluster settings.
 func (d *daemon) configure(c *engine.Config) error {
 	c.Sockets, c.Proxies = d.sockets, &d.proxies
+	c.Earlier.Used = c.Store == nil && storeIsGone(c.StorePath, c.DataDir)
 	return d.cluster.Configure(c)
+}
+
+// storeIsGone reports whether the store file at path was emptied or deleted. Its default directory is created with it, so
+// that tells a deleted file from a first start.
+func storeIsGone(path, dataDir string) bool {
+	if file, err := os.Stat(path); err == nil {
+		return file.Size() == 0
+	}
+	_, err := os.Stat(filepath.Dir(path))
+	return err == nil && filepath.Dir(path) == filepath.Join(dataDir, "network", "files")
 }
 
 // engine returns the current engine.
