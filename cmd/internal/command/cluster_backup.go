@@ -30,8 +30,8 @@ func (a *app) clusterRestoreCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "restore FILE", Short: "Restore the cluster on this host from a backup",
 		Long: `Restore the cluster from a backup after all etcd members are lost. If this host has the address of a
-former member, the other hosts reconnect automatically. Otherwise they must leave with --force
-and join again. A host of the cluster can restore without leaving it, and keeps its containers
+former member, the other hosts reconnect automatically. Otherwise they must run the printed
+join command. A host of the cluster can restore without leaving it, and keeps its containers
 connected. If an etcd member survives, use "dnet cluster recover" there instead.`,
 		Example: "  dnet cluster restore cluster.json",
 		Args:    exactly("FILE"),
@@ -61,7 +61,10 @@ func (a *app) clusterRecoverCommand() *cobra.Command {
 		Use: "recover", Short: "Rebuild a cluster without quorum from this etcd member",
 		Long: `Make this host the only etcd member of a cluster that has lost quorum, with the data that it has.
 Containers stay connected, and the other hosts reconnect automatically. Run it on one host only,
-and only if the other members are down: if they are just unreachable, their changes are lost.`,
+and only if the other members are down: if they are just unreachable, their changes are lost.
+
+If this host's address has changed, the cluster moves to the new one. The other hosts must then run
+the command that "dnet cluster token" prints.`,
 		Args: exactly(), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: a.asking(func(ctx context.Context, c *client.Client, _ []string) error {
 			recovered, err := c.RecoverCluster(ctx)

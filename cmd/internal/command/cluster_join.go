@@ -74,7 +74,8 @@ func (a *app) clusterJoinCommand() *cobra.Command {
 		Use: "join HOST[:PORT] TOKEN", Short: "Join this host to a cluster",
 		Long: `Join this host to a cluster. "dnet cluster init" and "dnet cluster token" print the full command.
 A host behind NAT joins the same way, and needs no open port. The command ends by testing the data
-path to the other hosts.`,
+path to the other hosts. A host that cannot reach its cluster, or has lost its credentials, can join
+it again without leaving, and keeps its containers.`,
 		Example: "  dnet cluster join 192.0.2.1:2386 dnet-1-...",
 		Args:    exactly("HOST[:PORT]", "TOKEN"), ValidArgsFunction: cobra.NoFileCompletions,
 	}

@@ -99,6 +99,9 @@ func admitAmong(ctx context.Context, store cnm.Store, certificate []byte, name s
 		return err
 	}
 	return writeAdmission(ctx, store, parsed, name, most, func(own, other *Admission) (replaced bool, err error) {
+		if own.ID == other.ID && slices.Equal(own.KeySum, other.KeySum) {
+			return false, nil // the host joins again, and has proved who it is by signing its request
+		}
 		if err = collision(own, other); begins {
 			return err != nil, nil
 		}

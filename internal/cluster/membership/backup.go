@@ -75,10 +75,11 @@ func (b *Backup) Restore(ctx context.Context, store cnm.Store) error {
 	for _, record := range b.Records {
 		if strings.HasPrefix(record.Key, cluster.Admissions) {
 			admissions = append(admissions, record)
-		} else {
+		} else if record.Key != keyRestored {
 			records = append(records, record)
 		}
 	}
+	records = append(records, b.restoredHosts())
 	for some := range slices.Chunk(append(records, admissions...), restoredAtOnce) {
 		err := store.Update(ctx, func(tx cnm.Tx) error {
 			for _, record := range some {

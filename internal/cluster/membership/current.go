@@ -94,7 +94,7 @@ func (c *Current) Toward() netip.Addr {
 	return host.LinkAddress() // no other host is known, so the only etcd member keeps its current address
 }
 
-// Held returns the reason why this host is kept out of the cluster as a possible clone, or nil if it is not.
+// Held returns the reason why this host is kept out of the cluster, or nil if it is not.
 func (c *Current) Held() error {
 	if why := c.held.Load(); why != nil {
 		return *why
@@ -102,5 +102,5 @@ func (c *Current) Held() error {
 	return nil
 }
 
-// SetHeld records the reason why this host is kept out of the cluster as a possible clone. Nil clears the reason.
+// SetHeld records the reason why this host is kept out of the cluster: it may be a clone, or a file is damaged. Nil clears the reason.
 func (c *Current) SetHeld(why error) { c.held.Store(&why) }

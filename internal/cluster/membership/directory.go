@@ -5,7 +5,6 @@ package membership
 import (
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -132,7 +131,7 @@ func (f Directory) create(h Host, p Credentials, marker []byte) error {
 	if _, err := os.Stat(string(f)); !errors.Is(err, fs.ErrNotExist) {
 		return cnm.E(op, cnm.Exists, fmt.Errorf("directory %q already exists", string(f)))
 	}
-	text, err := json.MarshalIndent(h, "", "  ")
+	text, err := encodeHost(h)
 	if err != nil {
 		return cnm.E(op, cnm.Internal, err)
 	}
@@ -158,7 +157,7 @@ func (f Directory) create(h Host, p Credentials, marker []byte) error {
 
 // Update overwrites the Host record in the directory.
 func (f Directory) Update(h Host) error {
-	text, err := json.MarshalIndent(h, "", "  ")
+	text, err := encodeHost(h)
 	if err != nil {
 		return cnm.E("save the membership", cnm.Internal, err)
 	}
@@ -212,13 +211,13 @@ func (f Directory) Load() (*Host, error) {
 		if _, err := os.Stat(string(f)); errors.Is(err, fs.ErrNotExist) {
 			return nil, cnm.E(op, cnm.NotFound, errors.New("this host is in no cluster"))
 		}
-		return nil, cnm.E(op, cnm.Invalid, errors.New(hostFile+" is missing; restore it, or remove the directory to leave the cluster"))
+		return nil, cnm.E(op, cnm.Invalid, errors.New(hostFile+" is missing"))
 	}
 	if err != nil {
 		return nil, cnm.E(op, cnm.Forbidden, err)
 	}
-	h := new(Host)
-	if err := json.Unmarshal(text, h); err != nil {
+	h, _, err := decodeHost(text)
+	if err != nil {
 		return nil, cnm.E(op, cnm.Invalid, fmt.Errorf("%s: %w", hostFile, err))
 	}
 	if err := cnm.CheckVersion(h.Version, 0); err != nil {
@@ -227,17 +226,21 @@ func (f Directory) Load() (*Host, error) {
 	return h, nil
 }
 
-// Authority returns the cluster's CA. The error is NotFound on a host without the CA key.
+// Authority returns the cluster's CA. The error is NotFound on a host without a usable CA key.
 func (f Directory) Authority() (*ca.Authority, error) {
 	key, err := os.ReadFile(f.file(authorityKeyFile))
-	if errors.Is(err, fs.ErrNotExist) {
+	if err != nil {
 		return nil, cnm.E("cluster CA key", cnm.NotFound, errors.New("another host has it"))
 	}
-	certificate, certificateErr := os.ReadFile(f.AuthorityFile())
-	if err := errors.Join(err, certificateErr); err != nil {
+	certificate, err := os.ReadFile(f.AuthorityFile())
+	if err != nil {
 		return nil, cnm.E("cluster CA", cnm.Forbidden, err)
 	}
-	return ca.Load(certificate, key)
+	authority, err := ca.Load(certificate, key)
+	if err != nil {
+		return nil, cnm.E("cluster CA key", cnm.NotFound, fmt.Errorf("file %q is damaged", f.file(authorityKeyFile)))
+	}
+	return authority, nil
 }
 
 // AuthorityCertificate returns the certificate of the cluster's CA.

@@ -15,6 +15,32 @@ type Health struct {
 	Starts, Expires, CAStarts, CAExpires time.Time
 	// Members lists the voting etcd members. The list is empty while this host is kept out of the cluster (see Held).
 	Members []MemberHealth
+	// Damage lists the files of the membership that are damaged, or were since the daemon started.
+	Damage []Damage
+	// Failure is not nil while this host's etcd member keeps exiting.
+	Failure *MemberFailure
+	// Moved is not nil while this host lacks its cluster address, and reaches no etcd member.
+	Moved *Moved
+	// FormerID is the ID under which the cluster admitted this host, if the host has another one now.
+	FormerID string
+}
+
+// MemberFailure says why this host's etcd member does not run.
+type MemberFailure struct {
+	// Err is the cause of its last exit, and Exits the number of exits in a row.
+	Err   error
+	Exits int
+	// Data is true if the cause lies in the member's data, and not in the machine.
+	Data bool
+	// Voter is false for a learner.
+	Voter bool
+}
+
+// Moved describes a host that has lost its cluster address.
+type Moved struct {
+	From netip.Addr
+	// Member is true if the host has the data of a voting etcd member, and OnlyMember if there is no other.
+	Member, OnlyMember bool
 }
 
 // MemberHealth is the state of an etcd member.

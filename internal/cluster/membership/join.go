@@ -40,6 +40,8 @@ type JoinOptions struct {
 	// Address is where other hosts reach this one. The zero Addr selects the local address of the connection to the
 	// join server.
 	Address netip.Addr
+	// Key is the private key of a host that joins again, in PEM form. Nil generates one.
+	Key []byte
 }
 
 // Joined is the result of a successful join.
@@ -57,7 +59,7 @@ func Join(ctx context.Context, n Network, a JoinOptions) (*Joined, error) {
 		return nil, err
 	}
 	op := "join the cluster at " + at
-	request, key, err := ca.Request()
+	request, key, err := a.request()
 	if err != nil {
 		return nil, err
 	}
@@ -110,6 +112,15 @@ func Join(ctx context.Context, n Network, a JoinOptions) (*Joined, error) {
 		return out, cnm.Wrap(op, errClocksApart()) // the issuer's clock is far ahead, so this host would renew the certificate too late
 	}
 	return out, cnm.Wrap(op, out.reachStore(ctx, n))
+}
+
+// request returns the host's certificate signing request and its private key.
+func (a JoinOptions) request() (request, key []byte, err error) {
+	if a.Key == nil {
+		return ca.Request()
+	}
+	request, err = ca.RequestAgain(a.Key)
+	return request, a.Key, err
 }
 
 func errClocksApart() error {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/util/durable"
 )
 
 // blockedFile is the name of an empty marker file. It exists while UDP from this host does not reach the addresses and
@@ -97,7 +98,7 @@ func (f Directory) SetBlocked(blocked bool) error {
 	if blocked {
 		return f.write(blockedFile, nil)
 	}
-	if err := os.Remove(f.file(blockedFile)); !errors.Is(err, fs.ErrNotExist) {
+	if err := durable.Remove(f.file(blockedFile)); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil

@@ -92,17 +92,25 @@ func (c Client) ask(ctx context.Context, path string, limit time.Duration, in re
 	if err != nil {
 		return err
 	}
+	var servers []string
+	for _, server := range host.joinServers() {
+		servers = append(servers, server.String())
+	}
+	return c.askAt(ctx, servers, path, limit, in, out)
+}
+
+// askAt is like ask, for the given join servers.
+func (c Client) askAt(ctx context.Context, servers []string, path string, limit time.Duration, in renewRequest, out any) error {
 	configuration, err := c.joinServerTLS()
 	if err != nil {
 		return err
 	}
-	servers := host.joinServers()
 	if len(servers) == 0 {
 		return cnm.E("", cnm.Unavailable, errors.New("no other host is an etcd member"))
 	}
 	var errs []error
 	for _, server := range servers {
-		conn, err := dialTLS(ctx, c.Network, server.String(), configuration)
+		conn, err := dialTLS(ctx, c.Network, server, configuration)
 		if err == nil {
 			err = ask(ctx, conn, path, limit, in, out)
 			_ = conn.Close()
@@ -110,7 +118,7 @@ func (c Client) ask(ctx context.Context, path string, limit time.Duration, in re
 				return nil
 			}
 		}
-		errs = append(errs, cnm.Wrap("ask "+server.String(), err))
+		errs = append(errs, cnm.Wrap("ask "+server, err))
 	}
 	return errors.Join(errs...)
 }

@@ -33,16 +33,16 @@ func (f Directory) Owns(b *Backup) error {
 	return err
 }
 
-// BeginRestore starts restoring a backup on a host that has no etcd member. It makes the host the only member of a new,
+// BeginRestore starts restoring a backup on a host that has no usable etcd data. It makes the host the only member of a new,
 // empty store. If the restore is interrupted before Commit, [Directory.Tidy] rolls it back. Without that rollback,
 // the host would see the empty store and conclude that all networks had been deleted.
 func (f Directory) BeginRestore(host Host, b *Backup) error {
 	before, err := os.ReadFile(f.file(hostFile))
-	if err == nil {
-		err = os.RemoveAll(f.Store())
-	}
 	if err != nil {
 		return cnm.E("", cnm.Forbidden, err)
+	}
+	if err := f.setStoreAside(); err != nil {
+		return err
 	}
 	if err := f.write(beforeFile, before); err != nil {
 		return err

@@ -119,6 +119,9 @@ type JoinServer struct {
 	// mishandle. The format parameter is the highest record version that the joining host reads. If AdmitsOlder is nil,
 	// such hosts are admitted.
 	AdmitsOlder func(format int) error
+	// RemoveHost removes the host with the given ID from the cluster. If it is nil, a rebuilt host cannot replace its
+	// entry from a backup.
+	RemoveHost func(ctx context.Context, id string) error
 	// MostHosts is the maximum number of hosts in the cluster. Zero means no limit.
 	MostHosts int
 
@@ -326,6 +329,11 @@ func (d *JoinServer) admit(ctx context.Context, from string, k *joinRequest, wor
 		return nil, err
 	}
 	err = d.withStore(ctx, func(ctx context.Context, store cnm.Store) error {
+		if d.RemoveHost != nil && !instead.IsValid() {
+			if err := d.replaceRebuilt(ctx, store, k.ID, k.Address, worker); err != nil {
+				return err
+			}
+		}
 		return admitAmong(ctx, store, certificate, k.Name, false, d.MostHosts)
 	})
 	if err != nil {

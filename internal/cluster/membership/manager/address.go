@@ -80,7 +80,7 @@ func (r *reconciler) followAddress(ctx context.Context, all []members.Member) er
 		if r.refused != address {
 			r.refused = address
 			r.Log.Error("this host is an etcd member and its address has changed: the other hosts still use the old one; "+
-				"give it the old address back, in your network settings or as a secondary address", "address", address, "old", was.Address)
+				"give it the old address back, in your network settings or as a secondary address, or see: dnet doctor", "address", address, "old", was.Address)
 		}
 		return nil
 	}

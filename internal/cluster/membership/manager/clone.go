@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/cluster/membership"
+	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/util/backoff"
 	"github.com/docker/libnetwork/internal/util/intervals"
 )
@@ -27,6 +28,18 @@ const (
 	// interface. The address may be configured late in a boot.
 	addressCheck = 250 * time.Millisecond
 )
+
+// cloneError keeps a host out of the cluster because its original runs.
+type cloneError struct{ original netip.Addr }
+
+func (e cloneError) Error() string {
+	return fmt.Sprintf("this host is a clone of the running host at %s; to use both, stop the daemon here, empty its data directory, and join again", e.original)
+}
+
+// strandedError keeps a host out of the cluster because it has booted at a new address, and reaches no peer.
+type strandedError struct{ error }
+
+func (e strandedError) Unwrap() error { return e.error }
 
 // recordBoot creates bootFile, so that a later daemon restart is not mistaken for a boot.
 func (m *Manager) recordBoot() {
@@ -123,15 +136,18 @@ func (m *Manager) seekOriginal(ctx context.Context, host *membership.Host, clear
 			return
 		case original.IsValid():
 			seen = time.Now()
-			m.setHeld(fmt.Errorf("this host is a clone of the running host at %s; to use both, stop the daemon here, empty its data directory, and join again", original))
+			m.setHeld(cloneError{original})
 		case !seen.IsZero() && (err != nil || time.Since(seen) < originalGrace):
 		case err == nil:
 			close(cleared)
 			return
+		case errors.Is(err, cnm.Forbidden): // a peer has answered that this host was removed
+			m.setHeld(fmt.Errorf("this host has booted at another address than it has in the cluster: %w", err))
 		case host.Member && len(host.Stores) == 1:
-			m.setHeld(fmt.Errorf("this host is the only etcd member, or a clone of it, and has booted without its address %s; give it the old address back", host.Address))
+			m.setHeld(strandedError{fmt.Errorf("this host is the only etcd member, or a clone of it, and has booted without its address %s; "+
+				"give it the old address back, or see: dnet doctor", host.Address)})
 		default:
-			m.setHeld(fmt.Errorf("this host has booted at another address than it has in the cluster, and no peer can tell whether it is a clone: %w", err))
+			m.setHeld(strandedError{fmt.Errorf("this host has booted at another address than it has in the cluster, and no peer can tell whether it is a clone: %w", err)})
 		}
 		if backoff.Sleep(ctx, intervals.Get().Members) != nil {
 			return

@@ -50,8 +50,10 @@ func (m *Manager) Create(ctx context.Context, asked httpapi.ClusterCreate) (out 
 	if err := m.Daemon.Reopen(ctx, nil); err != nil {
 		return out, cnm.Wrap(op, err)
 	}
-	if backup != nil {
-		m.awaitNetworks(ctx)
+	if backup != nil && m.awaitNetworks(ctx) {
+		if err := m.claimAddress(ctx); err != nil {
+			m.Log.Warn("cannot remove the host whose address this one has taken; retrying", "error", err)
+		}
 	}
 	out, err = m.Invite(ctx, 0, false)
 	if host.Translated() {
@@ -147,10 +149,6 @@ func (m *Manager) startEmpty(ctx context.Context, backup *membership.Backup) err
 	if err != nil {
 		return err
 	}
-	certificate, err := os.ReadFile(m.dir.CertificateFile())
-	if err != nil {
-		return cnm.E("certificate of this host", cnm.Forbidden, err)
-	}
 	store, err := m.openStore()
 	if err != nil {
 		return err
@@ -159,10 +157,19 @@ func (m *Manager) startEmpty(ctx context.Context, backup *membership.Backup) err
 		err = backup.Restore(ctx, store)
 	}
 	if err == nil {
-		err = membership.Admit(ctx, store, certificate, m.hostName(), true)
+		err = m.admitSelf(ctx, store)
 	}
 	if err = errors.Join(err, store.Close()); err != nil {
 		return err
 	}
 	return m.dir.Commit()
+}
+
+// admitSelf writes the admission record of the only etcd member's host, in place of any that collide with it.
+func (m *Manager) admitSelf(ctx context.Context, store cnm.Store) error {
+	certificate, err := os.ReadFile(m.dir.CertificateFile())
+	if err != nil {
+		return cnm.E("certificate of this host", cnm.Forbidden, err)
+	}
+	return membership.Admit(ctx, store, certificate, m.hostName(), true)
 }

@@ -13,10 +13,13 @@ func (m *Manager) Configure(c *engine.Config) (err error) {
 	m.mu.Lock()
 	host, finder, successor := m.current.Host(), m.finder, m.successor
 	m.mu.Unlock()
-	held := m.current.Held() != nil
-	switch {
-	case host == nil:
+	if host == nil {
 		return nil
+	}
+	c.Earlier.ID = host.ID
+	why := m.current.Held()
+	held := why != nil && (!isDamage(why) || !membership.IsLocal(m.Network, host.LinkAddress()))
+	switch {
 	case held:
 		// This host may be a clone, so it must not start tunnels. The engine would restore its cached tunnels if it
 		// were configured with the host's old address, so do not use that address.

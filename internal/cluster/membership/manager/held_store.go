@@ -10,8 +10,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
-// heldStore stands in for the cluster's store on a host that may be a clone. It fails every request with the reason why
-// the host is kept out of the cluster.
+// heldStore stands in for the cluster's store on a host that may be a clone, or has a damaged file. It fails every
+// request with the reason why the host is kept out of the cluster.
 type heldStore struct{ current *membership.Current }
 
 // heldRetry is how often heldStore.Watch repeats its error.
@@ -38,7 +38,7 @@ func (s heldStore) Watch(ctx context.Context, _ string) iter.Seq2[[]cnm.StoreCha
 	}
 }
 
-// whyHeld returns the error for requests that need the cluster while this host is kept out of it as a possible clone.
+// whyHeld returns the error for requests that need the cluster while this host is kept out of it.
 func whyHeld(current *membership.Current) error {
 	if why := current.Held(); why != nil {
 		return cnm.E("", cnm.Unavailable, why)

@@ -14,42 +14,42 @@ import (
 )
 
 // Join implements httpserver.Membership. It joins an existing cluster with a token, reopens the engine, and warns of
-// overlapping subnets or a missing path to the other hosts.
+// overlapping subnets or a missing path to the other hosts. A host that cannot reach its cluster may join it again.
 func (m *Manager) Join(ctx context.Context, asked httpapi.ClusterJoin) (out httpapi.ClusterJoined, err error) {
 	const op = "join a cluster"
 	if !m.changing.TryLock() {
 		return out, cnm.Wrap(op, errChanging)
 	}
 	defer m.changing.Unlock()
-	if err := m.checkOutside(); err != nil {
+	was, _ := m.state()
+	token, tokenErr := ca.ParseToken(asked.Token)
+	options := membership.JoinOptions{At: asked.Host, Token: token, ID: m.engine().ID(), Name: m.hostName()}
+	if was != nil && m.cutOff() && (tokenErr != nil || m.dir.Trusts(token)) {
+		options.Key = m.dir.Key()
+	} else if err := m.checkOutside(); err != nil {
 		return out, cnm.Wrap(op, err)
 	}
-	token, err := ca.ParseToken(asked.Token)
-	if err != nil {
+	if tokenErr != nil {
+		return out, cnm.Wrap(op, tokenErr)
+	}
+	if options.Address, err = m.chosenAddress(ctx, asked.Address, asked.AddressName); err != nil {
 		return out, cnm.Wrap(op, err)
 	}
-	address, err := m.chosenAddress(ctx, asked.Address, asked.AddressName)
-	if err != nil {
-		return out, cnm.Wrap(op, err)
+	if was != nil && was.Named && !options.Address.IsValid() && membership.IsLocal(m.Network, was.LinkAddress()) {
+		options.Address = was.Address
 	}
-	in, err := membership.Join(ctx, m.Network, membership.JoinOptions{At: asked.Host, Token: token, ID: m.engine().ID(), Name: m.hostName(), Address: address})
+	var in *membership.Joined
+	if was == nil {
+		in, err = m.joinFirst(ctx, options)
+	} else {
+		in, err = m.joinAgain(ctx, was, options)
+	}
 	if err != nil {
 		return out, err
-	}
-	if err := m.dir.Create(in.Host, in.Credentials); err != nil {
-		return out, cnm.Wrap(op, err)
-	}
-	m.joining = true
-	_, err = m.startServices()
-	if m.joining = false; err != nil {
-		return out, cnm.Wrap(op, errors.Join(err, m.dir.Remove()))
 	}
 	m.Log.Info("joined a cluster", "by", in.By, "address", in.Host.Address)
 	if out = (httpapi.ClusterJoined{Name: in.By, Address: in.Host.Address}); in.Host.NAT {
 		out.Address, out.NAT = in.Host.Local, true
-	}
-	if err := m.Daemon.Reopen(ctx, nil); err != nil {
-		return out, cnm.Wrap(op, err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, networksTimeout)
 	defer cancel()
@@ -59,6 +59,66 @@ func (m *Manager) Join(ctx context.Context, asked httpapi.ClusterJoin) (out http
 	}
 	out.Warning = strings.TrimSuffix(strings.Join(append(m.collisions(), m.testPath(ctx)), "; "), "; ")
 	return out, nil
+}
+
+func (m *Manager) joinFirst(ctx context.Context, options membership.JoinOptions) (*membership.Joined, error) {
+	const op = "join a cluster"
+	in, err := membership.Join(ctx, m.Network, options)
+	if err != nil {
+		return nil, err
+	}
+	if err := m.dir.Create(in.Host, in.Credentials); err != nil {
+		return nil, cnm.Wrap(op, err)
+	}
+	if err := m.startJoined(); err != nil {
+		return nil, cnm.Wrap(op, errors.Join(err, m.dir.Remove()))
+	}
+	return in, cnm.Wrap(op, m.Daemon.Reopen(ctx, nil))
+}
+
+func (m *Manager) startJoined() error {
+	m.joining = true
+	_, err := m.startServices()
+	m.joining = false
+	return err
+}
+
+// cutOff reports whether this host is in a cluster that it cannot reach, or whose credentials it has lost.
+func (m *Manager) cutOff() bool {
+	table, err := m.table()
+	return m.current.Held() != nil || err == nil && table.Offline() || membership.FatalDamage(m.dir.Inspect()) != nil
+}
+
+// joinAgain joins the cluster that this host is cut off from. The host keeps its ID and its containers.
+func (m *Manager) joinAgain(ctx context.Context, was *membership.Host, options membership.JoinOptions) (in *membership.Joined, err error) {
+	const op = "join the cluster again"
+	// With its key, a clone would take the place of its original.
+	if held := m.current.Held(); errors.As(held, new(cloneError)) {
+		return nil, cnm.E(op, cnm.Forbidden, held)
+	} else if held != nil && options.Key != nil && (!isDamage(held) || !membership.IsLocal(m.Network, was.LinkAddress())) {
+		original, err := m.dir.FindOriginalBy(ctx, options.At)
+		if original.IsValid() {
+			err = cnm.E("", cnm.Forbidden, cloneError{original})
+		}
+		if err != nil {
+			return nil, cnm.Wrap(op, err)
+		}
+	}
+	// The join needs the join port to prove this host's address, and the engine needs the new credentials.
+	err = m.Daemon.Reopen(ctx, func(ctx context.Context) (err error) {
+		m.Stop()
+		if in, err = membership.Join(ctx, m.Network, options); err == nil {
+			err = cnm.Wrap(op, m.dir.Rejoin(was, in))
+		}
+		if err == nil {
+			err = cnm.Wrap(op, m.startJoined())
+		}
+		if err != nil {
+			return errors.Join(err, m.resume())
+		}
+		return nil
+	})
+	return in, err
 }
 
 // collisions returns a warning for each overlay network whose subnet overlaps one of this host's routes.

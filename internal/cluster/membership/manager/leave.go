@@ -84,7 +84,9 @@ func (m *Manager) retire(ctx context.Context, force bool) (last bool, err error)
 // how to delete them from another host.
 func (m *Manager) deleteRecords(ctx context.Context, host *membership.Host) (warning string) {
 	remove := shellcmd.Line("dnet cluster rm", engine.ShortID(host.ID))
-	if m.current.Held() != nil {
+	if isDamage(m.current.Held()) {
+		return "this host's credentials are damaged, so nothing was removed from the cluster; run on another host: " + remove
+	} else if m.current.Held() != nil {
 		return "this host may be a clone, so nothing was removed from the cluster; if it is the original, run on another host: " + remove
 	}
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)

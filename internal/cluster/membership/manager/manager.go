@@ -6,9 +6,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net/netip"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
@@ -17,6 +19,7 @@ import (
 	"github.com/docker/libnetwork/internal/cluster/membership/members"
 	"github.com/docker/libnetwork/internal/cluster/nat/paths"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/util/keylock"
 )
 
 const (
@@ -76,6 +79,8 @@ type Manager struct {
 	changing sync.Mutex
 	// joining is true while Join starts the host's services. It is guarded by the mutex Manager.changing.
 	joining bool
+	// claiming is held during claimAddress.
+	claiming keylock.Mutex
 
 	mu sync.Mutex // guards the fields below, and is held while Manager.current is updated
 	// server admits new hosts to the cluster. It is nil if this host does not have the CA key.
@@ -85,6 +90,8 @@ type Manager struct {
 	finder *paths.Finder
 	// successor is the address of a clone that has replaced this host in the cluster, if there is one.
 	successor netip.Addr
+	// damage lists the files that were found damaged since the daemon started.
+	damage []membership.Damage
 	// stops has the functions that stop the manager's goroutines.
 	stops []func()
 }
@@ -120,15 +127,22 @@ func (m *Manager) resume() error {
 	if err := m.dir.Tidy(); err != nil {
 		m.Log.Warn("cannot remove the leftovers of an earlier cluster membership", "error", err)
 	}
-	host, err := m.dir.Load()
-	switch {
+	switch _, err := m.dir.Load(); {
 	case errors.Is(err, cnm.NotFound):
 		return nil
-	case err != nil:
+	case errors.Is(err, cnm.Unsupported): // a later release wrote it
 		return err
 	case m.ExternalStore != "":
 		m.Log.Warn("this host is in a cluster, but uses the configured store; remove one of the two", "store", m.ExternalStore, "folder", string(m.dir.Directory))
 		return nil
+	}
+	if why := m.repairFiles(); why != nil {
+		m.holdDamaged(why)
+		return nil
+	}
+	host, err := m.dir.Load()
+	if err != nil {
+		return err
 	}
 	if displaced, successor := m.displaced(host); displaced {
 		m.hold(host, successor)
@@ -141,6 +155,9 @@ func (m *Manager) resume() error {
 // startServices starts the join server, the reconciler and, on an etcd member, etcd with the given flags. It returns
 // the local member, or nil on other hosts.
 func (m *Manager) startServices(flags ...string) (*localMember, error) {
+	if err := m.repairFiles(); err != nil { // this also copies the files of a new membership
+		return nil, err
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	host, err := m.dir.Load()
@@ -188,7 +205,7 @@ func (m *Manager) Stop() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.stopMember()
-	m.server = nil
+	m.server, m.successor = nil, netip.Addr{}
 	m.current.SetHost(nil)
 	m.current.SetHeld(nil)
 }
@@ -230,8 +247,24 @@ func (m *Manager) Health(ctx context.Context) *membership.Health {
 	if certificate, err := m.dir.AuthorityCertificate(); err == nil {
 		out.CAStarts, out.CAExpires = certificate.NotBefore, certificate.NotAfter
 	}
-	if out.Held = m.current.Held(); out.Held == nil {
+	held := m.current.Held()
+	if held == nil {
 		out.Members = members.Survey(ctx, host, access)
+	} else if !isDamage(held) {
+		out.Held = held
+	}
+	out.Damage, out.Failure = m.damagedFiles(), m.memberFailure()
+	for i, member := range out.Members {
+		if member.Address == host.Address && out.Failure != nil {
+			out.Members[i].Err = fmt.Errorf("it is not running: %w", out.Failure.Err)
+		}
+	}
+	answered := slices.ContainsFunc(out.Members, func(member membership.MemberHealth) bool { return member.Err == nil })
+	if !answered && (held == nil || errors.As(held, new(strandedError))) && !host.NAT && !membership.IsLocal(m.Network, host.LinkAddress()) {
+		out.Moved = &membership.Moved{From: host.LinkAddress(), Member: m.hasData(host), OnlyMember: m.hasData(host) && len(host.Stores) == 1}
+	}
+	if e := m.Daemon.Engine(); e != nil && host.ID != "" && host.ID != e.ID() {
+		out.FormerID = host.ID
 	}
 	return out
 }

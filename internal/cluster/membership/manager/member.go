@@ -1,9 +1,15 @@
 package manager
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/docker/libnetwork/internal/cluster/membership"
@@ -19,6 +25,9 @@ const (
 	firstRestart = 500 * time.Millisecond
 	maxRestart   = 30 * time.Second
 	stableTime   = time.Minute
+	// settleTime is how long a restarted member must run before it no longer counts as failing. Without quorum it would
+	// never answer.
+	settleTime = 10 * time.Second
 )
 
 // Etcd runs and connects to the cluster's etcd. Tests replace it with one in memory.
@@ -26,7 +35,7 @@ type Etcd interface {
 	// Installed returns an error if this host cannot run an etcd member.
 	Installed() error
 	// Run runs the etcd member configured in dir, until the member exits or ctx is done. It calls the ready callback
-	// once the member answers requests.
+	// once the member answers requests. The error is Unavailable if the member could not be started, or was killed.
 	Run(ctx context.Context, dir membership.Directory, flags []string, ready func()) error
 	// Open returns an etcd client for the given host. The endpoints function returns the current members, as host:port.
 	Open(hostID string, access membership.Access, endpoints func() []string) (cnm.Store, error)
@@ -42,6 +51,8 @@ type localMember struct {
 	stop func()
 	// started receives nil when the member first answers, or the error if it exits before that.
 	started chan error
+	// failure describes its last exit. It is nil once the member answers, or has run for settleTime.
+	failure atomic.Pointer[membership.MemberFailure]
 }
 
 // startMember runs the etcd member, and restarts it whenever it exits. The flags apply to its first run only.
@@ -54,27 +65,77 @@ func (m *Manager) startMember(flags ...string) *localMember {
 		}
 	}
 	member.stop = background(context.Background(), func(ctx context.Context) {
+		exits := 0
 		for retry := (backoff.Backoff{First: firstRestart, Max: maxRestart}); ; flags = nil {
 			start := time.Now()
-			err := m.Etcd.Run(ctx, m.dir.Directory, flags, func() {
+			settled := time.AfterFunc(settleTime, func() { member.failure.Store(nil) })
+			failure := m.runMember(ctx, flags, func() {
+				member.failure.Store(nil)
 				report(nil)
 				m.Log.Info("the etcd member is ready")
 			})
-			if ctx.Err() != nil {
+			if settled.Stop(); ctx.Err() != nil {
 				return
 			}
-			report(cnm.E("run the cluster store on this host", cnm.Unavailable, err))
+			report(cnm.E("run the cluster store on this host", cnm.Unavailable, failure.Err))
 			if time.Since(start) > stableTime {
 				retry.Reset()
+				exits = 0
 			}
+			exits++
+			failure.Exits = exits
+			member.failure.Store(failure)
 			pause := retry.Next()
-			m.Log.Error("the etcd member has exited; restarting it", "error", err, "in", pause)
+			m.Log.Error("the etcd member has exited; restarting it", "error", failure.Err, "in", pause)
 			if backoff.Sleep(ctx, pause) != nil {
 				return
 			}
 		}
 	})
 	return member
+}
+
+// runMember runs the etcd member once, and returns why it has ended.
+func (m *Manager) runMember(ctx context.Context, flags []string, ready func()) *membership.MemberFailure {
+	host, err := m.dir.Load()
+	if err != nil {
+		return &membership.MemberFailure{Err: err}
+	}
+	out := &membership.MemberFailure{Voter: slices.Contains(host.Stores, storeEndpoint(host.Address))}
+	// Without its log, a member would vote twice in one term, and the first host's would begin an empty cluster.
+	if out.Voter && host.MemberID != 0 && !m.dir.HasLog() {
+		out.Err, out.Data = fmt.Errorf("its data in %q is missing", m.dir.Store()), true
+		return out
+	}
+	out.Err = cmp.Or(m.Etcd.Run(ctx, m.dir.Directory, flags, ready), errors.New("it has stopped"))
+	out.Data = m.dir.HasLog() && !blamesMachine(out.Err) && len(m.dir.Inspect()) == 0
+	return out
+}
+
+// blamesMachine reports whether an etcd member has failed for a reason that new data would not remove. The ways in which
+// etcd fails on its data cannot be listed, so these are. Only the text of its errors leaves its process.
+func blamesMachine(err error) bool {
+	for _, errno := range []syscall.Errno{
+		syscall.ENOSPC, syscall.EDQUOT, syscall.EROFS, syscall.EACCES, syscall.EPERM, syscall.EMFILE, syscall.ENOMEM, syscall.EADDRINUSE, syscall.EADDRNOTAVAIL,
+	} {
+		if strings.Contains(err.Error(), errno.Error()) {
+			return true
+		}
+	}
+	return errors.Is(err, cnm.Unavailable) || strings.Contains(err.Error(), "out of memory")
+}
+
+// memberFailure returns why this host's etcd member keeps exiting, or nil. One exit is no failure yet.
+func (m *Manager) memberFailure() *membership.MemberFailure {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.member == nil {
+		return nil
+	}
+	if failure := m.member.failure.Load(); failure != nil && failure.Exits > 1 {
+		return failure
+	}
+	return nil
 }
 
 // stopMember stops the etcd member, if there is one, and waits for it. The caller holds mu.

@@ -78,7 +78,7 @@ func (s storeProgram) Run(ctx context.Context, dir membership.Directory, flags [
 		return err
 	}
 	if err := command.Start(); err != nil {
-		return err
+		return cnm.E("", cnm.Unavailable, err)
 	}
 	defer context.AfterFunc(ctx, func() {
 		_ = input.Close()
@@ -91,19 +91,30 @@ func (s storeProgram) Run(ctx context.Context, dir membership.Directory, flags [
 		}
 		_, _ = io.Copy(io.Discard, output)
 	})
-	last := s.copyLog(ctx, messages)
+	cause := s.copyLog(ctx, messages)
 	group.Wait()
-	err = command.Wait()
-	return errors.New(cmp.Or(last, fmt.Sprint(err)))
+	if err = command.Wait(); err != nil && !command.ProcessState.Exited() { // a signal has ended it, whatever it logged last
+		return cnm.E("", cnm.Unavailable, err)
+	}
+	return errors.New(cmp.Or(cause, fmt.Sprint(err)))
 }
 
-// copyLog copies dnet-store's output to the daemon's log, summarising repeated lines. It returns the last line.
+// copyLog copies dnet-store's output to the daemon's log, summarising repeated lines. It returns the cause of the
+// program's exit: the message of a panic, or else the last line.
 func (s storeProgram) copyLog(ctx context.Context, messages io.Reader) (last string) {
 	lines, seen := bufio.NewReaderSize(messages, maxLine), make(repeats)
-	for {
+	for crashed := false; ; {
 		line, _, err := lines.ReadLine() // a line longer than maxLine is split
 		if err != nil {
 			return last
+		}
+		if crashed { // the rest is the stack trace
+			s.log.Debug("etcd output", "message", string(line))
+			continue
+		}
+		message, panicked := strings.CutPrefix(string(line), "panic: ")
+		if crashed = panicked || strings.HasPrefix(message, "fatal error: "); panicked && strings.HasPrefix(last, message) {
+			continue // etcd has logged it just before, with the details
 		}
 		last = string(line)
 		level := slog.LevelWarn

@@ -45,6 +45,10 @@ type reconciler struct {
 	wait time.Duration
 	// clusterID is the etcd cluster ID of the store that the engine uses; 0 until it is known.
 	clusterID uint64
+	// replaced is when this host last had its failing etcd member replaced.
+	replaced time.Time
+	// claimed is true once claimAddress has succeeded.
+	claimed bool
 }
 
 func (r *reconciler) run(ctx context.Context) {
@@ -52,6 +56,7 @@ func (r *reconciler) run(ctx context.Context) {
 	for failed := 0; ; {
 		r.wait = intervals.Get().Members
 		err := r.reconcile(ctx)
+		_ = r.repairFiles() // it logs what it finds; open connections may still work
 		if failed++; err == nil {
 			failed = 0
 		}
@@ -99,6 +104,18 @@ func (r *reconciler) reconcile(ctx context.Context) error {
 	if !host.Member {
 		return nil
 	}
+	if err := r.replaceFailingMember(ctx, all); err != nil {
+		return err
+	}
+	if !r.claimed && slices.Equal(host.Stores, []netip.AddrPort{storeEndpoint(host.Address)}) {
+		err = r.claimAddress(ctx)
+		r.claimed = err == nil
+	}
+	return errors.Join(err, r.serveMember(ctx, host, all))
+}
+
+// serveMember does the duties of an etcd member's host: it changes the member list if its member leads, and admits hosts.
+func (r *reconciler) serveMember(ctx context.Context, host *membership.Host, all []members.Member) error {
 	if !r.settled(all, host.Address) {
 		changed, err := r.client.Lead(ctx, host.Address, r.candidates)
 		if err != nil {
@@ -108,7 +125,11 @@ func (r *reconciler) reconcile(ctx context.Context) error {
 			r.wait = intervals.Get().MembersChanging
 		}
 	}
-	if _, server := r.state(); server == nil && slices.Contains(host.Stores, storeEndpoint(host.Address)) {
+	if !slices.Contains(host.Stores, storeEndpoint(host.Address)) {
+		return nil
+	}
+	_, server := r.state()
+	if _, err := r.dir.Authority(); err != nil || server == nil {
 		return r.startJoinServer(ctx)
 	}
 	return nil

@@ -74,6 +74,8 @@ func (m *Manager) joinServer() (*membership.Host, *membership.JoinServer, error)
 		return nil, nil, errOutside
 	case m.current.Held() != nil:
 		return nil, nil, whyHeld(m.current)
+	case server == nil && m.hasData(host):
+		return nil, nil, cnm.E("", cnm.Forbidden, errors.New("this etcd member does not have the CA key yet; try again, or run: dnet doctor"))
 	case server == nil:
 		return nil, nil, cnm.E("", cnm.Forbidden, fmt.Errorf("only etcd members issue join tokens; run this command on %s", host.Stores[0].Addr()))
 	}
@@ -86,7 +88,7 @@ func (m *Manager) newJoinServer() (*membership.JoinServer, error) {
 	server, err := membership.NewJoinServer(m.dir, c.borrowStore, m.Log)
 	if err == nil {
 		server.Tunnel, server.Enforced, server.Traverses = c.tunnelAnswers, c.checkRolesEnforced, c.checkNATSupported
-		server.AdmitsOlder, server.MostHosts = c.checkFormat, cluster.MostHosts(m.ServiceMask)
+		server.AdmitsOlder, server.MostHosts, server.RemoveHost = c.checkFormat, cluster.MostHosts(m.ServiceMask), c.removeHost
 	}
 	return server, err
 }
@@ -147,8 +149,10 @@ func (m *Manager) serveOtherFamily(ctx context.Context, server *membership.JoinS
 // startJoinServer fetches the CA key from another host and starts a join server on this host. New hosts can then join
 // even after the host that created the cluster is gone.
 func (r *reconciler) startJoinServer(ctx context.Context) error {
-	if err := r.dir.TakeKey(ctx); err != nil {
-		return err
+	if _, err := r.dir.Authority(); err != nil { // unless an operator or a repair has put it back
+		if err := r.dir.TakeKey(ctx); err != nil {
+			return err
+		}
 	}
 	server, err := r.newJoinServer()
 	if err != nil {

@@ -1,0 +1,69 @@
+package manager
+
+import (
+	"context"
+	"slices"
+
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/cluster/membership"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// claimAddress makes the cluster's records agree that the only etcd member's address is this host's. It writes this
+// host's admission if that is missing or has another address, as after a recovery at a new address. It removes the host
+// that had the address before, as after a restore on a new machine. It writes nothing if the records agree.
+func (m *Manager) claimAddress(ctx context.Context) error {
+	m.claiming.Lock()
+	defer m.claiming.Unlock()
+	host := m.current.Host()
+	if _, err := m.table(); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	e := m.engine()
+	hosts, err := e.Cluster().Hosts(ctx)
+	if err != nil {
+		return err
+	}
+	admitted, err := membership.Admissions(ctx, e.Config.Shared)
+	if err == nil && admitted[host.ID].Address != host.Address {
+		if err = m.admitSelf(ctx, e.Config.Shared); err == nil {
+			admitted, err = membership.Admissions(ctx, e.Config.Shared)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	for _, h := range hosts {
+		if _, is := admitted[h.ID]; is || h.Address != host.Address || h.ID == e.ID() {
+			continue
+		}
+		if err := m.removeHost(ctx, h.ID); err != nil {
+			return err
+		}
+		m.Log.Warn("removed the host whose address this one has taken", "host", h.Name, "id", engine.ShortID(h.ID))
+	}
+	return nil
+}
+
+// removeHost removes a host whose address another machine has taken, and takes over its services.
+func (c *clusterClient) removeHost(ctx context.Context, id string) error {
+	table, err := c.table()
+	if err != nil {
+		return err
+	}
+	cluster := c.engine().Cluster()
+	// Services that this host does not know yet would be deleted.
+	if err := cluster.Matched(ctx); err != nil {
+		return err
+	}
+	if err := table.Sync(ctx); err != nil {
+		return cnm.Wrap("remove a replaced host", err)
+	}
+	hosts, err := cluster.Hosts(ctx)
+	if i := slices.IndexFunc(hosts, func(h engine.ClusterHost) bool { return h.ID == id }); i >= 0 {
+		return cluster.RemoveHost(ctx, hosts[i], true)
+	}
+	return err
+}
