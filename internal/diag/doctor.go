@@ -13,6 +13,7 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cluster/membership"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/kernel/survey"
 	"github.com/docker/libnetwork/internal/netstate"
@@ -28,6 +29,8 @@ type examination struct {
 	// resolvConf is the content of the host's resolv.conf.
 	resolvConf string
 	dataDir    string
+	storePath  string
+	losses     []core.Loss
 	// diskErr is the result of a test write in the data directory.
 	diskErr error
 	// skipped has the reason why a check could not run, by the check's name. Such a check does not pass.
@@ -100,6 +103,8 @@ type examine struct {
 func checks() []examine {
 	return []examine{
 		{"kernel", "the kernel has all required features", (*examination).checkKernel},
+		{"stored-data", "no stored file or record is damaged or lost, and this host's etcd member, if any, runs", (*examination).checkStoredData},
+		{"cluster-address", "the host has its cluster address, or can tell the cluster its new one", (*examination).checkClusterAddress},
 		{"features", "the kernel has all optional features", (*examination).checkFeatures},
 		{"firewall", "a firewall backend is in use", (*examination).checkFirewall},
 		{"ip-forwarding", "IP forwarding is enabled where networks need it", (*examination).checkForwarding},
@@ -224,7 +229,7 @@ func (x *examination) readContainers(ctx context.Context, e engine.Inside) {
 	x.remoteEndpoints, x.unconfined = remoteEndpoints(e.Engine), e.Egress.Problems(ctx)
 	x.dropped, x.diverted = x.droppedSources(ctx, e.Engine), x.divertedTunnel(ctx, e)
 	x.connectionUse, x.detained, x.loopback = connectionUseOf(ctx, e), x.detainedContainers(ctx, e), x.loopbackListeners(ctx, e)
-	x.dnsAddress = e.Config.DNS.Unmap()
+	x.dnsAddress, x.losses, x.storePath = e.Config.DNS.Unmap(), e.Losses(), e.Config.StorePath
 	x.runtimes = append(x.runtimes, x.checkDNSAddress(e.Naming.OutsideError())...)
 }
 

@@ -17,6 +17,8 @@ func causes() []kind {
 	return []kind{
 		{"disk", failure},
 		{"kernel", failure},
+		{"stored-data", failure},
+		{"cluster-address", failure},
 		{"cluster-identity", failure},
 		{"firewall", failure},
 		{"ip-forwarding", failure},
@@ -29,6 +31,7 @@ func causes() []kind {
 		{"peer-faults", warning},
 		{"peers", failure},
 		{"peers", warning},
+		{"stored-data", warning},
 		{"cluster-store", failure},
 		{"cluster-store", warning},
 		{"quorum", failure},
