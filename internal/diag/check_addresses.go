@@ -8,12 +8,13 @@ import (
 	"slices"
 
 	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
 // fullSubnets reports the networks that have no address left for another container.
-func fullSubnets(e *engine.Engine) (out []complaint) {
+func fullSubnets(e engine.Inside) (out []complaint) {
 	for _, n := range e.View().Networks() {
 		uses, err := e.AddressUse(n.ID)
 		if err != nil {
@@ -22,7 +23,11 @@ func fullSubnets(e *engine.Engine) (out []complaint) {
 		}
 		for _, ipv6 := range []bool{false, true} {
 			family := slices.DeleteFunc(slices.Clone(uses), func(u engine.SubnetUse) bool { return u.Pool.Addr().Is6() != ipv6 })
-			if len(family) > 0 && !slices.ContainsFunc(family, func(u engine.SubnetUse) bool { return !isFull(n, u) }) {
+			idle := 0 // other hosts' endpoints without a container, whose records do not say which address they hold
+			if len(family) == 1 {
+				idle = len(slices.DeleteFunc(e.Elsewhere(n.ID), func(p *cluster.Place) bool { return len(p.Addresses) > 0 }))
+			}
+			if len(family) > 0 && !slices.ContainsFunc(family, func(u engine.SubnetUse) bool { return !isFull(n, u, idle) }) {
 				out = append(out, warn("remove containers, or re-create the network with a larger --subnet; this lists the addresses: "+shellcmd.Line("dnet network inspect", n.Name),
 					"subnet %s of network %q is full: no further container can start on it", cmp.Or(family[0].Range, family[0].Pool), n.Name))
 			}
@@ -32,8 +37,8 @@ func fullSubnets(e *engine.Engine) (out []complaint) {
 }
 
 // isFull reports whether a subnet is known to have no free address. A cluster network's allocator does not tell, so its addresses
-// are counted.
-func isFull(n *cnm.Network, u engine.SubnetUse) bool {
+// are counted: those of its holders, and the given number of others.
+func isFull(n *cnm.Network, u engine.SubnetUse, others int) bool {
 	const mostCounted = 20 // host bits; no cluster fills a larger subnet
 	if u.Known {
 		return u.Available == 0
@@ -43,7 +48,7 @@ func isFull(n *cnm.Network, u engine.SubnetUse) bool {
 	if n.Scope != cnm.Global || !from.IsValid() || bits > mostCounted {
 		return false
 	}
-	free := 1 << bits
+	free := 1<<bits - others
 	if from.Contains(u.Pool.Addr()) { // the subnet's own address
 		free--
 	}

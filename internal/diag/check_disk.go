@@ -126,7 +126,7 @@ func spaceIn(f survey.Folder) (out []complaint) {
 	case f.Available < criticalDiskBytes:
 		out = append(out, wrong("free up disk space", "directory %q has %d KiB left: its disk is full, and writes fail or soon will", f.Path, f.Available>>10))
 	case f.Available < lowDiskBytes:
-		out = append(out, warn("free up disk space", "directory %q has %d MiB left", f.Path, f.Available>>20))
+		out = append(out, warn("free up disk space", "directory %q has %d MiB left: its disk is nearly full", f.Path, f.Available>>20))
 	}
 	if f.Files > 0 && f.FilesAvailable < littleFile {
 		out = append(out, warn("delete files on that file system", "the file system of directory %q has only %d free inodes", f.Path, f.FilesAvailable))

@@ -114,10 +114,11 @@ func (x *examination) unavailable(m membership.MemberHealth) complaint {
 	return x.explained(found, func(p agent.Peer) bool { return p.Address == m.Address })
 }
 
+const setClock = "set the clock, as with NTP"
+
 // misdated returns an error finding if this host's clock is clearly wrong, or if the clock's time is outside the
 // validity period of a cluster certificate. Otherwise it returns nil.
 func misdated(h *membership.Health, now time.Time) *complaint {
-	const setClock = "set the clock, as with NTP"
 	day := func(t time.Time) string { return t.UTC().Format(time.DateOnly) }
 	clock := "this host's clock shows " + day(now)
 	switch {
@@ -150,6 +151,12 @@ func (x *examination) checkIdentity() (out []complaint) {
 	}
 	if finding := misdated(h, time.Now()); finding != nil {
 		return append(out, *finding)
+	}
+	// A host with the CA key renews its own certificate by its wrong clock, so only the other members' certificates show the fault.
+	others := slices.DeleteFunc(slices.Clone(h.Members), func(m membership.MemberHealth) bool { return m.Address == x.underlay.address })
+	if len(others) >= several && !slices.ContainsFunc(others, func(m membership.MemberHealth) bool { return !m.CertificateExpired }) {
+		return append(out, wrong(setClock, "this host's clock shows %s, and certificates are out of date between it and all other etcd members",
+			time.Now().UTC().Format(time.DateOnly)))
 	}
 	switch left, day := time.Until(h.Expires), h.Expires.Format(time.DateOnly); {
 	case h.Expires.IsZero() && x.diskErr != nil: // the file may be whole

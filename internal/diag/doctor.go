@@ -225,7 +225,7 @@ func (x *examination) skipUnread() {
 // readContainers collects what the engine and the containers' namespaces tell.
 func (x *examination) readContainers(ctx context.Context, e engine.Inside) {
 	x.ingress, x.handsOver, x.floating = e.IngressTrouble(), e.HandsOver(), e.FloatingAddresses()
-	x.unmatched, x.runtimes, x.full = unmatchedSelectors(e.Engine), runtimeComplaints(e.Engine), fullSubnets(e.Engine)
+	x.unmatched, x.runtimes, x.full = unmatchedSelectors(e.Engine), runtimeComplaints(e.Engine), fullSubnets(e)
 	x.remoteEndpoints, x.unconfined = remoteEndpoints(e.Engine), e.Egress.Problems(ctx)
 	x.dropped, x.diverted = x.droppedSources(ctx, e.Engine), x.divertedTunnel(ctx, e)
 	x.connectionUse, x.detained, x.loopback = connectionUseOf(ctx, e), x.detainedContainers(ctx, e), x.loopbackListeners(ctx, e)

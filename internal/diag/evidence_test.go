@@ -60,7 +60,7 @@ func TestCauseComesFirst(t *testing.T) {
 		},
 		"a stopped daemon": {func(x *examination) { x.cluster.inquiries["rack2"] = inquiry{asked: true} }, `peers: the daemon of host "rack2" did not answer`, "no report from rack2"},
 		"another host's disk": {func(x *examination) {
-			x.cluster.inquiries["rack2"] = inquiry{faultReport: faultReport{true, []string{"its disk\x1b fails"}}}
+			x.cluster.inquiries["rack2"] = inquiry{faultReport: faultReport{Checked: true, Faults: []string{"its disk\x1b fails"}}}
 			x.cluster.lagging = []lag{{"rack2", "rack2", "app"}}
 		}, `peer-faults: host "rack2" reports: its disk fails`, `of network "app" yet; host "rack2" reports: its disk fails`},
 		"a failing disk": {func(x *examination) {
@@ -77,6 +77,9 @@ func TestCauseComesFirst(t *testing.T) {
 				x.cluster.peers[i].Encrypted, x.cluster.peers[i].Seen = liveness.Down, time.Now().Add(-time.Minute)
 			}
 		}, `peers: host "rack2" answers no probes`, "warning cluster-store: 0 of 3"},
+		"another host's clock": {func(x *examination) {
+			x.cluster.inquiries["rack2"] = inquiry{faultReport: faultReport{Checked: true, Now: time.Now().Add(time.Hour)}}
+		}, `peer-faults: the clock of host "rack2" is 1h0m0s ahead of`, "NTP"},
 		"a clock behind the CA": {func(x *examination) {
 			loseQuorum(x)
 			x.etcd.CAStarts, x.etcd.CAExpires = time.Now().Add(time.Hour), time.Now().AddDate(30, 0, 0)

@@ -107,6 +107,9 @@ func (w *walk) trace(ctx context.Context, o Options) {
 	if w.withinAccess() && w.toService(e) && w.leavesSender(ctx) {
 		w.start()
 	}
+	if w.arrived && w.unrouted {
+		w.doubt(w.place(), fmt.Sprintf("its main routing table has no route to %s, although its networks give it one", w.destination), "restore its interfaces and routes: dnet repair")
+	}
 	if w.reached != nil && !w.entersReceiver(ctx) {
 		w.reached, w.arrived = nil, false
 	}

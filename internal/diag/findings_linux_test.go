@@ -75,6 +75,15 @@ func TestExplainProposesALabelOfAnotherNetwork(t *testing.T) {
 	}
 }
 
+func TestExplainHintHasThePort(t *testing.T) {
+	p := newHost(t)
+	check(t, p.engine.CreatePolicy(t.Context(), p.network, must[engine.Policy](t)(engine.NewPolicy("closed", "name=web", nil))))
+	e := must[httpapi.Explanation](t)(diag.Explain(t.Context(), p.options(), "outside", "host", portPublished, "udp"))
+	if want := fmt.Sprintf("dnet why ADDRESS host:%d/udp", portPublished); !strings.HasSuffix(e.Next, want) {
+		t.Errorf("want the advice %q, got %+v", want, e)
+	}
+}
+
 func TestSelectorAdviceIgnoresNames(t *testing.T) {
 	p := newHost(t)
 	check(t, p.engine.CreatePolicy(t.Context(), p.network, must[engine.Policy](t)(engine.NewPolicy("odd", "note=hosts file", nil))))

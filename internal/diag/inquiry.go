@@ -31,6 +31,8 @@ const (
 	inquiryTime = askedDiskTime + answerTime
 	// mostFaults limits the faults that are taken from one host.
 	mostFaults = 3
+	// mostSkew is the largest difference between two hosts' clocks that is not reported. It is far above the time that an answer takes.
+	mostSkew = 5 * time.Minute
 )
 
 // faultReport is a host's answer to hostQuestion.Faults.
@@ -38,6 +40,8 @@ type faultReport struct {
 	// Checked is false in the answer of an earlier release, which takes the request for another.
 	Checked bool     `json:"checked"`
 	Faults  []string `json:"faults,omitempty"`
+	// Now is the time by the host's clock.
+	Now time.Time `json:"now,omitzero"`
 }
 
 // inquiry is what doctor has learned about another host.
@@ -66,6 +70,7 @@ func (r *reporter) report(ctx context.Context, _ string, _ bool) faultReport {
 		r.last = r.ownFaults(ctx)
 		r.at = time.Now()
 	}
+	r.last.Now = time.Now()
 	return r.last
 }
 
@@ -73,7 +78,7 @@ func (r *reporter) report(ctx context.Context, _ string, _ bool) faultReport {
 // may ask.
 func (o Options) ownFaults(ctx context.Context) faultReport {
 	e := o.Engine.Inside()
-	x := &examination{scene: newScene(engine.Records{}, &survey.Report{}, ""), dataDir: e.Config.DataDir}
+	x := &examination{scene: newScene(engine.Records{}, &survey.Report{}, ""), dataDir: e.Config.DataDir, instance: engine.ShortID(e.ID())}
 	x.diskErr = o.disk().test(ctx, x.dataDir, askedDiskTime)
 	if errors.Is(x.diskErr, errDiskHangs) {
 		return reportOf(x.checkDisk())
@@ -89,8 +94,10 @@ func (o Options) ownFaults(ctx context.Context) faultReport {
 	ended, cancel := context.WithCancel(ctx)
 	cancel() // read this host's own state, and wait for no etcd member
 	x.etcd = o.etcd(ended)
-	failures := slices.DeleteFunc(slices.Concat(x.checkDisk(), x.checkIdentity(), x.divertedTunnel(ctx, e)), func(c complaint) bool { return c.level != httpapi.LevelError })
-	return reportOf(append(failures, x.closedClusterPorts()...))
+	if x.etcd != nil { // a file that has been repaired explains nothing
+		x.etcd.Damage = slices.DeleteFunc(slices.Clone(x.etcd.Damage), func(d membership.Damage) bool { return d.Repaired })
+	}
+	return reportOf(slices.Concat(x.checkDisk(), x.checkStoredData(), x.checkIdentity(), x.divertedTunnel(ctx, e), x.closedClusterPorts()))
 }
 
 func reportOf(found []complaint) faultReport {
@@ -205,6 +212,10 @@ func (x *examination) faultsOf(p agent.Peer) (out []complaint) {
 	name, found, member := plain(p.Name), x.cluster.inquiries[p.ID], x.memberOn(p)
 	for _, fault := range found.Faults {
 		out = append(out, warn(doctorThere, "host %q reports: %s", name, plain(fault)))
+	}
+	if skew := time.Until(found.Now); !found.Now.IsZero() && skew.Abs() > mostSkew {
+		way := map[bool]string{false: "behind", true: "ahead of"}[skew > 0]
+		out = append(out, warn("set the wrong one, as with NTP", "the clock of host %q is %s %s this host's", name, skew.Abs().Round(time.Minute), way))
 	}
 	if member == nil {
 		return out

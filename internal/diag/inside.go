@@ -45,6 +45,7 @@ func (w *walk) leavesSender(ctx context.Context) bool {
 	w.senderSpace = space
 	way, routed := space.Way(w.destination)
 	if !ok || !routed || space.Local(w.destination) {
+		w.unrouted = ok && !routed && !space.Local(w.destination)
 		return true
 	}
 	link, _ := space.Link(way.Link)
@@ -69,7 +70,12 @@ func (w *walk) entersReceiver(ctx context.Context) bool {
 	if !ok {
 		return true
 	}
-	p := w.packet(linkWith(space, w.destination), "")
+	link, found := space.Link(linkWith(space, w.destination))
+	if !w.destination.IsLoopback() && (!found || !link.Up) {
+		w.drop(f.where, fmt.Sprintf("its interface with the address %s is down, or has lost that address", w.destination), "", "restore it on the container's host: dnet repair")
+		return false
+	}
+	p := w.packet(link.Name, "")
 	if p.Translated, p.Service = false, false; w.destination.IsLoopback() || w.source == w.destination {
 		p.In = ""
 	}

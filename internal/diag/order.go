@@ -19,6 +19,8 @@ func causes() []kind {
 		{"kernel", failure},
 		{"stored-data", failure},
 		{"cluster-address", failure},
+		{"stored-data", failure},
+		{"cluster-address", failure},
 		{"cluster-identity", failure},
 		{"firewall", failure},
 		{"ip-forwarding", failure},
@@ -28,6 +30,8 @@ func causes() []kind {
 		{"neighbours", failure},
 		{"cluster-ports", warning},
 		{"foreign-chains", warning},
+		{"disk", warning}, // an etcd member that exits on a full disk frees some space
+		{"stored-data", warning},
 		{"peer-faults", warning},
 		{"peers", failure},
 		{"peers", warning},

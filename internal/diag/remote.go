@@ -88,7 +88,7 @@ func receive(ctx context.Context, o Options, p packet) arrival {
 	if w.entersReceiver(ctx) {
 		w.listening(ctx)
 	} else if !w.unknown {
-		return arrival{Steps: w.steps, Refused: true}
+		return arrival{Steps: w.steps, Refused: true, Next: w.next}
 	}
 	out := arrival{Steps: w.steps, Unheard: w.noListener, Unsure: forwarded.Unsure || w.undecided}
 	host, _ := survey.Chains(ctx, o.Engine.HostNamespace()) // on error, the report omits the host's chains

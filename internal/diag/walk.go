@@ -44,7 +44,9 @@ type walk struct {
 	from      string       // placeHost, placeOutside or placeContainer
 	container *cnm.Sandbox // set if from is placeContainer
 	// senderSpace has the links and routes of the sending container. It is empty if they cannot be read.
-	senderSpace   survey.Space
+	senderSpace survey.Space
+	// unrouted is true if the sending container's main routing table has no route to the destination, whatever the records say.
+	unrouted      bool
 	connectionUse connectionUse
 
 	// asked is the destination and port as the user gave them, for commands that repeat the question.
