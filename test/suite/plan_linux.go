@@ -50,6 +50,7 @@ func kernelTests() []selection {
 		{dir: "internal/kernel/firewalld", skip: []string{
 			"TestTrafficThroughTheRealOne", "TestPublishedPortBesideTheRealOne", "TestDormantUntilItStarts", "TestOperator",
 		}},
+		{dir: "test/faults", only: []string{"TestFaultsAreDocumented"}},
 		{dir: "test/oldapi", skip: []string{"TestProgramBuildsWithOneMoreLine"}},
 		{dir: "cmd/readme_test", skip: []string{"TestNewModule"}},
 		{dir: "internal/datastore/discovery", skip: []string{"TestZooKeeper", "TestConsul"}},
@@ -69,7 +70,7 @@ func fullOnly() []string {
 
 // inOtherParts are the packages that the full form leaves to another part of `make long`.
 func inOtherParts() []string {
-	return []string{"test/gossip"} // the part "engine"
+	return []string{"test/gossip", "test/faults"} // the parts "engine" and "faults"
 }
 
 // runsUnderWine reports whether a test file is built only by the part "wine".
