@@ -27,6 +27,9 @@ type Host struct {
 	Waits string `json:"waits,omitempty"`
 	// Store is true if the host runs an etcd member of the cluster.
 	Store bool `json:"store"`
+	// Etcd is EtcdRunning or EtcdStopped for a host with an etcd member, as seen by the host that served the request. It is
+	// empty if the member does not answer at once.
+	Etcd string `json:"etcd,omitempty"`
 	// Self is true for the host that served the request.
 	Self bool `json:"self"`
 	// Status is HostUp, HostDown or HostNoQuorum, as seen by the host that served the request. It is empty if unknown,
@@ -70,6 +73,13 @@ const (
 	// HostNoQuorum is the status that the host serving the request reports for itself while it cannot reach the cluster
 	// store. The response then lists the hosts as they were last read from the store.
 	HostNoQuorum = "no quorum"
+)
+
+// Values of Host.Etcd.
+const (
+	EtcdRunning = "running"
+	// EtcdStopped means that the member keeps exiting, or that its port refuses connections.
+	EtcdStopped = "stopped"
 )
 
 // Values of Host.Daemon.

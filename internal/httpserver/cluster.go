@@ -31,6 +31,8 @@ type Membership interface {
 	Expel(ctx context.Context, host netip.Addr, remove func(context.Context) error) error
 	// Members returns the addresses of the etcd members, or nil outside a cluster.
 	Members() []netip.Addr
+	// MemberStates returns the values of httpapi.Host.Etcd, by address.
+	MemberStates(ctx context.Context) map[netip.Addr]string
 }
 
 func clusterRoutes() []route {

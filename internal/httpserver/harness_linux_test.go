@@ -132,6 +132,8 @@ func (membership) Expel(ctx context.Context, _ netip.Addr, remove func(context.C
 
 func (membership) Members() []netip.Addr { return nil }
 
+func (membership) MemberStates(context.Context) map[netip.Addr]string { return nil }
+
 func (membership) Leave(_ context.Context, force bool) (httpapi.ClusterLeft, error) {
 	if !force {
 		return httpapi.ClusterLeft{}, cnm.E("", cnm.Forbidden, errors.New("use --force"))

@@ -20,7 +20,12 @@ import (
 func (s *Server) listHosts(r *request) (any, error) {
 	hosts, err := s.reachHosts(r, true)
 	out := []httpapi.Host{}
+	var members map[netip.Addr]string
+	if s.Membership != nil && err == nil {
+		members = s.Membership.MemberStates(r.Context())
+	}
 	for _, h := range hosts {
+		h.Etcd = members[h.Address]
 		out = append(out, h.Host)
 	}
 	return reply(out, err)

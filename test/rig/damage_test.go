@@ -91,6 +91,11 @@ func TestMemberGetsItsDataAgain(t *testing.T) {
 			if own := health.Members[i].Err; !health.Failure.Data || own == nil || !strings.Contains(own.Error(), "not running") {
 				c.T.Errorf("the failure is %+v, and the member has %v", health.Failure, own)
 			}
+			for _, asker := range []*rig.Host{h, hosts[2]} {
+				if got := asker.Membership().MemberStates(c.T.Context()); got[h.Address()] != httpapi.EtcdStopped || got[hosts[2].Address()] != httpapi.EtcdRunning {
+					c.T.Errorf("%s lists the members as %v", asker, got)
+				}
+			}
 			awaitHealth(c, h, tolerant)
 			awaitMembers(c, hosts, hosts...)
 			if after, err := membership.In(h.Membership().DataDir).Load(); err != nil || after.MemberID == before.MemberID {

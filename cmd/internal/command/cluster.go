@@ -86,6 +86,7 @@ func hostView() view[httpapi.Host] {
 			{"MTU", func(h httpapi.Host, _ bool) string { return hostMTU(h) }},
 			{"FLOATING", func(h httpapi.Host, _ bool) string { return joined(*cmp.Or(h.Floating, new([]netip.Addr))) }},
 			{"DAEMON", func(h httpapi.Host, _ bool) string { return h.Daemon }},
+			{"ETCD", func(h httpapi.Host, _ bool) string { return h.Etcd }},
 		},
 		filters: map[string]func(httpapi.Host, string) bool{
 			"name": func(h httpapi.Host, v string) bool { return h.Name == v },
@@ -106,7 +107,8 @@ tunnels, and FORMAT the highest version of shared records that it reads. PATH sa
 encrypted traffic from this host goes there directly or through a relay. DAEMON is "running" or
 "silent" by its heartbeats: if a host is down and its daemon is running, its tunnel is blocked.
 
-In a cluster created by "dnet cluster init", STORE shows which hosts are etcd members.`,
+In a cluster created by "dnet cluster init", STORE shows which hosts are etcd members, and ETCD
+whether each member is "running" or "stopped".`,
 		Example: "  dnet cluster ls",
 		Args:    exactly(), ValidArgsFunction: cobra.NoFileCompletions,
 	}

@@ -6,12 +6,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"net/netip"
 	"os"
-	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/docker/libnetwork/engine"
@@ -81,6 +80,7 @@ type Manager struct {
 	joining bool
 	// claiming is held during claimAddress.
 	claiming keylock.Mutex
+	glance   atomic.Pointer[glance]
 
 	mu sync.Mutex // guards the fields below, and is held while Manager.current is updated
 	// server admits new hosts to the cluster. It is nil if this host does not have the CA key.
@@ -233,38 +233,3 @@ func (m *Manager) hostName() string {
 // Members implements httpserver.Membership. It returns the addresses of the voting etcd members, or nil outside a
 // cluster.
 func (m *Manager) Members() []netip.Addr { return m.current.Members() }
-
-// Health returns the state of etcd and of this host's certificates; nil outside a cluster.
-func (m *Manager) Health(ctx context.Context) *membership.Health {
-	host, access := m.current.Credentials()
-	if host == nil {
-		return nil
-	}
-	out := new(membership.Health)
-	if certificate, err := m.dir.Certificate(); err == nil {
-		out.Starts, out.Expires = certificate.NotBefore, certificate.NotAfter
-	}
-	if certificate, err := m.dir.AuthorityCertificate(); err == nil {
-		out.CAStarts, out.CAExpires = certificate.NotBefore, certificate.NotAfter
-	}
-	held := m.current.Held()
-	if held == nil {
-		out.Members = members.Survey(ctx, host, access)
-	} else if !isDamage(held) {
-		out.Held = held
-	}
-	out.Damage, out.Failure = m.damagedFiles(), m.memberFailure()
-	for i, member := range out.Members {
-		if member.Address == host.Address && out.Failure != nil {
-			out.Members[i].Err = fmt.Errorf("it is not running: %w", out.Failure.Err)
-		}
-	}
-	answered := slices.ContainsFunc(out.Members, func(member membership.MemberHealth) bool { return member.Err == nil })
-	if !answered && (held == nil || errors.As(held, new(strandedError))) && !host.NAT && !membership.IsLocal(m.Network, host.LinkAddress()) {
-		out.Moved = &membership.Moved{From: host.LinkAddress(), Member: m.hasData(host), OnlyMember: m.hasData(host) && len(host.Stores) == 1}
-	}
-	if e := m.Daemon.Engine(); e != nil && host.ID != "" && host.ID != e.ID() {
-		out.FormerID = host.ID
-	}
-	return out
-}
