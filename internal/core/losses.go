@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
@@ -40,6 +41,40 @@ func (c *Core) ForgetLosses(ctx context.Context) error {
 		c.losses.Store(nil)
 	}
 	return err
+}
+
+// CheckEntry does for a feature's own entry in the store what Load does for a record: if it does not parse, it is set
+// aside and reported as a loss, so that the feature starts afresh. An entry of a later release, for which parse returns
+// Unsupported, stays.
+func (c *Core) CheckEntry(ctx context.Context, key string, parse func([]byte) error) {
+	var l loaded
+	err := c.store.View(ctx, func(tx cnm.Tx) error {
+		value, err := tx.Get(key)
+		if err != nil {
+			return err
+		}
+		if err := parse(value); err != nil && !errors.Is(err, cnm.Unsupported) {
+			l.damaged = map[string]damage{key: {value, err}}
+		}
+		l.losses, err = readLosses(tx)
+		return err
+	})
+	if err == nil && len(l.damaged) > 0 { // the feature's own read reports any other error
+		c.noteDamage(ctx, &l)
+	}
+}
+
+// noteDamage logs the damaged records that loading has found, adds them to the losses, and sets them aside.
+func (c *Core) noteDamage(ctx context.Context, l *loaded) {
+	for _, key := range slices.Sorted(maps.Keys(l.damaged)) {
+		cause := l.damaged[key].err
+		c.log.Error("load: a record is damaged; it is set aside, and its resources are removed", "record", key, "error", cause)
+		l.losses = append(l.losses, Loss{Record: key, Cause: cause.Error(), Found: time.Now()})
+	}
+	c.losses.Store(new(l.losses))
+	if err := c.setAside(ctx, l); err != nil {
+		c.log.Error("load: damaged records stay where they are", "error", err)
+	}
 }
 
 func readLosses(tx cnm.Tx) (all []Loss, err error) {

@@ -5,10 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
-	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
 )
@@ -125,15 +122,7 @@ func (c *Core) Load(ctx context.Context) ([]*cnm.Message, error) {
 	}
 	l.connect()
 	c.dropExecChecks(&l)
-	for _, key := range slices.Sorted(maps.Keys(l.damaged)) {
-		cause := l.damaged[key].err
-		c.log.Error("load: a record is damaged; it is set aside, and its resources are removed", "record", key, "error", cause)
-		l.losses = append(l.losses, Loss{Record: key, Cause: cause.Error(), Found: time.Now()})
-	}
-	c.losses.Store(&l.losses)
-	if err := c.setAside(ctx, &l); err != nil {
-		c.log.Error("load: damaged records stay where they are", "error", err)
-	}
+	c.noteDamage(ctx, &l)
 	c.records.Put(&l.Change)
 	return l.messages, nil
 }

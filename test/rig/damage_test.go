@@ -255,6 +255,21 @@ func TestHostOutlivesItsRecords(t *testing.T) {
 	})
 }
 
+func TestDamagedKeysAreReplaced(t *testing.T) {
+	rig.Run(t, 2, func(c *rig.Cluster) {
+		containers, h := populate(c, c.CreateNetwork("shop", true)), c.Hosts()[1]
+		must(c, h.Store.Update(c.T.Context(), func(tx cnm.Tx) error {
+			return errors.Join(tx.Put("encryption", []byte("{")), tx.Put("peers", []byte("[")))
+		}))
+		h.Kill()
+		h.Start()
+		if losses := h.Losses(); len(losses) != 2 {
+			c.T.Errorf("the host reports %v", losses)
+		}
+		c.Eventually(time.Minute, func() error { return errors.Join(rig.Connected(containers...), h.Drift()) })
+	})
+}
+
 // The first host of an init that an earlier release has not completed lacks its admission.
 func TestInterruptedInitGrows(t *testing.T) {
 	rig.RunDaemons(t, 3, func(c *rig.Cluster) {

@@ -38,6 +38,7 @@ type storedPeer struct {
 // Load reads the stored WireGuard peers. It queues the setup of the peers' sandboxes, and of the sandbox through which
 // the host accesses container networks. Call it after the engine's records are loaded.
 func (f *Feature) Load(ctx context.Context) {
+	f.Core.CheckEntry(ctx, keyPeers, func(value []byte) error { _, err := cnm.UnmarshalList[storedPeer](value, peersVersion); return err })
 	f.Core.Queue.Add(kindHost, "")
 	if peers, err := f.load(ctx); err != nil || len(peers)+len(f.sandboxes(cnm.AccessPeer)) > 0 {
 		f.Core.Queue.Add(kindPeers, "")

@@ -1,6 +1,7 @@
 package overlay
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -15,8 +16,9 @@ import (
 const keyEncryption = "encryption"
 
 // LoadKeys copies this host's WireGuard keys from the local store into the host's record (cnm.Self). It generates a key
-// if none is stored. If WireGuard is unavailable, it puts the reason in the record instead.
+// if none is stored, or that one is damaged. If WireGuard is unavailable, it puts the reason in the record instead.
 func (f *Feature) LoadKeys(ctx context.Context, disk cnm.Store) {
+	f.Core.CheckEntry(ctx, keyEncryption, func(value []byte) error { return decodeKeys(value, new(cluster.Keys)) })
 	var err error
 	if f.rotation.kernel, err = f.Host.WireGuard(""); err != nil {
 		err = cnm.E("", cnm.Unsupported,
@@ -43,19 +45,23 @@ func loadKeys(ctx context.Context, disk cnm.Store) (*cluster.Keys, error) {
 		if err != nil {
 			return err
 		}
-		err = json.Unmarshal(value, keys)
-		return errors.Join(cnm.CheckVersion(keys.Schema, cnm.SchemaVersion), err)
+		return decodeKeys(value, keys)
 	})
 	if errors.Is(err, cnm.NotFound) {
 		keys, err = createKeys(ctx, disk)
-	}
-	if err == nil && keys.Own.Port == 0 {
-		err = errors.New("it has no key")
 	}
 	if err != nil {
 		return nil, cnm.E(fmt.Sprintf("record %q: read this host's keys", keyEncryption), cnm.KindOf(err), err)
 	}
 	return keys, nil
+}
+
+func decodeKeys(value []byte, keys *cluster.Keys) error {
+	err := json.Unmarshal(value, keys)
+	if err == nil && keys.Own.Port == 0 {
+		err = errors.New("it has no key")
+	}
+	return cmp.Or(cnm.CheckVersion(keys.Schema, cnm.SchemaVersion), err)
 }
 
 func createKeys(ctx context.Context, disk cnm.Store) (*cluster.Keys, error) {
