@@ -38,6 +38,9 @@ func (e Inside) Declare(ctx context.Context, d Declared, dryRun bool) (_ []Decla
 	// Most declarations change nothing, so first compute the changes without taking locks.
 	v := e.View().WithServices()
 	steps, change, err := d.Plan(v)
+	if err == nil {
+		err = e.checkPorts(&d, change)
+	}
 	if err == nil && d.Warn != nil {
 		e.warnOfSelectors(&d, v.With(change))
 	}
@@ -49,6 +52,27 @@ func (e Inside) Declare(ctx context.Context, d Declared, dryRun bool) (_ []Decla
 	}
 	d.Warn = nil // avoid duplicate warnings: core.Declare computes the same changes again, under locks
 	return e.core.Declare(ctx, &d)
+}
+
+// checkPorts returns the error that the commit would give for the declaration's published ports, before any service is
+// taken over. It calls d.Warn for each port that a declared service has to wait for.
+func (e Inside) checkPorts(d *Declared, change *cnm.Change) error {
+	publishers := make(map[string]bool)
+	for _, ep := range d.Endpoints {
+		if len(ep.IngressPorts) > 0 {
+			publishers[cmp.Or(ep.Service, ep.Name)+"."+ep.Network] = true
+		}
+	}
+	if len(publishers) == 0 {
+		return nil
+	}
+	conflicts, err := e.nodeport.Claim(e.View(), change)
+	for _, c := range conflicts {
+		if publishers[c.Waiter] && d.Warn != nil {
+			d.Warn(c.String())
+		}
+	}
+	return err
 }
 
 // takeServices prepares to apply a declaration that includes services owned by other hosts. A host can modify only the

@@ -28,6 +28,15 @@ func (e Inside) DeclaredPorts(networkID string) map[string][]PortBinding {
 // IngressTrouble returns the last error in publishing service ports on this host, or nil if they are all published.
 func (e Inside) IngressTrouble() error { return e.core.Queue.Err(nodeport.Kind, "") }
 
+// PortConflict describes host ports that a service publishes, but that another service holds.
+type PortConflict = nodeport.Conflict
+
+// PortClaim is a service's place in the queue for published ports; see Endpoint.PortClaims.
+type PortClaim = cnm.PortClaim
+
+// PortConflicts returns the published ports that services wait for. A port stays with the service that published it first.
+func (e Inside) PortConflicts() []PortConflict { return e.nodeport.Conflicts() }
+
 // HandsOver reports whether this host forwards connections for published services to other hosts.
 func (e Inside) HandsOver() bool {
 	return slices.ContainsFunc(e.View().Self().IngressTunnels, func(h cnm.IngressTunnel) bool { return !h.Idle })

@@ -76,6 +76,8 @@ type Endpoint struct {
 	IngressPorts []PortMapping `json:"ingress_ports,omitempty"`
 	// Floating lists a service's floating addresses, the virtual IPs that fail over between hosts.
 	Floating []FloatingAddress `json:"floating,omitempty"`
+	// Warnings name the published ports that another service holds, and that service.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // Lease describes an endpoint's DHCP lease.

@@ -24,6 +24,8 @@ type BalancedService struct {
 	IngressHosts []string `json:"ingress_hosts,omitempty"`
 	// Floating lists the addresses of IngressPorts that are floating, that is, that fail over between hosts.
 	Floating []FloatingAddress `json:"floating,omitempty"`
+	// Warnings name the published ports that another service holds, and that service.
+	Warnings []string `json:"warnings,omitempty"`
 	ServiceStatus
 }
 

@@ -55,7 +55,7 @@ func servesPublished(v *View, ep *Endpoint) bool {
 		}
 	}
 	for _, other := range v.Remotes(ep.NetworkID) {
-		if len(other.IngressPorts) > 0 && (serves(other.MemberOf) || other.Service && serves(other.Names...)) {
+		if len(other.Ports()) > 0 && (serves(other.MemberOf) || other.Service && serves(other.Names...)) {
 			return true
 		}
 	}

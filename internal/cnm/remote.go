@@ -44,6 +44,9 @@ type Remote struct {
 	// and otherwise the one named by MemberOf.
 	IngressPorts []PortBinding `json:"ingressPorts,omitempty"`
 	MemberOf     string        `json:"memberOf,omitempty"`
+	// AllPorts is set if IngressPorts leaves out ports that the service waits for; see [Remote.SetPorts].
+	AllPorts   []PortBinding `json:"allPorts,omitempty"`
+	PortClaims []PortClaim   `json:"portClaims,omitempty"`
 	// Reached4 and Reached6 are true if the endpoint's host can forward external IPv4 or IPv6 traffic to it.
 	Reached4 bool `json:"reached4,omitempty"`
 	Reached6 bool `json:"reached6,omitempty"`
@@ -80,7 +83,8 @@ type Declaration struct {
 func (p *Remote) ServiceRecord(n *Network, id string) *Endpoint {
 	ep := &Endpoint{
 		Schema: SchemaVersion, ID: id, Name: p.Name, NetworkID: n.ID, Created: p.Declared.Created, Labels: p.Declared.Labels, Source: p.Declared.Source,
-		MyAliases: p.Names[min(1, len(p.Names)):], Balanced: true, Implied: p.Implied, ServiceOptions: p.ServiceOptions, IngressPorts: p.IngressPorts,
+		MyAliases: p.Names[min(1, len(p.Names)):], Balanced: true, Implied: p.Implied, ServiceOptions: p.ServiceOptions,
+		IngressPorts: p.Ports(), PortClaims: p.PortClaims,
 	}
 	for _, address := range p.Addresses {
 		switch pool := PoolOf(n, address); {
@@ -108,12 +112,16 @@ func PoolOf(n *Network, address netip.Addr) Pool {
 func (p *Remote) Equal(o *Remote) bool {
 	return p.Node == o.Node && p.Name == o.Name && p.MAC == o.MAC && p.Host == o.Host && p.Container == o.Container && p.Ended == o.Ended &&
 		maps.Equal(p.Labels, o.Labels) && slices.Equal(p.Networks, o.Networks) && slices.Equal(p.Names, o.Names) && slices.Equal(p.Addresses, o.Addresses) &&
-		p.Rights == o.Rights && p.HostAccess == o.HostAccess && p.sameService(o) && p.sameBackend(o)
+		p.Rights == o.Rights && p.HostAccess == o.HostAccess && p.sameService(o) && p.sameBackend(o) && p.samePorts(o)
 }
 
 func (p *Remote) sameService(o *Remote) bool {
-	return p.Service == o.Service && p.ServiceOptions.Equal(o.ServiceOptions) && slices.Equal(p.IngressPorts, o.IngressPorts) && p.HandedOver == o.HandedOver &&
+	return p.Service == o.Service && p.ServiceOptions.Equal(o.ServiceOptions) && p.HandedOver == o.HandedOver &&
 		p.Implied == o.Implied && p.Declared.Source == o.Declared.Source && maps.Equal(p.Declared.Labels, o.Declared.Labels)
+}
+
+func (p *Remote) samePorts(o *Remote) bool {
+	return slices.Equal(p.IngressPorts, o.IngressPorts) && slices.Equal(p.AllPorts, o.AllPorts) && slices.Equal(p.PortClaims, o.PortClaims)
 }
 
 func (p *Remote) sameBackend(o *Remote) bool {

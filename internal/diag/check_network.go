@@ -175,7 +175,12 @@ func (x *examination) checkDefaultNetwork() []complaint {
 
 func (x *examination) checkIngress() (out []complaint) {
 	if x.ingress != nil {
-		out = append(out, warn("free the port, or publish the service on another one", "%s", x.ingress))
+		for problem := range strings.SplitSeq(x.ingress.Error(), "\n") {
+			out = append(out, warn("free the port, or publish the service on another one", "%s", problem))
+		}
+	}
+	for _, c := range x.portConflicts {
+		out = append(out, warn(c.Advice(), "%s", c))
 	}
 	if value, known := x.machine.Sysctls[keyLoose]; known && value == "0" && x.handsOver {
 		out = append(out, warn("sysctl -w net.netfilter.nf_conntrack_tcp_loose=1",

@@ -47,6 +47,8 @@ type examination struct {
 	unpinged []string
 	// ingress is the error from publishing service ports, if any.
 	ingress error
+	// portConflicts are the published ports that services wait for.
+	portConflicts []engine.PortConflict
 	// handsOver is true if some connections to published services are forwarded to other hosts.
 	handsOver bool
 	floating  []engine.FloatingAddress
@@ -224,7 +226,7 @@ func (x *examination) skipUnread() {
 
 // readContainers collects what the engine and the containers' namespaces tell.
 func (x *examination) readContainers(ctx context.Context, e engine.Inside) {
-	x.ingress, x.handsOver, x.floating = e.IngressTrouble(), e.HandsOver(), e.FloatingAddresses()
+	x.ingress, x.portConflicts, x.handsOver, x.floating = e.IngressTrouble(), e.PortConflicts(), e.HandsOver(), e.FloatingAddresses()
 	x.unmatched, x.runtimes, x.full = unmatchedSelectors(e.Engine), runtimeComplaints(e.Engine), fullSubnets(e)
 	x.remoteEndpoints, x.unconfined = remoteEndpoints(e.Engine), e.Egress.Problems(ctx)
 	x.dropped, x.diverted = x.droppedSources(ctx, e.Engine), x.divertedTunnel(ctx, e)

@@ -69,6 +69,9 @@ func (w *walk) dropWithoutBackend(place, what string, a engine.PublishedService)
 // toPublishedService traces a packet for a published service to a backend on this host. If all backends are on other
 // hosts, it records that this host forwards the packet without NAT.
 func (w *walk) toPublishedService(a engine.PublishedService) {
+	for _, c := range a.Conflicts {
+		w.step(placeHost, c.String(), "", "")
+	}
 	total := backends(a)
 	what := fmt.Sprintf("port %d is published on all hosts for service %q of network %q", w.port, a.Service, a.Network.Name)
 	switch {

@@ -1,7 +1,6 @@
 package httpserver
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -147,7 +146,7 @@ func (s *Server) createBalanced(r *request) (any, error) {
 	if draft.IngressPorts, err = cnm.Float(draft.IngressPorts, in.Floating); err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(s.checkHosts(in.IngressHosts), s.checkFloatingPorts(&draft)); err != nil {
+	if err := s.checkHosts(in.IngressHosts); err != nil {
 		return nil, err
 	}
 	ep, err := s.engine.CreateEndpoint(r.Context(), draft)
@@ -224,7 +223,18 @@ func (s *Server) balancedView(n *engine.Network, one engine.ServiceStatus) httpa
 		EndpointSummary: httpapi.EndpointSummary{Name: one.Names[0], ID: one.ID, Network: n.Name}, NetworkID: n.ID, Host: one.Host,
 		Aliases: one.Names[1:], Addresses: one.Addresses, HealthCheck: one.HealthCheck, ServiceStatus: statusView(one),
 		IngressPorts: mappings(s.engine.IngressPorts(n.ID, one.Names[0])), IngressHosts: one.IngressHosts, Floating: s.floatingOf(n.ID, one.Names[0]),
+		Warnings: s.portWarnings(n, one.Names[0]),
 	}
+}
+
+// portWarnings describes the published ports that a service waits for. The network may be nil.
+func (s *Server) portWarnings(n *engine.Network, service string) (out []string) {
+	for _, c := range s.engine.PortConflicts() {
+		if n != nil && c.Waiter == service+"."+n.Name {
+			out = append(out, c.String())
+		}
+	}
+	return out
 }
 
 func statusView(s engine.ServiceStatus) httpapi.ServiceStatus {

@@ -73,10 +73,7 @@ func (s *Server) serviceEdit(in *httpapi.BalancedServiceUpdate) (func(*engine.En
 		replace(&draft.ServicePorts, in.Ports, options.ServicePorts)
 		replace(&draft.IngressHosts, in.IngressHosts, given(in.IngressHosts))
 		draft.IngressPorts, err = updatePorts(draft.IngressPorts, ports, in)
-		if err != nil || in.IngressPorts == nil && in.Floating == nil {
-			return err
-		}
-		return s.checkFloatingPorts(draft)
+		return err
 	}, nil
 }
 

@@ -116,7 +116,7 @@ func (s *Server) placeView(x service) httpapi.Endpoint {
 		out.Policies = selecting(n, x.there.Labels)
 	}
 	if x.there.Service {
-		out.Floating = s.floatingOf(x.networkID, x.name)
+		out.Floating, out.Warnings = s.floatingOf(x.networkID, x.name), s.portWarnings(s.engine.View().Network(x.networkID), x.name)
 		for _, member := range s.engine.View().Backends(x.networkID, x.name) {
 			out.Members = append(out.Members, member.Names[0])
 		}

@@ -1,8 +1,6 @@
 package httpserver
 
 import (
-	"cmp"
-	"fmt"
 	"net/netip"
 	"slices"
 
@@ -50,35 +48,4 @@ func updatePorts(ports, updated []engine.PortBinding, in *httpapi.BalancedServic
 		return floating, nil
 	}
 	return ports, nil
-}
-
-// checkFloatingPorts returns an Exists error if the draft service publishes a port that another service already
-// publishes at the same floating address. Only one of the two services would get the port, and not always the older
-// one. "dnet apply" skips this check: when it moves a port between two services, it may update either service first.
-func (s *Server) checkFloatingPorts(draft *engine.Endpoint) error {
-	if len(cnm.FloatingAddresses(draft.IngressPorts)) == 0 {
-		return nil
-	}
-	for _, n := range s.engine.View().Networks() {
-		for name, taken := range s.engine.DeclaredPorts(n.ID) {
-			if at, shared := sharedFloatingPort(draft.IngressPorts, taken); shared && (n.ID != draft.NetworkID || name != draft.Name) {
-				return cnm.E("port "+at.String(), cnm.Exists, fmt.Errorf("service %q publishes it; choose another port or address", name+"."+n.Name))
-			}
-		}
-	}
-	return nil
-}
-
-// sharedFloatingPort returns a floating address and port that both lists publish for the same protocol.
-func sharedFloatingPort(wanted, taken []engine.PortBinding) (netip.AddrPort, bool) {
-	for _, w := range wanted {
-		w.HostPort = cmp.Or(w.HostPort, w.Port)
-		for _, t := range taken {
-			first := max(w.HostPort, t.HostPort)
-			if w.Floating && t.Floating && w.HostIP.Unmap() == t.HostIP && w.Protocol == t.Protocol && w.HostPorts().Contains(first) && t.HostPorts().Contains(first) {
-				return netip.AddrPortFrom(t.HostIP, first), true
-			}
-		}
-	}
-	return netip.AddrPort{}, false
 }

@@ -135,8 +135,11 @@ func (s *Server) endpointView(e *engine.Endpoint) httpapi.Endpoint {
 	out.Ports, out.IngressPorts = mappings(ports), mappings(e.IngressPorts)
 	out.Ports = append(out.Ports, runtimePorts(v, e)...)
 	out.Service, out.HealthCheck = e.Service, e.HealthCheck
+	if len(e.IngressPorts) > 0 {
+		out.Warnings = s.portWarnings(v.Network(e.NetworkID), e.Service)
+	}
 	if e.Balanced {
-		out.Floating = s.floatingOf(e.NetworkID, e.Name)
+		out.Floating, out.Warnings = s.floatingOf(e.NetworkID, e.Name), s.portWarnings(v.Network(e.NetworkID), e.Name)
 		if status, is := s.engine.Service(s.engine.Context(), e.NetworkID, e.ID); is {
 			balance := statusView(status)
 			for _, member := range balance.Members {

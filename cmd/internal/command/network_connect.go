@@ -113,6 +113,7 @@ func (a *app) networkConnectCommand() *cobra.Command {
 			return err
 		}
 		a.printf("%s\n", made.ID)
+		a.warn(made.Warnings)
 		return nil
 	})
 	return cmd

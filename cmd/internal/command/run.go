@@ -227,13 +227,14 @@ func (a *app) run(ctx context.Context, c *client.Client, create httpapi.SandboxC
 		}
 	}()
 	for network, body := range connect {
-		_, err := c.Connect(ctx, network, body)
+		made, err := c.Connect(ctx, network, body)
 		if network == byDefault && errors.Is(err, cnm.NotFound) {
 			return advise(err, "it is the default network: create it with "+shellcmd.Line("dnet network create", network)+", or choose another with --network")
 		}
 		if err != nil {
 			return err
 		}
+		a.warn(made.Warnings)
 		if s := pending(signals); s != nil {
 			return exitCode(128 + signalNumber(s))
 		}

@@ -70,9 +70,21 @@ func (a *app) serviceCreateCommand() *cobra.Command {
 			return err
 		}
 		a.printf("%s\n", id)
+		if len(create.IngressPorts) > 0 {
+			a.warnOfPorts(ctx, c, id)
+		}
 		return nil
 	})
 	return cmd
+}
+
+// warnOfPorts prints a warning for each published port that a service has to wait for.
+func (a *app) warnOfPorts(ctx context.Context, c *client.Client, service string) {
+	found, err := c.BalancedService(ctx, service)
+	if err != nil {
+		found.Warnings = []string{"cannot check whether another service holds its ports: " + err.Error()}
+	}
+	a.warn(found.Warnings)
 }
 
 func (a *app) servicePublishCommand() *cobra.Command {

@@ -50,6 +50,9 @@ func (a *app) listBalanced(ctx context.Context, c *client.Client, flags *listFla
 	for line := range strings.Lines(balancedTable(rows, flags.whole)) {
 		a.printf("%s\n", strings.TrimSuffix(line, "\n"))
 	}
+	for _, s := range rows {
+		a.warn(s.Warnings)
+	}
 	return nil
 }
 

@@ -59,7 +59,13 @@ replaces the whole setting, and an empty value clears it.`,
 		if update == (httpapi.BalancedServiceUpdate{}) {
 			return cnm.E("update service", cnm.Invalid, errors.New("nothing to change; see: dnet service update --help"))
 		}
-		return c.UpdateBalancedService(ctx, args[0], update)
+		if err := c.UpdateBalancedService(ctx, args[0], update); err != nil {
+			return err
+		}
+		if update.IngressPorts != nil || update.Floating != nil {
+			a.warnOfPorts(ctx, c, args[0])
+		}
+		return nil
 	})
 	return cmd
 }

@@ -123,7 +123,8 @@ func (h *Host) remote(v *cnm.View, n *cnm.Network, ep *cnm.Endpoint) *cnm.Remote
 			r.MAC, r.Host, r.Bits = ep.MAC, v.Self().VTEP(n, h.Drivers.PlanOf(n).Encrypted), ep.IPv4.Bits()
 			r.Labels, r.Networks = cnm.LabelsOf(ep, sb), cnm.SharedNetworks(v, ep.SandboxID, n)
 		}
-		r.IngressPorts, r.MemberOf = ep.IngressPorts, ep.Service
+		r.MemberOf = ep.Service
+		r.SetPorts(ep)
 		four, six := h.Drivers.Reached(v, ep.SandboxID)
 		r.Reached4, r.Reached6 = four.IsValid(), six.IsValid()
 	}

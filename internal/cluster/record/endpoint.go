@@ -126,19 +126,29 @@ func checkOptions(p *cluster.Place) error {
 		return errors.New("exec health checks are not allowed on cluster networks")
 	case !p.Service && len(cnm.FloatingAddresses(p.IngressPorts)) > 0:
 		return errors.New("a worker cannot declare a floating address")
+	case len(cnm.PortRequirements(p.AllPorts)) > 0:
+		return errors.New("it hides a port range or a floating address from hosts of earlier releases")
 	case !p.Service:
 	case len(p.Names) == 0 || p.Names[0] != p.Name:
 		return errors.New("it is a service that answers to another name than its own")
 	case !p.MAC.IsZero() || len(p.Withheld) > 0:
 		return errors.New("it is both a service and a container")
-	case p.Implied && (len(p.Names) > 1 || len(p.IngressPorts) > 0 || !p.ServiceOptions.Equal(cnm.ServiceOptions{})):
+	case p.Implied && (len(p.Names) > 1 || len(p.Ports()) > 0 || !p.ServiceOptions.Equal(cnm.ServiceOptions{})):
 		return errors.New("an implied service has one name and no options")
 	}
-	draft := cnm.Endpoint{Name: p.Name, Balanced: p.Service, Service: p.MemberOf, ServiceOptions: p.ServiceOptions, IngressPorts: p.IngressPorts}
+	if len(p.AllPorts) > 0 {
+		return cmp.Or(checkDraft(p, p.IngressPorts), checkDraft(p, p.AllPorts))
+	}
+	return checkDraft(p, p.IngressPorts)
+}
+
+// checkDraft returns an error unless a user could have created the endpoint with the given published ports.
+func checkDraft(p *cluster.Place, ports []cnm.PortBinding) error {
+	draft := cnm.Endpoint{Name: p.Name, Balanced: p.Service, Service: p.MemberOf, ServiceOptions: p.ServiceOptions, IngressPorts: ports}
 	if err := draft.Check(); err != nil {
 		return err
 	}
-	if !slices.Equal(draft.IngressPorts, p.IngressPorts) {
+	if !slices.Equal(draft.IngressPorts, ports) {
 		return errors.New("its published ports are not in canonical form")
 	}
 	return nil

@@ -26,7 +26,7 @@ func (f *Feature) createImplied(ctx context.Context, networkID, name string) err
 }
 
 // settle creates the named service automatically if it has backends but does not exist, and deletes an automatically
-// created service once it has no backends.
+// created service once it has no backends and keeps no published port for them.
 func (f *Feature) settle(ctx context.Context, networkID, name string) error {
 	if n := f.Core.View().Network(networkID); n != nil && !f.canSettle(n) {
 		return core.ErrPending
@@ -60,7 +60,7 @@ func (f *Feature) settle(ctx context.Context, networkID, name string) error {
 	switch {
 	case members && !there:
 		err = f.createImplied(ctx, networkID, name)
-	case !members && own != nil && own.Implied:
+	case !members && own != nil && own.Implied && len(own.PortClaims) == 0:
 		err = f.Core.DeleteEndpoint(ctx, own, false)
 	}
 	if errors.Is(err, cnm.Exists) {

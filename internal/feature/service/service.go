@@ -182,6 +182,9 @@ func (f *Feature) Follow(_ context.Context, _ *cnm.View, c *cnm.Change) {
 		if ep := cmp.Or(p.Is, p.Was); c.Here && ep.Balanced && (p.Is == nil || p.Was == nil) { // the service moved between hosts, with the same ID
 			f.changed(ep.NetworkID)
 		}
+		if p.Was != nil && p.Was.Implied && len(p.Was.PortClaims) > 0 { // it may no longer keep a port
+			f.Core.Queue.Add(kindImplied, p.Was.NetworkID)
+		}
 		f.followDrain(p.Was, p.Is)
 		if cnm.ChangesMembership(p) {
 			c.Later(func(ctx context.Context) { f.awaitClients(ctx, p.Is.NetworkID) })

@@ -52,6 +52,14 @@ type Feature struct {
 	services map[string][]service
 	// published maps each host port to its service.
 	published map[portKey]publication
+	// outcome says which service holds each port, and conflicts lists the ports that others wait for.
+	outcome   *contest
+	conflicts []Conflict
+
+	// expiry has the times at which services stop keeping ports, and timer fires at the first. Only updateClaims
+	// accesses them.
+	expiry map[keptPort]time.Time
+	timer  *time.Timer
 
 	// held maps each host port that this host has reserved to its reservation. Only the refresh method accesses the
 	// map.
@@ -68,11 +76,12 @@ const Kind = "the published ports of services"
 func New(options Options) *Feature {
 	f := &Feature{Options: options, due: make(map[string]bool), services: make(map[string][]service), held: make(map[portKey]*heldPort)}
 	f.Core.Queue.Handle(Kind, func(ctx context.Context, _ string) error { return f.refresh(ctx) })
+	f.Core.Queue.Handle(kindClaims, f.updateClaims)
 	return f
 }
 
-// Reserve rejects service ports that cannot be published: under a rootless daemon, or with options that other hosts'
-// releases do not support.
+// Reserve claims the ports that services publish. It rejects those that cannot be published: under a rootless daemon,
+// with options that other hosts' releases do not support, or at a floating address where another service has them.
 func (f *Feature) Reserve(_ context.Context, _ *undo.Stack, v *cnm.View, c *cnm.Change) error {
 	for _, p := range c.Endpoints {
 		if f.Rootless && p.Is != nil && len(p.Is.IngressPorts) > 0 && (p.Was == nil || len(p.Was.IngressPorts) == 0) {
@@ -85,7 +94,10 @@ func (f *Feature) Reserve(_ context.Context, _ *undo.Stack, v *cnm.View, c *cnm.
 			return err
 		}
 	}
-	return nil
+	if c.Repair || c.Here {
+		return nil
+	}
+	return f.reserveClaims(v, c)
 }
 
 // Parts returns nothing: the forwarding table also depends on other hosts, so it is written in the background, outside
@@ -117,12 +129,17 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	}
 	for _, p := range c.Endpoints {
 		for _, ep := range []*cnm.Endpoint{p.Was, p.Is} {
-			if ep != nil && p.Was != p.Is && (len(ep.IngressPorts) > 0 || len(ep.MemberOf()) > 0 && f.publishes(ep.NetworkID)) {
+			if ep != nil && p.Was != p.Is && f.concerns(ep) {
 				f.changed(ep.NetworkID)
 			}
 		}
 	}
 	f.followNetworks(c)
+}
+
+// concerns reports whether a change to a record may affect the published ports.
+func (f *Feature) concerns(ep *cnm.Endpoint) bool {
+	return len(ep.IngressPorts)+len(ep.PortClaims) > 0 || (ep.Balanced || len(ep.MemberOf()) > 0) && f.publishes(ep.NetworkID)
 }
 
 func (f *Feature) followNetworks(c *cnm.Change) {
@@ -199,6 +216,8 @@ type Answer struct {
 	NoLoopback bool
 	// InRange is true if the port is published as part of a range. Backends need not listen on every port of a range.
 	InRange bool
+	// Conflicts lists the other services that wait for the port.
+	Conflicts []Conflict
 }
 
 // At returns the service that is published at the given host port and address, and reports whether there is one. A
@@ -207,16 +226,24 @@ type Answer struct {
 func (f *Feature) At(protocol netstate.Protocol, port uint16, address netip.Addr) (Answer, bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	key := portKey{uint8(protocol), port, address}
+	if out, is := f.at(portKey{uint8(protocol), port, address}, address); is {
+		return out, true
+	}
+	return f.at(portKey{protocol: uint8(protocol), port: port}, address)
+}
+
+// at returns the service that holds a port. The caller holds mu.
+func (f *Feature) at(key portKey, address netip.Addr) (Answer, bool) {
+	conflicts := slices.DeleteFunc(slices.Clone(f.conflicts), func(c Conflict) bool { return !c.covers(key) })
 	p, is := find(f.published, key)
-	if !is {
-		key.floating = netip.Addr{}
-		p, is = find(f.published, key)
+	if !is && len(conflicts) > 0 { // the port is kept for a service without backends
+		return Answer{Network: conflicts[0].holder.network, Service: conflicts[0].holder.name, Conflicts: conflicts}, true
 	}
 	if !is {
 		return Answer{}, false
 	}
 	out, family := Answer{Network: p.network, Service: p.name, Port: p.port, Ready: make(map[string]int), Closed: p.closed, Addresses: p.addresses}, four
+	out.Conflicts = conflicts
 	if address.Is6() {
 		family = six
 	}
@@ -256,6 +283,9 @@ func (f *Feature) changed(networkID string) {
 
 // Stop releases the port reservations. Call it after the queue has stopped. The firewall rules stay in place.
 func (f *Feature) Stop() {
+	if f.timer != nil {
+		f.timer.Stop()
+	}
 	for _, reservation := range f.held {
 		reservation.Release()
 	}
@@ -274,7 +304,8 @@ func (f *Feature) refresh(ctx context.Context) error {
 	if err != nil { // continue with the old tunnels: backends and policies must still be updated
 		tunnels = f.currentTunnels()
 	}
-	ports, doubled := published(all)
+	outcome := newContest(all)
+	ports, doubled := published(outcome)
 	taken := errors.Join(err, doubled, f.reserve(ctx, ports))
 	for _, s := range all { // check again: a host of an earlier release may have joined since the ports were accepted
 		taken = errors.Join(taken, checkHosts(f.Core.View(), s.network, s.ports, nil))
@@ -283,6 +314,7 @@ func (f *Feature) refresh(ctx context.Context) error {
 	before := f.published
 	f.published = ports
 	f.mu.Unlock()
+	f.noteOutcome(outcome)
 	err = f.Core.Keep(ctx, core.Scope{Kind: Kind}, func(v *cnm.View) (core.Kept, error) {
 		table := f.plan(v, ports, tunnels)
 		table.Disconnected = disconnected(v, before, ports)

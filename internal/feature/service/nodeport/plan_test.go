@@ -75,17 +75,6 @@ func TestNumbers(t *testing.T) {
 	}
 }
 
-// TestPublished: of two services that publish one port, all hosts choose the same, and say so.
-func TestPublished(t *testing.T) {
-	port := cnm.PortBinding{Protocol: uint8(netstate.TCP), HostPort: 80, Port: 8080}
-	one, two := &cnm.Network{ID: "1", Name: "one"}, &cnm.Network{ID: "2", Name: "two"}
-	all := []service{{network: one, name: "web", ports: []cnm.PortBinding{port}}, {network: two, name: "web", ports: []cnm.PortBinding{port}}}
-	ports, err := published(all)
-	if got := ports[portKey{protocol: port.Protocol, port: 80}]; got.network != one || got.port != 8080 || err == nil {
-		t.Errorf("port 80 is that of network %v, %v", got.network, err)
-	}
-}
-
 func TestHandoverHost(t *testing.T) {
 	inClear := cnm.Node{ID: "a", Address: netip.MustParseAddr("192.0.2.1")}
 	if _, takes := ingressPeer(inClear, true); takes {

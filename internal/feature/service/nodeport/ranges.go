@@ -19,9 +19,15 @@ type cuts map[uint8][]int
 
 func rangeCuts(all []service) cuts {
 	out := make(cuts)
+	add := func(b cnm.PortBinding) {
+		out[b.Protocol] = append(out[b.Protocol], int(b.HostPort), int(b.HostPort)+b.Count())
+	}
 	for _, s := range all {
 		for _, b := range s.ports {
-			out[b.Protocol] = append(out[b.Protocol], int(b.HostPort), int(b.HostPort)+b.Count())
+			add(b)
+		}
+		for _, c := range s.claims {
+			add(bindingOf(c))
 		}
 	}
 	for protocol, ports := range out {

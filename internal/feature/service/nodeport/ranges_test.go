@@ -5,6 +5,7 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/docker/libnetwork/internal/cnm"
@@ -18,10 +19,11 @@ func TestOverlappingRanges(t *testing.T) {
 	}
 	private := span(5000, 5000, 100)
 	private.HostIP = address
-	ports, doubled := published([]service{
+	outcome := newContest([]service{
 		{network: n, name: "first", ports: []cnm.PortBinding{span(1500, 80, 1), span(1501, 81, 1), private, span(5050, 5050, 100)}},
 		{network: n, name: "second", ports: []cnm.PortBinding{span(1000, 3000, 1001), span(65000, 65000, 536)}},
 	})
+	ports, err := published(outcome)
 	var got []string
 	joined := joinRanges(ports)
 	for _, key := range slices.SortedFunc(maps.Keys(joined), portKey.compare) {
@@ -32,8 +34,11 @@ func TestOverlappingRanges(t *testing.T) {
 		"1000+500 second:3000 []", "1500+2 first:80 []", "1502+499 second:3502 []", "5000+50 first:5000 [192.0.2.1]", "5050+100 first:5050 []",
 		"65000+536 second:65000 []",
 	}
-	if !slices.Equal(got, want) || doubled == nil {
-		t.Errorf("got %q, %v", got, doubled)
+	if !slices.Equal(got, want) || err != nil {
+		t.Errorf("got %q, %v", got, err)
+	}
+	if got := fmt.Sprint(outcome.conflicts()); !strings.HasPrefix(got, `[port 1500-1501/tcp is held by service "first.app"`) || strings.Count(got, "held") != 1 {
+		t.Errorf("the conflicts are %s", got)
 	}
 	for port, want := range map[uint16]uint16{999: 0, 1499: 3499, 1501: 81, 2000: 4000, 2001: 0, 65535: 65535} {
 		if p, _ := find(ports, portKey{protocol: 6, port: port}); p.port != want {

@@ -15,6 +15,10 @@ type service struct {
 	network *cnm.Network
 	name    string
 	ports   []cnm.PortBinding
+	// claims are those of all the service's records, on any host.
+	claims []cnm.PortClaim
+	// records are this host's records of the service, and of the backends that publish its ports.
+	records []*cnm.Endpoint
 	// hosts lists the names of the hosts on which the service's ports are published. Empty means all hosts.
 	hosts   []string
 	members []member
@@ -48,28 +52,67 @@ const four, six = 0, 1
 // PublishedPorts returns the ports that services and their backends publish, by the name of the service.
 func PublishedPorts(endpoints []*cnm.Endpoint, places map[string]*cnm.Remote) map[string][]cnm.PortBinding {
 	ports := make(map[string][]cnm.PortBinding)
-	publish := func(service string, more []cnm.PortBinding) {
-		for _, p := range more {
-			if !slices.Contains(ports[service], p) {
-				ports[service] = append(ports[service], p)
-			}
-		}
-	}
-	for _, ep := range endpoints {
-		if ep.Balanced {
-			publish(ep.Name, ep.IngressPorts)
-		} else if ep.SandboxID != "" {
-			publish(ep.Service, ep.IngressPorts)
-		}
-	}
-	for _, p := range places {
-		if p.Service {
-			publish(p.Name, p.IngressPorts)
-		} else {
-			publish(p.MemberOf, p.IngressPorts)
+	for _, s := range declared(nil, endpoints, places) {
+		if len(s.ports) > 0 {
+			ports[s.name] = s.ports
 		}
 	}
 	return ports
+}
+
+// declared returns the services of a network that publish or keep ports, without their backends.
+func declared(n *cnm.Network, endpoints []*cnm.Endpoint, places map[string]*cnm.Remote) (out []service) {
+	byName, own := make(map[string]*service), make(map[string]bool)
+	add := func(name string, ports []cnm.PortBinding, claims []cnm.PortClaim) {
+		if len(ports)+len(claims) == 0 {
+			return
+		}
+		if byName[name] == nil {
+			byName[name] = &service{network: n, name: name}
+		}
+		if len(claims) == 0 { // an earlier release wrote the record
+			claims = claimsOn(ports, 0)
+		}
+		s := byName[name]
+		s.ports, s.claims = append(s.ports, ports...), append(s.claims, claims...)
+	}
+	endpoints = slices.DeleteFunc(slices.Clone(endpoints), func(ep *cnm.Endpoint) bool { return !ep.Balanced && !declares(ep) })
+	for _, ep := range endpoints {
+		own[ep.ID] = true
+		add(serviceOf(ep), ep.IngressPorts, ep.PortClaims)
+	}
+	for id, p := range places {
+		switch {
+		case own[id]: // a service that is moving to or from this host
+		case p.Service:
+			add(p.Name, p.Ports(), p.PortClaims)
+		default:
+			add(p.MemberOf, p.Ports(), p.PortClaims)
+		}
+	}
+	for _, ep := range endpoints {
+		if s := byName[serviceOf(ep)]; s != nil {
+			s.records = append(s.records, ep)
+		}
+	}
+	for _, s := range byName {
+		s.ports, s.claims = distinct(s.ports), distinct(s.claims)
+		slices.SortFunc(s.ports, func(a, b cnm.PortBinding) int {
+			return cmp.Or(cmp.Compare(a.HostPort, b.HostPort), cmp.Compare(a.Protocol, b.Protocol), cmp.Compare(a.Port, b.Port), a.HostIP.Compare(b.HostIP))
+		})
+		out = append(out, *s)
+	}
+	return out
+}
+
+// distinct removes repeated elements from a slice.
+func distinct[T comparable](all []T) []T {
+	seen := make(map[T]bool)
+	return slices.DeleteFunc(all, func(one T) bool {
+		repeated := seen[one]
+		seen[one] = true
+		return repeated
+	})
 }
 
 // read returns a network's services that have published ports. known is false while the other hosts' endpoints are
@@ -82,17 +125,18 @@ func (f *Feature) read(v *cnm.View, n *cnm.Network) (out []service, known bool) 
 	if n.Scope == cnm.Global && places == nil {
 		return nil, false
 	}
-	ports := PublishedPorts(v.EndpointsOf(n.ID), places)
-	if len(ports) == 0 {
+	out = declared(n, v.EndpointsOf(n.ID), places)
+	if len(out) == 0 {
 		return nil, true
 	}
 	all := v.Names(n.ID)
-	for name := range ports {
-		called := cnm.Named{Names: []string{name}} // a backend may publish a port before its service exists
-		if found := all.Service(name); found.Names[0] == name {
+	for i := range out {
+		s := &out[i]
+		called := cnm.Named{Names: []string{s.name}} // a backend may publish a port before its service exists
+		if found := all.Service(s.name); found.Names[0] == s.name {
 			called = found
 		}
-		s := service{network: n, name: name, ports: ports[name], hosts: called.IngressHosts}
+		s.hosts = called.IngressHosts
 		for _, backend := range all.Backends(called) {
 			switch m := f.member(v, backend.Named, places[backend.ID]); {
 			case backend.Lost: // drop it even if it is the last backend: probes to its host fail, and connections would use the same tunnel
@@ -106,10 +150,6 @@ func (f *Feature) read(v *cnm.View, n *cnm.Network) (out []service, known bool) 
 			}
 		}
 		slices.SortFunc(s.members, func(a, b member) int { return cmp.Compare(a.id, b.id) })
-		slices.SortFunc(s.ports, func(a, b cnm.PortBinding) int {
-			return cmp.Or(cmp.Compare(a.HostPort, b.HostPort), cmp.Compare(a.Protocol, b.Protocol), cmp.Compare(a.Port, b.Port), a.HostIP.Compare(b.HostIP))
-		})
-		out = append(out, s)
 	}
 	return out, true
 }
@@ -129,6 +169,7 @@ func (f *Feature) readSwarm(v *cnm.View, n *cnm.Network) (out []service, known b
 		for _, p := range ports {
 			s.ports = append(s.ports, cnm.PortBinding{Protocol: p.Protocol, Port: p.Target, HostPort: p.Published})
 		}
+		s.claims = claimsOn(s.ports, 0)
 		out = append(out, s)
 	}
 	return out, true
@@ -157,23 +198,22 @@ type portKey struct {
 	floating netip.Addr
 }
 
-// published returns a map from each host port or port range to its service. The ranges do not overlap. If two services
-// publish the same port, the first service gets the port, and an error is returned along with the map.
-func published(all []service) (out map[portKey]publication, doubled error) {
+// published returns a map from each host port or port range to the service that holds it. The ranges do not overlap. If
+// a service forwards one port to two backend ports, the lower one is used, and an error is returned along with the map.
+func published(c *contest) (out map[portKey]publication, doubled error) {
 	out = make(map[portKey]publication)
-	cuts := rangeCuts(all)
-	for i := range all {
-		for _, p := range cuts.split(all[i].ports) {
-			key := portKey{p.Protocol, p.HostPort, floatingAddress(p)}
-			if all[i].network.Ingress { // tasks of a swarm translate the port themselves
+	for i := range c.all {
+		s := &c.all[i]
+		for key, p := range c.parts(s.ports) {
+			if s.network.Ingress { // tasks of a swarm translate the port themselves
 				p.Port = p.HostPort
 			}
-			there, taken := out[key]
-			if !taken {
-				out[key] = publication{service: &all[i], port: p.Port, count: p.Count(), addresses: all[i].addressesOf(p)}
-			} else if there.service != &all[i] || there.port != p.Port {
-				doubled = errors.Join(doubled, fmt.Errorf("port %d is published for service %q of network %q, and not for %q of %q: choose another",
-					p.HostPort, there.name, there.network.Name, all[i].name, all[i].network.Name))
+			switch there, taken := out[key]; {
+			case c.holders[key] != s:
+			case !taken:
+				out[key] = publication{service: s, port: p.Port, count: p.Count(), addresses: s.addressesOf(p)}
+			case there.port != p.Port:
+				doubled = errors.Join(doubled, fmt.Errorf("service %q forwards port %d to port %d of its backends, and not also to %d", s, p.HostPort, there.port, p.Port))
 			}
 		}
 	}
