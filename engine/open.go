@@ -141,6 +141,7 @@ func (e opening) assemble(ctx context.Context) error {
 
 // start reconciles the kernel with the records and starts the background work.
 func (e opening) start(ctx context.Context) {
+	e.nodeport.Load()
 	repair := &core.Repair{}
 	if keep := e.config.Keep; keep != nil {
 		repair.Keep = func(sb *cnm.Sandbox) bool { return keep(sb.ID) }

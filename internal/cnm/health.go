@@ -11,7 +11,7 @@ import (
 // This file tracks the health of this host's service backends, and indexes services and backends by name.
 
 // Health records that a backend fails a service's health check, or has not passed it yet. A ready backend has no such
-// record. The records are not persisted, so after a restart all backends count as ready until they fail.
+// record. The records are not persisted, so a restarted engine checks all backends before it serves them.
 type Health struct {
 	EndpointID, Service string
 	Reason              string

@@ -59,6 +59,17 @@ func (s *Standby) Hold() (release func()) {
 	}
 }
 
+// Parked reports whether the socket at an address is the holder's own proxy, which an earlier Mapper left for this one.
+func (m *Mapper) Parked(holder Holder, protocol netstate.Protocol, address netip.AddrPort) bool {
+	s := m.standby
+	if s == nil {
+		return false
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.parked[proxyKey{holder.ID, protocol, address}] != nil
+}
+
 // park stores a running proxy for the next Mapper to take over, and reports whether it did. It does so only during
 // Hold.
 func (s *Standby) park(key proxyKey, p *proxy.Proxy) bool {

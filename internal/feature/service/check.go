@@ -2,7 +2,9 @@ package service
 
 import (
 	"context"
+	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
@@ -25,11 +27,13 @@ const (
 type runningCheck struct {
 	check  string
 	cancel context.CancelFunc
+	// tried is closed after the first check.
+	tried chan struct{}
 }
 
 // markUnchecked marks each backend that joins a health-checked service in this change as not ready, so that it gets no
-// connection before it passes the check. A backend that was already there when the check was added, or when this process
-// started, stays ready until it fails.
+// connection before it passes the check. A backend that was already there when the check was added stays ready until
+// it fails.
 func (f *Feature) markUnchecked(v *cnm.View, c *cnm.Change) {
 	f.mu.Lock()
 	checking := f.running != nil
@@ -68,8 +72,9 @@ func (f *Feature) syncChecks(endpointID string) {
 			running = make(map[string]runningCheck)
 		}
 		ctx, cancel := context.WithCancel(f.running)
-		running[service] = runningCheck{check, cancel}
-		f.group.Go(func() { f.runCheck(ctx, endpointID, service, check) })
+		r := runningCheck{check, cancel, make(chan struct{})}
+		running[service] = r
+		f.group.Go(func() { f.runCheck(ctx, endpointID, service, check, sync.OnceFunc(func() { close(r.tried) })) })
 	}
 	if f.checks[endpointID] = running; len(running) == 0 {
 		delete(f.checks, endpointID)
@@ -91,8 +96,28 @@ func wantedChecks(v *cnm.View, endpointID string) map[string]string {
 	return out
 }
 
-// runCheck checks a backend until ctx is done.
-func (f *Feature) runCheck(ctx context.Context, endpointID, service, check string) {
+// awaitChecks waits until each running health check has been tried once, which takes at most checkTimeout.
+func (f *Feature) awaitChecks() {
+	var all []runningCheck
+	f.mu.Lock()
+	for _, running := range f.checks {
+		all = slices.AppendSeq(all, maps.Values(running))
+	}
+	f.mu.Unlock()
+	limit := time.NewTimer(2 * checkTimeout) // a program may ignore the end of its check
+	defer limit.Stop()
+	for _, r := range all {
+		select {
+		case <-r.tried:
+		case <-limit.C:
+			return
+		}
+	}
+}
+
+// runCheck checks a backend until ctx is done. It calls tried after each check.
+func (f *Feature) runCheck(ctx context.Context, endpointID, service, check string, tried func()) {
+	defer tried()
 	failing := backoff.Backoff{First: firstPause, Max: checkTimeout, Factor: 1.5}
 	for {
 		v := f.Core.View()
@@ -108,6 +133,7 @@ func (f *Feature) runCheck(ctx context.Context, endpointID, service, check strin
 		} else {
 			pause = failing.Next()
 		}
+		tried()
 		if backoff.Sleep(ctx, pause) != nil {
 			return
 		}

@@ -242,7 +242,8 @@ func (f *Feature) changed(networkID string) {
 }
 
 // Start starts the goroutines that health-check and drain backends. They run until ctx is done. The returned function
-// waits for them to exit.
+// waits for them to exit. Health is not stored, so Start waits for the first results: otherwise a failing backend would
+// get connections again after each restart.
 func (f *Feature) Start(ctx context.Context) (wait func()) {
 	f.mu.Lock()
 	f.running = ctx
@@ -252,6 +253,7 @@ func (f *Feature) Start(ctx context.Context) (wait func()) {
 		f.followDrain(nil, ep)
 		f.syncChecks(ep.ID)
 	}
+	f.awaitChecks()
 	return func() {
 		<-ctx.Done()
 		f.mu.Lock()

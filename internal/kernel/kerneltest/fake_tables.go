@@ -32,12 +32,19 @@ func (f *Fake) FlushTables(namespace string) {
 }
 
 // Compare implements kernel.Host. It returns an Add change for each desired netstate.Table that its namespace lacks.
-func (f *Fake) Compare(_ context.Context, wanted []netstate.Part, _ bool) (out netstate.Changes, _ error) {
+func (f *Fake) Compare(_ context.Context, wanted []netstate.Part, deep bool) (out netstate.Changes, _ error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, p := range wanted {
 		for _, table := range p.Tables {
-			if s := f.spaces[p.Namespace]; s != nil && !slices.ContainsFunc(s.tables, func(t netstate.Table) bool { return reflect.DeepEqual(t, table) }) {
+			same := func(t netstate.Table) bool {
+				if found, is := t.(netstate.Ingress); is && !deep && len(found.Ports) > 0 { // like Linux, look only for the table
+					_, is = table.(netstate.Ingress)
+					return is
+				}
+				return reflect.DeepEqual(t, table)
+			}
+			if s := f.spaces[p.Namespace]; s != nil && !slices.ContainsFunc(s.tables, same) {
 				out = append(out, netstate.Change{Verb: netstate.Add, Owner: p.Owner, Namespace: p.Namespace, Object: table})
 			}
 		}

@@ -3,6 +3,7 @@ package nft
 import (
 	"bytes"
 	"errors"
+	"maps"
 
 	"github.com/google/nftables"
 	"github.com/vishvananda/netlink/nl"
@@ -101,11 +102,18 @@ func (i *Ingress) holdsFamily(f family, want *netstate.Ingress) (bool, error) {
 		if shape.learned > 0 {
 			continue // skip dynamic sets, which the rules fill as packets arrive
 		}
-		if same, err := holds(opened.conn, shape.set(l.table, 0), wanted[shape.name]); !same {
-			return false, err
+		if found, err := readElements(opened.conn, shape.set(l.table, 0)); err != nil || !maps.EqualFunc(found, wanted[shape.name], sameValue) {
+			return false, ignoreMissing(err)
 		}
 	}
 	return true, nil
+}
+
+func ignoreMissing(err error) error {
+	if errors.Is(err, unix.ENOENT) {
+		return nil
+	}
+	return err
 }
 
 // HasGateway reports whether the gateway table exists and has rules.

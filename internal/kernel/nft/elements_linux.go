@@ -22,12 +22,9 @@ const batchElements = 32 * elementsPerChunk
 // replace queues the changes that turn a set's old elements (before) into its new ones (after), and flushes after every
 // batchElements changes. The caller must do the final flush, so that small changes to several sets are atomic.
 func replace(conn *nftables.Conn, set *nftables.Set, before, after elements) error {
-	same := func(a, b nftables.SetElement) bool {
-		return slices.Equal(a.Val, b.Val) && (a.VerdictData == b.VerdictData || a.VerdictData != nil && b.VerdictData != nil && *a.VerdictData == *b.VerdictData)
-	}
 	changed := make(map[string]bool)
 	for key, e := range before {
-		if now, is := after[key]; !is || !same(e, now) {
+		if now, is := after[key]; !is || !sameValue(e, now) {
 			changed[key] = true
 		}
 	}
@@ -60,6 +57,10 @@ func replace(conn *nftables.Conn, set *nftables.Set, before, after elements) err
 		}
 	}
 	return nil
+}
+
+func sameValue(a, b nftables.SetElement) bool {
+	return slices.Equal(a.Val, b.Val) && (a.VerdictData == b.VerdictData || a.VerdictData != nil && b.VerdictData != nil && *a.VerdictData == *b.VerdictData)
 }
 
 func (e elements) some(keys []string) (out []nftables.SetElement) {

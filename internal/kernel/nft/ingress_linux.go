@@ -52,7 +52,7 @@ const (
 )
 
 // Apply updates the tables in the calling thread's namespace, or removes them if want is nil. If check is true, it also
-// looks for rules that other programs have removed. The boolean result reports whether a table was recreated.
+// looks for rules that other programs have removed. The boolean result reports whether a table's rules were written.
 //
 // The returned closeSocket function may take 10 ms, so callers run it in the background. It is nil if there is an
 // error.
@@ -73,7 +73,7 @@ func HasIngress(table string) (bool, error) {
 	return there, errno.Wrap("nftables: look for ports of services", ignoreAbsent(err))
 }
 
-// Forget drops the cached state, so that the next Apply recreates the tables.
+// Forget drops the cached state, so that the next Apply rewrites all rules, and reads the elements from the kernel.
 func (i *Ingress) Forget() { i.made = [2]madeIngress{} }
 
 // layout returns one family's layout for a table. Building and hashing it costs more than changing a backend, so it is
@@ -140,19 +140,20 @@ func (i *Ingress) apply(opened socket, f family, state *madeIngress, want *netst
 	if err != nil {
 		return false, err
 	}
-	if made = !there || state.mark != mark; made {
-		l.make(conn, sets)
-		*state = madeIngress{mark: mark}
-	}
-	after := l.elements(want)
-	// Write the sets in reverse order. The client allow lists are last in the layout, and must be in place no later
-	// than the DNAT entries that they protect.
-	for _, shape := range slices.Backward(l.shapes) {
-		if err := replace(conn, sets[shape.name], state.elements[shape.name], after[shape.name]); err != nil {
-			return false, err
+	before, after := state.elements, l.elements(want)
+	made = !there || state.mark != mark
+	*state = madeIngress{mark: mark, elements: after}
+	if made {
+		// Keep the table that is serving clients. Replace it only if it is missing, or too different.
+		if serving, _ := hasChain(f.protocol, i.Table, chainBack); serving && l.rewrite(conn, sets, after) == nil {
+			return true, nil
 		}
+		l.make(conn, sets)
+		before = nil
 	}
-	state.elements = after
+	if err := l.replaceAll(conn, sets, before, after); err != nil {
+		return false, err
+	}
 	return made, conn.Flush()
 }
 

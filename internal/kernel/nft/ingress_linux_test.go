@@ -120,7 +120,10 @@ func (m *mesh) member(t testing.TB, s *scratch, name string) {
 			if err != nil {
 				return
 			}
-			go io.Copy(io.Discard, conn) //nolint:errcheck // until the client has enough
+			go func() {
+				_, _ = io.Copy(io.Discard, conn) // until the client has enough
+				_ = conn.Close()
+			}()
 		}
 	}()
 }

@@ -107,6 +107,11 @@ func (l layout) makeFor(conn *nftables.Conn, sets map[string]*nftables.Set, n ne
 	conn.AddTable(l.table)
 	conn.DelTable(l.table)
 	conn.AddTable(l.table)
+	l.add(conn, sets, n)
+}
+
+// add queues the table's sets and chains, and the rules for the given conditions.
+func (l layout) add(conn *nftables.Conn, sets map[string]*nftables.Set, n needs) {
 	for _, shape := range l.shapes {
 		// Ignore the error: AddSet can fail only when it is given elements.
 		_ = conn.AddSet(sets[shape.name], nil)

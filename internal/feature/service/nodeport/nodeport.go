@@ -19,6 +19,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/feature/policy"
+	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/portmap"
 	"github.com/docker/libnetwork/internal/registry/providers"
@@ -28,6 +29,8 @@ import (
 // Options holds the feature's dependencies and settings.
 type Options struct {
 	Core *core.Core
+	// Kernel is asked for the forwarding table that an earlier process has left.
+	Kernel kernel.Host
 	// Rootless is true if the daemon is rootless. External traffic cannot reach a rootless daemon's service ports.
 	Rootless bool
 	Drivers  *providers.Set
@@ -67,6 +70,8 @@ type Feature struct {
 	// open is true while the firewall may still forward service ports that this process published. Only refresh accesses
 	// it.
 	open bool
+	// inherited is set while the table of an earlier process may have to stay. After Load, only refresh accesses it.
+	inherited *inherited
 }
 
 // Kind names the background work (core.Scope.Kind) that refreshes the published service ports.
@@ -297,16 +302,10 @@ func (f *Feature) refresh(ctx context.Context) error {
 	if len(all) == 0 && !f.open && !complete {
 		return nil // keep an earlier process's ports until other hosts' services are known
 	}
-	tunnels, err := f.tunnels(all, cmp.Or(f.Core.View().Cluster(), &cnm.Cluster{}).Nodes)
-	if err == nil {
-		err = f.commitTunnels(ctx, withRoutesOf(f.currentTunnels(), tunnels))
-	}
-	if err != nil { // continue with the old tunnels: backends and policies must still be updated
-		tunnels = f.currentTunnels()
-	}
 	outcome := newContest(all)
 	ports, doubled := published(outcome)
-	taken := errors.Join(err, doubled, f.reserve(ctx, ports))
+	keep := f.keepsInherited(ctx, all, ports)
+	taken := errors.Join(doubled, f.reserve(ctx, ports))
 	for _, s := range all { // check again: a host of an earlier release may have joined since the ports were accepted
 		taken = errors.Join(taken, checkHosts(f.Core.View(), s.network, s.ports, nil))
 	}
@@ -315,6 +314,16 @@ func (f *Feature) refresh(ctx context.Context) error {
 	f.published = ports
 	f.mu.Unlock()
 	f.noteOutcome(outcome)
+	if keep {
+		return core.ErrPending
+	}
+	tunnels, err := f.tunnels(all, cmp.Or(f.Core.View().Cluster(), &cnm.Cluster{}).Nodes)
+	if err == nil {
+		err = f.commitTunnels(ctx, withRoutesOf(f.currentTunnels(), tunnels))
+	}
+	if err != nil { // continue with the old tunnels: backends and policies must still be updated
+		tunnels, taken = f.currentTunnels(), errors.Join(err, taken)
+	}
 	err = f.Core.Keep(ctx, core.Scope{Kind: Kind}, func(v *cnm.View) (core.Kept, error) {
 		table := f.plan(v, ports, tunnels)
 		table.Disconnected = disconnected(v, before, ports)

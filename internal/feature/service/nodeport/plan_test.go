@@ -102,3 +102,17 @@ func TestWithheldBackendTakesForwardedConnections(t *testing.T) {
 		}
 	}
 }
+
+// A host may only seem to be down. Its backend is still better than none in the client's IP family.
+func TestLastBackendOfAFamilyOnAHostThatIsDown(t *testing.T) {
+	dual := func(host string, bypassed bool) member {
+		return member{id: host, host: host, reached: [2]bool{true, true}, bypassed: bypassed}
+	}
+	p := publication{service: &service{members: onHosts(1, 1, 0), down: []member{dual("2", true), dual("3", false)}}, port: 80}
+	for family, want := range []int{four: 0, six: 2} {
+		got := p.slots(family, numberOf)
+		if len(got) == 0 || slices.ContainsFunc(got, func(slot netstate.IngressSlot) bool { return slot.Host != want }) {
+			t.Errorf("family %d has %d slots, want all for host %d", family, len(got), want)
+		}
+	}
+}

@@ -61,7 +61,7 @@ func (f *Feature) isNamed(hosts []string) bool {
 func (f *Feature) hold(ctx context.Context, holder portmap.Holder, ports cnm.PortBinding, addresses []netip.Addr) (*portmap.Reservation, error) {
 	var bindings []cnm.PortBinding
 	if len(addresses) == 0 || slices.ContainsFunc(addresses, netip.Addr.IsLoopback) {
-		binding, err := f.loopbackBinding(ctx, ports)
+		binding, err := f.loopbackBinding(ctx, holder, ports)
 		if err != nil {
 			return nil, err
 		}
@@ -87,10 +87,11 @@ func (f *Feature) hold(ctx context.Context, holder portmap.Holder, ports cnm.Por
 // loopbackBinding prepares the reservation of a service port that is published on all host addresses. Where possible,
 // the returned binding includes a userland proxy on 127.0.0.1, because a backend on another host could not reply
 // directly to a loopback client. loopbackBinding returns an error if the port is already bound on any address.
-func (f *Feature) loopbackBinding(ctx context.Context, binding cnm.PortBinding) (cnm.PortBinding, error) {
+func (f *Feature) loopbackBinding(ctx context.Context, holder portmap.Holder, binding cnm.PortBinding) (cnm.PortBinding, error) {
 	protocol := netstate.Protocol(binding.Protocol)
 	binding.HostIP = netip.IPv4Unspecified()
 	used, err := f.Sockets.InUse(ctx, protocol, binding.HostPorts())
+	used = slices.DeleteFunc(used, func(u netstate.PortUse) bool { return f.Ports.Parked(holder, protocol, u.Address) })
 	if err == nil && len(used) > 0 {
 		key := portKey{protocol: binding.Protocol, port: used[0].Address.Port()}
 		err = cnm.E("", cnm.Exists, fmt.Errorf("port %d is in use by %s", key.port, cmp.Or(f.publisherOf(key), used[0].Holder, "another process")))

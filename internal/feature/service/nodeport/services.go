@@ -44,6 +44,8 @@ type member struct {
 	targets [2]netip.Addr
 	// endpoint is the record of a local backend; nil for a remote one.
 	endpoint *cnm.Endpoint
+	// bypassed is true if the backend would be ready, but for its host being down.
+	bypassed bool
 }
 
 // Indexes of IPv4 and IPv6 in per-family arrays.
@@ -144,6 +146,7 @@ func (f *Feature) read(v *cnm.View, n *cnm.Network) (out []service, known bool) 
 			case backend.Reason == "":
 				s.members = append(s.members, m)
 			case backend.Down:
+				m.bypassed = backend.Reason == cnm.BackendHostDown
 				s.down = append(s.down, m)
 			default:
 				s.withheld = append(s.withheld, m)

@@ -25,8 +25,14 @@ const (
 //
 // Other hosts forward connections here until they learn that this host's last backend is no longer ready. That backend
 // still gets those connections. Dropped, they would hang, because the other host never moves a connection.
+//
+// If only hosts that seem to be down have ready backends in this family, those backends are used. The probes may be wrong,
+// and the connections would otherwise be refused.
 func (p publication) slots(family int, number func(host string) int) []netstate.IngressSlot {
 	out := slots(p.members, family, p.port, number)
+	if len(out) == 0 {
+		out = slots(slices.DeleteFunc(slices.Clone(p.down), func(m member) bool { return !m.bypassed }), family, p.port, number)
+	}
 	if len(out) == 0 || out[0].Target.IsValid() {
 		return out
 	}

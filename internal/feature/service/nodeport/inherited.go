@@ -1,0 +1,69 @@
+package nodeport
+
+import (
+	"context"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/docker/libnetwork/internal/core"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// A process that has just started may know less than the forwarding table that its predecessor left in the kernel. Its
+// view of the cluster is missing or older, and it takes every host to be up. This file keeps that table in place until
+// the process knows as much, or has news of its own.
+
+const (
+	// probeTime is long enough for the first liveness probes to find a host that was already down.
+	probeTime = 6 * time.Second
+	// storeTime is how long to wait for the cluster store. Without quorum, the saved view then has to do.
+	storeTime = 15 * time.Second
+)
+
+// inherited describes the state in which the process started.
+type inherited struct {
+	start time.Time
+	// table is the forwarding table that the records and the saved view called for.
+	table netstate.Ingress
+}
+
+// Load notes the forwarding table that the stored records call for. Call it before a repair or a health check changes them.
+func (f *Feature) Load() {
+	v := f.Core.View()
+	if v.Cluster() == nil {
+		return
+	}
+	for _, n := range v.Networks() {
+		f.changed(n.ID)
+	}
+	all, _ := f.look()
+	ports, _ := published(newContest(all))
+	f.inherited = &inherited{start: time.Now(), table: f.plan(v, ports, f.currentTunnels())}
+}
+
+// keepsInherited reports whether the table of an earlier process must stay in place for now.
+func (f *Feature) keepsInherited(ctx context.Context, all []service, ports map[portKey]publication) bool {
+	if f.inherited == nil {
+		return false
+	}
+	v, age := f.Core.View(), time.Since(f.inherited.start)
+	known, table := viewKnown(v), f.plan(v, ports, f.currentTunnels())
+	remote := slices.ContainsFunc(all, func(s service) bool {
+		return slices.ContainsFunc(s.members, func(m member) bool { return m.host != "" })
+	})
+	unsure := !known || !v.Cluster().Live && age < storeTime || remote && age < probeTime
+	if unsure && reflect.DeepEqual(table, f.inherited.table) && f.kernelHas(ctx, netstate.Ingress{Ports: make([]netstate.IngressPort, 1)}, false) &&
+		(len(table.Ports) == 0 || !known || !f.kernelHas(ctx, table, true)) {
+		return true
+	}
+	f.inherited = nil
+	return false
+}
+
+// kernelHas reports whether the kernel has exactly the given table or, unless deep is set, any table.
+func (f *Feature) kernelHas(ctx context.Context, table netstate.Ingress, deep bool) bool {
+	differences, err := f.Kernel.Compare(ctx, core.OnHost(table).Parts, deep)
+	return err == nil && len(differences) == 0
+}
+
