@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/docker/libnetwork/engine"
@@ -34,12 +35,17 @@ type connectionUse struct {
 	// bySource counts tracked connections by source address. It is nil if the whole conntrack table holds so few
 	// entries that no container can be near its connection limit.
 	bySource map[netip.Addr]int
-	err      error
+	// fast is the state of the fast path by link, if a container may be near its limit.
+	fast map[string]netstate.FastPath
+	err  error
 }
 
 func connectionUseOf(ctx context.Context, e engine.Inside) (u connectionUse) {
 	if u.ConnectionLimit, u.err = e.ConnectionLimit(ctx); u.err == nil && u.Limit > 0 {
 		u.bySource, u.err = e.Tracked(ctx, u.Limit/2)
+	}
+	if u.err == nil && u.SparesFastPath && (u.bySource != nil || len(u.Drops) > 0) {
+		u.fast, u.err = e.FastPaths(ctx)
 	}
 	return u
 }
@@ -116,6 +122,14 @@ func (x *examination) checkConnectionLimit() (out []complaint) {
 		}
 	}
 	return out
+}
+
+// sparedByLimit reports whether the packet opens a TCP connection that takes a bridge's fast path, and so is not counted.
+func (w *walk) sparedByLimit(bridge string) bool {
+	return w.from == placeContainer && w.protocol == netstate.TCP && w.connectionUse.fast != nil &&
+		slices.ContainsFunc(w.members[w.container.ID], func(ep *cnm.Endpoint) bool {
+			return w.bridge(ep) == bridge && w.fullPath(overBridge{from: ep, source: w.source, destination: w.destination}, w.connectionUse.fast) == nil
+		})
 }
 
 // withinLimit checks a new connection at a bridge against the sender's connection limit. It returns false if the limit

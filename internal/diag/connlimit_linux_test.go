@@ -22,8 +22,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// testLimit is 13 shards of 13 connections.
-const testLimit = 169
+// testLimit is 13 shards of 13 connections, of which 3 are reserved for TCP.
+const testLimit, testReserve = 169, 39
 
 // flood sends a datagram to each of twice as many ports as the limit allows, at the addresses in turn.
 func flood(t testing.TB, namespace string, to ...netip.Addr) {
@@ -130,8 +130,18 @@ func TestConnectionLimit(t *testing.T) {
 			sh(t, h.host, "conntrack --flush")
 			wantEcho := h.openEcho(hog.Namespace())
 			flood(t, hog.Namespace(), onLan()...)
-			if got, drops := h.entries(), h.drops("hog"); got != testLimit || drops != testLimit+1 {
-				t.Errorf("the host tracks %d connections and has dropped %v, want %d and one more", got, drops, testLimit)
+			check(t, kerneltest.Do(hog.Namespace(), func() error {
+				for range testReserve - 1 {
+					conn, err := net.DialTimeout("tcp", kerneltest.NeighborIPv4+":7", kerneltest.Limit)
+					if err != nil {
+						return err
+					}
+					t.Cleanup(func() { _ = conn.Close() })
+				}
+				return nil
+			}))
+			if got, drops := h.entries(), h.drops("hog"); got != testLimit || drops != testLimit+testReserve {
+				t.Errorf("the host tracks %d connections and has dropped %v, want %d and %d more", got, drops, testLimit, testReserve)
 			}
 			h.wantConnects("the container at its limit", hog.Namespace(), onLan(), false)
 			wantEcho("at the limit")
@@ -143,8 +153,12 @@ func TestConnectionLimit(t *testing.T) {
 			if bridgeNetfilter == 0 {
 				h.wantConnects("what conntrack does not see", hog.Namespace(), h.server.Addresses(), true)
 			}
-			if e := h.why("hog", "server"); e.Allowed != (bridgeNetfilter == 0) {
-				t.Errorf("why within the network: %+v", e)
+			_, err := kerneltest.Ask(hog.Namespace(), "tcp", netip.AddrPortFrom(h.server.Addresses()[0], portWeb).String(), kerneltest.Limit)
+			if e := h.why("hog", "server"); !e.Allowed || err != nil {
+				t.Errorf("TCP on the fast path: %v; why: %+v", err, e)
+			}
+			if e := must[httpapi.Explanation](t)(diag.Explain(t.Context(), h.options(), "hog", "server", portWeb, "udp")); e.Allowed != (bridgeNetfilter == 0) {
+				t.Errorf("why within the network, by UDP: %+v", e)
 			}
 			if found := h.examine(t)["connection-limit"]; len(found) != 1 || !has(found, httpapi.LevelWarning, `container "hog" has reached its limit`) {
 				t.Errorf("doctor: %+v", found)

@@ -52,9 +52,25 @@ func (f *fastPaths) find(ctx context.Context, conn *rtnl.Conn) error {
 	if f.looked = true; id != 0 {
 		if f.table, err = fastpath.Open(id); err != nil {
 			f.h.log.Warn("cannot open the fast path of an earlier process; replacing it", "error", err)
+		} else if err := f.upgradeForwarder(ctx, conn); err != nil {
+			f.h.log.Warn("cannot upgrade the fast path in place; a repair replaces it", "error", err)
 		}
 	}
 	return nil
+}
+
+// upgradeForwarder replaces the forwarder of an earlier release, which uses the same maps, in one step for all ports. The
+// caller holds mu.
+func (f *fastPaths) upgradeForwarder(ctx context.Context, conn *rtnl.Conn) error {
+	block := f.blocks(rtnl.Link{}).Ingress
+	if earlier, err := conn.Program(ctx, block, fastpath.Version); earlier == 0 {
+		return err
+	}
+	forwarder, err := f.table.Forwarder(func() (uint32, error) { return 0, nil })
+	if err != nil {
+		return err
+	}
+	return conn.Execute(ctx, rtnl.SetProgram(block, forwarder.FD, fastpath.ForwarderVersion))
 }
 
 // prepare finds or creates the fast path's BPF map, unless the host does not support the fast path. The caller holds
@@ -200,8 +216,8 @@ func (f *fastPaths) attachment(ctx context.Context, conn *rtnl.Conn, link rtnl.L
 	if blocks.Ingress == 0 {
 		return out, nil
 	}
-	forwarder, err := f.table.Forwarder(func() (uint32, error) { return conn.Program(ctx, blocks.Ingress, fastpath.Version) })
-	return append(out, rtnl.SetProgram(blocks.Ingress, forwarder.FD, fastpath.Version)), err
+	forwarder, err := f.table.Forwarder(func() (uint32, error) { return conn.Program(ctx, blocks.Ingress, fastpath.ForwarderVersion) })
+	return append(out, rtnl.SetProgram(blocks.Ingress, forwarder.FD, fastpath.ForwarderVersion)), err
 }
 
 // attach sends the netlink requests that attach the fast path's eBPF programs to a link. It reports false if the kernel

@@ -93,7 +93,7 @@ func (f *fastPaths) running(ctx context.Context, conn *rtnl.Conn) (programs, err
 	if err != nil {
 		return programs{}, err
 	}
-	forwarder, err := conn.Program(ctx, blocks.Ingress, fastpath.Version)
+	forwarder, err := conn.Program(ctx, blocks.Ingress, fastpath.ForwarderVersion)
 	return programs{learner == f.table.Learner().ID, f.table.Uses(forwarder)}, err
 }
 

@@ -23,6 +23,8 @@ func AccountOf(sandboxID string) uint32 {
 type ConnectionLimit struct {
 	// Limit is how many connections a container can have open; zero if there is no limit.
 	Limit int
+	// SparesFastPath is true if TCP connections on the fast path do not count. That needs CONFIG_NF_CONNTRACK_TIMEOUT.
+	SparesFastPath bool
 	// Drops holds drop counters for the containers that hit the limit within the last week, keyed by [AccountOf].
 	Drops map[uint32]LimitDrops
 }

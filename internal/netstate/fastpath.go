@@ -9,9 +9,9 @@ import (
 
 // FastPath enables the eBPF fast path on a host link. The fast path hands frames from one bridge port directly to
 // another, bypassing the bridge and the firewall (the "full path"). A frame takes it only if the bridge and both ports
-// have a FastPath, and its source address belongs to the sending port. It must also be either a TCP segment without
-// SYN, or a UDP datagram of a flow that the full path has delivered within the last second. So the firewall still
-// decides on every connection.
+// have a FastPath, and its source address belongs to the sending port. It must also be either a TCP segment other
+// than the initial SYN, or a UDP datagram of a flow that the full path has delivered within the last second. So the
+// firewall still decides on every connection.
 //
 // Only [FastPaths] creates a FastPath, from the links and firewall rules of a network or endpoint. It creates none
 // unless all of those rules are known to be safe to bypass.
@@ -41,6 +41,10 @@ type FastPath struct {
 }
 
 func (FastPath) object() {}
+
+// FastPathPriority is the packet priority that tags the initial SYN of a TCP connection whose other segments will take the
+// fast path. Conntrack sees none of them, so it would keep the entry until its timeout.
+const FastPathPriority = 0x7ffb << 16
 
 // String returns "fast path dev LINK [master BRIDGE] [MAC] [ADDRESS...] [tcp only]".
 func (f FastPath) String() string {

@@ -7,11 +7,17 @@ import (
 
 	"github.com/cilium/ebpf/asm"
 	"golang.org/x/sys/unix"
+
+	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Version is the name of our tc filters. It must be changed whenever the programs or the layout of their maps change,
-// so that a daemon replaces the filters of another release. A test enforces this rule.
-const Version = "libnetwork-fastpath-1"
+// Version is the name of the learner's tc filter. It must be changed whenever that program or the layout of the maps
+// changes, so that a daemon replaces the maps of another release. ForwarderVersion is the name of the forwarder's filter,
+// and must be changed with that program. The first forwarder's filter had the name Version. A test enforces these rules.
+const (
+	Version          = "libnetwork-fastpath-1"
+	ForwarderVersion = Version + ".1"
+)
 
 // FlowTime is how long a UDP flow takes the fast path before one of its datagrams has to pass the firewall again.
 const FlowTime = time.Second
@@ -22,6 +28,7 @@ const (
 	skbMark     = 8
 	skbProtocol = 16
 	skbTagged   = 20
+	skbPriority = 32
 	skbCameBy   = 36
 	skbLink     = 40
 	skbIndex    = 44
@@ -36,6 +43,7 @@ const (
 	headerTCP  = 20
 	tcpFlags   = 13
 	tcpSyn     = 2
+	tcpAck     = 16
 	longest    = ethernet + headerIPv6 + headerTCP
 )
 
@@ -62,6 +70,9 @@ const (
 // packet's flow. A container gains nothing by forging the value, because the learner sees only packets that have
 // already passed the firewall.
 const probe = 0x6c6e
+
+// opening replaces the protocol number of an initial SYN. No IP protocol has it.
+const opening = 0x100
 
 // Jump labels.
 const (
@@ -123,9 +134,9 @@ func copyHeaders() code {
 }
 
 // parse emits the code that reads the frame's headers. It fills in the sender's and receiver's keys (except their link
-// indexes), the L4 ports, and the protocol register. UDP, and TCP without SYN, continue at the label parsed. IPv4
-// options, fragments, IPv6 extension headers and VLAN tags take the full path.
-func parse() code {
+// indexes), the L4 ports, and the protocol register. UDP continues at the label parsed, and TCP with the code in tcp,
+// which finds the segment's flags in R1. IPv4 options, fragments, IPv6 extension headers and VLAN tags take the full path.
+func parse(tcp ...asm.Instruction) code {
 	const versionAndLength, moreFragmentsAndOffset = 0x45, 0x3fff
 	return slices.Concat(
 		code{asm.LoadMem(asm.R1, skb, skbTagged, asm.Word), asm.JNE.Imm(asm.R1, 0, toBridge)},
@@ -140,9 +151,9 @@ func parse() code {
 			asm.LoadMem(asm.R1, asm.R2, ethernet+6, asm.Half),
 			asm.JSet.Imm(asm.R1, asLoaded(moreFragmentsAndOffset), toBridge),
 		},
-		parseFamily(familyIPv4, 9, 12, 4, headerIPv4),
+		parseFamily(familyIPv4, 9, 12, 4, headerIPv4), tcp,
 		label("ipv6", unlessHas(ethernet+headerIPv6+headerUDP, toBridge)),
-		parseFamily(familyIPv6, 6, 8, 16, headerIPv6))
+		parseFamily(familyIPv6, 6, 8, 16, headerIPv6), tcp)
 }
 
 // parseFamily emits the code that parses the headers of one IP version. protocolAt and sourceAt are offsets in the IP
@@ -160,7 +171,7 @@ func parseFamily(family int64, protocolAt, sourceAt, addressSize, headerSize int
 			asm.JNE.Imm(protocol, unix.IPPROTO_TCP, toBridge),
 		},
 		unlessHas(int32(transport+headerTCP), toBridge),
-		code{asm.LoadMem(asm.R1, asm.R2, transport+tcpFlags, asm.Byte), asm.JSet.Imm(asm.R1, tcpSyn, toBridge), asm.Ja.Label(parsed)})
+		code{asm.LoadMem(asm.R1, asm.R2, transport+tcpFlags, asm.Byte)})
 }
 
 func stackAddress(to asm.Register, offset int32) code {
@@ -188,7 +199,8 @@ func fullPath() code { return code{asm.Mov.Imm(asm.R0, -1).WithSymbol(toBridge),
 // ingress hook.
 func forwarder(members, flows int) code {
 	return slices.Concat(
-		code{asm.Mov.Reg(skb, asm.R1)}, parse(),
+		code{asm.Mov.Reg(skb, asm.R1)},
+		parse(asm.And.Imm(asm.R1, tcpSyn|tcpAck), asm.JNE.Imm(asm.R1, tcpSyn, parsed), asm.Mov.Imm(protocol, opening), asm.Ja.Label(parsed)),
 		// Look up the sender. First try a container, by link and source addresses. Then try a tunnel, by link alone.
 		label(parsed, move(asm.RFP, atSender, skb, skbLink, 4, asm.Word)),
 		lookUp(members, atSender), code{asm.JNE.Imm(asm.R0, 0, "sender")}, lookUpPart(members, atSender, 0, 0),
@@ -208,6 +220,7 @@ func forwarder(members, flows int) code {
 		lookUpPart(members, atReceiver, keyFamily, 2),
 		code{
 			asm.JEq.Imm(protocol, unix.IPPROTO_TCP, "redirect"),
+			asm.JEq.Imm(protocol, opening, "tag"),
 			asm.JSet.Imm(flags, flagTCPOnly, toBridge),
 			asm.StoreMem(asm.RFP, atReceiver, otherLink, asm.Word),
 		},
@@ -236,6 +249,10 @@ func forwarder(members, flows int) code {
 			asm.FnRedirectPeer.Call(),
 			asm.Return(),
 
+			asm.Mov.Imm(asm.R1, netstate.FastPathPriority).WithSymbol("tag"),
+			asm.StoreMem(skb, skbPriority, asm.R1, asm.Word),
+			asm.Ja.Label(toBridge),
+
 			asm.Mov.Imm(asm.R1, probe).WithSymbol("probe"),
 			asm.StoreMem(skb, skbIndex, asm.R1, asm.Word),
 		}, fullPath())
@@ -252,7 +269,7 @@ func learner(members, flows int) code {
 			asm.LoadMapPtr(asm.R1, members),
 			asm.Mov.Imm(asm.R1, 0),
 			asm.StoreMem(skb, skbIndex, asm.R1, asm.Word),
-		}, parse(),
+		}, parse(asm.JSet.Imm(asm.R1, tcpSyn, toBridge), asm.Ja.Label(parsed)),
 		code{asm.JNE.Imm(protocol, unix.IPPROTO_UDP, toBridge).WithSymbol(parsed)},
 		move(asm.RFP, atSender, skb, skbCameBy, 4, asm.Word), move(asm.RFP, atReceiver, skb, skbLink, 4, asm.Word),
 		code{asm.FnKtimeGetNs.Call(), asm.StoreMem(asm.RFP, atTime, asm.R0, asm.DWord), asm.LoadMapPtr(asm.R1, flows)},

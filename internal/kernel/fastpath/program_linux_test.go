@@ -11,19 +11,22 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// A daemon keeps the programs of an earlier one that has the same Version.
+// A daemon keeps the programs of an earlier one whose filters have the same names.
 func TestVersionNamesThePrograms(t *testing.T) {
-	const version, digest = "libnetwork-fastpath-1", "dd5a3183c2bd232b"
-	var both []byte
-	for _, program := range []code{forwarder(3, 4), learner(3, 4)} {
-		encoded, err := encode(program)
+	for _, c := range []struct {
+		program      code
+		name, pinned string
+	}{
+		{learner(3, 4), Version, "libnetwork-fastpath-1 0d8a0cb35fb68b69"},
+		{forwarder(3, 4), ForwarderVersion, "libnetwork-fastpath-1.1 8dab7fe96d8793de"},
+	} {
+		encoded, err := encode(c.program)
 		if err != nil {
 			t.Fatal(err)
 		}
-		both = append(both, encoded...)
-	}
-	if got := fmt.Sprintf("%.8x", sha256.Sum256(both)); !cpu.IsBigEndian && (got != digest || Version != version) {
-		t.Errorf("the programs are %s, and %q was %s: change Version with them, and both here", got, version, digest)
+		if got := fmt.Sprintf("%s %.8x", c.name, sha256.Sum256(encoded)); !cpu.IsBigEndian && got != c.pinned {
+			t.Errorf("the program is %q, and was %q: change the name with it, and both here", got, c.pinned)
+		}
 	}
 }
 

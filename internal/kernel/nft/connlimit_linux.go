@@ -29,21 +29,25 @@ const (
 	setTracked    = "tracked-"    // counts each container's connections, split over several elements (shards)
 	setFull       = "full-"       // containers that hit their limit within the last fullTime
 
-	chainLimit     = "budgets"
-	chainLimitDrop = "limit-drop"
-	chainCount     = "count-"
-	chainOver      = "over-"
+	chainConnections = "connections"
+	chainLimit       = "budgets"
+	chainLimitDrop   = "limit-drop"
+	chainCount       = "count-"
+	chainOver        = "over-"
 )
 
-// Suffixes for the names of the sets and chains that count a container's connections. Each container has two separate
+// Suffixes for the names of the sets and chains that count a container's connections. Each container has three separate
 // budgets:
-//   - budgetNew counts new connections.
+//   - budgetReserved is a quarter of the limit. It counts new TCP connections for as long as it has room.
+//   - budgetNew is the rest of the limit. It counts all other new connections.
 //   - budgetResumed counts TCP connections that conntrack first sees in mid-stream, as after a conntrack flush.
 //
-// The second budget lets open connections survive while the first is exhausted, and still limits an ACK flood.
+// A UDP flow counts until its timeout, since nothing closes it, so the first budget keeps datagrams from stopping TCP. The
+// last lets open connections survive while the others are exhausted, and still limits an ACK flood.
 const (
-	budgetNew     = "new"
-	budgetResumed = "resumed"
+	budgetReserved = "reserved"
+	budgetNew      = "new"
+	budgetResumed  = "resumed"
 )
 
 const (
@@ -70,7 +74,7 @@ func limitShapes() []setShape {
 		{name: setAccounts, key: types(nftables.TypeIFName, nftables.TypeEtherAddr), data: account},
 		{name: setLimitDrops, key: account, learned: maxShards},
 	}
-	for _, budget := range []string{budgetNew, budgetResumed} {
+	for _, budget := range []string{budgetReserved, budgetNew, budgetResumed} {
 		out = append(out,
 			setShape{name: setTracked + budget, key: types(nftables.TypeClassID, typeNumber), learned: maxShards, untimed: true},
 			setShape{name: setFull + budget, key: account, learned: maxShards})
@@ -99,22 +103,28 @@ func limitChains(limit int) []chain {
 		static("count the drop for dnet doctor", account, updateSet(setLimitDrops, counterLife, &expr.Counter{})),
 		static("drop: the container is at its connection limit", drop()),
 	}}}
-	out = append(append(out, budgetChains(budgetNew, limit)...), budgetChains(budgetResumed, limit/2)...)
+	count, each := shards(limit)
+	out = append(out, budgetChains(budgetNew, count, each-each/4, chainLimitDrop)...)
+	out = append(out, budgetChains(budgetReserved, count, each/4, chainCount+budgetNew)...)
+	count, each = shards(limit / 2)
+	out = append(out, budgetChains(budgetResumed, count, each, chainLimitDrop)...)
 	// Test for an Ethernet link explicitly, as the nft program does in any rule that reads an Ethernet header.
 	isEthernet := all(meta(expr.MetaKeyIIFTYPE, register1), equals(binary.NativeEndian.AppendUint16(nil, unix.ARPHRD_ETHER)...))
 	return append(out,
 		chain{name: chainLimit, rules: []rule{
 			static("count mid-stream TCP connections that conntrack picks up again", midStream(), goTo(chainCount+budgetResumed)),
-			static("count new connections", goTo(chainCount+budgetNew)),
+			static("count new TCP connections in their reserve first", isProtocol(unix.IPPROTO_TCP), goTo(chainCount+budgetReserved)),
+			static("count other new connections", goTo(chainCount+budgetNew)),
 		}},
 		// Use the earliest priority that a nat chain can have: once a chain has translated a packet, later ones are
 		// skipped.
-		base("connections", nftables.ChainHookPrerouting, priorityOffset(nftables.ChainPriorityConntrack, 1), nftables.ChainTypeNAT,
+		base(chainConnections, nftables.ChainHookPrerouting, priorityOffset(nftables.ChainPriorityConntrack, 1), nftables.ChainTypeNAT,
 			static("limit the connections that a container opens", isEthernet, sender(etherSource, nil), inMap(setAccounts), storePriority(), goTo(chainLimit))))
 }
 
-func budgetChains(budget string, limit int) []chain {
-	count, each := shards(limit)
+// budgetChains returns the chains of a budget that has "count" shards, for "each" connections. A connection that does not
+// fit goes to the chain "over".
+func budgetChains(budget string, count, each int, over string) []chain {
 	account := meta(expr.MetaKeyPRIORITY, register1)
 	overShare := match{
 		&expr.Numgen{Register: behindOne, Type: unix.NFT_NG_INCREMENTAL, Modulus: uint32(count)},
@@ -124,8 +134,8 @@ func budgetChains(budget string, limit int) []chain {
 		},
 	}
 	out := []chain{{name: chainOver + budget, rules: []rule{
-		static("mark the container as at its limit for a moment", account, updateSet(setFull+budget, fullTime)),
-		static("drop the connection", goTo(chainLimitDrop)),
+		static("mark the container's budget as full for a moment", account, updateSet(setFull+budget, fullTime)),
+		static("the connection does not fit", goTo(over)),
 	}}}
 	for try := shardTries; try > 0; try-- {
 		out = append(out, chain{name: fmt.Sprint(chainCount, budget, "-", try), rules: []rule{
@@ -134,7 +144,7 @@ func budgetChains(budget string, limit int) []chain {
 		}})
 	}
 	return append(out, chain{name: chainCount + budget, rules: []rule{
-		static("drop without counting if the container was at its limit a moment ago", account, inSet(setFull+budget), goTo(chainLimitDrop)),
+		static("do not count if the budget was full a moment ago", account, inSet(setFull+budget), goTo(over)),
 		static("find a counter shard that is not full", goTo(out[len(out)-1].name)),
 	}})
 }
@@ -145,25 +155,37 @@ func (f *Filter) settleLimit(chains func(limit int) []chain) {
 	if f.options.ConnectionLimit == nil || f.options.Tables == FilterTable {
 		return
 	}
-	if f.limitErr = f.probeLimit(chains(1)); f.limitErr != nil {
-		return
+	probe := layout{table: &nftables.Table{Name: f.options.Table + "-probe", Family: tableFamily}, shapes: limitShapes(), chains: chains(1)}
+	switch { // rules that are installed need no test
+	case f.hasLimitRules(chainFastPath):
+		f.sparesFastPath = true
+	case f.hasLimitRules(chainCount + budgetReserved):
+	case f.probeLimit(probe.sparingFastPath()) == nil:
+		f.sparesFastPath = true
+	default:
+		if f.limitErr = f.probeLimit(probe); f.limitErr != nil {
+			return
+		}
 	}
 	f.limit = f.options.ConnectionLimit()
 	for i, l := range f.layouts {
-		if l.table == f.sets[setAccounts].Table {
-			l.chains = append(l.chains, chains(f.limit)...)
-			f.layouts[i] = l.withCachedMark()
+		if l.table != f.sets[setAccounts].Table {
+			continue
 		}
+		if l.chains = append(l.chains, chains(f.limit)...); f.sparesFastPath {
+			l = l.sparingFastPath()
+		}
+		f.layouts[i] = l.withCachedMark()
 	}
 }
 
-// probeLimit tests for kernel support by creating the limit's rules and deleting them in the same batch. It skips the
-// test if the rules are already installed.
-func (f *Filter) probeLimit(chains []chain) error {
-	if rules, _ := nftrules.List(f.raw, byte(tableFamily), f.options.Table+guardSuffix, chainLimit); len(rules) > 0 {
-		return nil
-	}
-	probe := layout{table: &nftables.Table{Name: f.options.Table + "-probe", Family: tableFamily}, shapes: limitShapes(), chains: chains}
+func (f *Filter) hasLimitRules(chain string) bool {
+	rules, _ := nftrules.List(f.raw, byte(tableFamily), f.options.Table+guardSuffix, chain) // after an error, the caller tests the kernel
+	return len(rules) > 0
+}
+
+// probeLimit tests for kernel support by creating a table and deleting it in the same batch.
+func (f *Filter) probeLimit(probe layout) error {
 	sets := make(map[string]*nftables.Set)
 	for i, shape := range probe.shapes {
 		sets[shape.name] = shape.set(probe.table, uint32(i+1))
@@ -191,7 +213,7 @@ func (f *Filter) ConnectionLimit() (netstate.ConnectionLimit, error) {
 		return netstate.ConnectionLimit{}, f.limitErr
 	}
 	count, each := shards(f.limit)
-	out, set := netstate.ConnectionLimit{Limit: count * each, Drops: make(map[uint32]netstate.LimitDrops)}, f.sets[setLimitDrops]
+	out, set := netstate.ConnectionLimit{Limit: count * each, SparesFastPath: f.sparesFastPath, Drops: make(map[uint32]netstate.LimitDrops)}, f.sets[setLimitDrops]
 	if _, err := f.conn.GetSetByName(set.Table, set.Name); errors.Is(err, unix.ENOENT) {
 		return out, nil // no network, so no table yet
 	}

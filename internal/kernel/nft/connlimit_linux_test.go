@@ -138,10 +138,10 @@ func TestBriefProcessKeepsTheLimit(t *testing.T) {
 	}
 }
 
-// BenchmarkNewConnection reports the time of a flow's first datagram with the default limit of a large host, and its ratio to the
+// BenchmarkNewConnection reports the time of a flow's first datagram with room for 131,072 flows, and its ratio to the
 // time without a limit. Open is the number of flows that the container has already.
 func BenchmarkNewConnection(b *testing.B) {
-	const limit, rounds, batch = 1 << 17, 15, 200
+	const limit, rounds, batch = 1 << 17 * 4 / 3, 15, 200 // UDP gets three quarters
 	for _, open := range []int{0, 20_000, 100_000} {
 		b.Run("open="+strconv.Itoa(open), func(b *testing.B) {
 			hosts := []*bridged{newBridged(b, 1), newScratch(b, nft.Options{ConnectionLimit: limitOf(limit)}).bridge(1)}

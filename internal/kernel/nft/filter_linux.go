@@ -55,6 +55,8 @@ type Filter struct {
 	limit int
 	// limitErr is set if the kernel cannot enforce a connection limit.
 	limitErr error
+	// sparesFastPath is true if the kernel has conntrack timeout policies, so that the limit can leave out the fast path.
+	sparesFastPath bool
 }
 
 // entry is a firewall rule (an intent) and the network or endpoint that it belongs to.

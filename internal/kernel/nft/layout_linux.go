@@ -27,6 +27,8 @@ type layout struct {
 	table  *nftables.Table
 	shapes []setShape
 	chains []chain
+	// brief is true if the table has the conntrack timeout policy briefTimeouts.
+	brief bool
 	// The "only" function, if set, selects the firewall rules that belong in this table. It also makes the table
 	// optional: the table exists only while at least one such rule is installed. Tables of the same name must use the
 	// same function.
@@ -112,6 +114,9 @@ func (l layout) makeFor(conn *nftables.Conn, sets map[string]*nftables.Set, n ne
 
 // add queues the table's sets and chains, and the rules for the given conditions.
 func (l layout) add(conn *nftables.Conn, sets map[string]*nftables.Set, n needs) {
+	if l.brief {
+		addBriefTimeouts(conn, l.table)
+	}
 	for _, shape := range l.shapes {
 		// Ignore the error: AddSet can fail only when it is given elements.
 		_ = conn.AddSet(sets[shape.name], nil)

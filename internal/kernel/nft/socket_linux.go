@@ -77,7 +77,7 @@ func (s socket) hasChain(family byte, table, chain string) (bool, error) {
 }
 
 // passthrough is a netlink.Socket that forwards the nftables library's messages to the kernel. It edits them to add
-// features that the library cannot express: see [verbatim], [setOriginalZone] and [ownTraceTable].
+// features that the library cannot express: see [verbatim], [setOriginalZone], [rewriteTimeouts] and [ownTraceTable].
 //
 // It also turns off acknowledgements within a batch. The library requests one for each message. In a user namespace, a
 // few hundred acknowledgements overflow the receive buffer, after the kernel has already committed the batch.
@@ -103,6 +103,10 @@ func (p *passthrough) SendMessages(messages []netlink.Message) error {
 			rewriteZone(&messages[i])
 		case unix.NFNL_SUBSYS_NFTABLES<<8 | unix.NFT_MSG_NEWTABLE:
 			ownTraceTable(&messages[i])
+		case unix.NFNL_SUBSYS_NFTABLES<<8 | unix.NFT_MSG_NEWOBJ:
+			if err := rewriteTimeouts(&messages[i]); err != nil {
+				return err
+			}
 		case unix.NFNL_SUBSYS_NFTABLES<<8 | unix.NFT_MSG_NEWSET:
 			if err := rewriteSet(&messages[i]); err != nil {
 				return err

@@ -3,6 +3,7 @@ package nodeport
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"testing"
 
 	"github.com/docker/libnetwork/internal/cnm"
