@@ -18,7 +18,8 @@ import (
 )
 
 // newHosts makes hosts on one segment, rack1 at 192.0.2.1 and so on, each with a daemon that runs in its namespace.
-func newHosts(t testing.TB, count int) []*machine {
+// The functions are called for each host before its daemon starts.
+func newHosts(t testing.TB, count int, setUp ...func(*machine)) []*machine {
 	t.Helper()
 	testhost.Reserve(t, count)
 	segment := kerneltest.NewNamespace(t)
@@ -40,6 +41,9 @@ func newHosts(t testing.TB, count int) []*machine {
 		m.prepare = func(c *exec.Cmd) {
 			in := []string{"nsenter", "--net=" + m.host, "--", "unshare", "--uts", "sh", "-c", fmt.Sprintf(`hostname rack%d; exec "$@"`, i+1), "sh"}
 			c.Path, c.Args = "/usr/bin/nsenter", append(in, c.Args...)
+		}
+		for _, change := range setUp {
+			change(m)
 		}
 		m.start()
 		t.Cleanup(func() { // or the end of each daemon waits for a store that has ended

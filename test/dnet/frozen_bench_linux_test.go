@@ -7,8 +7,8 @@ import (
 	"net/http"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -29,7 +29,7 @@ func BenchmarkGoalFrozenMember(b *testing.B) {
 		b.ReportMetric(healthy.Seconds()*1000, "ms-healthy")
 		var left *machine // all hosts have left its member, so its disk would matter to none
 		for _, role := range []string{"leader", "follower"} {
-			sick := slices.IndexFunc(hosts[:3], func(m *machine) bool { return m != left && m.leadsEtcd() == (role == "leader") })
+			sick := slices.IndexFunc(hosts[:3], func(m *machine) bool { return m != left && (m.etcdMetric("is_leader") == 1) == (role == "leader") })
 			if sick < 0 {
 				b.Fatalf("etcd has no %s", role)
 			}
@@ -43,19 +43,14 @@ func BenchmarkGoalFrozenMember(b *testing.B) {
 				b.Errorf("the slowest start takes %v, and the median %.1f times the healthy one; want at most %v and %d", worst, ratio, slowest, mostRatio)
 			}
 			left = hosts[sick]
-			left.settle()
+			awaitCatchUp(b, left, hosts[(sick+1)%3])
 		}
 	}
 }
 
 // newClusterOnDisks returns hosts that each have a disk, and a container in the network app. The first three are the etcd members.
 func newClusterOnDisks(b *testing.B, count int) (hosts []*machine, disks []*testhost.Disk) {
-	hosts = newHosts(b, count)
-	for _, m := range hosts {
-		m.stop(syscall.SIGTERM)
-		disks = append(disks, m.scratch.NewDisk(b))
-		m.start()
-	}
+	hosts = newHosts(b, count, func(m *machine) { disks = append(disks, m.scratch.NewDisk(b)) })
 	line := joinLine(b, hosts[0].dnet("cluster", "init"))
 	for i, m := range hosts[1:] {
 		if m.dnet(line...); i == 1 {
@@ -80,8 +75,25 @@ func timeStarts(hosts []*machine, count int) (took []time.Duration) {
 	return took
 }
 
-// leadsEtcd reports whether the host's member is the leader, according to its metrics.
-func (m *machine) leadsEtcd() bool {
+// awaitCatchUp waits until a thawed member applies new writes again. Until then a second fault would stop all writes: the leader
+// first sends it the missed entries, once for each heartbeat that it answers late.
+func awaitCatchUp(b *testing.B, thawed, healthy *machine) {
+	began := time.Now()
+	for range 2 {
+		thawed.settle() // it writes
+		index := healthy.etcdMetric("proposals_applied_total")
+		thawed.awaitFor(4*kerneltest.Limit, "the member to catch up", func() error {
+			if applied := thawed.etcdMetric("proposals_applied_total"); applied < index {
+				return fmt.Errorf("it has applied %.0f of %.0f entries", applied, index)
+			}
+			return nil
+		}, thawed.daemon.log)
+	}
+	b.Logf("its member catches up in %v", time.Since(began))
+}
+
+// etcdMetric returns a metric of the host's member, by its name after "etcd_server_".
+func (m *machine) etcdMetric(name string) float64 {
 	m.t.Helper()
 	dir := membership.Directory(filepath.Join(m.folder, "data", "cluster"))
 	host, err := dir.Load()
@@ -100,5 +112,9 @@ func (m *machine) leadsEtcd() bool {
 	reply, err := client.Get(fmt.Sprintf("https://%s:%d/metrics", host.Address, membership.StorePort))
 	must(m.t, err)
 	defer reply.Body.Close() //nolint:errcheck // read only
-	return strings.Contains(read(m.t, reply.Body), "\netcd_server_is_leader 1\n")
+	_, rest, _ := strings.Cut(read(m.t, reply.Body), "\netcd_server_"+name+" ")
+	text, _, _ := strings.Cut(rest, "\n")
+	value, err := strconv.ParseFloat(text, 64)
+	must(m.t, err)
+	return value
 }
