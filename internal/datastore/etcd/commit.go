@@ -172,6 +172,8 @@ func (s *Store) send(ctx context.Context, sl *slot, id string, t transaction) (*
 		}
 		return nil, s.wrap(err)
 	}
+	short, giveUp := s.impatient(short)
+	defer giveUp()
 	comparisons := append(t.comparisons, clientv3.Compare(clientv3.ModRevision(sl.key), "=", sl.revision))
 	operations := append(s.operations(t.writes, len(comparisons)), clientv3.OpPut(sl.key, id))
 	response, err := client.Txn(short).If(comparisons...).Then(operations...).Else(append(t.reads, clientv3.OpGet(sl.key))...).Commit()

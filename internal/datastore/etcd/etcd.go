@@ -74,6 +74,8 @@ type Store struct {
 	// member is the URL of the member in use. doubted is true from a failed request until a member has answered.
 	member  string
 	doubted bool
+	// failed is when a request last found its member unavailable.
+	failed time.Time
 	// answered is true once any member has been chosen for its answer.
 	answered bool
 	free     []*slot
@@ -156,6 +158,8 @@ func (s *Store) ask(ctx context.Context, request func(context.Context, *clientv3
 	return s.options.Ask(ctx, s.name, func(ctx context.Context) error {
 		client, err := s.connect(ctx)
 		if err == nil {
+			ctx, cancel := s.impatient(ctx)
+			defer cancel()
 			err = request(ctx, client)
 		}
 		err = s.wrap(err)

@@ -25,6 +25,8 @@ const (
 	// idleCheck is the interval at which the member in use is checked while there are watches. A watch on a member that
 	// hangs is silent, like a watch on keys that do not change.
 	idleCheck = 10 * time.Second
+	// suspectPart divides Options.Timeout for Store.impatient.
+	suspectPart = 5
 )
 
 // connect returns the client of the member to use. If that member has failed, it first looks for one that answers.
@@ -169,13 +171,25 @@ func (s *Store) discard(endpoint string) {
 	s.background.Go(func() { _ = client.Close() }) // its only error is that the client's own context was cancelled
 }
 
+// impatient shortens the time for a request, so that a member that hangs is left early. It does not if there is no other
+// member, or if a request has failed lately: all members may be slow, and the retry then needs its full time.
+func (s *Store) impatient(ctx context.Context) (context.Context, context.CancelFunc) {
+	s.mu.Lock()
+	failed := s.failed
+	s.mu.Unlock()
+	if time.Since(failed) < s.options.Timeout || len(s.endpoints()) == 1 {
+		return ctx, func() {}
+	}
+	return context.WithTimeout(ctx, s.options.Timeout/suspectPart)
+}
+
 // judge notes the result of a request. If the member in use was unavailable, the next request starts a race.
 func (s *Store) judge(client *clientv3.Client, err error) {
 	if client == nil || !errors.Is(err, cnm.Unavailable) {
 		return
 	}
 	s.mu.Lock()
-	s.doubted = s.doubted || s.clients[s.member] == client
+	s.doubted, s.failed = s.doubted || s.clients[s.member] == client, time.Now()
 	s.mu.Unlock()
 	s.loginAgain(client, err)
 }

@@ -27,6 +27,8 @@ type sickMember struct {
 	hangs   atomic.Pointer[func(method string, request []byte) bool]
 	// hung counts the calls that got no answer.
 	hung atomic.Int64
+	// allowed is the time that the last call had until its deadline.
+	allowed atomic.Int64
 }
 
 func newSickMember(t *testing.T, target string) *sickMember {
@@ -55,6 +57,9 @@ func (m *sickMember) forward(conn *grpc.ClientConn, in grpc.ServerStream) error 
 	var request, response emptypb.Empty
 	if err := in.RecvMsg(&request); err != nil {
 		return err
+	}
+	if deadline, has := in.Context().Deadline(); has {
+		m.allowed.Store(int64(time.Until(deadline)))
 	}
 	await := func() error {
 		if hangs := m.hangs.Load(); hangs == nil || !(*hangs)(method, request.ProtoReflect().GetUnknown()) {
@@ -115,6 +120,30 @@ func TestStalledMemberIsLeft(t *testing.T) {
 	}
 	if hung := first.hung.Load(); hung > 2 {
 		t.Errorf("the member that hangs got %d requests; want one, and one check", hung)
+	}
+}
+
+func TestOnlyTheFirstTimeoutIsShort(t *testing.T) {
+	t.Parallel()
+	server := storeserver.Etcd(t, nil)
+	first, second := newSickMember(t, server.Address), newSickMember(t, server.Address)
+	const timeout = time.Minute // a request gets a fifth of it, or a third
+	second.stall(everything)
+	s := open(t, first.address+","+second.address, etcd.Options{Timeout: timeout})
+	putKey(t, s, "first")
+	if allowed := time.Duration(first.allowed.Load()); allowed > timeout/5 {
+		t.Errorf("a commit may take %s", allowed)
+	}
+	second.hangs.Store(nil)
+	first.stall(everything)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+	defer cancel()
+	if s.View(ctx, func(cnm.Tx) error { return nil }) == nil {
+		t.Fatal("the member that hangs has answered")
+	}
+	putKey(t, s, "second")
+	if allowed := time.Duration(second.allowed.Load()); allowed <= timeout/5 {
+		t.Errorf("after a failure, a commit may take only %s", allowed)
 	}
 }
 
