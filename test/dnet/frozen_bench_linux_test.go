@@ -75,8 +75,8 @@ func timeStarts(hosts []*machine, count int) (took []time.Duration) {
 	return took
 }
 
-// awaitCatchUp waits until a thawed member applies new writes again. Until then a second fault would stop all writes: the leader
-// first sends it the missed entries, once for each heartbeat that it answers late.
+// awaitCatchUp waits until a thawed member applies new writes again. Until then a second fault would stop all writes. A former
+// leader takes far longer than a follower.
 func awaitCatchUp(b *testing.B, thawed, healthy *machine) {
 	began := time.Now()
 	for range 2 {
