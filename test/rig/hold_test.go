@@ -115,6 +115,28 @@ func TestHeldAddressWaitsForAcknowledgements(t *testing.T) {
 	}
 }
 
+// A host whose daemon is stopped, or whose disk hangs, answers probes and acknowledges nothing.
+func TestHeldAddressesWaitOnceForASilentHost(t *testing.T) {
+	runHolding(t, func(s *holdSite) {
+		api := s.create(s.here, "api")
+		s.there.Stop()
+		stop(s.Cluster, api)
+		api = s.create(s.here, "api")
+		s.Advance(time.Second)
+		stop(s.Cluster, api)
+		stopped := time.Now()
+		successor := s.create(s.here, "api")
+		s.wantSame("the successor", api, successor, false)
+		if took := time.Since(stopped); took > 2*time.Second {
+			s.T.Errorf("the second start took %s", took)
+		}
+		s.there.Start()
+		s.Advance(10 * time.Second)
+		stop(s.Cluster, successor)
+		s.wantSame("once the host is back, the successor", successor, s.create(s.here, "api"), true)
+	})
+}
+
 func TestHeldAddressDoesNotWaitForAHostThatIsDown(t *testing.T) {
 	runHolding(t, func(s *holdSite) {
 		api := s.create(s.here, "api")

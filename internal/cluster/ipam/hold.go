@@ -92,6 +92,17 @@ func (l *Ledger) heldFor(poolID, holder string) (key, *claim) {
 	return key{}, nil
 }
 
+// overdue reports whether a release in a pool has waited for a host for longer than ackTime. Hosts acknowledge releases in
+// order, so that host is late for the newer ones too. The caller holds mu.
+func (l *Ledger) overdue(poolID string) bool {
+	for at, c := range l.claims {
+		if at.Pool == poolID && c.state == resting && len(c.unaware) > 0 && c.release != nil && time.Since(c.release.At) > ackTime {
+			return true
+		}
+	}
+	return false
+}
+
 // takeHeld takes the address that is held for the request's holder, once all hosts have acknowledged its release. The
 // new endpoint may have other labels, so it must not get the address earlier. takeHeld returns the zero Addr if no
 // address is held, or if a host does not answer.
@@ -103,7 +114,7 @@ func (k *Keeper) takeHeld(ctx context.Context, n *cnm.Network, r cnm.AddressRequ
 			k.mu.Unlock()
 			break
 		}
-		c := *held
+		c, overdue := *held, k.overdue(r.PoolID)
 		k.mu.Unlock()
 		switch {
 		case c.state == spare: // no other host has seen it in use
@@ -117,7 +128,7 @@ func (k *Keeper) takeHeld(ctx context.Context, n *cnm.Network, r cnm.AddressRequ
 				err = nil
 			}
 			return netip.Addr{}, err
-		case !c.acknowledged && (time.Since(c.hold.since) > ackTime || slices.ContainsFunc(c.unaware, k.Table.Down)):
+		case !c.acknowledged && (time.Since(c.hold.since) > ackTime || slices.ContainsFunc(c.unaware, k.Table.Down)), len(c.unaware) > 0 && overdue:
 			return netip.Addr{}, nil
 		}
 		k.Changed()
