@@ -123,7 +123,7 @@ func (e opening) setServiceFeatures(ctx context.Context) {
 	e.service = service.New(services)
 	e.swarm = swarm.New(swarm.Options{Core: e.core, Drivers: e.providers, Attach: e.attach, Container: e.host.Container(), Log: e.log})
 	e.nodeport = nodeport.New(nodeport.Options{
-		Core: e.core, Kernel: e.host, Drivers: e.providers, Ports: e.ports, Sockets: e.host.Ports(), Underlay: e.agent.Underlay, Rootless: rootless.Active(),
+		Core: e.core, Drivers: e.providers, Ports: e.ports, Sockets: e.host.Ports(), Underlay: e.agent.Underlay, Rootless: rootless.Active(),
 		Mask: cmp.Or(e.config.ServiceMask, defaultServiceMask), Log: e.log,
 	})
 	e.floating = floating.New(floating.Options{

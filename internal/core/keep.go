@@ -118,6 +118,13 @@ func (c *Core) Keep(ctx context.Context, s Scope, describe func(*cnm.View) (Kept
 // and repairs them. Passing the zero Kept stops the monitoring and leaves the kernel unchanged.
 func (c *Core) Hold(s Scope, k Kept) { c.kept.set(s, holding{k, true}) }
 
+// KernelHas reports whether the kernel has the rule sets, which an earlier process may have written. Their entries are
+// compared only if deep is true. Rule sets that cannot be read count as missing.
+func (c *Core) KernelHas(ctx context.Context, k Kept, deep bool) bool {
+	differences, err := c.host.Compare(ctx, k.Parts, deep)
+	return err == nil && len(differences) == 0
+}
+
 const (
 	kindRestore = "deleted rules and peers"
 	// comparePause is the minimum time between two checks of all monitored tables. It is also the timeout for checking and

@@ -53,17 +53,11 @@ func (f *Feature) keepsInherited(ctx context.Context, all []service, ports map[p
 		return slices.ContainsFunc(s.members, func(m member) bool { return m.host != "" })
 	})
 	unsure := !known || !v.Cluster().Live && age < storeTime || remote && age < probeTime
-	if unsure && reflect.DeepEqual(table, f.inherited.table) && f.kernelHas(ctx, netstate.Ingress{Ports: make([]netstate.IngressPort, 1)}, false) &&
-		(len(table.Ports) == 0 || !known || !f.kernelHas(ctx, table, true)) {
+	anyTable := netstate.Ingress{Ports: make([]netstate.IngressPort, 1)}
+	if unsure && reflect.DeepEqual(table, f.inherited.table) && f.Core.KernelHas(ctx, core.OnHost(anyTable), false) &&
+		(len(table.Ports) == 0 || !known || !f.Core.KernelHas(ctx, core.OnHost(table), true)) {
 		return true
 	}
 	f.inherited = nil
 	return false
 }
-
-// kernelHas reports whether the kernel has exactly the given table or, unless deep is set, any table.
-func (f *Feature) kernelHas(ctx context.Context, table netstate.Ingress, deep bool) bool {
-	differences, err := f.Kernel.Compare(ctx, core.OnHost(table).Parts, deep)
-	return err == nil && len(differences) == 0
-}
-

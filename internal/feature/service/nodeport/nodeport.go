@@ -19,7 +19,6 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/feature/policy"
-	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/portmap"
 	"github.com/docker/libnetwork/internal/registry/providers"
@@ -29,8 +28,6 @@ import (
 // Options holds the feature's dependencies and settings.
 type Options struct {
 	Core *core.Core
-	// Kernel is asked for the forwarding table that an earlier process has left.
-	Kernel kernel.Host
 	// Rootless is true if the daemon is rootless. External traffic cannot reach a rootless daemon's service ports.
 	Rootless bool
 	Drivers  *providers.Set
