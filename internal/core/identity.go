@@ -93,7 +93,7 @@ func writeController(tx cnm.Tx, record controllerRecord, loss *Loss) error {
 		if err != nil {
 			return err
 		}
-		loss.Found = time.Now()
+		loss.Noticed = time.Now()
 		b.put(keyLosses, append(losses, *loss))
 	}
 	for _, entry := range b.puts {

@@ -19,8 +19,8 @@ type Loss struct {
 	// Record is the store key of a record that could not be read, or empty if all records were lost.
 	Record string `json:"record,omitempty"`
 	Cause  string `json:"cause"`
-	// Found is when the loss was noticed.
-	Found time.Time `json:"found"`
+	// Noticed is when a start found the loss.
+	Noticed time.Time `json:"noticed"`
 }
 
 // Losses returns the losses that Load has found, in this process or an earlier one, since ForgetLosses.
@@ -69,7 +69,7 @@ func (c *Core) noteDamage(ctx context.Context, l *loaded) {
 	for _, key := range slices.Sorted(maps.Keys(l.damaged)) {
 		cause := l.damaged[key].err
 		c.log.Error("load: a record is damaged; it is set aside, and its resources are removed", "record", key, "error", cause)
-		l.losses = append(l.losses, Loss{Record: key, Cause: cause.Error(), Found: time.Now()})
+		l.losses = append(l.losses, Loss{Record: key, Cause: cause.Error(), Noticed: time.Now()})
 	}
 	c.losses.Store(new(l.losses))
 	if err := c.setAside(ctx, l); err != nil {
@@ -85,7 +85,7 @@ func readLosses(tx cnm.Tx) (all []Loss, err error) {
 		return nil, err
 	}
 	if err := json.Unmarshal(value, &all); err != nil {
-		all = []Loss{{Record: keyLosses, Cause: err.Error(), Found: time.Now()}}
+		all = []Loss{{Record: keyLosses, Cause: err.Error(), Noticed: time.Now()}}
 	}
 	return all, nil
 }

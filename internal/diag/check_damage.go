@@ -23,7 +23,7 @@ func (x *examination) checkStoredData() (out []complaint) {
 	}
 	const acknowledge = `; then "dnet repair" ends this report`
 	for _, l := range x.losses {
-		found := l.Found.Local().Format(time.DateTime)
+		found := l.Noticed.Local().Format(time.DateTime)
 		if l.Record == "" {
 			out = append(out, warn("create the local networks again, and restart the containers"+acknowledge,
 				"this host's records were lost: %s at %s (%s)", l.Cause, found, x.storePath))
