@@ -138,7 +138,7 @@ func (x *examination) absence(p agent.Peer) *complaint {
 		return new(warn(x.tunnelAdvice("allow these UDP ports between the hosts, also in a provider's firewall or security group; this shows the direction: dnet cluster top"),
 			noProbes, name, downTunnels(p), ", although its daemon runs, so a firewall or a route blocks the tunnel"))
 	case state.Status == httpapi.HostDown:
-		return new(warn(x.tunnelAdvice("start the host; if it is up, check the firewalls between the hosts with: dnet cluster top"+remove),
+		return new(warn(x.tunnelAdvice(fixHost+remove),
 			noProbes, name, downTunnels(p), ", and its daemon is not heard, so it is off or cut off"))
 	case state.Daemon == httpapi.DaemonSilent:
 		return new(warn(fixDaemon+remove, "the daemon of host %q has sent no heartbeat for %s: it is stopped, or does not reach the cluster store",
@@ -149,7 +149,10 @@ func (x *examination) absence(p agent.Peer) *complaint {
 	return nil
 }
 
-const fixDaemon = "start that host's daemon; if it runs, run there: dnet doctor"
+const (
+	fixHost   = "start the host; if it is up, check the firewalls between the hosts with: dnet cluster top"
+	fixDaemon = "start that host's daemon; if it runs, run there: dnet doctor"
+)
 
 // tunnelAdvice returns the given advice for a tunnel that fails, unless this host's own routes or firewall are known to be at fault.
 func (x *examination) tunnelAdvice(otherwise string) string {

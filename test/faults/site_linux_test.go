@@ -201,7 +201,7 @@ func (h *host) powerOff(t *testing.T) {
 func (h *host) startDaemon(t *testing.T, dir string) {
 	line := dir + "/dnetd"
 	if h.site.docker {
-		line += " --plugin dnet"
+		line = dir + "/dnetd --plugin dnet"
 	}
 	var err error
 	h.dnet, err = h.machine.StartDaemon("/run/dnet.pid", line+" >>/var/lib/dnet.log 2>&1")
