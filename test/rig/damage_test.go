@@ -121,6 +121,7 @@ func TestMemberKeepsItsDataUnlessItIsToBlameAndDispensable(t *testing.T) {
 		}
 		h.Kill()
 		release := h.Occupy(membership.StorePort)
+		defer release()
 		h.Start()
 		wantKept(false)
 		release()
