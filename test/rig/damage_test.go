@@ -60,7 +60,7 @@ func wantHosts(c *rig.Cluster, hosts ...*rig.Host) {
 		want = append(want, h.ID()+" "+h.Address().String())
 	}
 	slices.Sort(want)
-	c.Eventually(time.Second, func() error {
+	c.Eventually(10*time.Second, func() error { // a request that is sent before a member has started waits for its timeout
 		listed, err := hosts[0].Cluster().Hosts(c.T.Context())
 		var got []string
 		for _, h := range listed {
