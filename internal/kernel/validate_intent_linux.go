@@ -29,6 +29,8 @@ func validateIntent(verb netstate.Verb, i netstate.Intent) error {
 			return fmt.Errorf("sender %s %s: want a MAC address and a plain IP address", i.MAC, i.Source)
 		}
 		return validateName(i.Link)
+	case netstate.LocalGateway:
+		return errors.Join(validateName(i.Link), validateAddress(i.Source))
 	case netstate.Tunneled:
 		return nil
 	case netstate.Admit:

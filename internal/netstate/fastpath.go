@@ -93,6 +93,8 @@ func (i Intent) Clearance() Clearance {
 		return ClearAll
 	case Tunneled, Admit, Relay: // these affect only outer packets, and frames sent back into their tunnel
 		return ClearAll
+	case LocalGateway: // the fast path leads neither to nor from the host, and opens no connection
+		return ClearAll
 	case Permit, PermitPorts, Enforce, Audit, Reach: // these have no effect until a port has a Restrict or Egress rule
 		return ClearAll
 	case Trace, Count: // these affect only a connection's first packet, which never takes the fast path

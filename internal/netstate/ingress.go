@@ -37,6 +37,9 @@ type Ingress struct {
 	// MTU is the size in bytes of the largest packet that fits into a tunnel. The TCP MSS of forwarded connections is
 	// clamped to it.
 	MTU int
+	// BackendMTU is the lowest MTU of the overlay networks through which published ports can enter a backend, in bytes. It
+	// is zero if there is no such network.
+	BackendMTU int
 	// Mask selects the bits of the connection mark that identify the other host of a forwarded connection. The mask
 	// must have at least two bits, and they must be contiguous.
 	Mask uint32

@@ -123,6 +123,11 @@ const (
 	// not drop frames that were sent to the host and then DNATed back to the same bridge. The kernel's port isolation
 	// (Link.Isolated) would drop those too, because with br_netfilter they are bridged instead of routed.
 	Isolate IntentKind = "isolate"
+	// LocalGateway keeps a gateway that every host of an overlay network has apart from the tunnel Intent.Link, so that
+	// each host serves only its own containers. One such rule has the gateway's MAC address in Intent.MAC: it drops
+	// frames between the tunnel and the host itself. One more for each of the gateway's IP addresses, in Intent.Source,
+	// keeps that address out of the tunnel.
+	LocalGateway IntentKind = "gateway"
 	// Restrict attaches the ingress policy PolicyNumber to the bridge port Link. The port then receives only what one
 	// of its policies permits, and replies to its own traffic. A port without such a rule receives everything that
 	// reaches the bridge.
@@ -149,7 +154,7 @@ const MostPolicies = 16
 // are always implemented in nftables, whichever firewall backend is in use.
 func (i Intent) Guards() bool {
 	switch i.Kind {
-	case Trace, Guard, Bound, Sender, Count, Tunneled, Admit, Encrypting, Relay, Isolate:
+	case Trace, Guard, Bound, Sender, Count, Tunneled, Admit, Encrypting, Relay, Isolate, LocalGateway:
 		return true
 	}
 	return false
@@ -242,6 +247,8 @@ func (i Intent) String() string {
 		return fmt.Sprintf("%s %s", i.Kind, i.Link)
 	case Sender:
 		return fmt.Sprintf("sender %s %s %s", i.Link, i.MAC, i.Source)
+	case LocalGateway:
+		return i.localGateway()
 	case Count:
 		return fmt.Sprintf("count %s %s for %d", i.Link, i.MAC, i.Account)
 	case Tunneled:
@@ -272,6 +279,13 @@ func (i Intent) String() string {
 		return i.egress()
 	}
 	return i.restriction()
+}
+
+func (i Intent) localGateway() string {
+	if i.Source.IsValid() {
+		return fmt.Sprintf("gateway %s address %s", i.Link, i.Source)
+	}
+	return fmt.Sprintf("gateway %s mac %s", i.Link, i.MAC)
 }
 
 // restriction returns the text form of an ingress policy's firewall rule.

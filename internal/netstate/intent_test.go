@@ -38,6 +38,8 @@ func intents() []netstate.Intent {
 		{Kind: netstate.Tunneled, TunnelID: 5000, Port: 4788, Channeled: true},
 		{Kind: netstate.Encrypting, Link: "wg-1"},
 		{Kind: netstate.Relay, Link: "vx-1"},
+		{Kind: netstate.LocalGateway, Link: "vx-1", MAC: netstate.MAC{2, 0, 0, 0, 0, 1}},
+		{Kind: netstate.LocalGateway, Link: "vx-1", Source: address("fd00::1")},
 		{Kind: netstate.Isolate, Link: "veth1"},
 		{Kind: netstate.Count, Link: "br-1", MAC: netstate.MAC{2, 0, 0, 0, 0, 1}, Account: 1<<32 - 1},
 		{Kind: netstate.Egress, Link: "veth1", Place: 3, PolicyNumber: 7},

@@ -55,6 +55,8 @@ func (p *intentParser) intent(kind IntentKind) Intent {
 		i.Link = p.next()
 	case Sender:
 		i.Link, i.MAC, i.Source = p.next(), p.mac(), p.address()
+	case LocalGateway:
+		p.localGateway(&i)
 	case Count:
 		i.Link, i.MAC, i.Account = p.next(), p.mac(), p.account()
 	case Tunneled:
@@ -96,6 +98,15 @@ func (p *intentParser) intent(kind IntentKind) Intent {
 		p.fail("there is no kind %q", kind)
 	}
 	return i
+}
+
+func (p *intentParser) localGateway(i *Intent) {
+	if i.Link = p.next(); p.flag("address") {
+		i.Source = p.address()
+		return
+	}
+	p.word("mac")
+	i.MAC = p.mac()
 }
 
 // restriction parses the fields of a firewall rule that belongs to an ingress or egress policy.

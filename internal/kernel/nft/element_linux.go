@@ -34,6 +34,9 @@ func elementsOf(i netstate.Intent) ([]element, error) {
 	if i.Kind == netstate.Tunneled {
 		return tunnelElements(i), nil
 	}
+	if isLocalGateway(i) {
+		return localGatewayElements(i), nil
+	}
 	e, err := elementOf(i)
 	switch {
 	case i.Kind == netstate.Bound, i.Kind == netstate.Encrypting:

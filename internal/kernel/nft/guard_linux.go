@@ -249,10 +249,12 @@ func arpAddress() match {
 // ndTarget loads the target address of a neighbour solicitation or advertisement (RFC 4861 sections 4.3 and 4.4). It
 // loads two 64-bit halves, because every version of the nft program treats these as integers. Different versions would
 // assign different types to a single 128-bit load.
-func ndTarget() match {
+func ndTarget() match { return ndTargetAt(afterEther) }
+
+func ndTargetAt(register uint32) match {
 	return match{
-		&expr.Payload{Base: expr.PayloadBaseTransportHeader, Offset: 8, Len: 8, DestRegister: afterEther},
-		&expr.Payload{Base: expr.PayloadBaseTransportHeader, Offset: 16, Len: 8, DestRegister: afterEther + 2},
+		&expr.Payload{Base: expr.PayloadBaseTransportHeader, Offset: 8, Len: 8, DestRegister: register},
+		&expr.Payload{Base: expr.PayloadBaseTransportHeader, Offset: 16, Len: 8, DestRegister: register + 2},
 	}
 }
 

@@ -33,6 +33,7 @@ type ingressVariant struct {
 	links         []string
 	mask          uint32
 	mtu, lastHost int
+	backendMTU    int
 	// sizes holds the numbers of slots that ports have.
 	sizes []int
 	// zones is true if the kernel has conntrack zones.
@@ -124,11 +125,27 @@ func (l ingressLayout) noting(last int) []chain {
 // came returns the chain for packets that another host forwards here through an ingress tunnel. It temporarily replaces
 // the packet's source with that host's address, so that the packet passes the reverse path check.
 func (l ingressLayout) came() chain {
-	return chain{name: chainCame, rules: append(l.sparingTooBig(),
-		static("mark the connection with the host that forwarded it", isOriginal(), sourceMAC(), verdictMap(setFrom)),
+	rules := append(l.sparingTooBig(), static("mark the connection with the host that forwarded it", isOriginal(), sourceMAC(), verdictMap(setFrom)))
+	return chain{name: chainCame, rules: append(append(rules, l.sparingLongDatagrams()...),
 		static("use that host's address as the source, for the reverse path check", sourceMAC(), inMap(setFromAs), l.writeAddress(l.source), leave()),
 		static("drop packets from unknown hosts", drop()),
 	)}
+}
+
+// sparingLongDatagrams returns a rule that preserves the source address of UDP datagrams that may not fit their backend's
+// network. The kernel checks the MTU before the source is restored. Its ICMP error would quote the temporary address, and
+// the client would never learn to send less. TCP needs no such error, because of its MSS.
+func (l ingressLayout) sparingLongDatagrams() []rule {
+	if l.variant.backendMTU == 0 {
+		return nil
+	}
+	const offsetLength = 4 // RFC 768; the length includes the UDP header
+	longest := l.variant.backendMTU - map[string]int{ipv4: 20, ipv6: 40}[l.suffix]
+	return []rule{static("keep the source address of datagrams that may be too long, for the ICMP error",
+		transport(), equals(byte(netstate.UDP)), match{
+			&expr.Payload{Base: expr.PayloadBaseTransportHeader, Offset: offsetLength, Len: 2, DestRegister: register1},
+			&expr.Cmp{Op: expr.CmpOpGt, Register: register1, Data: binary.BigEndian.AppendUint16(nil, uint16(longest))},
+		}, isOriginal(), isNotLocal(&expr.Fib{FlagSADDR: true}), sourceMAC(), inSet(setFromAs), leave())}
 }
 
 // sparingTooBig returns a rule that preserves the source address of ICMPv6 Packet Too Big messages. Other packets from
@@ -260,7 +277,7 @@ func (l ingressLayout) restoring(mtu int) []chain {
 			static("mark connections to backends here, for Docker's firewall", translated(), setMark(netstate.ServiceMark, netstate.ServiceMark)),
 			static(fromTunnel, l.over(expr.MetaKeyIIFNAME), goTo(chainTrue)),
 		}},
-		{name: leaving, rules: []rule{
+		{name: leaving, rules: slices.Concat([]rule{
 			static("clear the mark for Docker's firewall", mark(netstate.ServiceMark, netstate.ServiceMark), setMark(0, netstate.ServiceMark)),
 			static("skip packets that enter no tunnel", l.notOver(expr.MetaKeyOIFNAME), accept()),
 			static("clamp the MSS to the tunnel's MTU", transport(), equals(byte(netstate.TCP)), synFlag(), match{
@@ -269,9 +286,10 @@ func (l ingressLayout) restoring(mtu int) []chain {
 				// 9293 section 3.2).
 				&expr.Exthdr{Op: expr.ExthdrOpTcpopt, Type: 2, Offset: 2, Len: 2, SourceRegister: register1},
 			}),
+		}, l.restoringTooBig(), []rule{
 			static("restore the destination that the client used", isOriginal(), l.originalDestination(), l.writeAddress(l.destination), accept()),
 			static("restore the client as the destination of replies", l.originalSource(), l.writeAddress(l.destination)),
-		}},
+		})},
 		base("forward", nftables.ChainHookForward, nftables.ChainPriorityRaw, nftables.ChainTypeFilter,
 			static("handle forwarded packets of published services", l.marked(), goTo(forward))),
 		base("input", nftables.ChainHookInput, nftables.ChainPriorityRaw, nftables.ChainTypeFilter,
@@ -279,6 +297,16 @@ func (l ingressLayout) restoring(mtu int) []chain {
 		base("leave", nftables.ChainHookPostrouting, priorityOffset(nftables.ChainPriorityNATSource, 1), nftables.ChainTypeFilter,
 			static("handle outgoing packets of published services", l.marked(), goTo(leaving))),
 	}
+}
+
+// restoringTooBig returns the rule that restores the client's address in the ICMPv6 errors of [ingressLayout.sparingLongDatagrams].
+// Unlike other rules it updates the checksum, which NAT has just computed anew with the temporary address.
+func (l ingressLayout) restoringTooBig() []rule {
+	if l.suffix != ipv6 || l.variant.backendMTU == 0 {
+		return nil
+	}
+	return []rule{static("restore the client as the destination of Packet Too Big", icmp6(icmp6TooBig), translated(), replying(),
+		l.originalSource(), l.write(l.destination), accept())}
 }
 
 // trueSource returns the chain that restores the real source address of packets from tunnels.

@@ -17,10 +17,11 @@ func TestIngressLayoutIsReused(t *testing.T) {
 		t.Error("other backends: the layout was built again")
 	}
 	for name, change := range map[string]func(*netstate.Ingress){
-		"MTU":   func(w *netstate.Ingress) { w.MTU = 1300 },
-		"mask":  func(w *netstate.Ingress) { w.Mask = 0xff0000 },
-		"links": func(w *netstate.Ingress) { w.Links = []string{"other"} },
-		"hosts": func(w *netstate.Ingress) { w.Hosts = []netstate.IngressHost{{Number: 8}} },
+		"backend MTU": func(w *netstate.Ingress) { w.BackendMTU = 1300 },
+		"MTU":         func(w *netstate.Ingress) { w.MTU = 1300 },
+		"mask":        func(w *netstate.Ingress) { w.Mask = 0xff0000 },
+		"links":       func(w *netstate.Ingress) { w.Links = []string{"other"} },
+		"hosts":       func(w *netstate.Ingress) { w.Hosts = []netstate.IngressHost{{Number: 8}} },
 		"floating": func(w *netstate.Ingress) {
 			w.Ports = []netstate.IngressPort{{Floating: netip.MustParseAddr("192.0.2.9")}}
 		},

@@ -44,7 +44,7 @@ func (o Options) layouts() []layout {
 		out = append(out, layout{table: &nftables.Table{Name: o.Table, Family: tableFamily}, shapes: shapes(), chains: o.chains()})
 	}
 	if o.Tables != FilterTable {
-		out = append(out, o.replies(), o.senders(), o.restrictions(), o.published(), o.egressFrames(), o.egressPackets())
+		out = append(out, o.replies(), o.senders(), o.localGateways(), o.restrictions(), o.published(), o.egressFrames(), o.egressPackets())
 	}
 	for i, l := range out {
 		out[i] = l.withCachedMark()
