@@ -43,13 +43,14 @@ import (
 // This file wires up the built-in network drivers, IPAM drivers and features.
 
 func (e opening) setDrivers(settings bridge.Config) {
+	bridges := bridge.New(settings)
 	e.providers.Drivers = map[string]cnm.Driver{
-		"bridge":  bridge.New(settings),
+		"bridge":  bridges,
 		"host":    host.New(),
 		"ipvlan":  ipvlan.New(),
 		"macvlan": macvlan.New(),
 		"null":    nodriver.New(),
-		"overlay": &overlaydriver.Driver{NoForwarding: settings.NoForwarding},
+		"overlay": &overlaydriver.Driver{NoForwarding: settings.NoForwarding, Bridge: bridges},
 	}
 }
 

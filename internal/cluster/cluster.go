@@ -28,7 +28,7 @@ const (
 	// Reads is the highest format version of shared records that this release can read. Each host advertises its value
 	// to the others. An option that needs a newer format is refused until all hosts can read that format; see
 	// [cnm.Requirement].
-	Reads = cnm.EgressOptionsFormat
+	Reads = cnm.OneInterfaceFormat
 )
 
 // Place is the record of an endpoint in the form that its host shares with the other hosts.

@@ -56,7 +56,7 @@ func (n *Network) HostAddresses() (out []netip.Addr) {
 		if subnet.Host.IsValid() {
 			out = append(out, subnet.Host.Addr())
 		}
-		if n.Driver == "bridge" && subnet.Gateway.IsValid() {
+		if (n.Driver == "bridge" || n.OneInterface()) && subnet.Gateway.IsValid() {
 			out = append(out, subnet.Gateway.Addr())
 		}
 	}

@@ -76,6 +76,9 @@ type PoolRequest struct {
 	// Avoid lists prefixes that an automatic pool must not overlap, for instance
 	// the routes of the host.
 	Avoid []netip.Prefix
+	// Uncommon takes an automatic IPv4 pool from a range that clouds and other container software leave free, unless the
+	// address space has configured pools. It is for subnets that every host of a cluster gets a route to.
+	Uncommon bool
 	// Holder names the requester, for error messages: `network "web"`.
 	Holder string
 	// Creating is true if the requesting network is being created. If another host already has a pool with the same

@@ -114,7 +114,7 @@ func (v *View) hostsFileWarning(n *Network, p *Policy, d Destination, entries ma
 
 // hostGateway returns the address at which a network's containers reach the host; the zero Addr if it is not known.
 func (v *View) hostGateway(n *Network) netip.Addr {
-	if n.Driver == "overlay" {
+	if n.Driver == "overlay" && !n.OneInterface() {
 		if n = v.NetworkByName(GatewayNetwork); n == nil {
 			return netip.Addr{}
 		}

@@ -30,6 +30,9 @@ func (n *Network) Requirements() (out []Requirement) {
 	if n == nil || n.Scope != Global {
 		return nil
 	}
+	if _, given := n.oneInterfaceOption(); given { // earlier releases refuse the option's name, whatever its value
+		out = append(out, Requirement{OneInterfaceFormat, fmt.Sprintf("the option %s of network %q", OptOneInterface, n.Name)})
+	}
 	for i := range n.Policies {
 		out = append(out, n.Policies[i].requirements(n)...)
 	}

@@ -53,27 +53,6 @@ func MergePorts(ports []PolicyPorts) (out []PolicyPorts) {
 	return out
 }
 
-// InheritedFrom returns the additional endpoints whose ingress policies apply to traffic for a container's published
-// port. The "members" parameter lists all the container's endpoints, and the "entry" parameter is the endpoint at which
-// the traffic arrives.
-//
-// The result contains the earliest-joined endpoint with external access, and every endpoint on an overlay network, but
-// never the entry endpoint. Applying their policies ensures that connecting the container to another network never
-// opens a port.
-func InheritedFrom(members []*Endpoint, entry *Endpoint) (out []*Endpoint) {
-	first := true
-	for _, ep := range slices.SortedStableFunc(slices.Values(members), func(a, b *Endpoint) int { return cmp.Compare(a.Order, b.Order) }) {
-		if !ep.SeeksGateway && !ep.Gateway4.IsValid() && !ep.Gateway6.IsValid() {
-			continue
-		}
-		if ep.ID != entry.ID && (first || ep.SeeksGateway) {
-			out = append(out, ep)
-		}
-		first = false
-	}
-	return out
-}
-
 // RightsOf returns a hash of the names and labels by which policies and services match an endpoint. Endpoints with the
 // same hash get the same access, so one can safely reuse the other's address. The result is empty if sb is nil.
 func RightsOf(ep *Endpoint, sb *Sandbox) string {

@@ -58,7 +58,7 @@ func peerPrefixes(v *View, own *Network, peer PolicyPeer) (out []netip.Prefix) {
 	case peer.Everybody:
 		return []netip.Prefix{netip.PrefixFrom(netip.IPv4Unspecified(), 0), netip.PrefixFrom(netip.IPv6Unspecified(), 0)}
 	case peer.Prefix.IsValid():
-		return []netip.Prefix{peer.Prefix}
+		return v.withoutGateways(peer.Prefix)
 	case peer.Network == "":
 		return nil
 	}
@@ -66,7 +66,7 @@ func peerPrefixes(v *View, own *Network, peer PolicyPeer) (out []netip.Prefix) {
 	// include the host's address, and traffic from outside clients can arrive with that source address.
 	if n := v.NetworkByName(peer.Network); n != nil && n.ID != own.ID {
 		for _, subnet := range slices.Concat(n.Subnets4, n.Subnets6) {
-			out = append(out, subnet.Pool.Prefix.Masked())
+			out = append(out, v.withoutGateways(subnet.Pool.Prefix.Masked())...)
 		}
 	}
 	return out

@@ -60,7 +60,7 @@ func (x *examination) checkFirewall() []complaint {
 func (x *examination) unfiltered(ipv6 bool) bool {
 	for link, n := range x.bridges {
 		inbound := func(i netstate.Intent) bool { return i.Kind == netstate.Inbound && i.Link == link && i.IPv6 == ipv6 }
-		if n.Driver == "bridge" && !slices.ContainsFunc(x.intents, inbound) {
+		if (n.Driver == "bridge" || n.OneInterface()) && !slices.ContainsFunc(x.intents, inbound) {
 			return true
 		}
 	}
@@ -70,7 +70,7 @@ func (x *examination) unfiltered(ipv6 bool) bool {
 func (x *examination) checkForwarding() []complaint {
 	var need4, need6 bool
 	for _, n := range x.records.Networks {
-		if bridgeOf(x.records, n).Name != "" && !n.Internal && n.TunnelID == 0 { // overlays use the gateway network for routing
+		if bridgeOf(x.records, n).Name != "" && !n.Internal && (n.TunnelID == 0 || n.OneInterface()) { // other overlays use the gateway network for routing
 			need4, need6 = need4 || len(n.Subnets4) > 0, need6 || len(n.Subnets6) > 0
 		}
 	}

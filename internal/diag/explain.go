@@ -90,6 +90,7 @@ func explain(ctx context.Context, o Options, q question) (httpapi.Explanation, e
 		out.Address = w.destination.String()
 		w.trace(ctx, o)
 	}
+	w.explainGatewayAddress()
 	if w.endsHidden() {
 		return httpapi.Explanation{}, errLocalOnly
 	}

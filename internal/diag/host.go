@@ -140,6 +140,10 @@ func (w *walk) closedOverlay(link string) bool {
 	if ep := w.holder(w.destination); !inside || n.TunnelID == 0 || ep != nil && w.bridge(ep) == link {
 		return false
 	}
+	if n.OneInterface() {
+		w.dropBeyondGateway(n)
+		return true
+	}
 	w.drop(placeHost, fmt.Sprintf("%s is an address of network %q, which only its own containers can reach", w.destination, n.Name), "",
 		asContainer(n.Name)+"; or enable host access: "+shellcmd.Line("dnet network update --host-access", n.Name))
 	return true

@@ -34,17 +34,11 @@ func (w *walk) permitted(ep *cnm.Endpoint, from sender) bool {
 			}
 		}
 	}
-	var inherited []uint32
-	for _, other := range w.inherited {
-		for _, p := range cnm.Selecting(w.networks[other.NetworkID], cnm.LabelsOf(other, w.sandboxes[other.SandboxID])) {
-			inherited = append(inherited, p.Number)
-		}
-	}
 	client := sender{address: w.source}
 	if w.proxied != nil {
 		from, client = *w.proxied, *w.proxied
 	}
-	return w.allowedBy(selecting, ep, from) && (slices.Equal(inherited, selecting) || w.allowedBy(inherited, ep, client))
+	return w.allowedBy(selecting, ep, from) && w.allowedByInherited(selecting, ep, client)
 }
 
 // inherit records which additional policies apply to a published port. A port that was published for a whole container
@@ -52,7 +46,7 @@ func (w *walk) permitted(ep *cnm.Endpoint, from sender) bool {
 // endpoints in w.inherited. It does nothing if b is nil or was published for a single endpoint.
 func (w *walk) inherit(b *cnm.PortBinding, entry *cnm.Endpoint) {
 	if b != nil && b.Sandbox {
-		w.inherited = cnm.InheritedFrom(w.members[entry.SandboxID], entry)
+		w.inherited = w.attached(entry.SandboxID).InheritedFrom(entry)
 	}
 }
 

@@ -95,8 +95,8 @@ func (w *walk) toPublishedService(a engine.PublishedService) {
 func (w *walk) toOwnBackend(a engine.PublishedService) *cnm.Endpoint {
 	w.destination, w.port, w.translated = a.Own[0].Addr(), a.Own[0].Port(), true
 	entry := w.holder(w.destination)
-	if entry != nil && entry.NetworkID != a.Network.ID {
-		w.inherited = slices.DeleteFunc(slices.Clone(w.members[entry.SandboxID]), func(ep *cnm.Endpoint) bool { return ep.NetworkID != a.Network.ID })
+	if entry != nil {
+		w.inheritForService(entry, a.Network.ID)
 	}
 	return entry
 }

@@ -63,7 +63,7 @@ type walk struct {
 	firstOut string
 	// inherited holds the destination container's endpoints on other networks, whose policies also apply to the packet.
 	// It is set for a port that a sandbox or a service publishes, and is nil for a port that a single endpoint publishes.
-	inherited []*cnm.Endpoint
+	inherited [][]*cnm.Endpoint
 	// proxied holds the original client if the userland proxy relays the connection, and is nil otherwise. Policies are
 	// checked against that client instead of the packet's source.
 	proxied *sender

@@ -85,7 +85,11 @@ func findInCluster[R any](ctx context.Context, s *Server, endpoint string, looku
 
 // network finds a network of this host or of its cluster.
 func (s *Server) network(ctx context.Context, key string) (*engine.Network, error) {
-	return findInCluster(ctx, s, "", func() (*engine.Network, error) { return s.knownNetwork(key) })
+	n, err := findInCluster(ctx, s, "", func() (*engine.Network, error) { return s.knownNetwork(key) })
+	if errors.Is(err, cnm.NotFound) && s.engine.Shared != nil {
+		err = cmp.Or(s.engine.Shared.Refusal(key), err)
+	}
+	return n, err
 }
 
 // knownNetwork finds a network without asking the cluster store.

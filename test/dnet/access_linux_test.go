@@ -209,6 +209,8 @@ func TestPeer(t *testing.T) {
 	m.backend("app", "one")
 	other.backend("app", "two")
 	m.backend("private", "secret")
+	m.dnet("network", "create", "--driver", "overlay", "--opt", "one_interface=true", "--subnet", "10.80.0.0/24", "flat")
+	m.backend("flat", "three")
 	m.refuse("--network", "peer", "add", "laptop")
 	m.refuse("endpoint", "peer", "add", "laptop", "--network", "app", "--endpoint", "a\nPostUp = id")
 	m.refuse("an endpoint with that name already exists in the network", "peer", "add", "two", "--network", "private", "--network", "app")
@@ -218,7 +220,7 @@ func TestPeer(t *testing.T) {
 	}
 	m.addPeer("second", "--network", "private")
 	// The client routes more into the tunnel than it was given.
-	configuration := strings.Replace(m.addPeer("laptop", "--network", "app", "--label", "team=dev"), "AllowedIPs = ", "AllowedIPs = 10.79.0.0/24, ", 1)
+	configuration := strings.Replace(m.addPeer("laptop", "--network", "app", "--network", "flat", "--label", "team=dev"), "AllowedIPs = ", "AllowedIPs = 10.79.0.0/24, ", 1)
 	m.refuse("a peer with that name already exists", "peer", "add", "laptop", "--network", "app")
 	run(t, m.host, "nft", "table inet own { chain in { type filter hook input priority 0; udp dport 51821-51899 drop; }; }")
 	m.says("drops traffic from a WireGuard peer: 51822/udp", "doctor")
@@ -232,6 +234,12 @@ func TestPeer(t *testing.T) {
 		t.Errorf("another peer's network answers %q", answer)
 	}
 	m.says("dropped", "why", "--format", "{{.Outcome}}", "laptop", secret)
+	// With one interface the host has an address in the network.
+	kerneltest.Serve(t, m.host, "process", 8080)
+	m.answeredBy(client, m.address("flat", "three")+":80", "three")
+	if answer, err := kerneltest.Ask(client, "tcp", "10.80.0.1:8080", unanswered); err == nil {
+		t.Errorf("the host answers a peer at the gateway: %q", answer)
+	}
 
 	m.dnet("policy", "create", "closed.app", "--to", "app=web", "--from", "none")
 	m.awaitSilence(client, vip)

@@ -45,7 +45,7 @@ func knows(t *testing.T, driver cnm.Driver, option string, ofEndpoint bool) bool
 func TestOptionsHaveTheirDrivers(t *testing.T) {
 	drivers := map[string]cnm.Driver{
 		"bridge": bridge.New(bridge.Config{}), "macvlan": macvlan.New(), "ipvlan": ipvlan.New(),
-		"overlay": &overlay.Driver{},
+		"overlay": &overlay.Driver{Bridge: bridge.New(bridge.Config{})},
 	}
 	networks, endpoints, _ := strings.Cut(readFile(t, optionsPage), "\n## Endpoint options\n")
 	for ofEndpoint, section := range map[bool]string{false: networks, true: endpoints} {

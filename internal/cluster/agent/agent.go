@@ -157,6 +157,7 @@ func (a *Agent) Load(ctx context.Context, messages []*cnm.Message) {
 		return
 	}
 	defer a.learnHosts()
+	a.Underlay.Load()
 	if a.options.Transient {
 		return
 	}

@@ -62,7 +62,9 @@ func (a *Agent) copyNetwork(ctx context.Context, id string) error {
 		return err
 	}
 	n.Schema = cnm.SchemaVersion
-	return a.core.CreateNetwork(ctx, n, true)
+	err = a.core.CreateNetwork(ctx, n, true)
+	a.Table.NoteCopy(id, err)
+	return err
 }
 
 func (a *Agent) takePolicies(ctx context.Context, id string) error {

@@ -103,6 +103,9 @@ func placeVersion(p *cluster.Place) int {
 
 // networkVersion returns the lowest record version that can represent a network.
 func networkVersion(n *cnm.Network) int {
+	if n.OneInterface() {
+		return cnm.OneInterfaceFormat
+	}
 	if n.HasEgress() {
 		return cluster.EgressVersion
 	}

@@ -86,7 +86,7 @@ func TestReceipts(t *testing.T) {
 			time.Sleep(2 * saveTime)
 		}
 
-		write(t, shared, keyReceipt+"app/a/b", `{"schema":6,"released":9}`)
+		write(t, shared, keyReceipt+"app/a/b", `{"schema":99,"released":9}`)
 		if unaware, err := a.Acks.Unaware(t.Context(), release, false); err != nil || !slices.Equal(unaware, []string{"b"}) {
 			t.Errorf("with a receipt of a later version %q are unaware: %v", unaware, err)
 		}

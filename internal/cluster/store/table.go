@@ -68,6 +68,9 @@ type Options struct {
 // Table caches the hosts, networks and endpoints in the cluster store, and publishes this host's own. It implements
 // cluster.Table. The three caches share one lock, because records in each are checked against the others.
 type Table struct {
+	// notCopied maps the ID of each cluster network that this host refuses to copy to the error.
+	notCopied sync.Map
+
 	// Node is this host's ID.
 	Node     string
 	Acks     *Acks

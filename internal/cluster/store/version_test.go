@@ -15,7 +15,7 @@ func newTable() *Table { return NewBare(memory.New(), nil, "here") }
 
 func TestUnreadableRecordsAreNotDeleted(t *testing.T) {
 	table := newTable()
-	for i, value := range []string{`{"schema":3,"id":"a","networkID":"a","node":"a"}`, `{"schema":6,"id":["a"]}`, `{"schema":3,"name":7}`, `{"sch`, ""} {
+	for i, value := range []string{`{"schema":3,"id":"a","networkID":"a","node":"a"}`, `{"schema":99,"id":["a"]}`, `{"schema":3,"name":7}`, `{"sch`, ""} {
 		change := func(key string) []cnm.StoreChange {
 			var c cnm.StoreChange
 			c.Key, c.Value, c.Deleted = key, []byte(value), value == ""
@@ -51,7 +51,7 @@ func TestPolicyChangeKeepsUnknownFields(t *testing.T) {
 	if got, err := change(stored); err != nil || strings.Count(got, "future") != 3 || !strings.Contains(got, `"new"`) || strings.Contains(got, "gone") {
 		t.Errorf("got %s, %v", got, err)
 	}
-	newer := strings.Replace(stored, `"schema":3`, `"schema":6`, 1)
+	newer := strings.Replace(stored, `"schema":3`, `"schema":99`, 1)
 	if got, err := change(newer); !errors.Is(err, cnm.Unsupported) || got != newer {
 		t.Errorf("a newer record became %s, error %v", got, err)
 	}

@@ -24,9 +24,25 @@ func (u *Underlay) readSubnets(ctx context.Context) ([]netip.Prefix, error) {
 		return p.IsSingleIP() && slices.ContainsFunc(u.Core.View().Self().Candidacies, func(c cnm.Candidacy) bool { return c.Address == p.Addr() })
 	}
 	subnets = slices.DeleteFunc(subnets, func(p netip.Prefix) bool { return !p.Addr().Is4() || !p.Addr().IsPrivate() || isFloating(p) })
+	subnets = u.withoutOwn(subnets)
 	slices.SortFunc(subnets, func(a, b netip.Prefix) int { return cmp.Or(a.Bits()-b.Bits(), a.Addr().Compare(b.Addr())) })
 	subnets = slices.Compact(subnets)
 	return subnets[:min(len(subnets), cluster.MaxSubnets)], nil
+}
+
+// withoutOwn removes the subnets of networks with one_interface. Other hosts know those, and would refuse to use one
+// again for a while after its network is deleted.
+func (u *Underlay) withoutOwn(subnets []netip.Prefix) []netip.Prefix {
+	networks := u.Core.View().Networks()
+	return slices.DeleteFunc(slices.Clone(subnets), func(p netip.Prefix) bool {
+		return slices.ContainsFunc(networks, func(n *cnm.Network) bool { return n.OneInterface() && cnm.PoolOf(n, p.Addr()).Prefix == p })
+	})
+}
+
+// Load corrects the subnets that Open found, once the engine has loaded its networks.
+func (u *Underlay) Load() {
+	subnets := u.withoutOwn(u.Core.View().Self().Subnets)
+	u.Core.LoadSelf(func(self *cnm.Self) { self.Subnets = subnets })
 }
 
 // readSegments returns the subnets of this host's Ethernet links.

@@ -50,6 +50,8 @@ const (
 type Driver struct {
 	// NoForwarding leaves it to the operator to enable IP forwarding on the host.
 	NoForwarding bool
+	// Bridge is the host's bridge driver. It provides the gateway, NAT and published ports of networks with one_interface.
+	Bridge cnm.Driver
 }
 
 // host wraps this host's cluster record, to compute MTUs and the links that all overlay networks share.
@@ -66,10 +68,12 @@ type options struct {
 	// Docker's encrypted networks do.
 	encrypted, channeled bool
 	multicast, direct    bool
+	oneInterface         bool
 }
 
 func (c host) parse(n *cnm.Network) (o options, _ error) {
-	decoder := label.NewDecoder(n.Options, []string{optMTU, "MTU"}, []string{optTunnelID}, []string{optEncrypted}, []string{optMulticast}, []string{optDirect})
+	decoder := label.NewDecoder(n.Options, []string{optMTU, "MTU"}, []string{optTunnelID}, []string{optEncrypted}, []string{optMulticast}, []string{optDirect},
+		[]string{cnm.OptOneInterface})
 	o.encrypted = decoder.Has(optEncrypted) && (decoder.String(optEncrypted) == "" || decoder.Bool(optEncrypted, true))
 	if n.Dynamic {
 		// Docker Engine enables encryption whenever the option is present, regardless of its value.
@@ -93,7 +97,7 @@ func (c host) parse(n *cnm.Network) (o options, _ error) {
 			o.mtu = max(o.mtu, netstate.LeastIPv6MTU)
 		}
 	}
-	o.multicast = decoder.Bool(optMulticast, false)
+	o.multicast, o.oneInterface = decoder.Bool(optMulticast, false), parseOneInterface(decoder, n)
 	if !n.Dynamic {
 		o.tunnelID = decoder.Int(optTunnelID, 1, cnm.LastNetworkTunnelID, 0)
 	} else if ids, valid := TunnelIDs(n.Options); !valid {
@@ -152,12 +156,12 @@ func (c host) encryptingLinkMTU() int {
 	return max(min(c.ingressLinkMTU()+overhead6, math.MaxUint16-encrypted6), whole)
 }
 
-// Plan implements cnm.Driver. It validates the options, and reports that the network needs a VNI but no gateway
-// addresses.
+// Plan implements cnm.Driver. It validates the options, and reports that the network needs a VNI. It needs gateway
+// addresses only with one_interface.
 func (*Driver) Plan(n *cnm.Network) (cnm.Plan, error) {
 	o, err := host{&cnm.Self{}}.parse(n) // an empty host record will do, since only the MTU depends on it
 	return cnm.Plan{
-		NoGateway4: true, NoGateway6: true, Tunnel: true, TunnelID: o.tunnelID, Encrypted: o.encrypted, Channeled: o.channeled,
+		NoGateway4: !o.oneInterface, NoGateway6: !o.oneInterface, Tunnel: true, TunnelID: o.tunnelID, Encrypted: o.encrypted, Channeled: o.channeled,
 		Multicast: o.multicast, DirectReturn: o.direct,
 	}, err
 }
@@ -165,6 +169,23 @@ func (*Driver) Plan(n *cnm.Network) (cnm.Plan, error) {
 // bridgeName returns the name of a network's bridge, which is the same on each host.
 func bridgeName(networkID string) string {
 	return netstate.BridgePrefix + networkID[:min(12, len(networkID))]
+}
+
+// bridgePart returns the network's bridge with its sysctls and firewall rules. Without one_interface, the host has no
+// address on it and routes nothing to or from it.
+func (d *Driver) bridgePart(self *cnm.Self, n *cnm.Network, o options) (netstate.Part, error) {
+	if o.oneInterface {
+		return d.gatewayPart(self, n, o)
+	}
+	sum := sha256.Sum256([]byte("bridge " + n.ID))
+	bridge := bridgeName(n.ID)
+	policy := firewall.Network{Bridge: bridge, Internal: true, InterContainer: true, Guarded: true}
+	return netstate.Part{
+		Owner:   n.Owner(),
+		Links:   []netstate.Link{{Name: bridge, Kind: netstate.Bridge, MAC: linkoption.Local(sum[:]), MTU: o.mtu, NoIPv6: true}},
+		Sysctls: linkoption.HostSysctls(bridge, n.EnableIPv6),
+		Intents: policy.Intents(),
+	}, nil
 }
 
 // Network implements cnm.Driver. It returns the host's desired kernel state for the network: a bridge, its VXLAN links
@@ -197,15 +218,11 @@ func (d *Driver) Network(self *cnm.Self, n *cnm.Network) ([]netstate.Part, error
 			return nil, c.NoWireGuard
 		}
 	}
-	sum := sha256.Sum256([]byte("bridge " + n.ID))
-	bridge := bridgeName(n.ID)
-	policy := firewall.Network{Bridge: bridge, Internal: true, InterContainer: true, Guarded: true}
-	own := netstate.Part{
-		Owner:   n.Owner(),
-		Links:   []netstate.Link{{Name: bridge, Kind: netstate.Bridge, MAC: linkoption.Local(sum[:]), MTU: o.mtu, NoIPv6: true}},
-		Sysctls: linkoption.HostSysctls(bridge, n.EnableIPv6),
-		Intents: policy.Intents(),
+	own, err := d.bridgePart(self, n, o)
+	if err != nil {
+		return nil, err
 	}
+	bridge := bridgeName(n.ID)
 	for i, id := range o.tunnelIDs(n) {
 		name := tunnelName(n.ID, i)
 		own.Links = append(own.Links, netstate.Link{
@@ -273,7 +290,7 @@ const hostLinkDigits = 11
 
 // Attach implements cnm.Driver. It returns the desired kernel state that connects the endpoint: a veth pair from the
 // network's bridge into the sandbox, with its addresses, routes, source address checks and bandwidth limits.
-func (*Driver) Attach(self *cnm.Self, n *cnm.Network, ep *cnm.Endpoint, sandbox *cnm.Sandbox) ([]netstate.Part, error) {
+func (d *Driver) Attach(self *cnm.Self, n *cnm.Network, ep *cnm.Endpoint, sandbox *cnm.Sandbox) ([]netstate.Part, error) {
 	if sandbox.Namespace.Kind == cnm.HostNamespace {
 		return nil, cnm.E("", cnm.Forbidden, errors.New("an overlay network is for sandboxes with a namespace of their own"))
 	}
@@ -289,6 +306,12 @@ func (*Driver) Attach(self *cnm.Self, n *cnm.Network, ep *cnm.Endpoint, sandbox 
 		ep.Interface = options.Ifname
 	}
 	ep.SeeksGateway = !n.Internal
+	hairpin := false
+	if o.oneInterface && sandbox.Access.Kind == "" { // an access sandbox must reach nothing but its networks
+		if hairpin, err = d.useGateway(self, n, ep, sandbox); err != nil {
+			return nil, err
+		}
+	}
 	hostLink := netstate.VethPrefix + ep.ID[:min(hostLinkDigits, len(ep.ID))]
 	port := firewall.Port{Link: hostLink, MAC: ep.MAC}
 	for _, address := range linkoption.Addresses(ep) {
@@ -305,7 +328,7 @@ func (*Driver) Attach(self *cnm.Self, n *cnm.Network, ep *cnm.Endpoint, sandbox 
 		{
 			Owner: ep.Owner(), Intents: port.Intents(), Sysctls: linkoption.PortSysctls(hostLink),
 			Links: []netstate.Link{{
-				Name: hostLink, Kind: netstate.Veth, MTU: o.mtu, Master: bridgeName(n.ID), NoIPv6: true,
+				Name: hostLink, Kind: netstate.Veth, MTU: o.mtu, Master: bridgeName(n.ID), NoIPv6: true, Hairpin: hairpin,
 				Peer: netstate.Peer{Namespace: sandbox.Namespace.Path, Name: ep.Interface},
 			}},
 			Limits: options.Ingress.Limits(hostLink, ""),
@@ -320,12 +343,3 @@ func (*Driver) Attach(self *cnm.Self, n *cnm.Network, ep *cnm.Endpoint, sandbox 
 		},
 	}, nil
 }
-
-// PortBindings implements cnm.Driver. It returns nil, because a container's ports are published through its endpoint in
-// the default gateway network instead.
-func (*Driver) PortBindings(*cnm.Network, *cnm.Endpoint, cnm.PortBinding) ([]cnm.PortBinding, error) {
-	return nil, nil
-}
-
-// Publications implements cnm.Driver. It returns no firewall rules, because overlay endpoints publish no ports.
-func (*Driver) Publications(*cnm.Network, *cnm.Endpoint) ([]netstate.Intent, error) { return nil, nil }

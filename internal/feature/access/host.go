@@ -36,6 +36,9 @@ func (f *Feature) checkHostAccess(ctx context.Context, n *cnm.Network) error {
 	if n.Driver != "overlay" || n.Dynamic {
 		return cnm.E("", cnm.Invalid, errors.New("only for overlay networks outside a swarm; a host reaches its bridge networks without it, and macvlan has the option host_shim"))
 	}
+	if n.OneInterface() {
+		return cnm.E("", cnm.Invalid, fmt.Errorf("not with the option %s, whose gateway has each host's route to the subnet; publish a port, or add a WireGuard peer", cnm.OptOneInterface))
+	}
 	if hosts := f.Core.View().Legacy(); len(hosts) > 0 {
 		return cnm.E("", cnm.Unsupported, fmt.Errorf("hosts %s run an earlier release; upgrade or remove them", strings.Join(hosts, ", ")))
 	}

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core/outbox"
 	"github.com/docker/libnetwork/internal/util/subnets"
@@ -126,7 +127,7 @@ func (a *allocator) subnet(ctx context.Context, conf cnm.PoolConfig, ipv6 bool) 
 	n := a.network
 	request := cnm.PoolRequest{
 		AddressSpace: n.IPAM.AddressSpace, Pool: conf.Pool, SubPool: conf.SubPool, IPv6: ipv6,
-		Holder: holder(n), Creating: true, Options: n.IPAM.Options, Segment: a.plan.Segment,
+		Holder: holder(n), Creating: true, Options: n.IPAM.Options, Segment: a.plan.Segment, Uncommon: n.OneInterface(),
 	}
 	pool, err := a.pool(ctx, request)
 	if err != nil {
@@ -137,6 +138,9 @@ func (a *allocator) subnet(ctx context.Context, conf cnm.PoolConfig, ipv6 bool) 
 	}
 	if err := subnets.Check(pool.Prefix); err != nil {
 		return cnm.Subnet{}, fmt.Errorf("subnet %q: %w", pool.Prefix, err)
+	}
+	if err := a.checkOtherHosts(pool.Prefix); err != nil {
+		return cnm.Subnet{}, err
 	}
 	subnet := cnm.Subnet{Pool: pool, Aux: maps.Clone(conf.Aux)}
 	if subnet.Gateway, err = a.gateway(ctx, conf, pool); err != nil {
@@ -160,7 +164,7 @@ func (a *allocator) subnet(ctx context.Context, conf cnm.PoolConfig, ipv6 bool) 
 
 // pool requests an address pool from IPAM. An automatically chosen subnet never overlaps this host's routes. For a
 // cluster network, pool first tries to avoid the other hosts' routes as well. If no such subnet is free, for example
-// because of a VPN's broad routes, pool ignores the other hosts' routes.
+// because of a VPN's broad routes, pool ignores the other hosts' routes, unless the network has one_interface.
 func (a *allocator) pool(ctx context.Context, request cnm.PoolRequest) (cnm.Pool, error) {
 	if request.Pool.IsValid() && !request.Pool.Addr().IsUnspecified() {
 		return a.manager.RequestPool(ctx, request)
@@ -173,11 +177,30 @@ func (a *allocator) pool(ctx context.Context, request cnm.PoolRequest) (cnm.Pool
 	if a.network.Scope == cnm.Global && !a.plugin && a.f.Table != nil {
 		wider := request
 		wider.Avoid = slices.Concat(request.Avoid, a.f.Table.SubnetsOfOthers())
-		if pool, err := a.manager.RequestPool(ctx, wider); !errors.Is(err, cnm.Exhausted) {
+		pool, err := a.manager.RequestPool(ctx, wider)
+		if !errors.Is(err, cnm.Exhausted) {
 			return pool, err
+		}
+		if a.network.OneInterface() {
+			return pool, fmt.Errorf("option %s needs a subnet to which no host has a route: %w", cnm.OptOneInterface, err)
 		}
 	}
 	return a.manager.RequestPool(ctx, request)
+}
+
+// checkOtherHosts refuses the subnet of a network with one_interface if another host has a route that overlaps it. That
+// host would lose the machines behind the route to the network's gateway.
+func (a *allocator) checkOtherHosts(subnet netip.Prefix) error {
+	if !a.network.OneInterface() || a.f.Table == nil {
+		return nil
+	}
+	for _, h := range a.f.Table.Others() {
+		if i := slices.IndexFunc(h.Subnets, subnet.Overlaps); i >= 0 {
+			return cnm.E("", cnm.Forbidden, fmt.Errorf("subnet %q: host %q has a route to %s, and option %s gives every host a route to the subnet; choose another subnet",
+				subnet, cmp.Or(h.Name, cluster.ShortNode(h.ID)), h.Subnets[i], cnm.OptOneInterface))
+		}
+	}
+	return nil
 }
 
 func holder(n *cnm.Network) string { return fmt.Sprintf("network %q", n.Name) }

@@ -87,6 +87,11 @@ func (f *Feature) network(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 	if p.Was != nil {
 		return nil
 	}
+	if !c.Here {
+		if err := v.Require(p.Is.Requirements(), nil); err != nil {
+			return err
+		}
+	}
 	parts, err := f.drivers.NetworkParts(v, p.Is)
 	if err != nil {
 		return err

@@ -134,6 +134,9 @@ func (f *Feature) checkTaken(ctx context.Context, n *cnm.Network, parts []netsta
 	if bridge == "" {
 		return nil
 	}
+	if n.OneInterface() {
+		return f.checkRoutes(ctx, n, bridge)
+	}
 	var prefixes []netip.Prefix
 	for _, conf := range slices.Concat(n.IPAM.IPv4, n.IPAM.IPv6) {
 		if !conf.Pool.IsValid() || conf.Pool.Addr().IsUnspecified() {

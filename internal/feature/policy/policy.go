@@ -195,17 +195,18 @@ func Changed(v *cnm.View, c *cnm.Change) (ids []string) {
 }
 
 // naming is given a network that is being created or deleted. It returns the IDs of the networks whose policies name
-// the given network as an allowed source. Their firewall rules contain the given network's subnets, and so must be
-// updated.
+// the given network as an allowed source, or allow a range from which its gateway is left out. Their firewall rules
+// depend on the given network's subnets, and so must be updated.
 func naming(v *cnm.View, p cnm.Pair[cnm.Network]) (ids []string) {
 	one := p.Is
 	if one == nil {
 		one = p.Was
 	}
+	depends := func(peer cnm.PolicyPeer) bool {
+		return peer.Network == one.Name || one.OneInterface() && slices.ContainsFunc(one.HostAddresses(), peer.Prefix.Contains)
+	}
 	for _, n := range v.Networks() {
-		if slices.ContainsFunc(n.Policies, func(policy cnm.Policy) bool {
-			return slices.ContainsFunc(policy.From, func(peer cnm.PolicyPeer) bool { return peer.Network == one.Name })
-		}) {
+		if slices.ContainsFunc(n.Policies, func(policy cnm.Policy) bool { return slices.ContainsFunc(policy.From, depends) }) {
 			ids = append(ids, n.ID)
 		}
 	}

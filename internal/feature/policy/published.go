@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/feature/gateway"
 	"github.com/docker/libnetwork/internal/netstate"
 )
@@ -15,12 +16,57 @@ import (
 // bridge enforces the policies of that endpoint's network. If the port was published for another of the container's
 // networks, the rules from this file also enforce that other network's policies.
 
+// layers holds sets of policies that must each allow a connection. A set that has no policies allows none, so a layer is
+// added only for endpoints that some policy selects.
+type layers []cnm.Rules
+
+// layersOf returns a layer for each group of endpoints that has policies.
+func layersOf(v *cnm.View, groups ...[]*cnm.Endpoint) (out layers) {
+	for _, group := range groups {
+		if r := cnm.RulesOf(v, group...); len(r) > 0 {
+			out = append(out, r)
+		}
+	}
+	return out
+}
+
+// covering reduces each layer to the policies that cover a port.
+func (l layers) covering(protocol uint8, port uint16) (out layers) {
+	for _, r := range l {
+		out = append(out, r.Covering(protocol, port))
+	}
+	return out
+}
+
+// prefixes returns the source addresses that all layers allow. There must be a layer.
+func (l layers) prefixes(v *cnm.View) []netip.Prefix {
+	out := disjoint(l[0].Prefixes(v))
+	for _, r := range l[1:] {
+		var common []netip.Prefix
+		for _, b := range r.Prefixes(v) {
+			for _, a := range out {
+				if a.Overlaps(b) && a.Bits() > b.Bits() {
+					common = append(common, a)
+				} else if a.Overlaps(b) {
+					common = append(common, b)
+				}
+			}
+		}
+		out = disjoint(common)
+	}
+	return out
+}
+
+func attached(v *cnm.View, sandboxID string) cnm.Attached {
+	return cnm.Attached{Ranked: core.Ranked(v, v.Members(sandboxID)), Network: v.Network}
+}
+
 // filter returns the firewall rules that restrict access to a range of published ports. Only source addresses that the
 // given policies allow can connect.
-func filter(v *cnm.View, r cnm.Rules, first hostPort, last uint16) []netstate.Intent {
+func filter(v *cnm.View, l layers, first hostPort, last uint16) []netstate.Intent {
 	i := netstate.Intent{Kind: netstate.FilterClients, Protocol: netstate.Protocol(first.protocol), Target: first.target, Port: first.port, PortEnd: last}
 	out := []netstate.Intent{i}
-	for _, prefix := range disjoint(r.Prefixes(v)) {
+	for _, prefix := range l.prefixes(v) {
 		if prefix.Addr().Is4() == first.target.Is4() {
 			i.Kind, i.Prefix = netstate.AllowClients, prefix
 			out = append(out, i)
@@ -41,15 +87,24 @@ func (p hostPort) compare(o hostPort) int {
 }
 
 // ServiceFilter returns the firewall rules that enforce a backend's ingress policies on a service's published ports.
-// The "target" parameter is the container address that the ports are forwarded to. No rules are needed if the target is
-// the backend's own address in the service's network.
+// The "target" parameter is the container address that the ports are forwarded to. The bridge already enforces the
+// policies of the target's network. If that network has one_interface, the rules also enforce the policies that would
+// apply without the option.
 func ServiceFilter(v *cnm.View, backend *cnm.Endpoint, target netip.Addr, b cnm.PortBinding) (out []netstate.Intent) {
-	r := cnm.RulesOf(v, backend)
-	if len(r) == 0 || target == backend.IPv4.Addr() || target == backend.IPv6.Addr() {
+	var l layers
+	if !slices.Contains(cnm.Addresses(backend), target) {
+		l = layersOf(v, []*cnm.Endpoint{backend})
+	}
+	for _, ep := range v.Members(backend.SandboxID) {
+		if v.Network(ep.NetworkID).OneInterface() && slices.Contains(cnm.Addresses(ep), target) {
+			l = append(l, layersOf(v, attached(v, ep.SandboxID).Displaced(ep))...)
+		}
+	}
+	if len(l) == 0 {
 		return nil
 	}
 	cuts := []int{0, b.Count()} // offsets in the port range at which the set of matching policies may change
-	for _, rule := range r {
+	for _, rule := range slices.Concat(l...) {
 		for _, p := range rule.Ports {
 			if p.Protocol == b.Protocol {
 				cuts = append(cuts, int(p.Port)-int(b.Port), int(p.PortEnd)+1-int(b.Port))
@@ -60,9 +115,28 @@ func ServiceFilter(v *cnm.View, backend *cnm.Endpoint, target netip.Addr, b cnm.
 	slices.Sort(cuts)
 	for cuts = slices.Compact(cuts); len(cuts) > 1; cuts = cuts[1:] {
 		part := b.Slice(cuts[0], cuts[1]-cuts[0])
-		out = append(out, filter(v, r.Covering(b.Protocol, part.Port), hostPort{b.Protocol, target, part.HostPort}, part.HostPorts().Last)...)
+		out = append(out, filter(v, l.covering(b.Protocol, part.Port), hostPort{b.Protocol, target, part.HostPort}, part.HostPorts().Last)...)
 	}
 	return out
+}
+
+// ChangedForServices returns the IDs of the networks for whose services a change may alter the result of [ServiceFilter].
+func ChangedForServices(v *cnm.View, c *cnm.Change) []string {
+	changed := Changed(v, c)
+	ids := slices.Clone(changed)
+	for _, id := range changed {
+		for _, ep := range v.EndpointsOf(id) {
+			members := v.Members(ep.SandboxID)
+			if !slices.ContainsFunc(members, func(m *cnm.Endpoint) bool { return v.Network(m.NetworkID).OneInterface() }) {
+				continue
+			}
+			for _, member := range members {
+				ids = append(ids, member.NetworkID)
+			}
+		}
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
 }
 
 // atBridge returns the policies that are enforced on an endpoint's bridge port. A gateway endpoint also gets the
@@ -77,8 +151,8 @@ func atBridge(v *cnm.View, ep *cnm.Endpoint) cnm.Rules {
 
 // inherited returns the policies of a container's other networks that also apply to published-port traffic that enters
 // the container through the given endpoint.
-func inherited(v *cnm.View, entry *cnm.Endpoint) cnm.Rules {
-	return cnm.RulesOf(v, cnm.InheritedFrom(v.Members(entry.SandboxID), entry)...)
+func inherited(v *cnm.View, entry *cnm.Endpoint) layers {
+	return layersOf(v, attached(v, entry.SandboxID).InheritedFrom(entry)...)
 }
 
 // portFilter returns the firewall rules that apply the policies of the container's other networks to the ports published
@@ -110,13 +184,13 @@ func atUplink(v *cnm.View, sb *cnm.Sandbox) []netstate.Intent {
 			published = append(published, b)
 		}
 	}
-	return filterPorts(v, all, published)
+	return filterPorts(v, layers{all}, published)
 }
 
 // filterPorts returns the firewall rules that restrict access to a sandbox's published ports. Only source addresses
 // that the given policies allow can connect.
-func filterPorts(v *cnm.View, r cnm.Rules, published []cnm.PortBinding) (out []netstate.Intent) {
-	open := make(map[hostPort]cnm.Rules)
+func filterPorts(v *cnm.View, l layers, published []cnm.PortBinding) (out []netstate.Intent) {
+	open := make(map[hostPort]layers)
 	for _, b := range published {
 		if !b.Sandbox || b.HostPort == 0 {
 			continue
@@ -127,14 +201,14 @@ func filterPorts(v *cnm.View, r cnm.Rules, published []cnm.PortBinding) (out []n
 			// then allow both container ports.
 			left, twice := open[key]
 			if !twice {
-				left = r
+				left = l
 			}
-			open[key] = left.Covering(b.Protocol, b.Port+i)
+			open[key] = left.covering(b.Protocol, b.Port+i)
 		}
 	}
 	for keys := slices.SortedFunc(maps.Keys(open), hostPort.compare); len(keys) > 0; {
 		first, count := keys[0], 1
-		for count < len(keys) && keys[count] == (hostPort{first.protocol, first.target, first.port + uint16(count)}) && slices.Equal(open[keys[count]], open[first]) {
+		for count < len(keys) && keys[count] == (hostPort{first.protocol, first.target, first.port + uint16(count)}) && slices.EqualFunc(open[keys[count]], open[first], slices.Equal) {
 			count++
 		}
 		out, keys = append(out, filter(v, open[first], first, keys[count-1].port)...), keys[count:]
@@ -146,7 +220,7 @@ func filterPorts(v *cnm.View, r cnm.Rules, published []cnm.PortBinding) (out []n
 // enforce the policies here, because the proxy hides the client's address. The binding b must be for a single port. The
 // "restricted" result is true if any policy applies to the port.
 func Proxied(v *cnm.View, entry *cnm.Endpoint, b cnm.PortBinding, client netip.Addr) (allowed, restricted bool) {
-	own, others := atBridge(v, entry), cnm.Rules(nil)
+	own, others := atBridge(v, entry), layers(nil)
 	if b.Sandbox {
 		others = inherited(v, entry)
 	}
@@ -154,7 +228,8 @@ func Proxied(v *cnm.View, entry *cnm.Endpoint, b cnm.PortBinding, client netip.A
 		client = hostAddress(v.Network(entry.NetworkID), b.IP)
 	}
 	packet := cnm.Packet{Protocol: b.Protocol, Port: b.Port, Source: client}
-	return own.Verdict(v, packet).Allowed() && others.Verdict(v, packet).Allowed(), len(own)+len(others) > 0
+	denies := func(r cnm.Rules) bool { return !r.Verdict(v, packet).Allowed() }
+	return !denies(own) && !slices.ContainsFunc(others, denies), len(own)+len(others) > 0
 }
 
 // hostAddress returns the gateway address of the subnet that contains the given container address. It returns the zero

@@ -7,9 +7,10 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// The host has no address on an overlay network, so it cannot publish ports through an overlay endpoint. It publishes
-// that endpoint's ports through whichever endpoint has the sandbox's default route. The ports are unpublished when the
-// overlay endpoint leaves the sandbox.
+// The ports of an overlay endpoint are published through whichever endpoint has the sandbox's default route, because the
+// host usually has no address on an overlay network. With one_interface that may be the overlay endpoint itself. Its
+// ports still count as the sandbox's, so that the policies of the sandbox's other networks apply to them as without the
+// option. The ports are unpublished when the overlay endpoint leaves the sandbox.
 
 func onOverlay(v *cnm.View, ep *cnm.Endpoint) bool {
 	n := v.Network(ep.NetworkID)
@@ -19,7 +20,7 @@ func onOverlay(v *cnm.View, ep *cnm.Endpoint) bool {
 // overlayPorts returns the port bindings that a sandbox's overlay endpoints request, without duplicates.
 func overlayPorts(v *cnm.View, sandboxID string) (out []cnm.PortBinding) {
 	for _, ep := range v.Members(sandboxID) {
-		if len(ep.PortBindings) > 0 && ep.SeeksGateway && onOverlay(v, ep) {
+		if len(ep.PortBindings) > 0 && onOverlay(v, ep) && !v.Network(ep.NetworkID).Internal {
 			out = append(out, without(ep.PortBindings, out)...)
 		}
 	}

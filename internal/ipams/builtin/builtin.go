@@ -46,6 +46,7 @@ type IPAM struct {
 // space is an address space: a set of pools that do not overlap.
 type space struct {
 	bases     []PoolBase
+	uncommon  []PoolBase // replaces bases for cnm.PoolRequest.Uncommon
 	allocated prefixes
 	pools     map[netip.Prefix]*pool // the pool for each prefix in allocated
 }
@@ -68,14 +69,14 @@ func New(config Config) (*IPAM, error) {
 	}
 	return &IPAM{
 		neverUse: prefixesOf(config.NeverUse...),
-		local:    newSpace(config.bases(config.LocalPools, DefaultLocalPools())),
-		global:   newSpace(config.bases(config.GlobalPools, DefaultGlobalPools())),
+		local:    newSpace(config, config.LocalPools, DefaultLocalPools()),
+		global:   newSpace(config, config.GlobalPools, DefaultGlobalPools()),
 		pools:    make(map[string]*pool),
 	}, nil
 }
 
-func newSpace(bases []PoolBase) *space {
-	return &space{bases: bases, pools: make(map[netip.Prefix]*pool)}
+func newSpace(c Config, configured, defaults []PoolBase) *space {
+	return &space{bases: c.bases(configured, defaults), uncommon: c.bases(configured, uncommonPools()), pools: make(map[netip.Prefix]*pool)}
 }
 
 func (m *IPAM) space(name string) (*space, error) {

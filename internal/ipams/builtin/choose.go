@@ -71,8 +71,12 @@ func (m *IPAM) automaticPool(s *space, r cnm.PoolRequest) (netip.Prefix, error) 
 	avoid := prefixesOf(append(m.neverUse[:len(m.neverUse):len(m.neverUse)], r.Avoid...)...)
 	// Local and global networks share the host, so avoid the pools of both spaces.
 	obstacles := []prefixes{m.local.allocated, m.global.allocated, avoid}
+	bases := s.bases
+	if r.Uncommon {
+		bases = s.uncommon
+	}
 	supplies, largeEnough := 0, 0
-	for _, base := range s.bases {
+	for _, base := range bases {
 		if base.Base.Addr().Is6() != ipv6 {
 			continue
 		}

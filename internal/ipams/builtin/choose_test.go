@@ -17,6 +17,15 @@ func TestAddressSpaces(t *testing.T) {
 	}
 }
 
+func TestUncommonPools(t *testing.T) {
+	configured := Config{GlobalPools: []PoolBase{{prefix("172.20.0.0/16"), 24}}}
+	for want, config := range map[string]Config{"10.64.0.0/20": {}, "172.20.0.0/24": configured} {
+		if p := requestPool(t, newIPAM(t, config), cnm.PoolRequest{AddressSpace: GlobalSpace, Uncommon: true}); p.Prefix != prefix(want) {
+			t.Errorf("the pool is %s, want %s", p.Prefix, want)
+		}
+	}
+}
+
 func TestDefaultPools(t *testing.T) {
 	m := newIPAM(t, Config{ULA: prefix("fd12:3456:789a::/48")})
 	at := map[int]string{

@@ -57,6 +57,13 @@ func DefaultGlobalPools() []PoolBase {
 	return []PoolBase{{netip.MustParsePrefix("10.0.0.0/8"), 24}}
 }
 
+// uncommonPools returns the default pools for cnm.PoolRequest.Uncommon: the 256 /20 subnets of 10.64.0.0/12. Below that
+// range are the defaults of most clouds (10.0), Weave (10.32 to 10.47) and k3s (10.42, 10.43). Above it are those of
+// CRI-O (10.85), podman (10.88 and up), Kubernetes (10.96.0.0/12, 10.244) and Google Cloud (10.128.0.0/9).
+func uncommonPools() []PoolBase {
+	return []PoolBase{{netip.MustParsePrefix("10.64.0.0/12"), 20}}
+}
+
 // ULAFor derives a unique local /48 from an installation's identity. The same identity always gives the same prefix. As
 // RFC 4193 section 3.2 requires, 40 bits of a hash follow fd00::/8, so that two installations' prefixes almost never
 // collide.

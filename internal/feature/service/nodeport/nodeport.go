@@ -126,7 +126,7 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	// policy changes. When the operation returns, the new policy is then in force, and no port forwards to a disabled
 	// backend or to a backend's former address.
 	if f.followBackends(v, c) && (slices.ContainsFunc(c.Endpoints, cnm.Leaves) || slices.ContainsFunc(c.Endpoints, cnm.ChangesMembership)) ||
-		slices.ContainsFunc(policy.Changed(v, c), f.publishes) {
+		slices.ContainsFunc(policy.ChangedForServices(v, c), f.publishes) {
 		c.Later(f.Await)
 	}
 	for _, p := range c.Endpoints {

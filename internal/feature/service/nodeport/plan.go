@@ -116,7 +116,7 @@ func (f *Feature) plan(v *cnm.View, wanted map[portKey]publication, tunnels []cn
 	if len(wanted) == 0 {
 		return netstate.Ingress{}
 	}
-	out := netstate.Ingress{MTU: overlaydriver.IngressMTU(v.Self()), Mask: f.Mask, IPv4Only: true}
+	out := netstate.Ingress{MTU: overlaydriver.IngressMTU(v.Self()), BackendMTU: overlaydriver.GatewayMTU(v), Mask: f.Mask, IPv4Only: true}
 	numbers := make(map[end]int)
 	for _, h := range tunnels {
 		if h.Idle {

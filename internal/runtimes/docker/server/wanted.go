@@ -142,6 +142,11 @@ func (s *Server) findOrCreate(ctx context.Context, want wanted) (*engine.Network
 	if n := known(); n != nil {
 		return n, nil
 	}
+	if s.controller.Shared != nil {
+		if err := s.controller.Shared.Refusal(want.Name); err != nil {
+			return nil, err
+		}
+	}
 	if want.Driver == "" {
 		return nil, cnm.E("", cnm.NotFound, fmt.Errorf("network %q: not found; create it with dnet network create, or add the option %s=%s or %s",
 			want.Name, optDriver, driverOverlay, driverBridge))
