@@ -33,6 +33,7 @@ func everyFeature(t *testing.T, options nft.Options) *scratch {
 	b.flood(2, 200)
 	b.apply(changes(netstate.Add, "endpoint/"+strings.Repeat("0123456789abcdef", 4), slices.DeleteFunc(slices.Concat(all(t), parse(t,
 		"separate br-2", "isolate veth7", "tunneled 4097 port 4788 encrypted", "tunneled 16777215 port 4789 channeled", "encrypting wg-1",
+		"gateway vx-1 mac 02:00:00:00:00:01", "gateway vx-1 address 10.64.0.1", "gateway vx-1 address "+longAddress,
 		"admit 192.0.2.2 to 4097", "admit 2001:db8::2 to 4097", "masquerade 10.9.0.0/24 as 192.0.2.1", "masquerade fd09::/64",
 		"open tcp 172.18.0.2:81", "open udp [fd00::2]:70-80", "publish tcp ["+longAddress+"]:65535 to ["+longAddress+"]:65535",
 		"sender veth0123456789a 02:00:00:00:00:02 "+longAddress, "restrict veth7 place 0 by 00000007", "restrict veth7 place 1 by 80000002",
@@ -53,6 +54,7 @@ func everyFeature(t *testing.T, options nft.Options) *scratch {
 	m := &mesh{hosts: []*scratch{nil, b.scratch, nil}}
 	for table, links := range map[string][]string{"libnetwork-one": {"mesh"}, "libnetwork-two": {"mesh", "mesh-enc"}} {
 		want := m.ingress(1)
+		want.BackendMTU = 1370
 		want.Links, want.Filters = links, parse(t, "filter tcp 172.18.0.2:8080", "clients tcp 172.18.0.2:8080 from 192.0.2.0/24", "filter udp [fd00::2]:8080")
 		want.Ports[0].Addresses = []netip.Addr{netip.MustParseAddr("127.0.0.1"), netip.MustParseAddr("192.0.2.2"), netip.MustParseAddr(longAddress)}
 		kept, shifted := want.Ports[1], want.Ports[0]
