@@ -12,8 +12,8 @@ const whole = `.+`
 
 func catalogue() []chapter {
 	return []chapter{
-		{layout{name: "firewall", hosts: 3}, append(hostFirewallFaults(), hostFaults()...)},
-		{layout{name: "provider", hosts: 3}, providerFaults()},
+		{layout{name: "firewall", hosts: 3}, hostFirewallFaults()},
+		{layout{name: "path", hosts: 3}, append(providerFaults(), hostFaults()...)},
 		{layout{name: "outage", hosts: 3}, outageFaults()},
 		{layout{name: "machine", hosts: 3, disk: true}, machineFaults()},
 		{layout{name: "docker", hosts: 2, docker: true}, append(containerFaults(), dockerPathFaults()...)},
