@@ -204,7 +204,7 @@ func machineFaults() []fault {
 		first: []finding{{3, "stored-data", "this host's records were lost"}},
 	}, {
 		name: "clock-behind", cause: "A host's clock is days behind", do: clock(-3 * day), undo: inOrder(stopDaemon, startDaemon),
-		first: []finding{{1, "peer-faults", `the clock of host "host3" is 72h0m0s behind`}},
+		first: []finding{{1, "peer-faults", `the clock of host "host3" is 72h0m0s behind`}, {3, "peer-faults", "is 72h0m0s ahead of"}},
 	}, {
 		name: "clock-ahead", cause: "A host's clock is years ahead", do: clock(800 * day), undo: inOrder(stopDaemon, startDaemon),
 		first: []finding{{3, "cluster-identity", "this host's clock shows"}},

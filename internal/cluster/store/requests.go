@@ -47,9 +47,9 @@ type Requests struct {
 	// handlers is keyed by the top-level JSON field that selects the handler.
 	handlers map[string]handler
 
-	// answered has the serial number of the last request seen from each host, by host ID. Only the goroutine that
-	// watches host records uses it.
-	answered map[string]int64
+	// answered has the requests in each host's last record, by host ID. Serial numbers come from the sender's clock, so they
+	// can fall after its restart. Only the goroutine that watches host records uses the map.
+	answered map[string][]cluster.Question
 	// busy is a semaphore that limits how many requests are answered at a time.
 	busy chan struct{}
 	// swept is the serial number of the last request whose answers this host has deleted from the store, or -1 if it has
@@ -62,7 +62,7 @@ type handler func(ctx context.Context, from string, request json.RawMessage) (js
 
 func newRequests(t *Table) *Requests {
 	return &Requests{
-		table: t, silent: make(map[string]int64), handlers: make(map[string]handler), answered: make(map[string]int64),
+		table: t, silent: make(map[string]int64), handlers: make(map[string]handler), answered: make(map[string][]cluster.Question),
 		busy: make(chan struct{}, answersAtOnce), swept: -1,
 	}
 }
@@ -280,11 +280,11 @@ func (q *Requests) noteAnswer(answers map[string]json.RawMessage, serial int64, 
 // answer starts the handlers for a host's new requests. Requests from before this host began to watch are ignored.
 func (q *Requests) answer(ctx context.Context, first bool, h cluster.Host, run func(func())) {
 	last := q.answered[h.ID]
+	q.answered[h.ID] = h.Questions
 	for _, question := range h.Questions {
-		if question.Serial <= last {
+		if slices.ContainsFunc(last, func(seen cluster.Question) bool { return seen.Serial == question.Serial }) {
 			continue
 		}
-		q.answered[h.ID] = max(q.answered[h.ID], question.Serial)
 		if first || len(question.To) > 0 && !slices.Contains(question.To, q.table.Node) {
 			continue
 		}
