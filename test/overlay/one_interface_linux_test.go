@@ -188,6 +188,7 @@ func TestOneInterface(t *testing.T) {
 				wantEcho(t, s.outside, to, size)
 			}
 		}
+		wantEcho(t, s.Each[0].Host, at(lanAddress(1, family), 8080), 4000) // it returns to the client's own host
 	}
 }
 

@@ -141,11 +141,15 @@ func (l ingressLayout) sparingLongDatagrams() []rule {
 	}
 	const offsetLength = 4 // RFC 768; the length includes the UDP header
 	longest := l.variant.backendMTU - map[string]int{ipv4: 20, ipv6: 40}[l.suffix]
+	var routable match
+	if l.suffix == ipv4 { // IPv4 does not forward from an address of the host
+		routable = isNotLocal(&expr.Fib{FlagSADDR: true})
+	}
 	return []rule{static("keep the source address of datagrams that may be too long, for the ICMP error",
 		transport(), equals(byte(netstate.UDP)), match{
 			&expr.Payload{Base: expr.PayloadBaseTransportHeader, Offset: offsetLength, Len: 2, DestRegister: register1},
 			&expr.Cmp{Op: expr.CmpOpGt, Register: register1, Data: binary.BigEndian.AppendUint16(nil, uint16(longest))},
-		}, isOriginal(), isNotLocal(&expr.Fib{FlagSADDR: true}), sourceMAC(), inSet(setFromAs), leave())}
+		}, isOriginal(), routable, sourceMAC(), inSet(setFromAs), leave())}
 }
 
 // sparingTooBig returns a rule that preserves the source address of ICMPv6 Packet Too Big messages. Other packets from
