@@ -19,6 +19,9 @@ func (l *lab) do(step model.Step, before *model.World) error {
 		if s.Overlay {
 			command = append(command, "--driver=overlay", fmt.Sprint("--encrypt=", s.Encrypted), fmt.Sprint("--host-access=", s.HostAccess))
 		}
+		if s.OneInterface {
+			command = append(command, "--opt=one_interface=true")
+		}
 		return l.host(s.Host).dnet(command...)
 	case model.Service:
 		return l.host(s.Host).dnet(slices.Concat([]string{"service", "create", s.Name + "." + s.Network}, flags("--publish", servicePorts(s)...))...)
@@ -157,6 +160,9 @@ func (l *lab) apply(a model.Apply) error {
 			if n["internal"], n["enable_ipv6"] = s.Internal, s.IPv6; s.Overlay {
 				n["driver"], n.at("driver_opts")["encrypted"] = "overlay", fmt.Sprint(s.Encrypted)
 				n["host_access"] = s.HostAccess
+			}
+			if s.OneInterface {
+				n.at("driver_opts")["one_interface"] = "true"
 			}
 		case model.Service:
 			file.at("services", s.Name)["network"] = s.Network

@@ -22,7 +22,7 @@ func kinds(s model.Scenario) map[string]bool {
 		var variants []any
 		switch s := step.(type) {
 		case model.Network:
-			variants = []any{[2]bool{s.Overlay, s.Encrypted}, fmt.Sprint("internal ", s.Internal), fmt.Sprint("IPv6 ", s.IPv6)}
+			variants = []any{[2]bool{s.Overlay, s.Encrypted}, fmt.Sprint("internal ", s.Internal), fmt.Sprint("IPv6 ", s.IPv6), fmt.Sprint("one interface ", s.OneInterface)}
 		case model.Remove:
 			variants = []any{fmt.Sprintf("%T", s.Step)}
 		case model.Restart:

@@ -23,7 +23,7 @@ var (
 
 // fixedSeeds cover every kind of step and host: see TestFixedSeedsCoverEverything. The short form runs only the first,
 // which has two hosts and fails if the gateway network has names.
-var fixedSeeds = []uint64{108, 19, 165}
+var fixedSeeds = []uint64{108, 19, 165, 2}
 
 func TestMain(m *testing.M) { kerneltest.Main(m) }
 

@@ -39,6 +39,9 @@ type client struct {
 	neighbour string
 }
 
+// ownGateway is the client that has the gateway's address on a network with one interface. Only "all" allows it.
+var ownGateway = client{in: "gateway"}
+
 func namedNetwork(from string) (name string, is bool) { return strings.CutPrefix(from, "network:") }
 
 // selecting returns the policies of a network that select a container. A host with an outage enforces its last known ones.
@@ -66,6 +69,41 @@ func (w *World) inherited(container, entry string) (out []Policy) {
 		}
 	}
 	return out
+}
+
+// displaced returns the network that would have a container's default route if no network had one interface.
+func (w *World) displaced(container string) string {
+	plain := *w
+	plain.Networks = slices.Clone(w.Networks)
+	for i := range plain.Networks {
+		plain.Networks[i].OneInterface = false
+	}
+	return plain.DefaultRoute(container, false)
+}
+
+// guards returns the sets of policies that must each allow a client of a port of the whole container, besides those of entry.
+// One interface keeps all that would apply without it.
+func (w *World) guards(container, entry string) [][]Policy {
+	if !w.Network(entry).OneInterface {
+		return [][]Policy{w.inherited(container, entry)}
+	}
+	if other := w.displaced(container); other != Gateway {
+		return [][]Policy{w.selecting(container, other), w.inherited(container, other)}
+	}
+	return w.displacedGuards(container, entry)
+}
+
+// displacedGuards returns the policies of the network that entry has taken the default route from.
+func (w *World) displacedGuards(container, entry string) [][]Policy {
+	external := where(w.EndpointsOf(container), func(e Endpoint) bool { return !w.Network(e.Network).Internal })
+	if !w.Network(entry).OneInterface || len(external) == 1 {
+		return nil
+	}
+	return [][]Policy{w.selecting(container, w.displaced(container))}
+}
+
+func (w *World) allAllow(sets [][]Policy, c client, protocol string) bool {
+	return !slices.ContainsFunc(sets, func(policies []Policy) bool { return !w.allows(policies, c, protocol) })
 }
 
 // allows reports whether one of the policies allows a client, or there are none.
@@ -130,9 +168,13 @@ func (w *World) losesFragments(p Probe, receivers []string) bool {
 	})
 }
 
-// direct is for a container's own address: its network and its host reach it, but an overlay network needs host access for that.
+// direct is for a container's own address: its network and its host reach it, but an overlay network needs host access for that,
+// or one interface if the container is on that host.
 func (w *World) direct(p Probe, container string) Expectation {
 	host, from := w.Container(container).Host, w.sender(p)
+	if from == "" && w.Network(p.Network).OneInterface && host == p.From.Host {
+		return judged(container, w.allows(w.selecting(container, p.Network), ownGateway, p.Protocol()))
+	}
 	if from != "" && !w.connected(from, p.Network) || from == "" && w.Network(p.Network).Overlay || !w.Linked(p.From.Host, host) {
 		return Expectation{}
 	}
@@ -156,11 +198,14 @@ func (w *World) balance(p Probe, host int, to func(backend string) (e Expectatio
 }
 
 // seen returns the client of a published port as a container on a host sees it, after SNAT.
-func seen(p Probe, host int, entry string) client {
+func (w *World) seen(p Probe, host int, entry string) client {
 	switch {
 	case p.From.Host == 0:
 		return client{in: p.From.Outside}
 	case p.Loopback && p.Path == Published || p.From.Container != "" && p.From.Host == p.Host && p.Host == host:
+		if w.Network(entry).OneInterface {
+			return ownGateway
+		}
 		return client{in: Private, subnet: entry}
 	case p.From.Container != "" && p.From.Host == p.Host && p.IPv6: // SNAT towards another host picks a unique local address
 		return client{in: Private}
@@ -169,15 +214,27 @@ func seen(p Probe, host int, entry string) client {
 }
 
 // enter is for a published port that is forwarded to a container on the network entry. Other policies must allow it too.
-func (w *World) enter(p Probe, container, entry string, others []Policy) Expectation {
-	host := w.Container(container).Host
-	atBridge := seen(p, host, entry)
-	if atBridge.in == Private && w.Hosts[host-1].BridgeNetfilter && w.DefaultRoute(p.From.Container, p.IPv6) == entry {
-		atBridge.neighbour = p.From.Container
+func (w *World) enter(p Probe, container, entry string, others [][]Policy) Expectation {
+	c := w.seen(p, w.Container(container).Host, entry)
+	out := w.enterAs(c, p, container, entry, others)
+	if c == (client{in: Private}) && slices.ContainsFunc(w.Networks, func(n Network) bool { return n.OneInterface && n.IPv6 }) {
+		return either(out, w.enterAs(ownGateway, p, container, entry, others)) // SNAT may pick such a gateway's address
+	}
+	return out
+}
+
+func (w *World) enterAs(c client, p Probe, container, entry string, others [][]Policy) Expectation {
+	host, atBridge := w.Container(container).Host, c
+	sameBridge := w.DefaultRoute(p.From.Container, p.IPv6) == entry && (entry == Gateway || p.From.Host == host)
+	if (c.in == Private || c == ownGateway) && w.Hosts[host-1].BridgeNetfilter && sameBridge {
+		atBridge.in, atBridge.neighbour = Private, p.From.Container
+		if c == ownGateway {
+			atBridge.subnet = entry
+		}
 	}
 	passes := w.allows(w.selecting(container, entry), atBridge, p.Protocol())
-	out := judged(container, passes && w.allows(others, seen(p, host, entry), p.Protocol()))
-	out.Detour = passes && len(others) > 0 && entry != Gateway
+	out := judged(container, passes && w.allAllow(others, c, p.Protocol()))
+	out.Detour = passes && len(slices.Concat(others...)) > 0 && entry != Gateway
 	return out
 }
 
@@ -199,16 +256,16 @@ func (w *World) Entry(p Probe, container string) string {
 }
 
 func (w *World) published(p Probe) Expectation {
-	entry, others := w.Entry(p, p.Name), []Policy(nil)
+	entry, others := w.Entry(p, p.Name), [][]Policy(nil)
 	if p.Network == "" {
-		others = w.inherited(p.Name, entry)
+		others = w.guards(p.Name, entry)
 	}
 	switch {
 	case entry == "" || w.Proxied(p) && w.Has(p.Host, Stopped):
 		return Expectation{}
 	case w.Proxied(p) && p.From.Container != "" && p.From.Host == p.Host: // no SNAT comes before the proxy
 		c := client{in: Private, subnet: w.DefaultRoute(p.From.Container, true)}
-		return judged(p.Name, w.allows(w.selecting(p.Name, entry), c, p.Protocol()) && w.allows(others, c, p.Protocol()))
+		return judged(p.Name, w.allows(w.selecting(p.Name, entry), c, p.Protocol()) && w.allAllow(others, c, p.Protocol()))
 	}
 	return w.enter(p, p.Name, entry, others)
 }
@@ -218,9 +275,10 @@ func (w *World) ingress(p Probe) Expectation {
 		return Expectation{}
 	}
 	return w.balance(p, p.Host, func(backend string) (Expectation, bool) {
-		entry, others := w.Entry(p, backend), []Policy(nil)
+		entry := w.Entry(p, backend)
+		others := w.displacedGuards(backend, entry)
 		if entry != p.Network {
-			others = w.selecting(backend, p.Network)
+			others = append(others, w.selecting(backend, p.Network))
 		}
 		out := w.enter(p, backend, entry, others)
 		onDockerBridge := func(name string) bool {

@@ -37,6 +37,8 @@ type generator struct {
 	sites bool
 	// egress says that it is one of those with egress policies.
 	egress bool
+	// oneInterface says that most of its overlay networks have that option.
+	oneInterface bool
 	// ranges is how many more services publish a range.
 	ranges int
 }
@@ -57,6 +59,7 @@ func Generate(seed uint64) Scenario {
 	if g.sites = seed > LANSeeds && seed <= SiteSeeds; g.sites {
 		g.spread()
 	}
+	g.oneInterface = seed%4 == 2
 	g.egress, g.ranges = seed > RuntimeSeeds, int(seed%2)*mostRanges
 	for i := range g.world.Hosts {
 		g.world.Hosts[i].Upstream = g.egress
@@ -187,6 +190,7 @@ func (g *generator) step() Step {
 func (g *generator) network(host int, overlay bool) Network {
 	n := Network{Name: g.name("net"), Host: host, Overlay: overlay, Encrypted: overlay && (g.percent(50) || g.world.crossesNAT()), Internal: g.percent(15), IPv6: g.percent(50)}
 	n.HostAccess = g.sites && overlay && g.percent(40)
+	n.OneInterface = g.oneInterface && overlay && !n.Internal && !n.HostAccess && g.serial%3 != 0 // draws nothing
 	return n
 }
 

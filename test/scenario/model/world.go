@@ -54,6 +54,8 @@ type Network struct {
 	Overlay, Encrypted, Internal, IPv6 bool
 	// HostAccess opens an overlay network to the processes of all hosts.
 	HostAccess bool
+	// OneInterface gives an overlay network its gateway on every host.
+	OneInterface bool
 }
 
 // On reports whether a host has the network.
@@ -244,14 +246,14 @@ func (w *World) Linked(a, b int) bool {
 	return !cut && !w.Has(a, PoweredOff) && !w.Has(b, PoweredOff)
 }
 
-// DefaultRoute returns the network that gives a container its default route; empty if none does. It is the first bridge network by
-// name, or else the gateway network if the container is on an overlay network.
+// DefaultRoute returns the network that gives a container its default route; empty if none does. It is the first network by
+// name that has a gateway, or else the gateway network if the container is on an overlay network.
 func (w *World) DefaultRoute(container string, ipv6 bool) (network string) {
 	bridged, overlay := false, false
 	for _, e := range w.EndpointsOf(container) {
 		switch n := w.Network(e.Network); {
 		case n.Internal:
-		case n.Overlay:
+		case n.Overlay && !n.OneInterface:
 			overlay = true
 		default:
 			bridged = true
