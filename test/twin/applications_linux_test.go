@@ -17,6 +17,7 @@ func (s *site) checkAll(t *testing.T) {
 	t.Run("database", s.checkDatabase)
 	t.Run("own db", s.checkOwnDatabases)
 	t.Run("redis", s.checkRedis)
+	t.Run("alertmanager", s.checkAlertmanagers)
 	t.Run("discovery", s.checkDiscovery)
 	t.Run("shared namespace", s.checkSharedNamespace)
 	t.Run("masquerading router", s.checkRouter)

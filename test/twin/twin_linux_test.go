@@ -30,6 +30,9 @@ func TestTwin(t *testing.T) {
 
 // drive runs the operations, each on the result of those before it.
 func (s *site) drive(t *testing.T) {
+	s.up(t, "alerts", "")
+	s.checkAlertmanagers(t)
+	alertmanagersStay := s.watchAlertmanagers(t)
 	for _, step := range []struct {
 		name string
 		run  func(*testing.T)
@@ -42,6 +45,7 @@ func (s *site) drive(t *testing.T) {
 		{"restart", s.restart},
 		{"pause", s.pause},
 		{"network connect", s.connect},
+		{"alertmanager", alertmanagersStay},
 		{"reboot", s.reboot},
 		{"power cut", s.powerCut},
 		{"down", s.down},
@@ -221,7 +225,7 @@ func (s *site) powerCut(t *testing.T) {
 
 // down leaves nothing behind, and a project starts again afterwards.
 func (s *site) down(t *testing.T) {
-	for _, project := range projects() {
+	for _, project := range append(projects(), "alerts") {
 		s.onAll(t, s.composeCommand(project, "down"))
 	}
 	for _, h := range s.hosts {
