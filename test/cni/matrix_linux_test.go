@@ -20,6 +20,10 @@ var update = flag.Bool("update", false, "write the matrix of docs/runtimes/READM
 // overlayNetwork is the flags of "dnet network create" for the network of the matrix.
 const overlayNetwork = "--driver overlay"
 
+// oneInterface reports whether $LIBNETWORK_ONE_INTERFACE asks for that option on the network. "make long ONLY=runtimes" runs the
+// columns both ways.
+func oneInterface() bool { return os.Getenv("LIBNETWORK_ONE_INTERFACE") != "" }
+
 // limitPatience is how long a promise gets that a runtime is known not to keep. Those that are kept take a second or two.
 const limitPatience = 3 * time.Second
 
@@ -49,6 +53,8 @@ type limit struct {
 	broken map[string]string
 	// only, if set, restricts the limit to some versions of the runtime. A cell's yes or no is that of the current ones.
 	only age
+	// twoInterfaces restricts the limit to networks without the option one_interface.
+	twoInterfaces bool
 }
 
 // age says whether a runtime is older than the version that changed what it does. The verb "age" prints it.
@@ -69,6 +75,11 @@ func TestMatrix(t *testing.T) {
 				kerneltest.NeedLong(t)
 			}
 			t.Parallel()
+			if oneInterface() {
+				r.limits = slices.DeleteFunc(r.limits, func(l limit) bool { return l.twoInterfaces })
+				checkColumn(t, r, overlayNetwork+" --opt one_interface=true")
+				return
+			}
 			checkColumn(t, r, overlayNetwork)
 		})
 	}
