@@ -68,7 +68,7 @@ func (w *walk) explainGatewayAddress() {
 		"and peers cannot use them; a program that announces the address of its default route needs the option %s", w.destination, cnm.OptOneInterface), "", verdict)
 	if !w.arrived && w.publishedAs() == "" {
 		w.next = "connect by name; or re-create the network with one interface: " +
-			shellcmd.Line("dnet network create --driver overlay --opt "+cnm.OptOneInterface+"=true", name)
+			shellcmd.Line("dnet network create --driver overlay --opt one_interface=true", name)
 	}
 }
 

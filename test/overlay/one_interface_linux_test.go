@@ -241,10 +241,11 @@ func TestOneInterfaceBesideOtherFirewalls(t *testing.T) {
 		if e := s.why(0, "c0", lanAddress(outsideMachine, 0), 80); e.Outcome != httpapi.OutcomeDropped || !strings.Contains(e.Next, "ufw route allow") {
 			t.Errorf("why: %+v", e)
 		}
-		_, rules, _ := strings.Cut(strings.Join(fixture.Snippets(t, "../../docs/guides/host-firewalls.md", "sh"), "\n\n"), "for link in")
-		rules, _, _ = strings.Cut(rules, "\n\n")
-		for i := range pair {
-			s.shell(i, "for link in"+rules)
+		for _, rules := range fixture.Snippets(t, "../../docs/guides/host-firewalls.md", "sh") {
+			if strings.Contains(rules, "br-+ vx-+") {
+				s.shell(0, rules)
+				s.shell(1, rules)
+			}
 		}
 		s.wantAllPaths(pair)
 	})
