@@ -151,14 +151,8 @@ func (x *examination) closedIn(c survey.Chain, uplink string, verdict survey.Ver
 		if uplink != otherLink { // behind 1:1 NAT, packets arrive for another address
 			outer.Destination = x.underlay.address
 		}
-		if x.etcd != nil || !x.cluster.member {
-			try(opening{protocol: netstate.TCP, ports: netstate.PortRange{First: membership.JoinPort, Last: membership.PeerPort}}, outer)
-		}
-		try(opening{protocol: netstate.UDP, ports: netstate.PortRange{First: cluster.OtherPort, Last: cluster.EncryptedPort}}, outer)
-		if x.cluster.paths.mayRelay() {
-			for _, protocol := range []netstate.Protocol{netstate.TCP, netstate.UDP} {
-				try(opening{protocol: protocol, ports: netstate.PortRange{First: relay.Port, Last: relay.Port}}, outer)
-			}
+		for _, o := range x.uplinkPorts() {
+			try(o, outer)
 		}
 		if x.underlay.clear {
 			try(vxlan, outer)
@@ -168,6 +162,20 @@ func (x *examination) closedIn(c survey.Chain, uplink string, verdict survey.Ver
 		try(vxlan, survey.Packet{In: vxlan.link, IPv6: true})
 	}
 	return closed, first
+}
+
+// uplinkPorts returns the cluster ports, apart from VXLAN's, that other hosts must reach at this host's address.
+func (x *examination) uplinkPorts() (out []opening) {
+	if x.etcd != nil || !x.cluster.member {
+		out = append(out, opening{protocol: netstate.TCP, ports: netstate.PortRange{First: membership.JoinPort, Last: membership.PeerPort}})
+	}
+	out = append(out, opening{protocol: netstate.UDP, ports: netstate.PortRange{First: cluster.OtherPort, Last: cluster.EncryptedPort}})
+	if x.cluster.paths.mayRelay() {
+		for _, protocol := range []netstate.Protocol{netstate.TCP, netstate.UDP} {
+			out = append(out, opening{protocol: protocol, ports: netstate.PortRange{First: relay.Port, Last: relay.Port}})
+		}
+	}
+	return out
 }
 
 // undecidedIn reports whether a chain's verdict on one of the ports depends on something that the packet leaves open.

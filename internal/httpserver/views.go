@@ -139,20 +139,25 @@ func (s *Server) endpointView(e *engine.Endpoint) httpapi.Endpoint {
 		out.Warnings = s.portWarnings(v.Network(e.NetworkID), e.Service)
 	}
 	if e.Balanced {
-		out.Floating, out.Warnings = s.floatingOf(e.NetworkID, e.Name), s.portWarnings(v.Network(e.NetworkID), e.Name)
-		if status, is := s.engine.Service(s.engine.Context(), e.NetworkID, e.ID); is {
-			balance := statusView(status)
-			for _, member := range balance.Members {
-				out.Members = append(out.Members, member.Name)
-			}
-			out.Balance = &balance
-		}
+		s.addBalance(&out, e)
 	}
 	if e.Disabled {
 		membership := membershipView(s.engine.Member(s.engine.Context(), e))
 		out.Membership = &membership
 	}
 	return out
+}
+
+// addBalance fills in the fields that only a load-balanced service has.
+func (s *Server) addBalance(out *httpapi.Endpoint, e *engine.Endpoint) {
+	out.Floating, out.Warnings = s.floatingOf(e.NetworkID, e.Name), s.portWarnings(s.engine.View().Network(e.NetworkID), e.Name)
+	if status, is := s.engine.Service(s.engine.Context(), e.NetworkID, e.ID); is {
+		balance := statusView(status)
+		for _, member := range balance.Members {
+			out.Members = append(out.Members, member.Name)
+		}
+		out.Balance = &balance
+	}
 }
 
 // runtimePorts returns the ports that Docker itself publishes for a container. They belong to no endpoint, so they are

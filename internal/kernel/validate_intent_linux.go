@@ -25,10 +25,7 @@ func validateIntent(verb netstate.Verb, i netstate.Intent) error {
 	case netstate.Trace, netstate.Inbound, netstate.Confine, netstate.Loopback, netstate.Separate, netstate.Guard, netstate.Bound, netstate.Encrypting, netstate.Relay, netstate.Isolate, netstate.Count:
 		return validateName(i.Link)
 	case netstate.Sender:
-		if i.MAC.IsZero() || i.Source.Zone() != "" || i.Source.Is4In6() {
-			return fmt.Errorf("sender %s %s: want a MAC address and a plain IP address", i.MAC, i.Source)
-		}
-		return validateName(i.Link)
+		return validateSender(i)
 	case netstate.LocalGateway:
 		return errors.Join(validateName(i.Link), validateAddress(i.Source))
 	case netstate.Tunneled:
@@ -48,6 +45,13 @@ func validateIntent(verb netstate.Verb, i netstate.Intent) error {
 		return validateRestriction(i)
 	}
 	return validatePorts(i)
+}
+
+func validateSender(i netstate.Intent) error {
+	if i.MAC.IsZero() || i.Source.Zone() != "" || i.Source.Is4In6() {
+		return fmt.Errorf("sender %s %s: want a MAC address and a plain IP address", i.MAC, i.Source)
+	}
+	return validateName(i.Link)
 }
 
 func validateRestriction(i netstate.Intent) error {

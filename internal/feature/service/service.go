@@ -166,25 +166,7 @@ func (f *Feature) Follow(_ context.Context, _ *cnm.View, c *cnm.Change) {
 		if cnm.Joins(p) {
 			stale[p.Is.SandboxID] = true
 		}
-		for _, ep := range []*cnm.Endpoint{p.Was, p.Is} {
-			if ep == nil || p.Was == p.Is {
-				continue
-			}
-			if ep.Service != "" {
-				c.Later(func(ctx context.Context) {
-					if f.settle(ctx, ep.NetworkID, ep.Service) != nil {
-						f.Core.Queue.Add(kindImplied, ep.NetworkID)
-					}
-				})
-			}
-			f.note(ep)
-		}
-		if ep := cmp.Or(p.Is, p.Was); c.Here && ep.Balanced && (p.Is == nil || p.Was == nil) { // the service moved between hosts, with the same ID
-			f.changed(ep.NetworkID)
-		}
-		if p.Was != nil && p.Was.Implied && len(p.Was.PortClaims) > 0 { // it may no longer keep a port
-			f.Core.Queue.Add(kindImplied, p.Was.NetworkID)
-		}
+		f.followServices(c, p)
 		f.followDrain(p.Was, p.Is)
 		if cnm.ChangesMembership(p) {
 			c.Later(func(ctx context.Context) { f.awaitClients(ctx, p.Is.NetworkID) })
@@ -196,6 +178,29 @@ func (f *Feature) Follow(_ context.Context, _ *cnm.View, c *cnm.Change) {
 				f.Core.Queue.Add(kindClient, id)
 			}
 		})
+	}
+}
+
+// followServices updates the service index and the automatically created services for a changed endpoint.
+func (f *Feature) followServices(c *cnm.Change, p cnm.Pair[cnm.Endpoint]) {
+	for _, ep := range []*cnm.Endpoint{p.Was, p.Is} {
+		if ep == nil || p.Was == p.Is {
+			continue
+		}
+		if ep.Service != "" {
+			c.Later(func(ctx context.Context) {
+				if f.settle(ctx, ep.NetworkID, ep.Service) != nil {
+					f.Core.Queue.Add(kindImplied, ep.NetworkID)
+				}
+			})
+		}
+		f.note(ep)
+	}
+	if ep := cmp.Or(p.Is, p.Was); c.Here && ep.Balanced && (p.Is == nil || p.Was == nil) { // the service moved between hosts, with the same ID
+		f.changed(ep.NetworkID)
+	}
+	if p.Was != nil && p.Was.Implied && len(p.Was.PortClaims) > 0 { // it may no longer keep a port
+		f.Core.Queue.Add(kindImplied, p.Was.NetworkID)
 	}
 }
 

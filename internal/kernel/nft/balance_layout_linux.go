@@ -1,7 +1,6 @@
 package nft
 
 import (
-	"bytes"
 	"encoding/binary"
 	"fmt"
 	"net/netip"
@@ -10,6 +9,8 @@ import (
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
+
+	"github.com/docker/libnetwork/internal/kernel/nftrules"
 )
 
 // The base chains of a [Balance] table, for locally generated and for forwarded packets.
@@ -221,8 +222,11 @@ func (m balanceMaps) read(conn *nftables.Conn, there map[netip.Addr][]netip.Addr
 	for set, want := range m.elements(there) {
 		differs := func(e nftables.SetElement) bool {
 			wanted, is := want[string(e.Key)]
-			// The library does not decode a verdict: the value holds its attributes, with the chain's name.
-			return !is || wanted.VerdictData != nil && !bytes.Contains(e.Val, []byte(wanted.VerdictData.Chain+"\x00"))
+			if !is || wanted.VerdictData == nil {
+				return !is
+			}
+			kind, chain, _ := nftrules.ParseVerdict(e.Val) // an unreadable verdict differs from every wanted one
+			return *wanted.VerdictData != expr.Verdict{Kind: kind, Chain: chain}
 		}
 		if len(found[set]) != len(want) || slices.ContainsFunc(found[set], differs) {
 			return false, nil

@@ -1,7 +1,6 @@
 package nft
 
 import (
-	"bytes"
 	"errors"
 	"maps"
 
@@ -53,24 +52,6 @@ func elementsIfPresent(conn *nftables.Conn, set *nftables.Set) ([]nftables.SetEl
 		return nil, nil
 	}
 	return nil, err
-}
-
-// holds reports whether a set contains exactly the wanted elements. Verdicts are not compared.
-func holds(conn *nftables.Conn, set *nftables.Set, want elements) (bool, error) {
-	found, err := elementsIfPresent(conn, set)
-	if err != nil || len(found) != len(want) {
-		return false, err
-	}
-	byKey := make(map[string][]byte, len(want))
-	for _, e := range want {
-		byKey[string(e.Key)] = e.Val
-	}
-	for _, e := range found {
-		if value, wanted := byKey[string(e.Key)]; !wanted || value != nil && !bytes.Equal(value, e.Val) {
-			return false, nil
-		}
-	}
-	return true, nil
 }
 
 // Holds reports whether the kernel has the ingress tables. If deep is true, it also checks all their rules and
