@@ -54,6 +54,7 @@ func newTwoHosts(t *testing.T, script string, options ...engine.NetworkOption) *
 		s.shell(i, script)
 		s.controllers[i] = s.Open(i, config.OptionDiscoveryAddress(addresses[i]), config.OptionFirewallBackend(backend))
 		s.engines[i] = s.controllers[i].(interface{ Inside() engine.Inside }).Inside()
+		diag.AnswerHosts(diag.Options{Engine: s.engines[i].Engine})
 	}
 	s.shop = s.overlay("shop", append(options, oneInterface(), engine.WithIPv6())...)
 	kerneltest.Serve(t, s.outside, "outside", 80)
