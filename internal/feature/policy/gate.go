@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/util/undo"
 )
 
 // gates holds a read-write lock for each network: any number of containers can join and leave at once, but a policy
@@ -18,6 +19,14 @@ import (
 type gates struct {
 	mu sync.Mutex
 	of map[string]*semaphore.Weighted // by the network's id
+	// held has the locks that each commit holds. A commit is known by its undo stack.
+	held sync.Map // of hold
+}
+
+// hold is a commit's lock on a network.
+type hold struct {
+	commit  *undo.Stack
+	network string
 }
 
 // whole is the semaphore weight with which a policy change takes a network's lock exclusively. Other operations share
@@ -26,7 +35,10 @@ const whole = math.MaxInt64
 
 // enter locks several networks. The map's keys are the network IDs, and a value is true if the network's policies are
 // changing. enter takes an exclusive lock on those networks, and a shared lock on the others.
-func (g *gates) enter(ctx context.Context, networks map[string]bool) (release func(), err error) {
+//
+// A commit enters again if a later feature adds endpoints to it. It then skips the networks that it has locked, or it
+// would wait for itself.
+func (g *gates) enter(ctx context.Context, commit *undo.Stack, networks map[string]bool) (release func(), err error) {
 	var taken []func()
 	release = sync.OnceFunc(func() {
 		for _, free := range taken {
@@ -35,6 +47,10 @@ func (g *gates) enter(ctx context.Context, networks map[string]bool) (release fu
 	})
 	// Lock in ID order to avoid deadlocks.
 	for _, id := range slices.Sorted(maps.Keys(networks)) {
+		own := hold{commit, id}
+		if _, has := g.held.Load(own); has {
+			continue
+		}
 		weight := int64(1)
 		if networks[id] {
 			weight = whole
@@ -44,7 +60,11 @@ func (g *gates) enter(ctx context.Context, networks map[string]bool) (release fu
 			release()
 			return nil, cnm.E("", cnm.Timeout, fmt.Errorf("the network's policies, or containers in it, are being changed: %w", err))
 		}
-		taken = append(taken, func() { gate.Release(weight) })
+		g.held.Store(own, true)
+		taken = append(taken, func() {
+			g.held.Delete(own)
+			gate.Release(weight)
+		})
 	}
 	return release, nil
 }

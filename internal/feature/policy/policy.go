@@ -64,7 +64,7 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 	for _, id := range slices.Concat(Changed(v, c), c.EgressTargets(v)) {
 		uses[id] = true
 	}
-	release, err := f.gates.enter(ctx, uses)
+	release, err := f.gates.enter(ctx, u, uses)
 	if err != nil {
 		return err
 	}
