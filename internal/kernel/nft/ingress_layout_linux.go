@@ -132,9 +132,9 @@ func (l ingressLayout) came() chain {
 	)}
 }
 
-// sparingLongDatagrams returns a rule that preserves the source address of UDP datagrams that may not fit their backend's
+// sparingLongDatagrams returns a rule that preserves the source address of UDP datagrams that may not fit their receiver's
 // network. The kernel checks the MTU before the source is restored. Its ICMP error would quote the temporary address, and
-// the client would never learn to send less. TCP needs no such error, because of its MSS.
+// the sender would never learn to send less. TCP needs no such error, because of its MSS.
 func (l ingressLayout) sparingLongDatagrams() []rule {
 	if l.variant.backendMTU == 0 {
 		return nil
@@ -149,7 +149,7 @@ func (l ingressLayout) sparingLongDatagrams() []rule {
 		transport(), equals(byte(netstate.UDP)), match{
 			&expr.Payload{Base: expr.PayloadBaseTransportHeader, Offset: offsetLength, Len: 2, DestRegister: register1},
 			&expr.Cmp{Op: expr.CmpOpGt, Register: register1, Data: binary.BigEndian.AppendUint16(nil, uint16(longest))},
-		}, isOriginal(), routable, sourceMAC(), inSet(setFromAs), leave())}
+		}, routable, sourceMAC(), inSet(setFromAs), leave())}
 }
 
 // sparingTooBig returns a rule that preserves the source address of ICMPv6 Packet Too Big messages. Other packets from
@@ -303,14 +303,18 @@ func (l ingressLayout) restoring(mtu int) []chain {
 	}
 }
 
-// restoringTooBig returns the rule that restores the client's address in the ICMPv6 errors of [ingressLayout.sparingLongDatagrams].
-// Unlike other rules it updates the checksum, which NAT has just computed anew with the temporary address.
+// restoringTooBig returns the rules that restore the destination of the ICMPv6 errors of [ingressLayout.sparingLongDatagrams].
+// Unlike other rules they update the checksum, which NAT has just computed anew with the temporary address.
 func (l ingressLayout) restoringTooBig() []rule {
 	if l.suffix != ipv6 || l.variant.backendMTU == 0 {
 		return nil
 	}
-	return []rule{static("restore the client as the destination of Packet Too Big", icmp6(icmp6TooBig), translated(), replying(),
-		l.originalSource(), l.write(l.destination), accept())}
+	return []rule{
+		static("restore the client as the destination of Packet Too Big", icmp6(icmp6TooBig), translated(), replying(),
+			l.originalSource(), l.write(l.destination), accept()),
+		static("restore the published address as the destination of Packet Too Big", icmp6(icmp6TooBig), bits(expr.CtKeySTATUS, statusSNAT), isOriginal(),
+			l.originalDestination(), l.write(l.destination), accept()),
+	}
 }
 
 // trueSource returns the chain that restores the real source address of packets from tunnels.
