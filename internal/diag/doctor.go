@@ -127,7 +127,7 @@ func checks() []examine {
 		{"routing-rules", "no routing rule diverts the encrypted tunnel", func(x *examination) []complaint { return x.diverted }},
 		{"default-network", "the default network exists, if one is configured", (*examination).checkDefaultNetwork},
 		{"published-ports", "published host ports are reserved", (*examination).checkPorts},
-		{"published-services", "service ports are published, and connections survive a failover", (*examination).checkIngress},
+		{"published-services", "service ports are published, no service waits for a port, and connections survive a failover", (*examination).checkIngress},
 		{"service-connections", "published TCP services accept connections", (*examination).checkServiceConnections},
 		{"listeners", "no container's server listens only on loopback", func(x *examination) []complaint { return x.loopback }},
 		{"floating-addresses", "every floating address has a holder", (*examination).checkFloating},
