@@ -4,15 +4,15 @@ import (
 	"context"
 	"errors"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/util/faketime"
 	"github.com/docker/libnetwork/internal/util/undo"
 )
 
 func TestCommitDoesNotWaitForItself(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	faketime.Test(t, func(t *testing.T) {
 		var g gates
 		var one, other undo.Stack
 		enter := func(commit *undo.Stack, exclusive bool) (func(), error) {
