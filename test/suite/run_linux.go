@@ -156,7 +156,8 @@ func (t tier) command(ctx context.Context, b batch, number int) (*exec.Cmd, erro
 		env = append(env, binaries.Variable+"="+os.Getenv("LIBNETWORK_RACE_PROGRAMS"))
 	}
 	if t.keep {
-		arguments = append(arguments, "-o", filepath.Join(root, "bin/test", fmt.Sprint(t.name, "-", number))+"/")
+		// With -o, the go command would also link debug information, which takes longer.
+		arguments = append(arguments, "-ldflags=-s -w", "-o", filepath.Join(root, "bin/test", fmt.Sprint(t.name, "-", number))+"/")
 	}
 	if !t.cached {
 		arguments = append(arguments, "-count=1", "-exec", strings.Join(append(wrapper, "--"), " "))
