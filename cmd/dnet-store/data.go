@@ -24,7 +24,7 @@ const (
 // is done. etcd's database has no checksums, so nothing else shows a flipped bit in a record. etcd's own check would
 // also stop a sound member that meets a damaged one.
 func compareData(ctx context.Context, folder membership.Directory, access membership.Access, member *etcdserver.EtcdServer) error {
-	for retry := (backoff.Backoff{First: time.Second, Max: compareEach}); ; {
+	for retry := (backoff.Backoff{First: time.Second, Max: compareEach}); ctx.Err() == nil; {
 		pause := compareEach
 		if host, err := folder.Load(); err == nil && len(host.Stores) >= members.Enough {
 			outvoted, known := false, false
@@ -38,12 +38,9 @@ func compareData(ctx context.Context, folder membership.Directory, access member
 				pause = retry.Next()
 			}
 		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-time.After(pause):
-		}
+		_ = backoff.Sleep(ctx, pause) // the loop ends with ctx
 	}
+	return nil
 }
 
 // followHost gives the only member of a cluster its host's present address, after a recovery at a new one. Members

@@ -161,7 +161,7 @@ func (x *examination) checkIdentity() (out []complaint) {
 	switch left, day := time.Until(h.Expires), h.Expires.Format(time.DateOnly); {
 	case h.Expires.IsZero() && x.diskErr != nil: // the file may be whole
 		return append(out, wrong("repair the disk first", "the cluster certificate cannot be read"))
-	case h.Expires.IsZero() && len(h.Damage) > 0: // checkStoredData has a way out that keeps the containers
+	case h.Expires.IsZero() && len(h.Damage) > 0: // checkStoredData advises a join, which keeps the containers connected
 		return append(out, unchecked("a file is damaged"))
 	case h.Expires.IsZero():
 		return append(out, wrong(`run "dnet cluster leave --force", and join again`, "the cluster certificate cannot be read"))

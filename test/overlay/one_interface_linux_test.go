@@ -127,7 +127,7 @@ func (s *twoHosts) startPair() (pair [2]*engine.Container) {
 	return pair
 }
 
-// wantAllPaths checks the way out, the published ports and the overlay, on both hosts and in both families.
+// wantAllPaths checks outbound traffic, the published ports and the overlay, on both hosts and in both families.
 func (s *twoHosts) wantAllPaths(pair [2]*engine.Container) {
 	s.T.Helper()
 	for i, c := range pair {

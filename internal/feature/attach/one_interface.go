@@ -11,7 +11,7 @@ import (
 
 // checkRoutes refuses a network with one_interface if any route of this host overlaps one of its subnets. The network
 // may come from another host, so automatic subnets are checked too. Unlike for a bridge network, a wider route counts:
-// whoever creates the network does not know what each host reaches by it.
+// the user who creates the network does not know each host's routing table.
 func (f *Feature) checkRoutes(ctx context.Context, n *cnm.Network, bridge string) error {
 	reached, err := f.host.Container().Subnets(ctx, "")
 	if err != nil {

@@ -84,17 +84,10 @@ func (i *Ingress) holdsFamily(f family, want *netstate.Ingress) (bool, error) {
 			continue // skip dynamic sets, which the rules fill as packets arrive
 		}
 		if found, err := readElements(opened.conn, shape.set(l.table, 0)); err != nil || !maps.EqualFunc(found, wanted[shape.name], sameValue) {
-			return false, ignoreMissing(err)
+			return false, err
 		}
 	}
 	return true, nil
-}
-
-func ignoreMissing(err error) error {
-	if errors.Is(err, unix.ENOENT) {
-		return nil
-	}
-	return err
 }
 
 // HasGateway reports whether the gateway table exists and has rules.

@@ -89,7 +89,7 @@ func newIngressLayout(f family, v ingressVariant) ingressLayout {
 		l.addFloating()
 	}
 	if v.unused {
-		// Keep just one base chain. It drops new connections from an ingress tunnel, in case somebody enables IPv6 on the
+		// Keep just one base chain. It drops new connections from an ingress tunnel, in case IPv6 is enabled on the
 		// tunnel, and sees only the first packet of each connection.
 		l.chains = slices.DeleteFunc(l.chains, func(c chain) bool { return c.hook != nil && c.name != chainDecideIn })
 	}
@@ -304,7 +304,7 @@ func (l ingressLayout) restoring(mtu int) []chain {
 }
 
 // restoringTooBig returns the rules that restore the destination of the ICMPv6 errors of [ingressLayout.sparingLongDatagrams].
-// Unlike other rules they update the checksum, which NAT has just computed anew with the temporary address.
+// Unlike other rules they update the checksum, which NAT has just recomputed with the temporary address.
 func (l ingressLayout) restoringTooBig() []rule {
 	if l.suffix != ipv6 || l.variant.backendMTU == 0 {
 		return nil

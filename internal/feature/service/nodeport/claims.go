@@ -44,7 +44,7 @@ func keptClaims(ep *cnm.Endpoint) []cnm.PortClaim {
 	return slices.DeleteFunc(slices.Clone(ep.PortClaims), func(c cnm.PortClaim) bool { return !c.Kept })
 }
 
-// asks reports whether a pair publishes ports anew, and so needs new claims.
+// asks reports whether a pair adds or changes published ports, and so needs new claims.
 func asks(p cnm.Pair[cnm.Endpoint]) bool {
 	return declares(p.Is) && (!declares(p.Was) || p.Was.Service != p.Is.Service || !slices.Equal(p.Was.IngressPorts, p.Is.IngressPorts))
 }
