@@ -41,7 +41,7 @@ func (c *Client) CreatePolicy(ctx context.Context, policy httpapi.PolicyCreate) 
 	name, err = ask[string](ctx, c, post(policy, "egress-policies"))
 	if errors.Is(err, cnm.NotFound) {
 		if _, route := ask[[]httpapi.Policy](ctx, c, get("egress-policies")); errors.Is(route, cnm.NotFound) {
-			return "", &httpapi.Error{Kind: cnm.Unsupported, Message: "the daemon is of an earlier release, which has no egress policies; upgrade or restart it"}
+			return "", &httpapi.Error{Kind: cnm.Unsupported, Message: "the daemon is of an earlier release, which has no egress policies; upgrade it to 0.3.0 or later, or restart it"}
 		}
 	}
 	return name, err

@@ -16,12 +16,10 @@ import (
 // Format versions of the records that hosts share. They are numbered separately from the versions of local records. Each
 // record is written with the lowest version that can represent its contents.
 const (
-	// FirstVersion is the lowest format version of shared records. The release built from commit 5e3af66 can read only
-	// this version.
+	// FirstVersion is the lowest format version of shared records. Release 0.1.0 can read only this version.
 	FirstVersion = 1
-	// RecordVersion is the highest format version of shared records that the old release built from commit bd2ecaa can
-	// read. That release treats a record of a higher version as deleted. No higher version is written while any host of
-	// the cluster runs that release.
+	// RecordVersion is the highest format version of shared records that release 0.2.0 can read. That release treats a
+	// record of a higher version as deleted. No higher version is written while any host of the cluster runs that release.
 	RecordVersion = 3
 	// EgressVersion is the record version of a network with egress policies.
 	EgressVersion = 4
@@ -100,7 +98,7 @@ type Host struct {
 	Restricted bool `json:"-"`
 }
 
-// Current reports whether the host runs a release that supports egress policies (commit 52b1347 or later). Such a host
+// Current reports whether the host runs a release that supports egress policies (0.3.0 or later). Such a host
 // answers liveness probes, and acknowledges address releases and policy changes. It also stops using a name or service
 // that another host has taken over.
 func (h Host) Current() bool { return h.Reads >= EgressVersion }

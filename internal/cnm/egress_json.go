@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// storedEgress is the JSON form of Egress, laid out for compatibility with an older release (commit 52b1347). That
+// storedEgress is the JSON form of Egress, laid out for compatibility with an older release (0.3.0). That
 // release reads only Allow and Audit. If Allow held a destination that it cannot parse, it would enforce none of the
 // network's policies. Newer kinds of destination are therefore kept out of Allow, and the older release enforces the
 // policy without them.

@@ -10,7 +10,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// TestStoredEgress checks that release 52b1347 finds only destinations that it can parse.
+// TestStoredEgress checks that release 0.3.0 finds only destinations that it can parse.
 func TestStoredEgress(t *testing.T) {
 	want, err := cnm.ParseEgress([]string{"lookup:_ldap._tcp.example.org", "example.org:443/tcp", "network:back,app=db:5432/tcp"}, false)
 	if err != nil {

@@ -44,7 +44,8 @@ func (v *View) EgressWarnings(n *Network, p *Policy, containers func(networkID s
 	}
 	if needs := p.requirements(n); len(needs) > 0 {
 		if hosts := v.HostsBelow(needs[0].Format); len(hosts) > 0 {
-			warn(OldHosts, "hosts "+strings.Join(hosts, ", ")+" run an earlier release, which ignores keep-open, lookup: and network: and so allows less; upgrade them")
+			warn(OldHosts, "hosts "+strings.Join(hosts, ", ")+" run an earlier release, which ignores keep-open, lookup: and network: and so allows less; "+
+				"upgrade them to 0.4.0 or later")
 		}
 	}
 	entries := v.hostsEntries(n, p)

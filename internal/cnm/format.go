@@ -94,8 +94,17 @@ func (v *View) HostsBelow(format int) []string {
 func (v *View) Require(wanted, existing []Requirement) error {
 	for _, r := range wanted {
 		if hosts := v.HostsBelow(r.Format); len(hosts) > 0 && !slices.Contains(existing, r) {
-			return E("", Unsupported, fmt.Errorf("%s: hosts %s run an earlier release, which does not support it; upgrade or remove them", r.Option, strings.Join(hosts, ", ")))
+			return E("", Unsupported, fmt.Errorf("%s: hosts %s run an earlier release, which does not support it; upgrade them to %s or later, or remove them",
+				r.Option, strings.Join(hosts, ", "), r.release()))
 		}
 	}
 	return nil
+}
+
+// release returns the first release that meets the requirement.
+func (r Requirement) release() string {
+	if r.Format < OneInterfaceFormat {
+		return "0.4.0"
+	}
+	return "0.5.0"
 }

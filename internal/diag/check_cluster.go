@@ -119,7 +119,8 @@ func (x *examination) checkPeers() (out []complaint) {
 	}
 	out = append(out, x.cluster.paths.complaints(x.cluster.peers)...)
 	if len(x.cluster.legacy) > 0 {
-		out = append(out, inform("upgrade them", "hosts %s run an earlier release: their liveness is based on heartbeats, and no host keeps spare addresses",
+		out = append(out, inform("upgrade them to 0.3.0 or later",
+			"hosts %s run an earlier release: their liveness is based on heartbeats, and no host keeps spare addresses",
 			plain(strings.Join(x.cluster.legacy, ", "))))
 	}
 	return out

@@ -4,7 +4,7 @@
 // Each directory in testdata is the recording of one release and never changes. Its file breaks.txt, if any, lists the
 // accepted breaks, which docs/operations/upgrade.md explains. To record a release, build it and run, as root:
 //
-//	go test ./test/compat -record NAME -source CHECKOUT -programs CHECKOUT/bin
+//	go test ./test/compat -record VERSION -source CHECKOUT -programs CHECKOUT/bin
 package compat
 
 import (

@@ -270,7 +270,7 @@ func (l floatingLab) wantOneHolderOnEachSide(sides map[*rig.Host]int) {
 	}
 }
 
-// A host of release 52b1347 would neither hold the address nor tell its ports from those of other addresses.
+// A host of release 0.3.0 would neither hold the address nor tell its ports from those of other addresses.
 func TestFloatingAddressNeedsCurrentHosts(t *testing.T) {
 	rig.Run(t, 1, func(c *rig.Cluster) {
 		l, h, key := newFloatingLab(c, "192.0.2.100"), c.Hosts()[0], record.Hosts+"old"

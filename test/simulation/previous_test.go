@@ -25,10 +25,10 @@ const (
 // previousHost counts the hosts with the previous record format in the statistics.
 const previousHost = "host of the previous format"
 
-// previousFormat is the highest record version that release 52b1347 reads, and the format that it announces.
+// previousFormat is the highest record version that release 0.3.0 reads, and the format that it announces.
 const previousFormat = 4
 
-// previousFields returns the top-level fields that release 52b1347 knows in the record at a key; nil for other records.
+// previousFields returns the top-level fields that release 0.3.0 knows in the record at a key; nil for other records.
 func previousFields(key string) []string {
 	switch {
 	case strings.HasPrefix(key, hostKeys):
@@ -43,7 +43,7 @@ func previousFields(key string) []string {
 	return nil
 }
 
-// previousRelease gives a host the record format of release 52b1347. One process cannot link two releases, so the host runs today's
+// previousRelease gives a host the record format of release 0.3.0. One process cannot link two releases, so the host runs today's
 // code. But it announces the old format, neither reads nor writes a newer field, and fails the test on a record of a newer version.
 type previousRelease struct {
 	cnm.Store

@@ -17,7 +17,7 @@ const PingInterval = 2 * time.Second
 // come up. A host counts as down if it does not answer a ping sent from the given network namespace.
 //
 // Ping is the fallback for hosts that do not support our liveness probes. Those are all hosts in a cluster without
-// tunnels, and hosts that run the old release built from commit bd2ecaa.
+// tunnels, and hosts that run release 0.2.0.
 func (m *Monitor) Ping(ctx context.Context, namespace string, overdue []cluster.Host) (changed bool) {
 	hosts := slices.DeleteFunc(overdue, func(h cluster.Host) bool { return !h.Address.IsValid() })
 	var requests []echo.Request

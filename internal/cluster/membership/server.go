@@ -64,7 +64,7 @@ type joinRequest struct {
 	// NAT is true if the host wants to join even if other hosts cannot connect to its Address, as behind NAT.
 	NAT bool `json:"nat,omitempty"`
 	// Reads is the highest format version of cluster store records that the joining host can read. Releases up to and
-	// including commit 52b1347 omit this field.
+	// including 0.3.0 omit this field.
 	Reads int `json:"reads,omitempty"`
 }
 

@@ -11,11 +11,11 @@ import (
 	"github.com/docker/libnetwork/internal/util/intervals"
 )
 
-// This file supports clusters in which some hosts still run one of two old releases (Git commits bd2ecaa and 5e3af66).
+// This file supports clusters in which some hosts still run one of two old releases (0.2.0 and 0.1.0).
 // Such hosts use heartbeats instead of liveness probes. They do not acknowledge address releases or policies. A host
-// that runs 5e3af66 also writes no host record to the cluster store.
+// that runs 0.1.0 also writes no host record to the cluster store.
 
-// Legacy returns the sorted names of the hosts that run an old release, from before commit 52b1347.
+// Legacy returns the sorted names of the hosts that run an old release, from before 0.3.0.
 func (t *Table) Legacy() (names []string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -77,7 +77,7 @@ func (t *Table) needsCurrent(node, what string) error {
 	if !t.isLegacy(node) {
 		return nil
 	}
-	return cnm.E("", cnm.Unsupported, fmt.Errorf("host %q runs an earlier release, which cannot %s; upgrade or remove it", t.NameOf(node), what))
+	return cnm.E("", cnm.Unsupported, fmt.Errorf("host %q runs an earlier release, which cannot %s; upgrade it to 0.3.0 or later, or remove it", t.NameOf(node), what))
 }
 
 // legacyKnows guesses whether a host has seen a change that was made at the given time. The guess is for hosts of old
@@ -93,7 +93,7 @@ func (t *Table) legacyKnows(node string, changed time.Time, urgent bool) bool {
 }
 
 // placeVersion returns the lowest record format version that can represent an endpoint. The first format version holds
-// only names and addresses. Hosts of an old release (Git commit 5e3af66) read that version.
+// only names and addresses. Hosts of an old release (0.1.0) read that version.
 func placeVersion(p *cluster.Place) int {
 	if p.Service || !p.MAC.IsZero() || len(p.IngressPorts) > 0 {
 		return cluster.RecordVersion

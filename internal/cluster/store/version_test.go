@@ -68,7 +68,7 @@ func TestNewerAcknowledgementCountsAsNone(t *testing.T) {
 	}
 }
 
-// TestEgressPoliciesRaiseTheVersion: hosts of bd2ecaa would take them for ingress policies.
+// TestEgressPoliciesRaiseTheVersion: hosts of 0.2.0 would take them for ingress policies.
 func TestEgressPoliciesRaiseTheVersion(t *testing.T) {
 	table, n := newTable(), &cnm.Network{ID: "a", Name: "a", TunnelID: 5000}
 	if err := table.ClaimNetwork(t.Context(), n); err != nil {
@@ -89,7 +89,7 @@ func TestEgressPoliciesRaiseTheVersion(t *testing.T) {
 	}
 }
 
-// TestHostsOfFormat4 covers release 52b1347, which lacks only the newer options of egress policies.
+// TestHostsOfFormat4 covers release 0.3.0, which lacks only the newer options of egress policies.
 func TestHostsOfFormat4(t *testing.T) {
 	table, old := newTable(), cluster.Host{ID: "old", Name: "old", Reads: cluster.EgressVersion}
 	table.others = map[string]cluster.Host{keyHost + old.ID: old}

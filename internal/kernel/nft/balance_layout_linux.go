@@ -235,7 +235,7 @@ func (m balanceMaps) read(conn *nftables.Conn, there map[netip.Addr][]netip.Addr
 	return true, nil
 }
 
-// readSlots adds the VIPs that releases up to 0edbbfb8 keep in maps of 16, 128 and 2,048 slots. Their connections then
+// readSlots adds the VIPs that releases up to 0.4.0 keep in maps of 16, 128 and 2,048 slots. Their connections then
 // survive an upgrade.
 func (m balanceMaps) readSlots(conn *nftables.Conn, there map[netip.Addr][]netip.Addr) error {
 	for _, size := range []string{"-b", "-c", "-d"} {

@@ -53,7 +53,7 @@ func (c *clusterClient) checkNATSupported() error {
 		return err
 	}
 	if old := t.Legacy(); len(old) > 0 {
-		return cnm.E("", cnm.Forbidden, fmt.Errorf("this host is behind NAT, which hosts of an older release cannot reach; upgrade %s", strings.Join(old, ", ")))
+		return cnm.E("", cnm.Forbidden, fmt.Errorf("this host is behind NAT, which hosts older than 0.3.0 cannot reach; upgrade %s", strings.Join(old, ", ")))
 	}
 	return nil
 }

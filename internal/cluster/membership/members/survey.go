@@ -99,7 +99,7 @@ func Enforced(ctx context.Context, stores []netip.AddrPort, access membership.Ac
 		}
 	}
 	if len(old) > 0 {
-		return cnm.E("", cnm.Forbidden, fmt.Errorf("etcd members of an older release would give a worker all rights; upgrade the hosts at %s", strings.Join(old, ", ")))
+		return cnm.E("", cnm.Forbidden, fmt.Errorf("etcd members older than 0.3.0 would give a worker all rights; upgrade the hosts at %s", strings.Join(old, ", ")))
 	}
 	return silent
 }

@@ -157,7 +157,7 @@ func checkHosts(v *cnm.View, p cnm.Pair[cnm.Network]) error {
 		return nil
 	}
 	if hosts := v.Legacy(); len(hosts) > 0 && !p.Was.HasEgress() {
-		return cnm.E("", cnm.Unsupported, fmt.Errorf("hosts %s run an earlier release, which has no egress policies; upgrade or remove them", strings.Join(hosts, ", ")))
+		return cnm.E("", cnm.Unsupported, fmt.Errorf("hosts %s run an earlier release, which has no egress policies; upgrade them to 0.3.0 or later, or remove them", strings.Join(hosts, ", ")))
 	}
 	return v.Require(p.Is.Requirements(), p.Was.Requirements())
 }

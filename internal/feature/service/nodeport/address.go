@@ -60,6 +60,6 @@ func checkAddresses(v *cnm.View, n *cnm.Network, ports []cnm.PortBinding) error 
 	if len(hosts) == 0 {
 		return nil
 	}
-	return cnm.E("", cnm.Unsupported, fmt.Errorf("port %s: hosts %s run an earlier release, which publishes on all addresses; upgrade or remove them",
+	return cnm.E("", cnm.Unsupported, fmt.Errorf("port %s: hosts %s run an earlier release, which publishes on all addresses; upgrade them to 0.3.0 or later, or remove them",
 		netip.AddrPortFrom(ports[i].HostIP, ports[i].HostPort), strings.Join(hosts, ", ")))
 }
