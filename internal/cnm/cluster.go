@@ -119,6 +119,8 @@ func (c *Change) Learned() (ids []string) {
 }
 
 // Cluster returns the record of the other hosts, or nil if this host has no cluster store.
+//
+// Deprecated: For use within this module only.
 func (v *View) Cluster() *Cluster {
 	v.records.mu.RLock()
 	defer v.records.mu.RUnlock()
@@ -126,6 +128,8 @@ func (v *View) Cluster() *Cluster {
 }
 
 // Legacy returns the names of the hosts that run an earlier version of this software.
+//
+// Deprecated: For use within this module only.
 func (v *View) Legacy() []string {
 	if c := v.Cluster(); c != nil {
 		return c.Legacy
@@ -135,6 +139,8 @@ func (v *View) Legacy() []string {
 
 // Elsewhere returns the other hosts' endpoints in a network. It returns nil until they are known; callers must not
 // prune anything until then.
+//
+// Deprecated: For use within this module only.
 func (v *View) Elsewhere(networkID string) *Elsewhere {
 	v.records.mu.RLock()
 	defer v.records.mu.RUnlock()
@@ -142,6 +148,8 @@ func (v *View) Elsewhere(networkID string) *Elsewhere {
 }
 
 // Remotes returns the other hosts' endpoints in a network by ID, or nil until they are known.
+//
+// Deprecated: For use within this module only.
 func (v *View) Remotes(networkID string) map[string]*Remote {
 	if e := v.Elsewhere(networkID); e != nil {
 		return e.Endpoints
@@ -151,6 +159,8 @@ func (v *View) Remotes(networkID string) map[string]*Remote {
 
 // Forwarding returns a network's forwarding record, or nil until this process has reconciled the network's forwarding
 // entries with the kernel.
+//
+// Deprecated: For use within this module only.
 func (v *View) Forwarding(networkID string) *Forwarding {
 	if f, ok := pendingRecord(v.changes, func(c *Change) []Pair[Forwarding] { return c.Forwarding }, func(f *Forwarding) bool { return f.NetworkID == networkID }); ok {
 		return f
@@ -162,6 +172,8 @@ func (v *View) Forwarding(networkID string) *Forwarding {
 
 // WithServices returns a view in which services owned by other hosts appear as local endpoints. Swarm services are left
 // out.
+//
+// Deprecated: For use within this module only.
 func (v *View) WithServices() *View {
 	all := &Change{Self: Pair[Self]{Is: v.Self()}}
 	for _, n := range v.Networks() {

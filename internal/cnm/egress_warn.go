@@ -34,6 +34,8 @@ const (
 //   - hosts that run an older release ignore one of the policy's options.
 //
 // The "containers" callback must return the labels of a network's containers on all hosts.
+//
+// Deprecated: For use within this module only.
 func (v *View) EgressWarnings(n *Network, p *Policy, containers func(networkID string) []map[string]string) (out []Warning) {
 	if p.Egress == nil {
 		return nil

@@ -73,6 +73,8 @@ func PortRequirements(ports []PortBinding) (out []Requirement) {
 }
 
 // HostsBelow returns the names of the other hosts whose record format version is lower than the given one, sorted.
+//
+// Deprecated: For use within this module only.
 func (v *View) HostsBelow(format int) []string {
 	c := v.Cluster()
 	if c == nil || format == 0 {
@@ -91,6 +93,8 @@ func (v *View) HostsBelow(format int) []string {
 // Require returns an Unsupported error if any host is too old for a requirement in the "wanted" list. The error names
 // the outdated hosts. Requirements that are also in the "existing" list are already in use and are not checked, so that
 // a downgraded host does not block unrelated changes.
+//
+// Deprecated: For use within this module only.
 func (v *View) Require(wanted, existing []Requirement) error {
 	for _, r := range wanted {
 		if hosts := v.HostsBelow(r.Format); len(hosts) > 0 && !slices.Contains(existing, r) {

@@ -104,12 +104,16 @@ func (all Names) Backends(service Named) (out []Backend) {
 }
 
 // Backends returns the backends of a network's service on all hosts, ready or not, sorted by name.
+//
+// Deprecated: For use within this module only.
 func (v *View) Backends(networkID, service string) []Backend {
 	all := v.Names(networkID)
 	return all.Backends(all.Service(service))
 }
 
 // Names returns the connected endpoints and the services of a network, on all hosts.
+//
+// Deprecated: For use within this module only.
 func (v *View) Names(networkID string) (out Names) {
 	for _, ep := range v.EndpointsOf(networkID) {
 		if one, is := NamesOf(v, ep); is {
