@@ -140,23 +140,25 @@ func output(t *testing.T, c *exec.Cmd) string {
 	return string(out)
 }
 
-// Versions rise with time, whatever the commits' hashes and the committers' time zones.
+// Versions rise with time, whatever the commits' hashes and the committers' time zones, and need no tag.
 func TestVersions(t *testing.T) {
 	if _, err := exec.LookPath("dpkg-deb"); err != nil {
 		t.Skip("there is no dpkg-deb, which comes with Debian only")
 	}
 	const script = `
-		mkdir "$1/scripts"; cp ../scripts/version "$1/scripts"; cd "$1"; git init --quiet
+		mkdir -p "$1/scripts" "$1/cmd/internal/version"; cp ../scripts/version "$1/scripts"; cd "$1"
 		export GIT_CONFIG_GLOBAL=/dev/null GIT_AUTHOR_NAME=a GIT_AUTHOR_EMAIL=a@example.com GIT_COMMITTER_NAME=a GIT_COMMITTER_EMAIL=a@example.com
-		commit() { GIT_COMMITTER_DATE=$1 git commit --quiet --allow-empty --message x; }
-		last=0.0.0+ffffffff
+		number() { echo "const Number = \"$1\"" >cmd/internal/version/version.go; }
+		commit() { git add .; GIT_COMMITTER_DATE=$1 git commit --quiet --allow-empty --message x; }
+		last=0.4.0
 		rises() { now=$(scripts/version); dpkg --compare-versions "$now" gt "$last"; last=$now; }
+		number 0.5.0; rises; [ "$last" = 0.5.0~dev ]
+		git init --quiet
 		commit 2026-01-01T12:00:00+09:00; rises
 		commit 2026-01-01T04:00:00+00:00; rises
-		git tag v0.0.1-rc1; rises
-		commit 2026-01-02T00:00:00+00:00; rises
-		git tag v0.0.1; rises; [ "$last" = 0.0.1 ]
-		commit 2026-01-03T00:00:00+00:00; rises`
+		[ "$(scripts/version --number)" = 0.5.0 ]
+		git tag v0.5.0; rises; [ "$last" = 0.5.0 ]
+		number 0.6.0; commit 2026-01-03T00:00:00+00:00; rises`
 	if out, err := exec.Command("sh", "-eux", "-c", script, "sh", t.TempDir()).CombinedOutput(); err != nil {
 		t.Errorf("%v:\n%s", err, out)
 	}

@@ -3,16 +3,21 @@ package version
 
 import "runtime/debug"
 
+// Number is the release that this tree is, or will become. scripts/version reads this line, and the first heading of the
+// changelog has the same number.
+const Number = "0.5.0"
+
 // stamp is the version that `make dnet` sets through the linker.
 var stamp string //nolint:gochecknoglobals // the linker writes to nothing else
 
-// Version returns the version set by the linker, or else the module's version from the build information, or else "development".
+// Version returns the version set by the linker. Without one it returns Number, marked as a development build unless the
+// go command built the module at that tag.
 func Version() string {
 	if stamp != "" {
 		return stamp
 	}
-	if info, ok := debug.ReadBuildInfo(); ok && info.Main.Version != "" && info.Main.Version != "(devel)" {
-		return info.Main.Version
+	if info, ok := debug.ReadBuildInfo(); ok && info.Main.Version == "v"+Number {
+		return Number
 	}
-	return "development"
+	return Number + "~dev"
 }
