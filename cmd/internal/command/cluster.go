@@ -124,9 +124,21 @@ whether each member is "running" or "stopped".`,
 		if slices.ContainsFunc(hosts, func(h httpapi.Host) bool { return h.Status == httpapi.HostNoQuorum }) {
 			a.warn([]string{"the cluster store is unreachable or has no quorum; this is the last view of this host"})
 		}
+		if haveDistinctNames(hosts) {
+			v.hidden = []string{"HOST ID"}
+		}
 		return v.show(a, &flags, hosts)
 	})
 	return cmd
+}
+
+// haveDistinctNames reports whether commands such as "dnet cluster rm" can refer to each host by its name.
+func haveDistinctNames(hosts []httpapi.Host) bool {
+	names := make(map[string]bool)
+	for _, h := range hosts {
+		names[h.Name] = true
+	}
+	return len(names) == len(hosts) && !names[""]
 }
 
 func (a *app) clusterWaitCommand() *cobra.Command {

@@ -52,6 +52,7 @@ func endpointView() view[httpapi.Endpoint] {
 			{"CONTAINER", containerColumn},
 			{"ADDRESSES", func(e httpapi.Endpoint, _ bool) string { return addressesOf(e) }},
 		},
+		named: map[string]func(httpapi.Endpoint) string{"NAME": chosenName},
 		filters: map[string]func(httpapi.Endpoint, string) bool{
 			"name":    func(e httpapi.Endpoint, v string) bool { return e.Name == v },
 			"id":      func(e httpapi.Endpoint, v string) bool { return isPrefix(e.ID, v) },
@@ -62,6 +63,16 @@ func endpointView() view[httpapi.Endpoint] {
 			"label": func(e httpapi.Endpoint, v string) bool { return hasLabel(e.Labels, v) },
 		},
 	}
+}
+
+// chosenName returns an endpoint's name, or "-" if a runtime made it from an ID: Docker uses its own endpoint ID, and
+// CNI the container ID and the interface name.
+func chosenName(e httpapi.Endpoint) string {
+	id, _, _ := strings.Cut(e.Name, "-")
+	if e.Container != "" && (cutName(id, false) != id || cutName(e.Name, false) != e.Name) {
+		return "-"
+	}
+	return e.Name
 }
 
 // containerColumn returns the table cell for an endpoint's container: its name in the container runtime, or else its

@@ -48,12 +48,16 @@ func (a *app) dnsCommand() *cobra.Command {
 			}
 			answers = append(answers, answer{name, resolution})
 		}
-		return a.showAnswers(&form, answers)
+		cells, err := a.containerCells(ctx, c)
+		if err != nil {
+			return err
+		}
+		return a.showAnswers(&form, answers, cells)
 	})
 	return cmd
 }
 
-func (a *app) showAnswers(form *formatter, answers []answer) error {
+func (a *app) showAnswers(form *formatter, answers []answer, cells containerCells) error {
 	if form.text != "table" {
 		return printList(form, answers)
 	}
@@ -67,9 +71,9 @@ func (a *app) showAnswers(form *formatter, answers []answer) error {
 		if text == "" {
 			text = r.Reason
 		}
-		rows = append(rows, []string{cutName(r.Container, false), r.Source, strings.Join(by, " "), text})
+		rows = append(rows, []string{cells.of(r.Container), r.Source, strings.Join(by, " "), text})
 	}
-	a.table([]string{"CONTAINER", "SOURCE", "ANSWERED BY", "ANSWER"}, rows)
+	a.table([]string{"CONTAINER", "SOURCE", "ANSWERED BY", "ANSWER"}, rows, false)
 	return nil
 }
 

@@ -9,7 +9,6 @@ import (
 	"reflect"
 	"regexp"
 	"strings"
-	"text/tabwriter"
 	"text/template"
 
 	"github.com/spf13/cobra"
@@ -36,6 +35,15 @@ func cutName(name string, whole bool) string {
 		return name
 	}
 	return cnm.ShortenID(name)
+}
+
+// cutNames joins container names, and shortens the IDs among them.
+func cutNames(names []string) string {
+	var out []string
+	for _, name := range names {
+		out = append(out, cutName(name, false))
+	}
+	return strings.Join(out, " ")
 }
 
 // formatter prints values in the format given by --format. It implements pflag.Value, so an invalid format is rejected
@@ -214,22 +222,6 @@ func restyle(node *yaml.Node) {
 	for _, below := range node.Content {
 		restyle(below)
 	}
-}
-
-// tabs returns a tabwriter with the same column widths as the dnet of moby/libnetwork.
-func (a *app) tabs() *tabwriter.Writer { return tabwriter.NewWriter(a.out, 20, 1, 3, ' ', 0) }
-
-// table prints rows under a heading.
-func (a *app) table(heading []string, rows [][]string) {
-	w := a.tabs()
-	_, _ = fmt.Fprintln(w, strings.Join(heading, "\t"))
-	for _, row := range rows {
-		for i := range row {
-			row[i] = escape(row[i])
-		}
-		_, _ = fmt.Fprintln(w, strings.Join(row, "\t"))
-	}
-	_ = w.Flush()
 }
 
 // colour wraps text in a terminal colour.

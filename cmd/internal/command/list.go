@@ -20,7 +20,13 @@ type column[T any] struct {
 // view describes how to list one kind of resource.
 type view[T any] struct {
 	columns []column[T]
-	id      func(T) string
+	// hidden lists the headings of the columns with IDs that a terminal does not show.
+	hidden []string
+	// named has, by heading, the values that a terminal shows in place of a column's IDs.
+	named map[string]func(T) string
+	id    func(T) string
+	// idIsName is true if id returns a name, which --quiet must not truncate.
+	idIsName bool
 	// filters maps each key of --filter to a function that reports whether an item matches a value.
 	filters map[string]func(item T, value string) bool
 }
@@ -37,7 +43,7 @@ func bindList[T any](a *app, cmd *cobra.Command, v view[T], f *listFlags) {
 	flags, filters := cmd.Flags(), v.keys()
 	addFormat[T](a, cmd, &f.form, "table")
 	flags.BoolVarP(&f.quiet, "quiet", "q", false, "show only IDs")
-	flags.BoolVar(&f.whole, "no-trunc", false, "do not truncate output")
+	flags.BoolVar(&f.whole, "no-trunc", false, "show all columns and whole IDs")
 	flags.StringArrayVarP(&f.filters, "filter", "f", nil, "filter by `key=value`; repeatable; keys: "+strings.Join(filters, ", "))
 }
 
@@ -87,27 +93,44 @@ func (v view[T]) show(a *app, f *listFlags, items []T) error {
 	items = v.keep(items, f.filters)
 	if f.quiet {
 		for _, item := range items {
-			a.printf("%s\n", cut(v.id(item), f.whole))
+			a.printf("%s\n", cut(v.id(item), f.whole || v.idIsName))
 		}
 		return nil
 	}
 	if f.form.text != "table" {
 		return printList(&f.form, items)
 	}
+	columns := v.columns
+	if a.fitting(f.whole) {
+		columns = v.terminalColumns()
+	}
 	var heading []string
-	for _, c := range v.columns {
+	for _, c := range columns {
 		heading = append(heading, c.heading)
 	}
 	rows := make([][]string, 0, len(items))
 	for _, item := range items {
 		var row []string
-		for _, c := range v.columns {
+		for _, c := range columns {
 			row = append(row, c.value(item, f.whole))
 		}
 		rows = append(rows, row)
 	}
-	a.table(heading, rows)
+	a.table(heading, rows, f.whole)
 	return nil
+}
+
+// terminalColumns returns the columns with names in place of IDs.
+func (v view[T]) terminalColumns() (out []column[T]) {
+	for _, c := range v.columns {
+		if name := v.named[c.heading]; name != nil {
+			c.value = func(item T, _ bool) string { return name(item) }
+		}
+		if !slices.Contains(v.hidden, c.heading) {
+			out = append(out, c)
+		}
+	}
+	return out
 }
 
 // bindInspect adds the --format flag of an inspect command.

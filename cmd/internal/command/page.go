@@ -29,6 +29,9 @@ which it looks for next to itself, in ` + "`$PATH`" + ` and in ` + "`/usr/libexe
 A ` + "`--format`" + ` template can use the fields of package ` + "`httpapi`" + `, such as ` + "`{{.Name}}`" + `,
 and the functions json, join and short. ` + "`dnet completion SHELL`" + ` prints a completion script.
 
+On a terminal, tables fit 120 characters: long cells continue on the next line, empty columns are left out, and containers and hosts
+appear by name. Piped output has fixed columns with IDs, for scripts. ` + "`--no-trunc`" + ` shows those on a terminal too.
+
 Errors go to standard error, sometimes followed by a hint on a second line.
 
 | Exit code | Meaning |

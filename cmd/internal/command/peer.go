@@ -137,7 +137,7 @@ func peerConfiguration(p httpapi.Peer, privateKey, endpoint string) string {
 func (a *app) peerListCommand() *cobra.Command {
 	var flags listFlags
 	v := view[httpapi.Peer]{
-		id: func(p httpapi.Peer) string { return p.Name },
+		id: func(p httpapi.Peer) string { return p.Name }, idIsName: true,
 		columns: []column[httpapi.Peer]{
 			{"NAME", func(p httpapi.Peer, _ bool) string { return p.Name }},
 			{"NETWORKS", func(p httpapi.Peer, _ bool) string { return strings.Join(p.Networks, " ") }},
@@ -164,7 +164,6 @@ func (a *app) peerListCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		flags.whole = true
 		return v.show(a, &flags, peers)
 	})
 	return cmd

@@ -111,7 +111,7 @@ func (a *app) showListing(l manage.Listing, whole bool) {
 			rows = append(rows, []string{"  " + cut(ep.ID, whole), "endpoint", address, age(ep.Created), portTexts(ep.Ports)})
 		}
 	}
-	a.table([]string{"NETWORK", "DRIVER", "ADDRESSES", "AGE", "PORTS"}, rows)
+	a.table([]string{"NETWORK", "DRIVER", "ADDRESSES", "AGE", "PORTS"}, rows, whole)
 	if len(l.Pools) == 0 {
 		return
 	}
@@ -120,7 +120,7 @@ func (a *app) showListing(l manage.Listing, whole bool) {
 		rows = append(rows, []string{p.Pool, p.SubPool, fmt.Sprint(len(p.Addresses)), age(p.Granted)})
 	}
 	a.printf("\n")
-	a.table([]string{"POOL", "RANGE", "IN USE", "AGE"}, rows)
+	a.table([]string{"POOL", "RANGE", "IN USE", "AGE"}, rows, whole)
 }
 
 func age(since time.Time) string { return time.Since(since).Truncate(time.Second).String() }

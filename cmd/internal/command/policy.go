@@ -157,7 +157,7 @@ func showPolicy(p httpapi.Policy) shownPolicy {
 func policyView() view[httpapi.Policy] {
 	whole := func(p httpapi.Policy) string { return p.Name + "." + p.Network }
 	return view[httpapi.Policy]{
-		id: whole,
+		id: whole, idIsName: true,
 		columns: []column[httpapi.Policy]{
 			{"NAME", func(p httpapi.Policy, _ bool) string { return p.Name }},
 			{"NETWORK", func(p httpapi.Policy, _ bool) string { return p.Network }},
@@ -166,6 +166,9 @@ func policyView() view[httpapi.Policy] {
 			{"PORTS", func(p httpapi.Policy, _ bool) string { return showPolicy(p).ports }},
 			{"CONTAINERS", func(p httpapi.Policy, _ bool) string { return strings.Join(p.Containers, " ") }},
 			{"TYPE", func(p httpapi.Policy, _ bool) string { return showPolicy(p).kind }},
+		},
+		named: map[string]func(httpapi.Policy) string{
+			"CONTAINERS": func(p httpapi.Policy) string { return cutNames(p.Containers) },
 		},
 		filters: map[string]func(httpapi.Policy, string) bool{
 			"label":   func(p httpapi.Policy, value string) bool { return hasLabel(p.Labels, value) },
@@ -193,7 +196,6 @@ func (a *app) policyListCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		flags.whole = true // names must not be truncated like IDs
 		return v.show(a, &flags, found)
 	})
 	return cmd

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -85,6 +86,7 @@ func sandboxView() view[httpapi.Sandbox] {
 			{"NETWORKS", func(s httpapi.Sandbox, _ bool) string { return strings.Join(networksOf(s), " ") }},
 			{"KEY", func(s httpapi.Sandbox, _ bool) string { return s.Key }},
 		},
+		named: map[string]func(httpapi.Sandbox) string{"CONTAINER": containerName},
 		filters: map[string]func(httpapi.Sandbox, string) bool{
 			"id":        func(s httpapi.Sandbox, v string) bool { return isPrefix(s.ID, v) },
 			"container": func(s httpapi.Sandbox, v string) bool { return isPrefix(s.ContainerID, v) },
@@ -102,6 +104,29 @@ func sandboxView() view[httpapi.Sandbox] {
 		},
 	}
 }
+
+// containerName returns a container's name in its runtime, or else its shortened ID.
+func containerName(s httpapi.Sandbox) string {
+	return cutName(cmp.Or(s.RuntimeName, s.ContainerID), false)
+}
+
+// containerCells has the text that stands for a container in a table, by container ID.
+type containerCells map[string]string
+
+// containerCells returns the containers' names on a terminal, and otherwise nil, since piped output has IDs.
+func (a *app) containerCells(ctx context.Context, c *client.Client) (containerCells, error) {
+	if !a.outTerminal {
+		return nil, nil
+	}
+	sandboxes, err := c.Sandboxes(ctx, client.SandboxFilter{})
+	cells := make(containerCells)
+	for _, s := range sandboxes {
+		cells[s.ContainerID] = containerName(s)
+	}
+	return cells, err
+}
+
+func (c containerCells) of(id string) string { return cmp.Or(c[id], cutName(id, false)) }
 
 func networksOf(s httpapi.Sandbox) (out []string) {
 	for _, e := range s.Endpoints {

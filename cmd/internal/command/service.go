@@ -236,6 +236,7 @@ func serviceView() view[httpapi.Endpoint] {
 			return floatingHolders(e.Floating)
 		}},
 	}
+	v.hidden = []string{"SERVICE ID", "SANDBOX"}
 	return v
 }
 
@@ -273,6 +274,11 @@ func (a *app) serviceListCommand() *cobra.Command {
 		}
 		if balanced {
 			return a.listBalanced(ctx, c, &flags, network, services)
+		}
+		if a.fitting(flags.whole) {
+			if v.named["MEMBERS"], err = memberNames(ctx, c, network, services); err != nil {
+				return err
+			}
 		}
 		return v.show(a, &flags, services)
 	})

@@ -27,6 +27,28 @@ func floatingHolders(addresses []httpapi.FloatingAddress) string {
 	return strings.Join(out, ", ")
 }
 
+// memberNames returns a function that lists a service's backends by the names of their containers. Endpoint.Members has
+// each backend's first DNS name instead, which can be an ID, or the same for all.
+func memberNames(ctx context.Context, c *client.Client, network string, endpoints []httpapi.Endpoint) (func(httpapi.Endpoint) string, error) {
+	containers := make(map[string]string, len(endpoints))
+	for _, e := range endpoints {
+		containers[e.ID] = e.ContainerName
+	}
+	members := make(map[string][]string)
+	if slices.ContainsFunc(endpoints, func(e httpapi.Endpoint) bool { return len(e.Members) > 0 }) {
+		services, err := c.BalancedServices(ctx, network)
+		if err != nil {
+			return nil, err
+		}
+		for _, s := range services {
+			for _, m := range s.Members {
+				members[s.ID] = append(members[s.ID], cmp.Or(containers[m.ID], m.Name))
+			}
+		}
+	}
+	return func(e httpapi.Endpoint) string { return cutNames(members[e.ID]) }, nil
+}
+
 // listBalanced prints the load-balanced services among the given endpoints. Its table has different columns from the
 // ordinary list of endpoints, but --filter and --format use the same fields in both lists.
 func (a *app) listBalanced(ctx context.Context, c *client.Client, flags *listFlags, network string, endpoints []httpapi.Endpoint) error {

@@ -68,6 +68,7 @@ func (a *app) measure(ctx context.Context, c *client.Client, form *formatter, co
 	last := time.Now()
 	ticks := time.NewTicker(interval)
 	defer ticks.Stop()
+	var cells containerCells
 	for shown := 0; count == 0 || shown < count; shown++ {
 		select {
 		case <-ctx.Done():
@@ -81,7 +82,13 @@ func (a *app) measure(ctx context.Context, c *client.Client, form *formatter, co
 		at := time.Now()
 		rates := difference(before, now, at.Sub(last).Seconds())
 		before, last = now, at
-		if err := a.showRates(form, rates); err != nil || a.out.err != nil {
+		// Listing containers costs more than reading their counters, so do it only for a new one.
+		if slices.ContainsFunc(rates, func(r rate) bool { return cells[r.Container] == "" }) {
+			if cells, err = a.containerCells(ctx, c); err != nil {
+				return err
+			}
+		}
+		if err := a.showRates(form, rates, cells); err != nil || a.out.err != nil {
 			return err
 		}
 	}
@@ -122,7 +129,7 @@ func difference(before, now []httpapi.SandboxStatistics, seconds float64) []rate
 	return rates
 }
 
-func (a *app) showRates(form *formatter, rates []rate) error {
+func (a *app) showRates(form *formatter, rates []rate, cells containerCells) error {
 	switch {
 	case form.template != nil:
 		return printList(form, rates)
@@ -140,11 +147,11 @@ func (a *app) showRates(form *formatter, rates []rate) error {
 	var rows [][]string
 	for _, r := range rates {
 		rows = append(rows, []string{
-			cutName(r.Container, false), r.Interface, r.Network, perSecond(r.RxBytes, "B"), perSecond(r.TxBytes, "B"),
+			cells.of(r.Container), r.Interface, r.Network, perSecond(r.RxBytes, "B"), perSecond(r.TxBytes, "B"),
 			perSecond(r.RxPackets, ""), perSecond(r.TxPackets, ""), strconv.FormatUint(r.Lost, 10),
 		})
 	}
-	a.table([]string{"CONTAINER", "INTERFACE", "NETWORK", "RX/S", "TX/S", "RX PACKETS/S", "TX PACKETS/S", "LOST"}, rows)
+	a.table([]string{"CONTAINER", "INTERFACE", "NETWORK", "RX/S", "TX/S", "RX PACKETS/S", "TX PACKETS/S", "LOST"}, rows, false)
 	return nil
 }
 
