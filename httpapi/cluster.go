@@ -46,7 +46,8 @@ type ClusterRecovered struct {
 // ClusterInvitation holds the address and token that another host needs to join the cluster.
 type ClusterInvitation struct {
 	// Host is the address to join through, in the form of ClusterJoin.Host.
-	Host  string `json:"host"`
+	Host string `json:"host"`
+	// Token is the secret that admits a host to the cluster.
 	Token string `json:"token"`
 	// Expires is when the token becomes invalid.
 	Expires time.Time `json:"expires"`
@@ -60,7 +61,8 @@ type ClusterInvitation struct {
 // ClusterJoin is the body of POST /cluster/join, which joins the daemon's host to a cluster.
 type ClusterJoin struct {
 	// Host is the name or address, with an optional port, of a cluster host that accepts joins.
-	Host  string `json:"host"`
+	Host string `json:"host"`
+	// Token is the secret that admits a host to the cluster.
 	Token string `json:"token"`
 	// Address is where other hosts reach this one. Zero means the source address of the route to Host.
 	Address netip.Addr `json:"address,omitzero"`
@@ -129,7 +131,9 @@ type ClusterManager struct {
 // ClusterIngress describes the ingress network of an externally managed cluster, which carries connections to ports
 // published on all hosts.
 type ClusterIngress struct {
-	ID   string `json:"id"`
+	// ID is the network's ID.
+	ID string `json:"id"`
+	// Name is the network's name.
 	Name string `json:"name"`
 	// Address is the address of this host's load balancer, with the subnet's prefix length.
 	Address netip.Prefix `json:"address"`

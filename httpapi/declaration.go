@@ -43,7 +43,8 @@ type DeclaredNetwork struct {
 	// DNS lists the default upstream DNS servers for containers that specify none.
 	DNS []string `json:"dns,omitempty"`
 	// IPAM configures the network's subnets. If omitted, the daemon chooses them.
-	IPAM   DeclaredIPAM      `json:"ipam,omitzero"`
+	IPAM DeclaredIPAM `json:"ipam,omitzero"`
+	// Labels are the user's key-value metadata.
 	Labels map[string]string `json:"labels,omitempty"`
 	// Policies are the network's ingress and egress policies, by name.
 	Policies map[string]DeclaredPolicy `json:"policies,omitempty"`
@@ -60,7 +61,8 @@ type DeclaredPolicy struct {
 	// From lists the allowed sources, such as "app=web" or "10.0.0.0/8". If omitted, none is allowed.
 	From []string `json:"from,omitempty"`
 	// Ports lists the allowed ports, such as "80/tcp". If omitted, all are allowed.
-	Ports  []string          `json:"ports,omitempty"`
+	Ports []string `json:"ports,omitempty"`
+	// Labels are the user's key-value metadata.
 	Labels map[string]string `json:"labels,omitempty"`
 	// Egress, if set, makes this an egress policy. To, From and Ports must then be empty.
 	Egress *EgressRule `json:"egress,omitempty"`
@@ -86,12 +88,14 @@ type DeclaredIPAM struct {
 	// Driver is the IPAM driver. Empty means the built-in one.
 	Driver string `json:"driver,omitempty"`
 	// Config has one entry for each subnet.
-	Config  []DeclaredSubnet  `json:"config,omitempty"`
+	Config []DeclaredSubnet `json:"config,omitempty"`
+	// Options are the IPAM driver's options.
 	Options map[string]string `json:"options,omitempty"`
 }
 
 // DeclaredSubnet is a subnet of a network.
 type DeclaredSubnet struct {
+	// Subnet is the subnet in CIDR form.
 	Subnet netip.Prefix `json:"subnet"`
 	// IPRange is the part of the subnet used for automatic addresses. The default is the whole subnet.
 	IPRange netip.Prefix `json:"ip_range,omitzero"`
@@ -110,19 +114,23 @@ type DeclaredService struct {
 	// IPv4Address and IPv6Address are the service's VIPs. If omitted, free addresses are allocated.
 	IPv4Address netip.Addr `json:"ipv4_address,omitzero"`
 	IPv6Address netip.Addr `json:"ipv6_address,omitzero"`
-	// HealthCheck, SessionAffinity and EndpointMode are as in BalancedServiceCreate.
-	HealthCheck     string `json:"health_check,omitempty"`
+	// HealthCheck is the check that backends must pass: "tcp:PORT", "http:PORT/PATH" or "exec:PROGRAM ARGUMENT".
+	HealthCheck string `json:"health_check,omitempty"`
+	// SessionAffinity "ClientIP" sends all connections from one client to the same backend.
 	SessionAffinity string `json:"session_affinity,omitempty"`
-	EndpointMode    string `json:"endpoint_mode,omitempty"`
+	// EndpointMode is "vip" (the default), or "dnsrr" for a name that resolves to the backends' addresses.
+	EndpointMode string `json:"endpoint_mode,omitempty"`
 	// NamedPorts are ports that clients can look up as SRV records, such as "http=80".
 	NamedPorts []string `json:"named_ports,omitempty"`
 	// Ports are published on all hosts, or only on those named in PublishOn. An example is "8080:80".
-	Ports     []string `json:"ports,omitempty"`
+	Ports []string `json:"ports,omitempty"`
+	// PublishOn names the hosts that publish Ports. If omitted, all hosts do.
 	PublishOn []string `json:"publish_on,omitempty"`
 	// Floating enables failover for the host IP addresses in Ports. Each address is assigned to one live host, and
 	// moves to another if that host fails.
-	Floating bool              `json:"floating,omitempty"`
-	Labels   map[string]string `json:"labels,omitempty"`
+	Floating bool `json:"floating,omitempty"`
+	// Labels are the user's key-value metadata.
+	Labels map[string]string `json:"labels,omitempty"`
 }
 
 // DeclaredContainer is a container of a Declaration.
@@ -150,9 +158,11 @@ type DeclaredAttachment struct {
 	// Ports are published on this host, as "8080:80".
 	Ports []string `json:"ports,omitempty"`
 	// Priority decides which network gives the container's default route: the highest wins.
-	Priority   int               `json:"priority,omitempty"`
+	Priority int `json:"priority,omitempty"`
+	// DriverOpts are the network driver's options.
 	DriverOpts map[string]string `json:"driver_opts,omitempty"`
-	Labels     map[string]string `json:"labels,omitempty"`
+	// Labels are the user's key-value metadata.
+	Labels map[string]string `json:"labels,omitempty"`
 	// ServicePorts are the ports to publish on all hosts, such as "8080:80". They belong to the service named in the
 	// Service field.
 	ServicePorts []string `json:"service_ports,omitempty"`
@@ -201,8 +211,10 @@ type ApplyStep struct {
 	// Action is "create", "change" or "delete".
 	Action string `json:"action"`
 	// Kind is "network", "service" or "container". For a service or container, Network names its network.
-	Kind    string `json:"kind"`
-	Name    string `json:"name"`
+	Kind string `json:"kind"`
+	// Name is the object's name.
+	Name string `json:"name"`
+	// Network names the network of a service or container.
 	Network string `json:"network,omitempty"`
 	// Details describe each changed setting with its old and new value, as in "ports: 8080:80/tcp, now 8081:80/tcp".
 	Details []string `json:"details,omitempty"`

@@ -15,7 +15,7 @@ const (
 	serviceUnavailable  = 503
 )
 
-// Error is the body of an error response for clients that accept JSON. Package client returns it as an error, which
+// Error is the body of an error response for clients that accept JSON. The Go client returns it as an error, which
 // errors.Is matches against error kinds such as engine.NotFound.
 type Error struct {
 	// Message names the operation and object that failed, and the cause.

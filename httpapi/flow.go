@@ -23,19 +23,26 @@ const FlowLookup = "dns"
 // Flow aggregates the connections from one source to one destination and port that had the same verdict.
 type Flow struct {
 	// ID identifies the flow across reports. It stays the same as more connections are counted.
-	ID   string  `json:"id"`
+	ID string `json:"id"`
+	// From is the end that opened the connections.
 	From FlowEnd `json:"from"`
-	To   FlowEnd `json:"to"`
+	// To is the end that they were addressed to.
+	To FlowEnd `json:"to"`
 	// Protocol is "tcp", "udp", "sctp", "icmp", an IANA number, or FlowLookup.
 	Protocol string `json:"protocol"`
-	Port     uint16 `json:"port,omitempty"`
-	Verdict  string `json:"verdict"`
+	// Port is the destination port, if the protocol has ports.
+	Port uint16 `json:"port,omitempty"`
+	// Verdict is FlowAllowed, FlowDropped or FlowAudited.
+	Verdict string `json:"verdict"`
 	// Policies lists the policies that decided the verdict, as NAME.NETWORK. For a dropped flow, these are the policies
 	// that apply to the container, none of which allowed the flow.
-	Policies []string  `json:"policies"`
-	Count    uint64    `json:"count"`
-	First    time.Time `json:"first"`
-	Last     time.Time `json:"last"`
+	Policies []string `json:"policies"`
+	// Count is the number of connections.
+	Count uint64 `json:"count"`
+	// First is the time of the first connection.
+	First time.Time `json:"first"`
+	// Last is the time of the latest connection.
+	Last time.Time `json:"last"`
 	// RecordType is the DNS record type of an answered lookup, such as "SRV", "TXT" or "MX".
 	RecordType string `json:"record_type,omitempty"`
 }
@@ -54,8 +61,10 @@ type FlowEnd struct {
 	// Container is the container's ID. It and the following fields are set only if this end is a container.
 	Container string `json:"container_id,omitempty"`
 	// Host names the container's host, in a cluster.
-	Host    string `json:"host,omitempty"`
-	HostID  string `json:"host_id,omitempty"`
+	Host string `json:"host,omitempty"`
+	// HostID is the ID of the container's host, in a cluster.
+	HostID string `json:"host_id,omitempty"`
+	// Network names the container's network.
 	Network string `json:"network,omitempty"`
 	// Service names a service that the destination is a backend of.
 	Service string `json:"service,omitempty"`
@@ -68,7 +77,8 @@ type FlowEnd struct {
 // FlowReport is the response of GET /flows: the flows that the hosts have observed.
 type FlowReport struct {
 	// Flows are sorted by the time of their last connection. Each host contributes at most a few hundred.
-	Flows []Flow     `json:"flows"`
+	Flows []Flow `json:"flows"`
+	// Hosts has the status of each host that was asked.
 	Hosts []FlowHost `json:"hosts"`
 	// Cursor can be passed as the "after" parameter to get only the flows that change after this report.
 	Cursor string `json:"cursor"`
@@ -100,10 +110,12 @@ func (r *FlowReport) Compact() {
 type FlowHost struct {
 	// Name is the host's name; empty outside a cluster.
 	Name string `json:"name"`
-	ID   string `json:"id"`
+	// ID is the host's ID.
+	ID string `json:"id"`
 	// Missed counts the connections and dropped packets that are missing from the reported flows, because the host
 	// reached a logging or storage limit.
-	Missed     uint64          `json:"missed"`
+	Missed uint64 `json:"missed"`
+	// Recordings are the recordings that run on the host.
 	Recordings []FlowRecording `json:"recordings"`
 	// Error says why the host's data is missing or incomplete.
 	Error string `json:"error,omitempty"`

@@ -54,9 +54,8 @@ type Host struct {
 	MTU int `json:"mtu,omitempty"`
 	// PathMTU is the measured path MTU to this host from the one that served the request; zero if unknown.
 	PathMTU int `json:"pathMTU,omitempty"`
-	// Floating lists the floating addresses currently assigned to the host; nil if there are none. It is a pointer so
-	// that Host values stay comparable with ==.
-	Floating *[]netip.Addr `json:"floating,omitempty"`
+	// Floating lists the floating addresses currently assigned to the host; it is omitted if there are none.
+	Floating *[]netip.Addr `json:"floating,omitempty"` // a pointer, so that Host values stay comparable with ==
 }
 
 // Values of Host.Path.

@@ -11,26 +11,37 @@ const LabelPlugin = "dnet.plugin"
 
 // Network describes a network. The first four fields are from the legacy API.
 type Network struct {
+	// Name is the network's name.
 	Name string `json:"name"`
-	ID   string `json:"id"`
+	// ID is the network's ID.
+	ID string `json:"id"`
 	// Type is the name of the driver.
 	Type string `json:"type"`
 	// Endpoints are sorted by name.
 	Endpoints []EndpointSummary `json:"endpoints"`
 
 	// Scope is "local" or "global".
-	Scope      string            `json:"scope"`
-	Created    time.Time         `json:"created"`
-	Labels     map[string]string `json:"labels,omitempty"`
+	Scope string `json:"scope"`
+	// Created is when the object was created.
+	Created time.Time `json:"created"`
+	// Labels are the user's key-value metadata.
+	Labels map[string]string `json:"labels,omitempty"`
+	// DriverOpts are the network driver's options.
 	DriverOpts map[string]string `json:"driver_opts,omitempty"`
-	EnableIPv4 bool              `json:"enable_ipv4"`
-	EnableIPv6 bool              `json:"enable_ipv6"`
-	Internal   bool              `json:"internal"`
-	Attachable bool              `json:"attachable"`
+	// EnableIPv4 is true if the network has IPv4.
+	EnableIPv4 bool `json:"enable_ipv4"`
+	// EnableIPv6 is true if the network has IPv6.
+	EnableIPv6 bool `json:"enable_ipv6"`
+	// Internal is true for a network without external connectivity.
+	Internal bool `json:"internal"`
+	// Attachable lets standalone containers connect to a cluster network.
+	Attachable bool `json:"attachable"`
 	// DNS lists the default upstream DNS servers for containers that specify none.
-	DNS        []string          `json:"dns,omitempty"`
-	IPAMDriver string            `json:"ipam_driver"`
-	IPAMOpts   map[string]string `json:"ipam_opts,omitempty"`
+	DNS []string `json:"dns,omitempty"`
+	// IPAMDriver is the name of the driver that allocates its addresses.
+	IPAMDriver string `json:"ipam_driver"`
+	// IPAMOpts are the IPAM driver's options.
+	IPAMOpts map[string]string `json:"ipam_opts,omitempty"`
 	// Subnets are the subnets allocated to the network, IPv4 first.
 	Subnets []Subnet `json:"subnets"`
 	// HostLinks are the names of the network's links on the host, such as its bridge.
@@ -49,13 +60,15 @@ const (
 
 // Subnet is one of a network's address pools, with its usage.
 type Subnet struct {
+	// Pool is the subnet in CIDR form.
 	Pool netip.Prefix `json:"pool"`
 	// Range, if valid, is the part of the pool that automatic addresses come from.
-	Range   netip.Prefix `json:"range,omitzero"`
-	Gateway netip.Addr   `json:"gateway,omitzero"`
+	Range netip.Prefix `json:"range,omitzero"`
+	// Gateway is the subnet's gateway, if it has one.
+	Gateway netip.Addr `json:"gateway,omitzero"`
 	// Used counts the addresses in use.
 	Used int `json:"used"`
-	// Available counts the addresses left for automatic allocation, capped at the maximum uint64. It is omitted if the
+	// Available counts the addresses left for automatic allocation, capped at 2^53-1. It is omitted if the
 	// IPAM driver does not report it.
 	Available *uint64 `json:"available,omitempty"`
 	// Holders lists each allocated address with what uses it, sorted by address. It is omitted in responses that list
@@ -68,6 +81,7 @@ func (s Subnet) String() string { return s.Pool.String() }
 
 // Holder describes an allocated IP address and the gateway, auxiliary address or endpoint that uses it.
 type Holder struct {
+	// Address is the allocated address.
 	Address netip.Addr `json:"address"`
 	// Kind is "gateway", "auxiliary" or "endpoint".
 	Kind string `json:"kind"`
@@ -83,39 +97,49 @@ type Holder struct {
 
 // NetworkCreate is the body of POST /networks; the response is the ID. The first six fields are from the legacy API.
 type NetworkCreate struct {
+	// Name is the network's name, which must be unique.
 	Name string `json:"name"`
 	// ID is the network's ID. If it is empty, the daemon generates one.
 	ID string `json:"id,omitempty"`
 	// NetworkType is the network driver. Empty means the default driver.
-	NetworkType string       `json:"network_type,omitempty"`
-	IPv4Conf    []IPAMConfig `json:"ipv4_configuration,omitempty"`
+	NetworkType string `json:"network_type,omitempty"`
+	// IPv4Conf requests the IPv4 subnets. If it is empty, a free one is allocated.
+	IPv4Conf []IPAMConfig `json:"ipv4_configuration,omitempty"`
 	// DriverOpts are driver-specific options. An overlay network is encrypted unless its option "encrypted" is "false".
 	DriverOpts map[string]string `json:"driver_opts,omitempty"`
 	// NetworkOpts are driver-independent options, such as com.docker.network.internal, with the values "true" or
 	// "false".
 	NetworkOpts map[string]string `json:"network_opts,omitempty"`
 
+	// IPv6Conf requests the IPv6 subnets.
 	IPv6Conf []IPAMConfig `json:"ipv6_configuration,omitempty"`
 	// IPAMDriver selects the IPAM driver. Empty means the default.
 	IPAMDriver string `json:"ipam_driver,omitempty"`
 	// AddressSpace selects one of the IPAM driver's address spaces. Empty means the default.
-	AddressSpace string            `json:"address_space,omitempty"`
-	IPAMOpts     map[string]string `json:"ipam_opts,omitempty"`
-	Labels       map[string]string `json:"labels,omitempty"`
+	AddressSpace string `json:"address_space,omitempty"`
+	// IPAMOpts are the IPAM driver's options.
+	IPAMOpts map[string]string `json:"ipam_opts,omitempty"`
+	// Labels are the user's key-value metadata.
+	Labels map[string]string `json:"labels,omitempty"`
 	// EnableIPv4 enables IPv4. Nil means true.
 	EnableIPv4 *bool `json:"enable_ipv4,omitempty"`
-	EnableIPv6 bool  `json:"enable_ipv6,omitempty"`
-	Internal   bool  `json:"internal,omitempty"`
-	Attachable bool  `json:"attachable,omitempty"`
+	// EnableIPv6 enables IPv6.
+	EnableIPv6 bool `json:"enable_ipv6,omitempty"`
+	// Internal is true for a network without external connectivity.
+	Internal bool `json:"internal,omitempty"`
+	// Attachable lets standalone containers connect to a cluster network.
+	Attachable bool `json:"attachable,omitempty"`
 	// Scope is "local", or "global" for a network on all hosts of the cluster. Empty means the driver's default.
-	Scope string   `json:"scope,omitempty"`
-	DNS   []string `json:"dns,omitempty"`
+	Scope string `json:"scope,omitempty"`
+	// DNS lists the default upstream DNS servers for containers that specify none.
+	DNS []string `json:"dns,omitempty"`
 	// HostAccess lets processes running directly on any cluster host reach an overlay network.
 	HostAccess bool `json:"host_access,omitempty"`
 }
 
 // NetworkUpdate is the body of POST /networks/{network}/update. Fields that are left out stay as they are.
 type NetworkUpdate struct {
+	// HostAccess lets processes running directly on any cluster host reach an overlay network.
 	HostAccess *bool `json:"host_access,omitempty"`
 }
 
@@ -124,8 +148,10 @@ type IPAMConfig struct {
 	// PreferredPool is the subnet in CIDR form.
 	PreferredPool string `json:"PreferredPool,omitempty"`
 	// SubPool is the range within the subnet from which addresses are allocated automatically.
-	SubPool      string            `json:"SubPool,omitempty"`
-	Gateway      string            `json:"Gateway,omitempty"`
+	SubPool string `json:"SubPool,omitempty"`
+	// Gateway is the gateway's address.
+	Gateway string `json:"Gateway,omitempty"`
+	// AuxAddresses are reserved addresses that containers never get, by descriptive name.
 	AuxAddresses map[string]string `json:"AuxAddresses,omitempty"`
 }
 

@@ -7,6 +7,7 @@ import (
 
 // PeerCreate is the body of POST /peers; the response is the Peer.
 type PeerCreate struct {
+	// Name is the peer's name, which is unique on the host.
 	Name string `json:"name"`
 	// Networks lists the names or IDs of the networks that the peer may reach.
 	Networks []string `json:"networks"`
@@ -20,16 +21,22 @@ type PeerCreate struct {
 
 // Peer is a WireGuard client that reaches networks through this host.
 type Peer struct {
-	Name      string            `json:"name"`
-	Created   time.Time         `json:"created"`
-	Networks  []string          `json:"networks"`
-	Labels    map[string]string `json:"labels,omitempty"`
-	PublicKey string            `json:"public_key"`
+	// Name is the peer's name.
+	Name string `json:"name"`
+	// Created is when the object was created.
+	Created time.Time `json:"created"`
+	// Networks names the networks that the peer may reach.
+	Networks []string `json:"networks"`
+	// Labels are the labels that policies can use to select the peer.
+	Labels map[string]string `json:"labels,omitempty"`
+	// PublicKey is the client's WireGuard key, in base64.
+	PublicKey string `json:"public_key"`
 	// HostKey is this host's WireGuard public key for the peer's tunnel.
 	HostKey string `json:"host_key"`
 	// HostAddress is this host's cluster address or, outside a cluster, the source address of its default route.
 	HostAddress netip.Addr `json:"host_address,omitzero"`
-	Port        uint16     `json:"port"`
+	// Port is the UDP port on which this host listens for the peer.
+	Port uint16 `json:"port"`
 	// Addresses, AllowedIPs, DNS and MTU are the values of the client's WireGuard configuration.
 	Addresses  []netip.Addr   `json:"addresses"`
 	AllowedIPs []netip.Prefix `json:"allowed_ips"`

@@ -4,13 +4,17 @@ import "time"
 
 // Policy describes a network policy and the containers that it selects.
 type Policy struct {
-	Name      string `json:"name"`
-	Network   string `json:"network"`
+	// Name is the policy's name, which is unique in its network.
+	Name string `json:"name"`
+	// Network is the network's name.
+	Network string `json:"network"`
+	// NetworkID is the network's ID.
 	NetworkID string `json:"network_id"`
 	PolicyRule
 	// Containers lists the endpoint names of the containers on this host that the policy selects.
-	Containers []string  `json:"containers"`
-	Created    time.Time `json:"created"`
+	Containers []string `json:"containers"`
+	// Created is when the object was created.
+	Created time.Time `json:"created"`
 	// Warnings name the selectors that match no container on any host.
 	Warnings []string `json:"warnings,omitempty"`
 }
@@ -27,7 +31,8 @@ type PolicyRule struct {
 	From []string `json:"from"`
 	// Ports lists the allowed ports, such as "80/tcp", "8000-8100/udp" or "icmp". An empty list allows all ports and
 	// protocols.
-	Ports  []string          `json:"ports,omitempty"`
+	Ports []string `json:"ports,omitempty"`
+	// Labels are the user's key-value metadata.
 	Labels map[string]string `json:"labels,omitempty"`
 	// Egress, if set, makes this an egress policy. To, From and Ports must then be empty.
 	Egress *EgressRule `json:"egress,omitempty"`

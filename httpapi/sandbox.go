@@ -4,14 +4,17 @@ import "time"
 
 // Sandbox describes the network stack of a container. The first three fields are from the legacy API.
 type Sandbox struct {
+	// ID is the sandbox's ID.
 	ID string `json:"id"`
 	// Key is the path of the network namespace.
-	Key         string `json:"key"`
+	Key string `json:"key"`
+	// ContainerID is the container's ID.
 	ContainerID string `json:"container_id"`
 
 	// RuntimeName is the container's name in Docker, podman or containerd.
-	RuntimeName string    `json:"runtime_name,omitempty"`
-	Created     time.Time `json:"created"`
+	RuntimeName string `json:"runtime_name,omitempty"`
+	// Created is when the object was created.
+	Created time.Time `json:"created"`
 	// NamespaceIdentity identifies an externally created network namespace. It changes if a different namespace later
 	// appears at the same path (Key). It is an opaque string, meant only for comparison.
 	NamespaceIdentity string `json:"namespace_identity,omitempty"`
@@ -20,18 +23,29 @@ type Sandbox struct {
 	// External is true if another program creates the sandbox's network namespace.
 	External bool `json:"external,omitempty"`
 	// Ready is true once the network namespace exists.
-	Ready          bool           `json:"ready"`
-	Hostname       string         `json:"host_name,omitempty"`
-	Domainname     string         `json:"domain_name,omitempty"`
-	HostsPath      string         `json:"hosts_path,omitempty"`
-	ResolvConfPath string         `json:"resolv_conf_path,omitempty"`
-	DNS            []string       `json:"dns,omitempty"`
-	DNSSearch      []string       `json:"dns_search,omitempty"`
-	DNSOptions     []string       `json:"dns_options,omitempty"`
-	ExtraHosts     []ExtraHost    `json:"extra_hosts,omitempty"`
-	ExposedPorts   []string       `json:"exposed_ports,omitempty"`
-	Ports          []PortMapping  `json:"ports,omitempty"`
-	Labels         map[string]any `json:"labels,omitempty"`
+	Ready bool `json:"ready"`
+	// Hostname is the container's host name.
+	Hostname string `json:"host_name,omitempty"`
+	// Domainname is the container's domain name.
+	Domainname string `json:"domain_name,omitempty"`
+	// HostsPath is the path of the container's hosts file on the host.
+	HostsPath string `json:"hosts_path,omitempty"`
+	// ResolvConfPath is the path of the container's resolv.conf on the host.
+	ResolvConfPath string `json:"resolv_conf_path,omitempty"`
+	// DNS lists the upstream DNS servers. Empty means the default ones.
+	DNS []string `json:"dns,omitempty"`
+	// DNSSearch lists the search domains for the container's resolv.conf.
+	DNSSearch []string `json:"dns_search,omitempty"`
+	// DNSOptions lists the options for the container's resolv.conf.
+	DNSOptions []string `json:"dns_options,omitempty"`
+	// ExtraHosts are additional lines of the container's hosts file.
+	ExtraHosts []ExtraHost `json:"extra_hosts,omitempty"`
+	// ExposedPorts are the ports that the container exposes, such as "80/tcp". Exposing does not publish them.
+	ExposedPorts []string `json:"exposed_ports,omitempty"`
+	// Ports are the ports that were requested to be published. Its endpoints have the reserved host ports.
+	Ports []PortMapping `json:"ports,omitempty"`
+	// Labels are the caller's metadata, or the container's labels in its runtime.
+	Labels map[string]any `json:"labels,omitempty"`
 	// Lifetime is "process" if the sandbox is deleted when a process exits, and otherwise empty.
 	Lifetime string `json:"lifetime,omitempty"`
 	// OwnerPID is the process whose exit deletes the sandbox.
@@ -42,30 +56,45 @@ type Sandbox struct {
 
 // ExtraHost is a line of the hosts file. The address "host-gateway" stands for the host.
 type ExtraHost struct {
-	Name    string `json:"name"`
+	// Name is the host name.
+	Name string `json:"name"`
+	// Address is an IP address, or "host-gateway".
 	Address string `json:"address"`
 }
 
 // SandboxCreate is the body of POST /sandboxes. The response is the new sandbox's ID. PortMapping and the fields
 // declared before it date from the legacy API.
 type SandboxCreate struct {
-	ContainerID       string      `json:"container_id"`
-	HostName          string      `json:"host_name,omitempty"`
-	DomainName        string      `json:"domain_name,omitempty"`
-	HostsPath         string      `json:"hosts_path,omitempty"`
-	ResolvConfPath    string      `json:"resolv_conf_path,omitempty"`
-	DNS               []string    `json:"dns,omitempty"`
-	ExtraHosts        []ExtraHost `json:"extra_hosts,omitempty"`
-	UseDefaultSandbox bool        `json:"use_default_sandbox,omitempty"`
-	UseExternalKey    bool        `json:"use_external_key,omitempty"`
+	// ContainerID is the container's ID.
+	ContainerID string `json:"container_id"`
+	// HostName is the container's host name.
+	HostName string `json:"host_name,omitempty"`
+	// DomainName is the container's domain name.
+	DomainName string `json:"domain_name,omitempty"`
+	// HostsPath is the path of the container's hosts file on the host.
+	HostsPath string `json:"hosts_path,omitempty"`
+	// ResolvConfPath is the path of the container's resolv.conf on the host.
+	ResolvConfPath string `json:"resolv_conf_path,omitempty"`
+	// DNS lists the upstream DNS servers. Empty means the default ones.
+	DNS []string `json:"dns,omitempty"`
+	// ExtraHosts are additional lines of the container's hosts file.
+	ExtraHosts []ExtraHost `json:"extra_hosts,omitempty"`
+	// UseDefaultSandbox makes the container share the host's network namespace.
+	UseDefaultSandbox bool `json:"use_default_sandbox,omitempty"`
+	// UseExternalKey is true if another program creates the namespace later, and passes it to POST /sandboxes/{id}/key.
+	UseExternalKey bool `json:"use_external_key,omitempty"`
 	// ExposedPorts and PortMapping use the legacy JSON form, in which Proto is the IANA protocol number.
 	ExposedPorts []TransportPort `json:"exposed_ports,omitempty"`
 	PortMapping  []PortBinding   `json:"port_mapping,omitempty"`
 
-	DNSSearch  []string       `json:"dns_search,omitempty"`
-	DNSOptions []string       `json:"dns_options,omitempty"`
-	Ports      []PortMapping  `json:"ports,omitempty"`
-	Labels     map[string]any `json:"labels,omitempty"`
+	// DNSSearch lists the search domains for the container's resolv.conf.
+	DNSSearch []string `json:"dns_search,omitempty"`
+	// DNSOptions lists the options for the container's resolv.conf.
+	DNSOptions []string `json:"dns_options,omitempty"`
+	// Ports are the ports to publish on the host.
+	Ports []PortMapping `json:"ports,omitempty"`
+	// Labels are the caller's metadata, with values of any JSON type.
+	Labels map[string]any `json:"labels,omitempty"`
 	// Namespace is the path of an existing network namespace to use; the daemon never removes it. If it is empty, the
 	// daemon creates one.
 	Namespace string `json:"namespace,omitempty"`
@@ -83,17 +112,25 @@ const LifetimeProcess = "process"
 
 // TransportPort is a protocol number and port in the legacy API's JSON form.
 type TransportPort struct {
+	// Proto is the IANA protocol number: 6 for TCP, 17 for UDP, and 132 for SCTP.
 	Proto uint8
-	Port  uint16
+	// Port is the container's port.
+	Port uint16
 }
 
 // PortBinding is a published port in the legacy API's JSON form.
 type PortBinding struct {
-	Proto       uint8
-	IP          string
-	Port        uint16
-	HostIP      string
-	HostPort    uint16
+	// Proto is the IANA protocol number: 6 for TCP, 17 for UDP, and 132 for SCTP.
+	Proto uint8
+	// IP is the container's address. It may be empty.
+	IP string
+	// Port is the container's port.
+	Port uint16
+	// HostIP is the host address to bind. Empty means the default binding address.
+	HostIP string
+	// HostPort is the port on the host; zero means any free port.
+	HostPort uint16
+	// HostPortEnd is the last port of a range that starts at HostPort, from which a free port is chosen.
 	HostPortEnd uint16
 }
 
@@ -106,7 +143,9 @@ type SandboxKey struct {
 
 // SandboxStatistics is the response of GET /sandboxes/{id}/statistics. GET /statistics returns a list of them.
 type SandboxStatistics struct {
-	SandboxID   string `json:"sandbox_id"`
+	// SandboxID is the sandbox's ID.
+	SandboxID string `json:"sandbox_id"`
+	// ContainerID is the container's ID.
 	ContainerID string `json:"container_id"`
 	// Interfaces are sorted by name.
 	Interfaces []InterfaceStatistics `json:"interfaces"`
@@ -114,22 +153,32 @@ type SandboxStatistics struct {
 
 // InterfaceStatistics holds the counters of a container's interface since it was created.
 type InterfaceStatistics struct {
+	// Name is the interface's name in the container.
 	Name string `json:"name"`
 	// Network is the name of the network that the interface is in.
-	Network   string `json:"network"`
-	RxBytes   uint64 `json:"rx_bytes"`
+	Network string `json:"network"`
+	// RxBytes counts the bytes that the container received.
+	RxBytes uint64 `json:"rx_bytes"`
+	// RxPackets counts the packets that the container received.
 	RxPackets uint64 `json:"rx_packets"`
-	RxErrors  uint64 `json:"rx_errors"`
+	// RxErrors counts the receive errors.
+	RxErrors uint64 `json:"rx_errors"`
+	// RxDropped counts the incoming packets that were dropped.
 	RxDropped uint64 `json:"rx_dropped"`
-	TxBytes   uint64 `json:"tx_bytes"`
+	// TxBytes counts the bytes that the container sent.
+	TxBytes uint64 `json:"tx_bytes"`
+	// TxPackets counts the packets that the container sent.
 	TxPackets uint64 `json:"tx_packets"`
-	TxErrors  uint64 `json:"tx_errors"`
+	// TxErrors counts the transmit errors.
+	TxErrors uint64 `json:"tx_errors"`
+	// TxDropped counts the outgoing packets that were dropped.
 	TxDropped uint64 `json:"tx_dropped"`
 }
 
 // Resolution is the response of GET /sandboxes/{id}/resolve?name=NAME. It describes how the name resolves in the
 // sandbox, and where the answer comes from.
 type Resolution struct {
+	// Name is the name or address that was looked up.
 	Name string `json:"name"`
 	// Source says where the answer comes from. It is "network" for a container's name, and "outside" for a name that is
 	// forwarded to the upstream DNS servers. It is "none" if there is no upstream server to forward the name to.

@@ -10,14 +10,17 @@ import (
 type BalancedService struct {
 	EndpointSummary
 
+	// NetworkID is the network's ID.
 	NetworkID string `json:"network_id"`
 	// Host is the ID of the host that created or last changed the service. It is empty if that is the daemon's own
 	// host.
 	Host string `json:"host,omitempty"`
 	// Aliases are further names of the service.
-	Aliases     []string     `json:"aliases,omitempty"`
-	Addresses   []netip.Addr `json:"addresses,omitempty"`
-	HealthCheck string       `json:"health_check,omitempty"`
+	Aliases []string `json:"aliases,omitempty"`
+	// Addresses are the service's VIPs.
+	Addresses []netip.Addr `json:"addresses,omitempty"`
+	// HealthCheck is the check that backends must pass, such as "tcp:80".
+	HealthCheck string `json:"health_check,omitempty"`
 	// IngressPorts are the ports published by the service or its backends.
 	IngressPorts []PortMapping `json:"ingress_ports,omitempty"`
 	// IngressHosts names the hosts that publish IngressPorts; empty means all hosts.
@@ -43,13 +46,15 @@ type ServiceStatus struct {
 	// Draining counts the backends that receive no new connections, but may finish their open ones.
 	Draining int `json:"draining"`
 	// Connections counts the open connections to backends on this host.
-	Connections int             `json:"connections"`
-	Members     []ServiceMember `json:"members"`
+	Connections int `json:"connections"`
+	// Members are the backends on all hosts, ready or not.
+	Members []ServiceMember `json:"members"`
 }
 
 // FloatingAddress is a virtual IP for published ports. It is assigned to one live host at a time, and moves to another
 // when that host fails.
 type FloatingAddress struct {
+	// Address is the floating address.
 	Address netip.Addr `json:"address"`
 	// Host is the name of the host that currently has the address; empty if no host has it.
 	Host string `json:"host,omitempty"`
@@ -61,10 +66,13 @@ type FloatingAddress struct {
 
 // ServiceMember describes one backend of a service.
 type ServiceMember struct {
+	// Name is the backend's first DNS name.
 	Name string `json:"name"`
-	ID   string `json:"id"`
+	// ID is the ID of the backend's endpoint.
+	ID string `json:"id"`
 	// Host is the ID of the backend's host; empty for this host.
-	Host      string       `json:"host,omitempty"`
+	Host string `json:"host,omitempty"`
+	// Addresses are the backend's own addresses.
 	Addresses []netip.Addr `json:"addresses,omitempty"`
 	Membership
 }
@@ -100,14 +108,16 @@ const (
 
 // BalancedServiceCreate is the body of POST /balanced-services; the response is the ID.
 type BalancedServiceCreate struct {
+	// Name is the service's DNS name, which is unique in its network.
 	Name string `json:"name"`
 	// Network is a network's name; empty is the default network.
 	Network string `json:"network,omitempty"`
 	// Aliases are additional names of the service. Containers with one of these names are backends too.
 	Aliases []string `json:"aliases,omitempty"`
 	// IPv4 and IPv6 request specific VIPs. If they are zero, the IPAM driver chooses.
-	IPv4   netip.Addr        `json:"ipv4,omitzero"`
-	IPv6   netip.Addr        `json:"ipv6,omitzero"`
+	IPv4 netip.Addr `json:"ipv4,omitzero"`
+	IPv6 netip.Addr `json:"ipv6,omitzero"`
+	// Labels are the user's key-value metadata.
 	Labels map[string]string `json:"labels,omitempty"`
 	// HealthCheck is the check that backends must pass to receive connections. With "tcp:PORT", the backend must accept
 	// a connection. With "http:PORT/PATH", it must answer without an error. With "exec:PROGRAM ARGUMENT", the program
@@ -135,13 +145,20 @@ type BalancedServiceCreate struct {
 // BalancedServiceUpdate is the body of POST /balanced-services/{service}/update. Each non-nil field replaces the
 // setting of the same name; see BalancedServiceCreate.
 type BalancedServiceUpdate struct {
-	Aliases         *[]string      `json:"aliases,omitempty"`
-	HealthCheck     *string        `json:"health_check,omitempty"`
-	SessionAffinity *string        `json:"session_affinity,omitempty"`
-	Ports           *[]string      `json:"ports,omitempty"`
-	IngressPorts    *[]PortMapping `json:"ingress_ports,omitempty"`
-	IngressHosts    *[]string      `json:"ingress_hosts,omitempty"`
-	Floating        *bool          `json:"floating,omitempty"`
+	// Aliases replaces the service's additional names.
+	Aliases *[]string `json:"aliases,omitempty"`
+	// HealthCheck replaces the check that backends must pass. An empty string removes it.
+	HealthCheck *string `json:"health_check,omitempty"`
+	// SessionAffinity is "ClientIP", or "None" to disable affinity.
+	SessionAffinity *string `json:"session_affinity,omitempty"`
+	// Ports replaces the named ports for SRV lookups.
+	Ports *[]string `json:"ports,omitempty"`
+	// IngressPorts replaces the ports that are published on the cluster's hosts.
+	IngressPorts *[]PortMapping `json:"ingress_ports,omitempty"`
+	// IngressHosts replaces the hosts that publish them. An empty list means all hosts.
+	IngressHosts *[]string `json:"ingress_hosts,omitempty"`
+	// Floating enables or disables failover for the host IP addresses of the published ports.
+	Floating *bool `json:"floating,omitempty"`
 }
 
 // MemberDrain is the body of POST /endpoints/{id}/drain.

@@ -4,22 +4,36 @@ import "time"
 
 // Info is the response of GET /info.
 type Info struct {
-	Version        string   `json:"version"`
-	ControllerID   string   `json:"controller_id"`
-	Drivers        []string `json:"drivers"`
-	IPAMDrivers    []string `json:"ipam_drivers"`
-	DefaultNetwork string   `json:"default_network"`
-	DefaultDriver  string   `json:"default_driver"`
+	// Version is the daemon's version.
+	Version string `json:"version"`
+	// ControllerID identifies the daemon's data, and is the host's ID in a cluster.
+	ControllerID string `json:"controller_id"`
+	// Drivers names the network drivers.
+	Drivers []string `json:"drivers"`
+	// IPAMDrivers names the IPAM drivers.
+	IPAMDrivers []string `json:"ipam_drivers"`
+	// DefaultNetwork names the network of containers that specify none.
+	DefaultNetwork string `json:"default_network"`
+	// DefaultDriver names the driver of networks that specify none.
+	DefaultDriver string `json:"default_driver"`
 	// Firewall is the firewall backend in use, or "none".
-	Firewall  string    `json:"firewall"`
-	DataDir   string    `json:"data_dir"`
-	ExecRoot  string    `json:"exec_root"`
-	Labels    []string  `json:"labels,omitempty"`
-	Started   time.Time `json:"started"`
-	PID       int       `json:"pid"`
-	Networks  int       `json:"networks"`
-	Endpoints int       `json:"endpoints"`
-	Sandboxes int       `json:"sandboxes"`
+	Firewall string `json:"firewall"`
+	// DataDir is the directory for persistent state.
+	DataDir string `json:"data_dir"`
+	// ExecRoot is the directory for run-time files, such as namespaces.
+	ExecRoot string `json:"exec_root"`
+	// Labels are the labels of the daemon's configuration.
+	Labels []string `json:"labels,omitempty"`
+	// Started is when the daemon started.
+	Started time.Time `json:"started"`
+	// PID is the daemon's process ID.
+	PID int `json:"pid"`
+	// Networks counts the networks.
+	Networks int `json:"networks"`
+	// Endpoints counts the endpoints on this host.
+	Endpoints int `json:"endpoints"`
+	// Sandboxes counts the sandboxes on this host.
+	Sandboxes int `json:"sandboxes"`
 	// Kernel is the release of the running kernel.
 	Kernel string `json:"kernel"`
 	// Go is the Go version that the daemon was built with.
@@ -28,11 +42,13 @@ type Info struct {
 
 // Version is the response of GET /version.
 type Version struct {
+	// Version is the daemon's version, such as "0.5.0".
 	Version string `json:"version"`
 }
 
 // Health is the response of GET /health: 200 if Healthy is true, 503 otherwise.
 type Health struct {
+	// Healthy is true if there are no problems.
 	Healthy bool `json:"healthy"`
 	// Problems describes each problem in one sentence.
 	Problems []string `json:"problems,omitempty"`
@@ -42,8 +58,9 @@ type Health struct {
 // "type.action" as the event name, and this struct as JSON data.
 type Event struct {
 	// Sequence increases by one with each event. After a daemon restart it continues at a higher number.
-	Sequence uint64    `json:"sequence"`
-	Time     time.Time `json:"time"`
+	Sequence uint64 `json:"sequence"`
+	// Time is when the change happened.
+	Time time.Time `json:"time"`
 	// Type is "network", "endpoint", "sandbox" or "controller".
 	Type string `json:"type"`
 	// Action is "create", "delete", "join", "leave", "rename", "refresh", "ready", "repair", "rotate" (a new key for
@@ -65,6 +82,7 @@ type Event struct {
 // RepairReport is the response of POST /repair; with ?dry-run=true nothing is changed. A client that accepts
 // application/x-ndjson receives a stream of RepairProgress lines instead, the last of which holds the report.
 type RepairReport struct {
+	// DryRun is true if nothing was changed, as requested.
 	DryRun bool `json:"dry_run"`
 	// Differences lists what was repaired, or would be in a dry run.
 	Differences []Difference `json:"differences"`
@@ -75,11 +93,16 @@ type RepairReport struct {
 // RepairProgress reports the progress of a repair, as one line of a JSON stream. The last line has the Report, or the
 // Error that ended the repair.
 type RepairProgress struct {
-	Done    int           `json:"done"`
-	Total   int           `json:"total"`
-	Subject string        `json:"subject,omitempty"`
-	Report  *RepairReport `json:"report,omitempty"`
-	Error   *Error        `json:"error,omitempty"`
+	// Done counts the networks and sandboxes that are finished.
+	Done int `json:"done"`
+	// Total counts all networks and sandboxes to repair.
+	Total int `json:"total"`
+	// Subject names the one that was just finished.
+	Subject string `json:"subject,omitempty"`
+	// Report is the result, in the last line.
+	Report *RepairReport `json:"report,omitempty"`
+	// Error is what ended the repair, in the last line.
+	Error *Error `json:"error,omitempty"`
 }
 
 // Difference is a mismatch between the kernel state and the daemon's stored records.
@@ -122,8 +145,10 @@ type Explanation struct {
 	// To is the destination, as given in the request.
 	To string `json:"to"`
 	// Address is the IP address that To resolves to.
-	Address  string `json:"address"`
-	Port     int    `json:"port,omitempty"`
+	Address string `json:"address"`
+	// Port is the destination port, if the protocol has ports.
+	Port int `json:"port,omitempty"`
+	// Protocol is "tcp", "udp", "sctp" or "icmp".
 	Protocol string `json:"protocol"`
 	// Allowed is true if nothing that dnet controls stops the packet.
 	Allowed bool `json:"allowed"`

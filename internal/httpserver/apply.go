@@ -17,11 +17,15 @@ import (
 func applyRoutes() []route {
 	return []route{
 		{
-			method: "GET", path: "/apply", summary: "export the current state in the form that POST takes, for one owner or all; egress policies need egress=true", query: []string{"owner", "egress"},
+			method: "GET", path: "/apply", summary: "export the current state in the form that POST takes, for one owner or all; egress policies need egress=true",
+			query: []parameter{
+				param[string]("owner", "Only what the declaration of this name created."),
+				param[bool]("egress", "The client understands egress policies. Without it, a state that has one is refused."),
+			},
 			out: httpapi.Declaration{}, status: 200, handle: (*Server).getDeclaration,
 		},
 		{
-			method: "POST", path: "/apply", summary: "apply a declaration atomically", query: []string{"dry-run"},
+			method: "POST", path: "/apply", summary: "apply a declaration atomically", query: []parameter{dryRunOnly()},
 			in: body[httpapi.Apply], out: httpapi.ApplyReport{}, status: 200, handle: (*Server).apply,
 		},
 		{method: "POST", path: "/apply/{owner}/confirm", summary: "confirm a declaration, so that it is not rolled back", status: 200, handle: (*Server).confirm},

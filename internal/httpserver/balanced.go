@@ -20,7 +20,7 @@ func balancedRoutes() []route {
 	const of = "/balanced-services"
 	return append([]route{
 		{
-			method: "GET", path: of, summary: "list the load-balanced services of all hosts", query: []string{"network"},
+			method: "GET", path: of, summary: "list the load-balanced services of all hosts", query: []parameter{byNetwork()},
 			out: []httpapi.BalancedService{}, status: 200, handle: (*Server).listBalanced,
 		},
 		{method: "GET", path: of + "/{service}", summary: "show a service with its backends", out: httpapi.BalancedService{}, status: 200, handle: (*Server).getBalanced},

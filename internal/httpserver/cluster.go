@@ -43,7 +43,8 @@ func clusterRoutes() []route {
 		},
 		{
 			method: "DELETE", path: "/cluster", summary: "leave the cluster; with force also if this host is still needed there",
-			query: []string{"force"}, out: httpapi.ClusterLeft{}, status: 200, handle: (*Server).leaveCluster,
+			query: []parameter{param[bool]("force", "Leave even if the cluster still needs this host.")},
+			out:   httpapi.ClusterLeft{}, status: 200, handle: (*Server).leaveCluster,
 		},
 		{
 			method: "POST", path: "/cluster/join", summary: "join the cluster of another host",
@@ -63,7 +64,8 @@ func clusterRoutes() []route {
 		},
 		{
 			method: "POST", path: "/cluster/wait", summary: "wait until all live hosts have applied the cluster's state; the error names those that have not",
-			query: []string{"timeout"}, out: httpapi.ClusterWaited{}, status: 200, handle: (*Server).waitCluster,
+			query: []parameter{param[string]("timeout", `How long to wait, as in "2m". The default is 30s, and the maximum 24h.`)},
+			out:   httpapi.ClusterWaited{}, status: 200, handle: (*Server).waitCluster,
 		},
 		{method: "GET", path: "/cluster/reach", summary: "measure which hosts reach each other's containers", out: httpapi.ClusterReach{}, status: 200, handle: (*Server).clusterReach},
 		{method: "GET", path: "/cluster/backup", summary: "back up the cluster state, including its secrets", status: 200, stream: (*Server).backupCluster, content: "application/octet-stream"},
@@ -73,7 +75,8 @@ func clusterRoutes() []route {
 		},
 		{
 			method: "DELETE", path: "/cluster/manager", summary: "leave the managed cluster; with force even while containers are on its networks",
-			query: []string{"force"}, status: 200, handle: (*Server).endManager,
+			query:  []parameter{param[bool]("force", "Disconnect the containers that are on the cluster's networks.")},
+			status: 200, handle: (*Server).endManager,
 		},
 		{method: "DELETE", path: "/cluster/tokens", summary: "revoke the join tokens issued by this host; joined hosts are not affected", status: 200, handle: (*Server).revokeTokens},
 	}

@@ -3,7 +3,6 @@ package httpserver_test
 import (
 	"encoding/json"
 	"fmt"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -402,27 +401,4 @@ func decodedDocument(t *testing.T) map[string]any {
 		t.Fatal(err)
 	}
 	return document
-}
-
-// TestDocumentIsWritten keeps the file that people read equal to what is served. Write it
-// anew with UPDATE=1.
-func TestDocumentIsWritten(t *testing.T) {
-	const path = "../../httpapi/openapi.json"
-	text, err := json.MarshalIndent(httpserver.Document(""), "", "  ")
-	if err != nil {
-		t.Fatal(err)
-	}
-	text = append(text, '\n')
-	if os.Getenv("UPDATE") != "" {
-		if err := os.WriteFile(path, text, 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	written, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if string(written) != string(text) {
-		t.Errorf("%s is not what the server says; write it anew with UPDATE=1", path)
-	}
 }

@@ -7,6 +7,9 @@ import (
 	"github.com/docker/libnetwork/engine"
 )
 
+// DocumentWith is Document with other descriptions than the embedded ones.
+func DocumentWith(descriptions map[string]string) map[string]any { return document("", descriptions) }
+
 // SetWriteTime sets how long a client may take for a piece of an answer.
 func (s *Server) SetWriteTime(limit time.Duration) { s.writeTime = limit }
 

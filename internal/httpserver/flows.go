@@ -18,18 +18,27 @@ import (
 )
 
 func flowRoutes() []route {
+	local := param[bool]("local", "Only this host. The default is all hosts of the cluster.")
 	return []route{
 		{
 			method: "GET", path: "/flows", summary: "list the connections and drops that the hosts have seen",
-			query: []string{"container", "for", "network", "verdict", "policy", "port", "since", "after", "local"},
-			out:   httpapi.FlowReport{}, status: 200, handle: (*Server).listFlows,
+			query: []parameter{
+				byContainer(), byNetwork(), local,
+				param[string]("for", `Only the containers with these labels, as in "app=web,tier=front".`),
+				param[string]("verdict", `Only flows with this verdict: "allowed", "dropped" or "audited".`),
+				param[string]("policy", "Only flows that this policy decided."),
+				param[uint16]("port", "Only flows to this port."),
+				param[string]("since", `Only flows with a connection within this time, as in "5m".`),
+				param[string]("after", "The cursor of an earlier report. Only flows that have changed since."),
+			},
+			out: httpapi.FlowReport{}, status: 200, handle: (*Server).listFlows,
 		},
 		{
-			method: "POST", path: "/flows/recordings", summary: "start or renew a recording of connections, on all hosts", query: []string{"local"},
+			method: "POST", path: "/flows/recordings", summary: "start or renew a recording of connections, on all hosts", query: []parameter{local},
 			in: body[httpapi.FlowRecording], out: []httpapi.FlowHost{}, status: 200, handle: (*Server).recordFlows,
 		},
 		{
-			method: "DELETE", path: "/flows/recordings/{recording}", summary: "stop a recording; what it has seen stays", query: []string{"local"},
+			method: "DELETE", path: "/flows/recordings/{recording}", summary: "stop a recording; what it has seen stays", query: []parameter{local},
 			out: []httpapi.FlowHost{}, status: 200, handle: (*Server).stopFlows,
 		},
 	}

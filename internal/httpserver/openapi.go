@@ -1,8 +1,10 @@
 package httpserver
 
 import (
+	_ "embed" // for descriptionsFile
 	"encoding"
 	"encoding/json"
+	"fmt"
 	"reflect"
 	"slices"
 	"strconv"
@@ -12,10 +14,22 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 )
 
+// descriptionsFile has the comments of package httpapi, which reflection cannot see, by "Type" and "Type.Field".
+// TestDocumentIsWritten generates it.
+//
+//go:embed descriptions.json
+var descriptionsFile string
+
 // Document returns the OpenAPI 3.1 description of the API, generated from the route table and the request and response
 // types.
 func Document(version string) map[string]any {
-	schemas := &schemas{made: make(map[string]any), asked: askedTypes()}
+	var descriptions map[string]string
+	_ = json.Unmarshal([]byte(descriptionsFile), &descriptions) // a test compares the result with the comments
+	return document(version, descriptions)
+}
+
+func document(version string, descriptions map[string]string) map[string]any {
+	schemas := &schemas{made: make(map[string]any), asked: askedTypes(), descriptions: descriptions}
 	paths := make(map[string]map[string]any)
 	for _, r := range routes() {
 		if paths[r.path] == nil {
@@ -30,8 +44,13 @@ func Document(version string) map[string]any {
 			"description": "Container networking API. Every path is also served under one prefix element, as in /v1.0/networks. " +
 				"Errors are text, or JSON for clients that accept application/json.",
 		},
-		"paths":      paths,
-		"components": map[string]any{"schemas": schemas.made},
+		"paths": paths,
+		// The empty requirement makes the token optional.
+		"security": []any{map[string]any{}, map[string]any{"token": []string{}}},
+		"components": map[string]any{"schemas": schemas.made, "securitySchemes": map[string]any{"token": map[string]any{
+			"type": "http", "scheme": "bearer",
+			"description": "The content of the daemon's token file. The Unix socket needs no token. TCP needs the token, a client certificate, or both.",
+		}}},
 	}
 }
 
@@ -39,7 +58,8 @@ func Document(version string) map[string]any {
 type schemas struct {
 	made map[string]any
 	// asked is keyed by the names of the Go types that are used in request bodies.
-	asked map[string]any
+	asked        map[string]any
+	descriptions map[string]string
 }
 
 // askedTypes returns the types used in request bodies, by name.
@@ -57,10 +77,12 @@ func (s *schemas) operation(r route) map[string]any {
 	out := map[string]any{"summary": r.summary, "operationId": operationID(r)}
 	var in []any
 	for _, match := range parameters().FindAllStringSubmatch(r.path, -1) {
-		in = append(in, map[string]any{"name": match[1], "in": "path", "required": true, "schema": map[string]any{"type": "string"}})
+		in = append(in, map[string]any{
+			"name": match[1], "in": "path", "description": pathParameter(match[1]), "required": true, "schema": map[string]any{"type": "string"},
+		})
 	}
-	for _, name := range r.query {
-		in = append(in, map[string]any{"name": name, "in": "query", "schema": parameterSchema(name)})
+	for _, p := range r.query {
+		in = append(in, map[string]any{"name": p.name, "in": "query", "description": p.description, "schema": s.of(p.of)})
 	}
 	if in != nil {
 		out["parameters"] = in
@@ -78,8 +100,10 @@ func (s *schemas) operation(r route) map[string]any {
 			kinds["application/x-ndjson"] = map[string]any{"schema": s.of(reflect.TypeOf(r.lines))}
 		}
 		success["content"] = kinds
-	case r.content != "":
+	case strings.HasPrefix(r.content, "text/"):
 		success["content"] = content(r.content, map[string]any{"type": "string"})
+	case r.content != "":
+		success["content"] = content(r.content, map[string]any{"type": "string", "format": "binary"})
 	}
 	responses := map[string]any{
 		strconv.Itoa(r.status): success,
@@ -98,19 +122,21 @@ func (s *schemas) operation(r route) map[string]any {
 	return out
 }
 
-// parameterSchema returns the JSON schema of a query parameter. The "label" parameter may be given more than once.
-func parameterSchema(name string) map[string]any {
+// pathParameter describes the {name} in a route's path.
+func pathParameter(name string) string {
 	switch name {
-	case "label":
-		return map[string]any{"type": "array", "items": map[string]any{"type": "string"}}
-	case "force", "dry-run", "egress":
-		return map[string]any{"type": "boolean"}
-	case "port":
-		return map[string]any{"type": "integer", "minimum": 0, "maximum": 1<<16 - 1}
-	case "after":
-		return map[string]any{"type": "integer", "minimum": 0}
+	case "owner":
+		return "The name of the declaration."
+	case "recording", "peer":
+		return "The name of the " + name + "."
+	case "policy":
+		return "The policy, as NAME or NAME.NETWORK."
+	case "sandbox":
+		return "The ID of the sandbox, or the name or ID of its container."
+	case "endpoint", "service":
+		return "The " + name + ", as NAME, NAME.NETWORK or ID."
 	}
-	return map[string]any{"type": "string"}
+	return "The name or ID of the " + name + "."
 }
 
 func content(kind string, schema any) map[string]any {
@@ -123,7 +149,8 @@ func operationID(r route) string {
 	return strings.ToLower(r.method) + "-" + strings.Join(words, "-")
 }
 
-// of returns the schema of a type as encoding/json writes it.
+// of returns the schema of a type as encoding/json writes it. Integers have the formats int32 and int64, which all
+// generators know. It panics on a kind that it does not know, so a new field cannot get a wrong type unnoticed.
 func (s *schemas) of(t reflect.Type) map[string]any {
 	switch {
 	case t == reflect.TypeFor[time.Time]():
@@ -132,6 +159,8 @@ func (s *schemas) of(t reflect.Type) map[string]any {
 		return map[string]any{}
 	case t.Implements(textType()):
 		return map[string]any{"type": "string"}
+	case t == reflect.TypeFor[[]byte]():
+		return map[string]any{"type": "string", "format": "byte", "contentEncoding": "base64"}
 	}
 	switch t.Kind() {
 	case reflect.Pointer:
@@ -151,12 +180,15 @@ func (s *schemas) of(t reflect.Type) map[string]any {
 		}
 		return map[string]any{"$ref": "#/components/schemas/" + t.Name()}
 	case reflect.Uint8, reflect.Uint16:
-		return map[string]any{"type": "integer", "minimum": 0, "maximum": 1<<t.Bits() - 1}
-	case reflect.Uint64:
-		return map[string]any{"type": "integer", "minimum": 0}
-	default: // only integer kinds remain
-		return map[string]any{"type": "integer"}
+		return map[string]any{"type": "integer", "format": "int32", "minimum": 0, "maximum": 1<<t.Bits() - 1}
+	case reflect.Uint32, reflect.Uint64:
+		return map[string]any{"type": "integer", "format": "int64", "minimum": 0}
+	case reflect.Int, reflect.Int64:
+		return map[string]any{"type": "integer", "format": "int64"}
+	case reflect.Float64:
+		return map[string]any{"type": "number", "format": "double"}
 	}
+	panic(fmt.Sprintf("the OpenAPI document has no schema for %s", t))
 }
 
 // object returns the schema of a struct. In a response type, fields that are never omitted are required. In a request
@@ -164,7 +196,7 @@ func (s *schemas) of(t reflect.Type) map[string]any {
 func (s *schemas) object(t reflect.Type) map[string]any {
 	properties := make(map[string]any)
 	required := s.fields(t, properties)
-	out := map[string]any{"type": "object", "properties": properties}
+	out := map[string]any{"type": "object", "description": s.descriptions[t.Name()], "properties": properties}
 	if _, asked := s.asked[t.Name()]; !asked && len(required) > 0 {
 		slices.Sort(required)
 		out["required"] = required
@@ -184,7 +216,9 @@ func (s *schemas) fields(t reflect.Type, into map[string]any) (always []string) 
 		if name == "" {
 			name = field.Name
 		}
-		into[name] = s.of(field.Type)
+		property := s.of(field.Type)
+		property["description"] = s.descriptions[t.Name()+"."+field.Name]
+		into[name] = property
 		if options == "" {
 			always = append(always, name)
 		}

@@ -22,14 +22,14 @@ import (
 func policyRoutes() []route {
 	const of, egress = "/policies", "/egress-policies"
 	return []route{
-		{method: "GET", path: of, summary: "list the ingress policies of networks", query: []string{"network"}, out: []httpapi.Policy{}, status: 200, handle: (*Server).listPolicies},
+		{method: "GET", path: of, summary: "list the ingress policies of networks", query: []parameter{byNetwork()}, out: []httpapi.Policy{}, status: 200, handle: (*Server).listPolicies},
 		{method: "GET", path: of + "/{policy}", summary: "show a policy, with the containers that it selects", out: httpapi.Policy{}, status: 200, handle: (*Server).getPolicy},
 		{
 			method: "POST", path: of, summary: "create an ingress policy; returns its name with that of its network",
 			in: body[httpapi.PolicyCreate], out: "", status: 201, handle: (*Server).createPolicy,
 		},
 		{method: "DELETE", path: of + "/{policy}", summary: "delete a policy", status: 200, handle: (*Server).deletePolicy},
-		{method: "GET", path: egress, summary: "list the egress policies of networks", query: []string{"network"}, out: []httpapi.Policy{}, status: 200, handle: (*Server).listEgressPolicies},
+		{method: "GET", path: egress, summary: "list the egress policies of networks", query: []parameter{byNetwork()}, out: []httpapi.Policy{}, status: 200, handle: (*Server).listEgressPolicies},
 		{
 			method: "POST", path: egress, summary: "create an egress policy; returns its name with that of its network",
 			in: body[httpapi.PolicyCreate], out: "", status: 201, handle: (*Server).createEgressPolicy,

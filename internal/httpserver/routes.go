@@ -17,8 +17,8 @@ type route struct {
 	path string
 	// summary describes the route in a few words, for the OpenAPI document.
 	summary string
-	// query lists the names of the query parameters that the route accepts.
-	query []string
+	// query lists the query parameters that the route accepts.
+	query []parameter
 	// in returns a pointer to decode the request body into. It is nil if the route takes no body.
 	in func() any
 	// optional is true if the request body may be empty.
@@ -61,13 +61,21 @@ func networkRoutes() []route {
 	return []route{
 		{
 			method: "GET", path: "/networks", summary: "list networks, sorted by name",
-			query: []string{"name", "partial-id", "label", "driver", "scope"}, out: []httpapi.Network{}, status: 200, handle: (*Server).listNetworks,
+			query: []parameter{
+				byName(), byPartialID(), byLabel(),
+				param[string]("driver", "Only networks of this driver."), param[string]("scope", `Only networks of this scope: "local" or "global".`),
+			},
+			out: []httpapi.Network{}, status: 200, handle: (*Server).listNetworks,
 		},
 		{method: "GET", path: "/networks/{network}", summary: "show a network, with the holders of its addresses", out: httpapi.Network{}, status: 200, handle: (*Server).getNetwork},
 		{method: "POST", path: "/networks", summary: "create a network; returns its id", in: body[httpapi.NetworkCreate], out: "", status: 201, handle: (*Server).createNetwork},
-		{method: "DELETE", path: "/networks/{network}", summary: "delete a network without endpoints; the default one with force only", query: []string{"force"}, status: 200, handle: (*Server).deleteNetwork},
 		{
-			method: "POST", path: "/networks/prune", summary: "delete all networks without endpoints", query: []string{"label"},
+			method: "DELETE", path: "/networks/{network}", summary: "delete a network without endpoints; the default one with force only",
+			query:  []parameter{param[bool]("force", "Also delete the default network, or a runtime's.")},
+			status: 200, handle: (*Server).deleteNetwork,
+		},
+		{
+			method: "POST", path: "/networks/prune", summary: "delete all networks without endpoints", query: []parameter{byLabel()},
 			out: httpapi.PruneReport{}, status: 200, handle: (*Server).pruneNetworks,
 		},
 		{
@@ -83,7 +91,8 @@ func networkRoutes() []route {
 
 func endpointRoutes() []route {
 	const of = "/networks/{network}/endpoints"
-	lists := []string{"name", "partial-id", "label", "container"}
+	lists := []parameter{byName(), byPartialID(), byLabel(), byContainer()}
+	force := []parameter{param[bool]("force", "Detach the endpoint from its sandbox first.")}
 	return []route{
 		{method: "GET", path: of, summary: "list a network's endpoints", query: lists, out: []httpapi.Endpoint{}, status: 200, handle: (*Server).listEndpoints},
 		{method: "GET", path: of + "/{endpoint}", summary: "show an endpoint", out: httpapi.Endpoint{}, status: 200, handle: (*Server).getEndpoint},
@@ -93,7 +102,7 @@ func endpointRoutes() []route {
 		},
 		{
 			method: "DELETE", path: of + "/{endpoint}", summary: "delete an endpoint; with force it leaves its sandbox first",
-			query: []string{"force"}, status: 200, handle: (*Server).deleteEndpoint,
+			query: force, status: 200, handle: (*Server).deleteEndpoint,
 		},
 		{
 			method: "POST", path: of + "/{endpoint}/sandboxes", summary: "join a sandbox; returns the sandbox's key",
@@ -101,13 +110,13 @@ func endpointRoutes() []route {
 		},
 		{method: "DELETE", path: of + "/{endpoint}/sandboxes/{sandbox}", summary: "leave a sandbox", status: 200, handle: (*Server).leave},
 		{
-			method: "GET", path: "/endpoints", summary: "list the endpoints of all networks", query: append(lists, "network"),
+			method: "GET", path: "/endpoints", summary: "list the endpoints of all networks", query: append(lists, byNetwork()),
 			out: []httpapi.Endpoint{}, status: 200, handle: (*Server).listEndpoints,
 		},
 		{method: "GET", path: "/endpoints/{endpoint}", summary: "show an endpoint", out: httpapi.Endpoint{}, status: 200, handle: (*Server).getEndpoint},
 		{
 			method: "DELETE", path: "/endpoints/{endpoint}", summary: "delete an endpoint; with force it leaves its sandbox first",
-			query: []string{"force"}, status: 200, handle: (*Server).deleteEndpoint,
+			query: force, status: 200, handle: (*Server).deleteEndpoint,
 		},
 	}
 }
@@ -115,8 +124,9 @@ func endpointRoutes() []route {
 func serviceRoutes() []route {
 	return []route{
 		{
-			method: "GET", path: "/services", summary: "list the endpoints of all networks, and of all hosts that share them", query: []string{"network", "name", "partial-id", "label", "container"},
-			out: []httpapi.Endpoint{}, status: 200, handle: (*Server).listServices,
+			method: "GET", path: "/services", summary: "list the endpoints of all networks, and of all hosts that share them",
+			query: []parameter{byNetwork(), byName(), byPartialID(), byLabel(), byContainer()},
+			out:   []httpapi.Endpoint{}, status: 200, handle: (*Server).listServices,
 		},
 		{method: "GET", path: "/services/{endpoint}", summary: "show an endpoint", out: httpapi.Endpoint{}, status: 200, handle: (*Server).getService},
 		{
@@ -140,13 +150,19 @@ func sandboxRoutes() []route {
 	return []route{
 		{
 			method: "GET", path: "/sandboxes", summary: "list sandboxes, sorted by their containers' ids",
-			query: []string{"container-id", "partial-container-id", "partial-id", "label"}, out: []httpapi.Sandbox{}, status: 200, handle: (*Server).listSandboxes,
+			query: []parameter{
+				param[string]("container-id", "Only the sandbox of the container with this ID."),
+				param[string]("partial-container-id", "Only sandboxes whose container ID starts with this."),
+				byPartialID(), byLabel(),
+			},
+			out: []httpapi.Sandbox{}, status: 200, handle: (*Server).listSandboxes,
 		},
 		{method: "GET", path: "/sandboxes/{sandbox}", summary: "show a sandbox with its endpoints", out: httpapi.Sandbox{}, status: 200, handle: (*Server).getSandbox},
 		{method: "POST", path: "/sandboxes", summary: "create a sandbox; returns its id", in: body[httpapi.SandboxCreate], out: "", status: 201, handle: (*Server).createSandbox},
 		{
 			method: "DELETE", path: "/sandboxes/{sandbox}", summary: "delete a sandbox and its endpoints; one that a process uses with force only",
-			query: []string{"force"}, status: 200, handle: (*Server).deleteSandbox,
+			query:  []parameter{param[bool]("force", "Also delete a sandbox that a process uses, or a runtime's.")},
+			status: 200, handle: (*Server).deleteSandbox,
 		},
 		{
 			method: "POST", path: "/sandboxes/{sandbox}/key", summary: "set the namespace of an external sandbox; returns the sandbox's key",
@@ -157,8 +173,9 @@ func sandboxRoutes() []route {
 			out: httpapi.SandboxStatistics{}, status: 200, handle: (*Server).sandboxStatistics,
 		},
 		{
-			method: "GET", path: "/sandboxes/{sandbox}/resolve", summary: "show how a name resolves in the sandbox", query: []string{"name"},
-			out: httpapi.Resolution{}, status: 200, handle: (*Server).resolve,
+			method: "GET", path: "/sandboxes/{sandbox}/resolve", summary: "show how a name resolves in the sandbox",
+			query: []parameter{param[string]("name", "The DNS name, or an address for a reverse lookup.")},
+			out:   httpapi.Resolution{}, status: 200, handle: (*Server).resolve,
 		},
 		{method: "GET", path: "/statistics", summary: "show the counters of all sandboxes' interfaces", out: []httpapi.SandboxStatistics{}, status: 200, handle: (*Server).allStatistics},
 	}
@@ -170,21 +187,43 @@ func systemRoutes() []route {
 		{method: "GET", path: "/hosts", summary: "list the hosts of the cluster", out: []httpapi.Host{}, status: 200, handle: (*Server).listHosts},
 		{
 			method: "DELETE", path: "/hosts/{host}", summary: "remove a host from the cluster, and free its names and addresses",
-			query: []string{"force"}, status: 200, handle: (*Server).removeHost,
+			query:  []parameter{param[bool]("force", "Also remove a host that is still running.")},
+			status: 200, handle: (*Server).removeHost,
 		},
 		{method: "GET", path: "/version", summary: "show the daemon's version", out: httpapi.Version{}, status: 200, handle: (*Server).version},
 		{method: "GET", path: "/health", summary: "check the daemon's health: 503 if unhealthy", out: httpapi.Health{}, unhealthyBody: httpapi.Health{}, status: 200, handle: (*Server).health},
-		{method: "GET", path: "/doctor", summary: "diagnose problems on the host", query: []string{"only"}, out: []httpapi.Finding{}, status: 200, handle: (*Server).doctor},
 		{
-			method: "GET", path: "/why", summary: "trace the path of a packet, from this host or another one", query: []string{"from", "to", "port", "protocol", "host"},
+			method: "GET", path: "/doctor", summary: "diagnose problems on the host",
+			query: []parameter{param[string]("only", `"firewall" runs only the checks of other programs' firewalls.`)},
+			out:   []httpapi.Finding{}, status: 200, handle: (*Server).doctor,
+		},
+		{
+			method: "GET", path: "/why", summary: "trace the path of a packet, from this host or another one",
+			query: []parameter{
+				param[string]("from", `The sender, such as a container, "host" or "outside". Required.`),
+				param[string]("to", `The destination, such as a container, a DNS name, an address or "host". Required.`),
+				param[uint16]("port", "The destination port."),
+				param[string]("protocol", `"tcp" (the default), "udp", "sctp" or "icmp".`),
+				param[string]("host", "The name of the host that explains the packet. The default is this host."),
+			},
 			out: httpapi.Explanation{}, status: 200, handle: (*Server).why,
 		},
 		{
 			method: "POST", path: "/repair", summary: "repair what differs from the records, or only report it",
-			query: []string{"controller", "dry-run", "sandbox"}, out: httpapi.RepairReport{}, status: 200, handle: (*Server).repair, stream: (*Server).streamRepair, content: "application/json", lines: httpapi.RepairProgress{},
+			query: []parameter{
+				param[string]("controller", "Delete what another controller left on the host: the first 12 characters of its ID."),
+				dryRunOnly(),
+				param[string]("sandbox", "Repair only this sandbox and its networks."),
+			},
+			out: httpapi.RepairReport{}, status: 200, handle: (*Server).repair, stream: (*Server).streamRepair, content: "application/json", lines: httpapi.RepairProgress{},
 		},
 		{
-			method: "GET", path: "/events", summary: "stream events, as server-sent events", query: []string{"after", "type", "action"},
+			method: "GET", path: "/events", summary: "stream events, as server-sent events",
+			query: []parameter{
+				param[uint64]("after", "The sequence number of the last event seen, or 0 for all that are retained. The default is new events only."),
+				param[string]("type", `Only events of this type, such as "network".`),
+				param[string]("action", `Only events with this action, such as "create".`),
+			},
 			status: 200, stream: (*Server).events, content: "text/event-stream",
 		},
 		{method: "GET", path: "/metrics", summary: "show metrics in Prometheus format", status: 200, stream: (*Server).metrics, content: "text/plain"},
@@ -203,8 +242,8 @@ func debugRoutes() []route {
 // checkQuery rejects unknown query parameters, so that a misspelled filter cannot delete everything.
 func (r route) checkQuery(query url.Values) error {
 	for name := range query {
-		if !slices.Contains(r.query, name) {
-			return invalid("query %q: not supported by %s %s, which takes %q", name, r.method, r.path, r.query)
+		if known := parameterNames(r.query); !slices.Contains(known, name) {
+			return invalid("query %q: not supported by %s %s, which takes %q", name, r.method, r.path, known)
 		}
 	}
 	return nil
