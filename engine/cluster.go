@@ -21,10 +21,25 @@ type Cluster struct{ *Engine }
 // Cluster returns the engine's multi-host operations.
 func (e *Engine) Cluster() Cluster { return Cluster{e} }
 
+// Types for clusters that an external manager runs.
+type (
+	// ClusterProvider is the manager. It supplies this host's membership status and addresses, by these methods:
+	//
+	//	IsManager(), IsAgent()                                           bool
+	//	GetListenAddress(), GetAdvertiseAddress(), GetDataPathAddress()  string
+	//	GetRemoteAddressList()                                           []string
+	//	Watch(ctx, changed func())  // calls changed when a result may have changed, until ctx is done
+	ClusterProvider = cluster.Provider
+	// ClusterKey is a key that the hosts share: its Secret, and the logical Time that orders keys by age.
+	ClusterKey = cluster.Key
+	// ClusterPeer is the Name and IP of a host that participates in a network.
+	ClusterPeer = cnm.Peer
+)
+
 // SetProvider makes this host join the cluster that the provider describes. The host stays in the cluster for as long
 // as the provider reports the host as a member. Member hosts exchange their endpoints on global-scope networks. A nil
 // provider makes the host leave the cluster. The program must import package gossip.
-func (e Cluster) SetProvider(provider cluster.Provider) {
+func (e Cluster) SetProvider(provider ClusterProvider) {
 	if err := e.needLinux("clusters"); err != nil && provider != nil {
 		e.log.Error("join a cluster", "error", err)
 		return
@@ -147,7 +162,7 @@ func ForgetHost(ctx context.Context, in Store, id string) error {
 }
 
 // SetKeys sets the complete list of keys that encrypt gossip between the cluster's hosts.
-func (e Cluster) SetKeys(keys []cluster.Key) error {
+func (e Cluster) SetKeys(keys []ClusterKey) error {
 	if err := e.needLinux("clusters"); err != nil {
 		return err
 	}
@@ -156,7 +171,7 @@ func (e Cluster) SetKeys(keys []cluster.Key) error {
 
 // SetChannelKeys sets the complete list of IPsec keys for encrypted networks. The hosts of a cluster need not all be
 // given a new list at the same time.
-func (e Cluster) SetChannelKeys(keys []cluster.Key) error {
+func (e Cluster) SetChannelKeys(keys []ClusterKey) error {
 	if err := e.needLinux("clusters"); err != nil {
 		return err
 	}
@@ -171,7 +186,7 @@ func (e Cluster) RotateKeys(context.Context) (number int, err error) {
 }
 
 // Peers returns the cluster's hosts that participate in a network, or nil outside a cluster.
-func (e Cluster) Peers(networkID string) []cnm.Peer {
+func (e Cluster) Peers(networkID string) []ClusterPeer {
 	if e.member == nil {
 		return nil
 	}

@@ -68,7 +68,7 @@ func TestEnsureNetwork(t *testing.T) {
 	for says, options := range map[string][]engine.NetworkOption{
 		"with subnets [10.88.0.0/24] instead of 10.89.0.0/24": {engine.WithSubnet("10.89.0.0/24")},
 		"instead of IPv6 true":                                {engine.WithIPv6()},
-		"instead of internal true":                            {engine.WithoutOutside()},
+		"instead of internal true":                            {engine.WithInternal()},
 		"instead of driver macvlan":                           {engine.WithDriver("macvlan")},
 		"instead of mtu=1400":                                 {engine.WithOption("mtu", "1400")},
 	} {
@@ -113,7 +113,7 @@ func TestEnsureNetworkAtOnce(t *testing.T) {
 func TestContainerInSeveralNetworks(t *testing.T) {
 	e, ctx := openEngine(t), t.Context()
 	front := must[*engine.Network](t)(e.EnsureNetwork(ctx, "front", engine.WithSubnet("10.88.0.0/24"), engine.WithSubnet("fd00:88::/64")))
-	back := must[*engine.Network](t)(e.EnsureNetwork(ctx, "back", engine.WithSubnet("10.89.0.0/24"), engine.WithoutOutside()))
+	back := must[*engine.Network](t)(e.EnsureNetwork(ctx, "back", engine.WithSubnet("10.89.0.0/24"), engine.WithInternal()))
 	c := must[*engine.Container](t)(e.AddContainer(ctx, "www",
 		engine.WithNetwork(front, engine.WithAddress("10.88.0.9"), engine.WithAddress("fd00:88::9")), engine.WithNetwork(back, engine.WithAlias("db")),
 		engine.Publish("80", "53:53/udp"), engine.WithHostname("inside")))

@@ -13,6 +13,8 @@ import (
 
 // Types for Inside.Declare, which applies a declaration (a desired set of networks, services and attachments)
 // atomically.
+//
+// Deprecated: For use within this module only.
 type (
 	// Declared is a declaration: the complete desired state of all objects that carry one owner label, such as those of
 	// a Compose project.

@@ -5,13 +5,33 @@
 //	www, err := e.AddContainer(ctx, "www", engine.WithNetwork(web), engine.Publish("8080:80"))
 //	err = www.Command(ctx, "python3", "-m", "http.server", "80").Run()
 //
+// # First steps
+//
+// Most programs need only these names:
+//
+//   - [Open] returns the [Engine] of this host, configured by [Config]. [Engine.Close] releases it.
+//   - [Engine.EnsureNetwork] creates or finds a [Network], with options such as [WithSubnet], [WithIPv6] and
+//     [WithInternal]. [Engine.DeleteNetwork] removes it.
+//   - [Engine.AddContainer] creates a [Container], with options such as [WithNetwork] and [Publish].
+//     [Engine.Container] finds it again, and [Container.Delete] removes it.
+//   - [Container.Command] runs a process in it. [Container.Addresses] and [Container.Ports] tell what it was given.
+//   - [Container.Connect] and [Container.Disconnect] change its networks.
+//
+// # Further tasks
+//
+//   - Balance connections: [WithService], [PublishService], [Engine.Services], [Engine.DrainMember].
+//   - Restrict traffic: [WithEndpointLabel], [NewPolicy], [NewEgressPolicy], [Engine.CreatePolicy].
+//   - Observe and repair: [Engine.Events], [Engine.View], [Engine.Statistics], [Engine.Repair].
+//   - Share networks between hosts: [OpenStore], [Engine.Cluster].
+//
+// [Inside] and the other names marked "for use within this module only" serve the daemon. Ignore them.
+//
+// # Records, concurrency and errors
+//
 // Networks and containers created by an [Engine] outlive the process, and the next engine opened on the same data
 // directory restores them. Their state is kept in immutable records that hold both the requested settings and the
 // allocated resources: a [Network], a [Sandbox] for each container's network stack, and an [Endpoint] for each
 // attachment of a container to a network.
-//
-// [Engine.Events] streams changes, [Engine.Repair] reconciles the kernel with the records, and [Engine.Cluster] groups
-// the multi-host operations.
 //
 // All methods are safe for concurrent use. Their context limits how long they wait for other operations and for
 // plugins; it does not interrupt a rollback. Test errors with errors.Is and an error kind, such as [NotFound].
@@ -48,20 +68,72 @@ import (
 	"github.com/docker/libnetwork/internal/feature/service/nodeport"
 	"github.com/docker/libnetwork/internal/feature/swarm"
 	"github.com/docker/libnetwork/internal/kernel"
+	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/portmap"
 	"github.com/docker/libnetwork/internal/registry/providers"
 	"github.com/docker/libnetwork/internal/swarm/managed"
 	"github.com/docker/libnetwork/internal/util/opstats"
 )
 
-// Record types and their components.
+// Network is the stored record of a network: its requested settings and allocated subnets. Callers read these fields:
+//
+//	ID, Name, Driver         string
+//	Created                  time.Time
+//	Labels, Options          map[string]string  // Options are the driver's
+//	EnableIPv4, EnableIPv6   bool
+//	Internal                 bool               // no connection to the outside
+//	Subnets4, Subnets6       []Subnet           // what was allocated
+//	Policies                 []Policy           // sorted by name
+type Network = cnm.Network
+
+// Endpoint is the record of an endpoint: a name and addresses on a network. Callers read these fields:
+//
+//	ID, Name, NetworkID   string
+//	SandboxID             string             // empty while it is in no sandbox
+//	Labels                map[string]string  // policies select by them
+//	IPv4, IPv6            netip.Prefix       // with the subnet's prefix length; zero if none
+//	Gateway4, Gateway6    netip.Addr
+//	MAC                   fmt.Stringer
+//	Interface             string             // its name in the container
+//	MyAliases             []string           // further DNS names
+//	Service               string             // the service that it is a backend of
+//	Published             []PortBinding      // with the host ports that were reserved
+type Endpoint = cnm.Endpoint
+
+// Sandbox is the record of a container's network stack. Callers read these fields:
+//
+//	ID, ContainerID             string
+//	Namespace                   Namespace      // its Path is the network namespace
+//	Hostname                    string
+//	HostsPath, ResolvConfPath   string         // files to mount at /etc/hosts and /etc/resolv.conf
+//	DNS                         []string       // upstream servers; empty means the host's
+//	PortBindings                []PortBinding  // as requested; see Endpoint.Published
+type Sandbox = cnm.Sandbox
+
+// View gives read-only access to an engine's records. A lookup returns nil if there is no such record.
+//
+//	Network(id), NetworkByName(name)   *Network
+//	Endpoint(id)                       *Endpoint
+//	Sandbox(id)                        *Sandbox
+//	Networks()                         []*Network   // sorted by name
+//	Sandboxes()                        []*Sandbox   // sorted by container ID
+//	Endpoints()                        []*Endpoint
+//	EndpointsOf(networkID)             []*Endpoint  // sorted by name
+//	Members(sandboxID)                 []*Endpoint  // in the order in which they joined
+//
+// Its other methods are for use within this module only.
+type View = cnm.View
+
+// Components of records.
 type (
-	// Network is the stored record of a network: its requested settings and allocated subnets.
-	Network = cnm.Network
-	// Endpoint is the record of an endpoint: a name and addresses on a network.
-	Endpoint = cnm.Endpoint
-	// Sandbox is the record of a container's network stack.
-	Sandbox = cnm.Sandbox
+	// Subnet is a subnet that was allocated to a network. Pool.Prefix is its range, and Gateway its gateway.
+	Subnet = cnm.Subnet
+	// Plan holds the properties that a driver derives from a network's options, such as Encrypted.
+	Plan = cnm.Plan
+	// Requirement is the record format that all hosts of a cluster must read before an option can be used.
+	Requirement = cnm.Requirement
+	// PortRange is the ports from First to Last.
+	PortRange = netstate.PortRange
 	// Namespace describes the network namespace of a sandbox. The zero value asks the engine to create one.
 	Namespace = cnm.Namespace
 	// IPAMConfig is the address configuration requested for a network.
@@ -72,8 +144,6 @@ type (
 	PortBinding = cnm.PortBinding
 	// HostEntry is a line of a container's hosts file.
 	HostEntry = cnm.HostEntry
-	// View gives read-only access to an engine's records.
-	View = cnm.View
 )
 
 // Kinds of namespace, for Namespace.Kind.

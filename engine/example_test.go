@@ -226,7 +226,7 @@ func ExampleEngine_CreatePolicy() {
 		log.Fatal(err)
 	}
 	for _, app := range []string{"server", "client", "other"} {
-		c, err := e.AddContainer(ctx, app, engine.WithNetwork(shop, engine.Labeled("app", app)))
+		c, err := e.AddContainer(ctx, app, engine.WithNetwork(shop, engine.WithEndpointLabel("app", app)))
 		if err != nil {
 			log.Fatal(err)
 		}

@@ -29,6 +29,8 @@ func (e Inside) DeclaredPorts(networkID string) map[string][]PortBinding {
 func (e Inside) IngressTrouble() error { return e.core.Queue.Err(nodeport.Kind, "") }
 
 // PortConflict describes host ports that a service publishes, but that another service holds.
+//
+// Deprecated: For use within this module only.
 type PortConflict = nodeport.Conflict
 
 // PortClaim is a service's place in the queue for published ports; see Endpoint.PortClaims.
@@ -43,6 +45,8 @@ func (e Inside) HandsOver() bool {
 }
 
 // PublishedService describes how this host handles connections to a published service port.
+//
+// Deprecated: For use within this module only.
 type PublishedService = nodeport.Answer
 
 // PublishedAt is like PublishedAtAddress for the wildcard address: 0.0.0.0, or :: if ipv6 is true.
@@ -67,6 +71,8 @@ func (e Inside) ServicePorts(protocol netstate.Protocol) []uint16 {
 }
 
 // ServiceRange is a range of host ports that is published for a service.
+//
+// Deprecated: For use within this module only.
 type ServiceRange = nodeport.Range
 
 // ServiceRanges returns the port ranges that this host publishes for services.

@@ -25,6 +25,8 @@ import (
 )
 
 // Inside exposes engine internals to the other packages of this module. It is not part of the stable API.
+//
+// Deprecated: For use within this module only.
 type Inside struct {
 	*Engine
 
@@ -41,7 +43,9 @@ type Inside struct {
 	Config Config
 }
 
-// Inside returns the engine's internals. It is only for use within this module, and may change at any time.
+// Inside returns the engine's internals. They may change at any time.
+//
+// Deprecated: For use within this module only.
 func (e *Engine) Inside() Inside {
 	return Inside{Engine: e, Claims: e.claims, Outbox: e.outbox, Naming: e.dns, Access: e.access, Egress: e.egress, Flows: e.flows, Shared: e.shared, Agent: e.agent, Store: e.store, Config: e.config}
 }

@@ -20,10 +20,19 @@ import (
 	"github.com/docker/libnetwork/internal/util/opstats"
 )
 
+// Event reports something that has happened to a network, endpoint or sandbox, or to the engine. It has these fields:
+//
+//	Sequence               uint64     // increases by one with each event
+//	Time                   time.Time
+//	Type, Action           string     // of their own types; see NetworkEvent and EventCreate
+//	ID, Name               string     // of the object; a sandbox's Name is its container ID
+//	Network, NetworkID     string     // of an endpoint
+//	SandboxID, Container   string     // that an endpoint joined or left
+//	Detail                 string     // for people
+type Event = event.Event
+
 // Types returned by the engine's inspection methods.
 type (
-	// Event reports something that has happened to a network, endpoint or sandbox, or to the engine.
-	Event = event.Event
 	// Resolution describes how a DNS name resolves in a sandbox.
 	Resolution = dns.Resolution
 	// Difference is a mismatch between the kernel state and the records.

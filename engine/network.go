@@ -125,4 +125,4 @@ func describePool(pool PoolConfig) string {
 }
 
 // Plan returns the properties that the driver derives from a network's options, such as whether it is encrypted.
-func (e *Engine) Plan(n *Network) cnm.Plan { return e.providers.PlanOf(n) }
+func (e *Engine) Plan(n *Network) Plan { return e.providers.PlanOf(n) }

@@ -154,6 +154,8 @@ func networkOf(v *View, ep *Endpoint) string {
 
 // Attachment pairs an endpoint with the sandbox that it joins. If either has not been stored yet, it is created in the
 // same transaction as the join, so that the disk is synced only once.
+//
+// Deprecated: For use within this module only.
 type Attachment = core.Attachment
 
 // Join attaches an endpoint to a sandbox; the container has the interface when it returns. If the network's kernel

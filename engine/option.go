@@ -61,10 +61,15 @@ func WithIPAM(name string) NetworkOption {
 	return func(draft *Network) error { draft.IPAM.Driver = name; return nil }
 }
 
-// WithoutOutside makes the network internal: its containers can reach only each other.
-func WithoutOutside() NetworkOption {
+// WithInternal makes the network internal: its containers can reach only each other.
+func WithInternal() NetworkOption {
 	return func(draft *Network) error { draft.Internal = true; return nil }
 }
+
+// WithoutOutside is the earlier name of [WithInternal].
+//
+// Deprecated: Use WithInternal.
+func WithoutOutside() NetworkOption { return WithInternal() }
 
 // WithOption sets a driver option, such as "com.docker.network.driver.mtu". docs/reference/options.md lists them.
 func WithOption(key, value string) NetworkOption {
@@ -123,8 +128,13 @@ func WithService(name string) EndpointOption {
 	return func(draft *Endpoint) error { draft.Service = name; return nil }
 }
 
-// Labeled sets a label on the endpoint, which policies can use to select the container.
-func Labeled(key, value string) EndpointOption {
+// Labeled is the earlier name of [WithEndpointLabel].
+//
+// Deprecated: Use WithEndpointLabel.
+func Labeled(key, value string) EndpointOption { return WithEndpointLabel(key, value) }
+
+// WithEndpointLabel sets a label on the endpoint, which policies can use to select the container.
+func WithEndpointLabel(key, value string) EndpointOption {
 	return func(draft *Endpoint) error {
 		labels := maps.Clone(draft.Labels)
 		if labels == nil {

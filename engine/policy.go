@@ -9,10 +9,19 @@ import (
 	"github.com/docker/libnetwork/internal/core"
 )
 
-// Types for network policies, which are stored in Network.Policies.
+// Policy restricts the traffic to or from selected containers of a network. Build one with [NewPolicy] or
+// [NewEgressPolicy]. Callers read these fields:
+//
+//	Name     string             // unique in the network
+//	To       map[string]string  // the labels of the containers that it applies to; empty means all
+//	From     []PolicyPeer       // the allowed sources; empty allows none
+//	Ports    []PolicyPorts      // the allowed ports; empty allows all
+//	Egress   *Egress            // not nil in an egress policy
+//	Labels   map[string]string  // of the policy itself
+type Policy = cnm.Policy
+
+// Components of policies.
 type (
-	// Policy restricts the traffic to or from selected containers of a network.
-	Policy = cnm.Policy
 	// PolicyPeer is a traffic source that a policy allows.
 	PolicyPeer = cnm.PolicyPeer
 	// PolicyPorts is a range of destination ports that a policy allows.

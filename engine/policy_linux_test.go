@@ -33,7 +33,7 @@ func newPolicies(t *testing.T, e *engine.Engine, options ...engine.NetworkOption
 // add makes a container with the label app.
 func (p *policies) add(name, app string) *engine.Container {
 	p.Helper()
-	c := must[*engine.Container](p.T)(p.AddContainer(p.Context(), name, engine.WithNetwork(p.network, engine.Labeled("app", app))))
+	c := must[*engine.Container](p.T)(p.AddContainer(p.Context(), name, engine.WithNetwork(p.network, engine.WithEndpointLabel("app", app))))
 	p.all[name] = c
 	for _, port := range []uint16{80, 90} {
 		kerneltest.Serve(p.T, c.Namespace(), name, port)
@@ -257,7 +257,7 @@ func TestPoliciesAtOnce(t *testing.T) {
 		group.Go(func() {
 			for i := range each {
 				name := fmt.Sprintf("c%d-%d", worker, i)
-				c, err := p.AddContainer(t.Context(), name, engine.WithNetwork(p.network, engine.Labeled("app", fmt.Sprint(i%3))))
+				c, err := p.AddContainer(t.Context(), name, engine.WithNetwork(p.network, engine.WithEndpointLabel("app", fmt.Sprint(i%3))))
 				if err == nil && i%4 != 0 {
 					err = c.Delete(t.Context())
 				}

@@ -43,7 +43,7 @@ func tryName(p *policies, number int, name string) (accepted []string) {
 	network("network", name, engine.WithLabel(name, name))
 	network("bridge", fmt.Sprint("bridge", number), engine.WithOption("com.docker.network.bridge.name", name))
 	network("trusted", fmt.Sprint("trusted", number), engine.WithOption("com.docker.network.bridge.trusted_host_interfaces", name))
-	_, err := p.AddContainer(ctx, name, engine.WithNetwork(p.network, engine.WithService(name+name), engine.Labeled("app", fmt.Sprint(number)), engine.Labeled(name, name)), engine.Publish(fmt.Sprint(8000+number, ":80")))
+	_, err := p.AddContainer(ctx, name, engine.WithNetwork(p.network, engine.WithService(name+name), engine.WithEndpointLabel("app", fmt.Sprint(number)), engine.WithEndpointLabel(name, name)), engine.Publish(fmt.Sprint(8000+number, ":80")))
 	try("container", err)
 	policy, err := engine.NewPolicy(name, fmt.Sprint("app=", number), []string{"app=" + name})
 	if err == nil {

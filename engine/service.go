@@ -11,12 +11,30 @@ import (
 	"github.com/docker/libnetwork/internal/feature/service"
 )
 
+// ServiceStatus is the current state of a service and its backends. Callers use these fields and methods:
+//
+//	ID                                   string
+//	Names                                []string         // its name, then its aliases
+//	Addresses                            []netip.Addr     // its VIPs
+//	Members                              []ServiceMember  // its backends, sorted by name
+//	Ready(), Draining(), Connections()   int
+type ServiceStatus = service.Status
+
+// ServiceMember is the current state of one backend of a service. Callers read these fields:
+//
+//	ID            string        // of its endpoint
+//	Host          string        // the engine ID of its host; empty for this host
+//	Names         []string
+//	Addresses     []netip.Addr
+//	Reason        string        // why it gets no new connections; empty if it is ready
+//	Connections   int           // known only on its own host
+//	Until         time.Time     // the deadline of its drain
+type ServiceMember = service.Member
+
 // Types for load-balanced services. A service is stored as an Endpoint whose Balanced field is set.
 type (
-	// ServiceStatus is the current state of a service and its backends.
-	ServiceStatus = service.Status
-	// ServiceMember is the current state of one backend of a service.
-	ServiceMember = service.Member
+	// Named holds the ID, names and addresses that ServiceStatus and ServiceMember embed.
+	Named = cnm.Named
 	// ServiceOptions holds a service's settings, such as its health check.
 	ServiceOptions = cnm.ServiceOptions
 	// ServicePort is a named port of a service.

@@ -57,8 +57,8 @@ func TestKillSwitchIsReported(t *testing.T) {
 func TestExplainProposesALabelOfAnotherNetwork(t *testing.T) {
 	m := newMachine(t, kerneltest.NewNamespace(t), engine.Config{})
 	front, back := m.network(t, engine.Network{Name: "front"}), m.network(t, engine.Network{Name: "back"})
-	web := must[*engine.Container](t)(m.engine.AddContainer(t.Context(), "web", engine.WithNetwork(front, engine.Labeled("app", "web")), engine.WithNetwork(back)))
-	db := must[*engine.Container](t)(m.engine.AddContainer(t.Context(), "db", engine.WithNetwork(back, engine.Labeled("app", "db"))))
+	web := must[*engine.Container](t)(m.engine.AddContainer(t.Context(), "web", engine.WithNetwork(front, engine.WithEndpointLabel("app", "web")), engine.WithNetwork(back)))
+	db := must[*engine.Container](t)(m.engine.AddContainer(t.Context(), "db", engine.WithNetwork(back, engine.WithEndpointLabel("app", "db"))))
 	kerneltest.Serve(t, db.Namespace(), "db", portWeb)
 	allow := func(name, destination string) {
 		check(t, m.engine.CreatePolicy(t.Context(), m.engine.View().Network(front.ID), must[engine.Policy](t)(engine.NewEgressPolicy(name, "app=web", destination))))

@@ -39,6 +39,14 @@ func Example_api() {
 	// Output: 404 3 not found
 }
 
+func Example_earlierOptionNames() {
+	var n engine.Network
+	var ep engine.Endpoint
+	err := errors.Join(engine.WithoutOutside()(&n), engine.Labeled("app", "web")(&ep))
+	fmt.Println(n.Internal, ep.Labels, err)
+	// Output: true map[app:web] <nil>
+}
+
 func Example_discovery() {
 	ctx, dir := context.Background(), must(os.MkdirTemp("", "example"))
 	defer os.RemoveAll(dir)

@@ -130,7 +130,7 @@ func (s *site) zone(q dns.Question) []dns.RR {
 // add starts a container with the label app that answers at ports 80 and 90.
 func (s *site) add(name, app string, more ...engine.ContainerOption) *engine.Container {
 	s.Helper()
-	more = append(more, engine.WithNetwork(s.network, engine.Labeled("app", app), engine.WithAlias(app+"s")), engine.WithDNS(kerneltest.NeighborIPv4))
+	more = append(more, engine.WithNetwork(s.network, engine.WithEndpointLabel("app", app), engine.WithAlias(app+"s")), engine.WithDNS(kerneltest.NeighborIPv4))
 	c := fixture.Must[*engine.Container](s)(s.engine.AddContainer(s.Context(), name, more...))
 	kerneltest.Serve(s, c.Namespace(), name, 80)
 	kerneltest.Serve(s, c.Namespace(), name, 90)

@@ -40,7 +40,7 @@ func TestContainersOfAnotherNetwork(t *testing.T) {
 	eachHost(t, func(s *site) {
 		back := fixture.Must[*engine.Network](s)(s.engine.EnsureNetwork(s.Context(), "back", engine.WithIPv6()))
 		add := func(name, app string) *engine.Container {
-			c := fixture.Must[*engine.Container](s)(s.engine.AddContainer(s.Context(), name, engine.WithNetwork(back, engine.Labeled("app", app))))
+			c := fixture.Must[*engine.Container](s)(s.engine.AddContainer(s.Context(), name, engine.WithNetwork(back, engine.WithEndpointLabel("app", app))))
 			kerneltest.Serve(s, c.Namespace(), name, 80)
 			kerneltest.Serve(s, c.Namespace(), name, 90)
 			return c

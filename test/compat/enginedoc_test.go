@@ -1,0 +1,89 @@
+package compat
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"go/types"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+const internalMark = "\nDeprecated: For use within this module only."
+
+// comments returns the doc comments of a package's types and methods, by "Type" and "Type.Method". A type's comment
+// includes that of its group.
+func comments(t *testing.T, dir string) map[string]string {
+	t.Helper()
+	out := make(map[string]string)
+	for _, name := range must(filepath.Glob(filepath.Join(dir, "*.go"))) {
+		for _, declaration := range must(parser.ParseFile(token.NewFileSet(), name, nil, parser.ParseComments)).Decls {
+			switch d := declaration.(type) {
+			case *ast.FuncDecl:
+				if d.Recv != nil {
+					out[strings.TrimPrefix(types.ExprString(d.Recv.List[0].Type), "*")+"."+d.Name.Name] = d.Doc.Text()
+				}
+			case *ast.GenDecl:
+				for _, spec := range d.Specs {
+					if spec, ok := spec.(*ast.TypeSpec); ok {
+						out[spec.Name.Name] = d.Doc.Text() + spec.Doc.Text()
+					}
+				}
+			}
+		}
+	}
+	return out
+}
+
+func TestEngineDoc(t *testing.T) {
+	api, docs := loadAPI(t, "../.."), comments(t, "../../engine")
+	for name, text := range comments(t, "../../internal/cnm") {
+		if strings.HasPrefix(name, "View.") {
+			docs[name] = text
+		}
+	}
+	declarations := api.declarations()
+
+	// A caller can pass a value on without naming its type, but cannot build one, or keep it in a field.
+	t.Run("signatures", func(t *testing.T) {
+		for _, line := range api.recording() {
+			name, declaration, _ := strings.Cut(line, "\t")
+			name, inEngine := strings.CutPrefix(name, "engine.")
+			if !inEngine || !strings.HasPrefix(declaration, "func(") || !strings.Contains(declaration, "<_>") {
+				continue
+			}
+			owner, _, _ := strings.Cut(name, ".")
+			if !strings.Contains(docs[owner], internalMark) && (owner != "View" || !strings.Contains(docs[name], internalMark)) {
+				t.Errorf("%s has a type without a public name: %s", name, declarations["engine."+name])
+			}
+		}
+	})
+
+	// go doc shows no fields or methods for an alias, so its comment lists them.
+	t.Run("aliases", func(t *testing.T) {
+		listed := regexp.MustCompile(`(?m)^\t(\S+(?:, \S+)*)  `)
+		for _, alias := range []string{"Network", "Endpoint", "Sandbox", "Policy", "Event", "ServiceStatus", "ServiceMember", "View", "ClusterProvider"} {
+			var names []string
+			for _, line := range listed.FindAllStringSubmatch(docs[alias], -1) {
+				names = append(names, regexp.MustCompile(`\b[A-Z]\w*`).FindAllString(line[1], -1)...)
+			}
+			if len(names) < 4 {
+				t.Errorf("the comment of %s lists only %q", alias, names)
+			}
+			for _, name := range names {
+				if declarations["engine."+alias+"."+name] == "" {
+					t.Errorf("the comment of %s lists %s, which it lacks", alias, name)
+				}
+			}
+			for name := range declarations {
+				method, ofView := strings.CutPrefix(name, "engine.View.")
+				if alias == "View" && ofView && slices.Contains(names, method) == strings.Contains(docs["View."+method], internalMark) {
+					t.Errorf("View.%s must either be listed in the comment of engine.View, or end its own with:%s", method, internalMark)
+				}
+			}
+		}
+	})
+}
