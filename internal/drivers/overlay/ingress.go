@@ -80,6 +80,8 @@ func (d *Driver) routed(part netstate.Part, h cnm.IngressTunnel) netstate.Part {
 	four, six := h.Prefixes()
 	part.Routes = []netstate.Route{{Destination: four, Link: link}}
 	part.Sysctls = append(part.Sysctls, netstate.Sysctl{Key: "net/netfilter/nf_conntrack_tcp_be_liberal", Value: "1", Optional: true, Warning: warnLiberal})
+	// Replies are routed with the address that the client used as their source, which is one of this host's.
+	part.Sysctls = append(part.Sysctls, netstate.Sysctl{Key: "net/ipv4/conf/" + link + "/accept_local", Value: "1", Made: link})
 	// Accept the tunnel's traffic explicitly, since other programs' rules may drop unknown traffic.
 	part.Intents = append(part.Intents,
 		netstate.Intent{Kind: netstate.Inbound, Link: link, Policy: netstate.Everything},

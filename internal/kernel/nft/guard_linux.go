@@ -1,6 +1,8 @@
 package nft
 
 import (
+	"math"
+
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
@@ -64,7 +66,7 @@ func (o Options) replies() layout {
 	for _, f := range families() {
 		answers.rules = append(answers.rules, static("route IPv"+f.suffix+" replies of published ports by the address that the client used",
 			translated(), replying(), f.is(), f.notHandedOver(), meta(expr.MetaKeyIIFNAME, register1), inSet(setGuard), isNotLocal(&expr.Fib{FlagDADDR: true}),
-			f.originalDestination(), f.write(f.source)).onlyFor(needReplyRouting))
+			f.originalDestination(), f.write(f.source)).onlyFor(needReplyRouting), f.remoteAnswers().onlyFor(needReplyRouting))
 	}
 	v4 := families()[0]
 	l.chains = append([]chain{{name: chainSpoofed, rules: []rule{
@@ -80,6 +82,18 @@ func (o Options) replies() layout {
 		l.chains = append(l.chains, answers)
 	}
 	return l
+}
+
+// remoteAnswers returns the rule that routes the replies of other hosts' backends by the address that the client used. Such
+// a reply has a temporary source address until after routing; see [ingressLayout]. A masqueraded client is a container
+// of this host, which an uplink's routing table does not lead to.
+func (f family) remoteAnswers() rule {
+	noNAT := bits(expr.CtKeySTATUS, statusSNAT|statusDNAT)
+	noNAT[len(noNAT)-1].(*expr.Cmp).Op = expr.CmpOpEq
+	fromTunnel := ingressLayout{}.over(expr.MetaKeyIIFNAME)
+	return static("route IPv"+f.suffix+" replies of other hosts' backends by the address that the client used",
+		fromTunnel, replying(), noNAT, bits(expr.CtKeyMARK, math.MaxUint32), f.is(), isNotLocal(&expr.Fib{FlagDADDR: true}),
+		f.originalDestination(), f.writeAddress(f.source))
 }
 
 // byLink returns the rule that picks a verdict by the packet's input link:
