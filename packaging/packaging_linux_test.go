@@ -32,6 +32,14 @@ func TestStoredSocketsFit(t *testing.T) {
 	}
 }
 
+// The daemon hands its floating addresses over when it stops, which needs the host's links.
+func TestUnitStopsBeforeNetwork(t *testing.T) {
+	unit, err := os.ReadFile("dnet.service")
+	if err != nil || !regexp.MustCompile(`(?m)^After=(.* )?network\.target\b`).Match(unit) {
+		t.Errorf("the unit is not ordered after network.target: %v", err)
+	}
+}
+
 // TestPackage builds all formats and checks their contents. As root, it installs, upgrades and removes the packages in a scratch root.
 func TestPackage(t *testing.T) {
 	if _, err := exec.LookPath("dpkg-deb"); err != nil {
