@@ -106,6 +106,9 @@ func (d *DaemonCfg) Pools() (pools []PoolPrefix, never []netip.Prefix, err error
 // DnetCfg configures the dnet daemon. Zero fields select the daemon's defaults.
 type DnetCfg = configfile.Dnet
 
+// RoutedAddressCfg is an element of DnetCfg.Floating.
+type RoutedAddressCfg = configfile.RoutedAddress
+
 // OrchestrationCfg configures this host as a node of dnet's built-in cluster, which needs no external cluster manager.
 type OrchestrationCfg = configfile.Orchestration
 

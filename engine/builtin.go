@@ -127,12 +127,15 @@ func (e opening) setServiceFeatures(ctx context.Context) {
 		Core: e.core, Drivers: e.providers, Ports: e.ports, Sockets: e.host.Ports(), Underlay: e.agent.Underlay, Rootless: rootless.Active(),
 		Mask: cmp.Or(e.config.ServiceMask, defaultServiceMask), Log: e.log,
 	})
-	e.floating = floating.New(floating.Options{
+	failover := floating.Options{
 		Core: e.core, Segments: e.host.Ports(), Table: e.shared, Mask: e.nodeport.Mask, Transient: e.config.Transient, Log: e.log,
-	})
+		Routed: e.config.RoutedAddresses, Commands: e.host.Ports(),
+	}
 	if e.shared != nil {
+		failover.Store = e.shared
 		e.nodeport.LoadTunnels(ctx, e.store)
 	}
+	e.floating = floating.New(failover)
 }
 
 // setAgent creates the built-in IPAM drivers, and the agent that connects this host to a cluster. If there is a cluster

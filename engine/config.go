@@ -83,6 +83,9 @@ type Config struct {
 	// ServiceMask selects the connection mark bits that published service ports may use: two or more contiguous bits.
 	// Other bits are left unchanged. Zero means 0xff000000, which is enough for a cluster of 128 hosts.
 	ServiceMask uint32
+	// RoutedAddresses are the floating addresses that this host moves to itself with a command, as at a hosting provider.
+	// Services use them with PublishFloating.
+	RoutedAddresses []RoutedAddress
 	// Pools are the address ranges from which subnets are allocated automatically; nil means the built-in ranges.
 	Pools []Pool
 	// NeverUse lists prefixes that an automatically allocated subnet must not overlap.

@@ -15,11 +15,14 @@ type (
 	FloatingAddress = floating.Status
 	// FloatingService names a service that is published at a floating address.
 	FloatingService = floating.Service
+	// RoutedAddress is a floating address that a command routes to its holder; see Config.RoutedAddresses.
+	RoutedAddress = cnm.RoutedAddress
 )
 
 // PublishFloating publishes service ports at a floating address. That is a virtual IP which is assigned to one live
 // host on the address's LAN segment, and which moves to another host when that one fails. Each port is written as for
-// PublishService, but starts with the address, as in "192.0.2.100:443:443".
+// PublishService, but starts with the address, as in "192.0.2.100:443:443". An address in Config.RoutedAddresses
+// needs no segment: it moves among the hosts that name it.
 func PublishFloating(ports ...string) EndpointOption {
 	return func(draft *Endpoint) error {
 		var added []PortBinding

@@ -48,6 +48,9 @@ func Open(ctx context.Context, config Config) (*Engine, error) {
 	if config.ConntrackLimit > math.MaxInt32 {
 		return nil, invalid("conntrack limit %d: is larger than any conntrack table", config.ConntrackLimit)
 	}
+	if err := cnm.CheckRouted(config.RoutedAddresses); err != nil {
+		return nil, err
+	}
 	settings.Rootless = rootless.Active()
 	if config.Firewall == kernel.NoFirewall {
 		settings.NoFilter4, settings.NoFilter6 = true, true

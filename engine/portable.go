@@ -74,6 +74,7 @@ func (c *Config) checkSystem() error {
 		request{"the embedded DNS server", c.DNS.IsValid()},
 		request{fmt.Sprintf("firewall backend %q", c.Firewall), c.Firewall != "" && c.Firewall != kernel.NoFirewall},
 		request{"firewall marks", c.AcceptMask != 0 || c.ServiceMask != 0},
+		request{"floating addresses", len(c.RoutedAddresses) > 0},
 		request{`options of driver "bridge"`, len(c.Bridge) > 0},
 	)
 	for _, store := range []Store{c.Store, c.Shared} {

@@ -62,6 +62,14 @@ type FloatingAddress struct {
 	HostID string `json:"host_id,omitempty"`
 	// Problem says why no host has the address.
 	Problem string `json:"problem,omitempty"`
+	// Fault says why clients may not be served although the address has a holder, which may be down or keep changing.
+	Fault string `json:"fault,omitempty"`
+	// Routed is true if the holder moves the address with a command from its configuration, instead of by ARP.
+	Routed bool `json:"routed,omitempty"`
+	// Pending is true until the holder's command has succeeded.
+	Pending bool `json:"pending,omitempty"`
+	// CommandError is the error of the last attempt of the holder's command; empty if that succeeded.
+	CommandError string `json:"command_error,omitempty"`
 }
 
 // ServiceMember describes one backend of a service.

@@ -65,6 +65,8 @@ type Host struct {
 	// Candidacies describe the host's candidacy for floating addresses. A floating address is a virtual IP that fails
 	// over between hosts, which elect one host to own it.
 	Candidacies []cnm.Candidacy `json:"floating,omitempty"`
+	// Routed lists the routed floating addresses that the host's configuration names. Their commands are never shared.
+	Routed []netip.Addr `json:"routed,omitempty"`
 	// Keys are the host's WireGuard public keys and endpoints. A host without WireGuard has none, and a host has two
 	// during a key rotation.
 	Keys []Peer `json:"keys,omitempty"`

@@ -44,6 +44,10 @@ type Node struct {
 	Segments []netip.Prefix
 	// Candidacies holds the host's election status for each floating address that it could take over.
 	Candidacies []Candidacy
+	// Routed lists the routed floating addresses that the host's configuration names.
+	Routed []netip.Addr
+	// Worker is true if the host lacks the permissions of an administrator.
+	Worker bool
 }
 
 // Sources returns the source addresses of the host's traffic inside the WireGuard tunnel, the current one first.

@@ -10,9 +10,8 @@ import (
 // FloatingFormat is the record format version that added PortBinding.Floating.
 const FloatingFormat = 5
 
-// Candidacy is one host's status in the election that decides which host on a LAN segment holds a floating address.
-// Hosts share their status only to show users which host holds the address. The election does not use the shared
-// status.
+// Candidacy is one host's status as a candidate for a floating address. Hosts share it to show users which host holds
+// the address. The election on a LAN segment does not use the shared status.
 type Candidacy struct {
 	Address netip.Addr `json:"address"`
 	// MAC is the MAC address of the host's interface on the floating address's LAN segment.
@@ -20,6 +19,16 @@ type Candidacy struct {
 	Held bool         `json:"held,omitempty"`
 	// Problem says why the host cannot take the address.
 	Problem string `json:"problem,omitempty"`
+	// Fault says what the host has found wrong with the election on the LAN segment, such as a second holder.
+	Fault string `json:"fault,omitempty"`
+
+	// Routed is true for a [RoutedAddress]. The fields below are set only by its holder.
+	Routed bool `json:"routed,omitempty"`
+	// Term is the holder's RouteHolder.Term. It tells the holder from an earlier one whose record is out of date.
+	Term uint64 `json:"term,omitempty"`
+	// Pending is true until the holder's command has succeeded. CommandError is the error of its last attempt, if any.
+	Pending      bool   `json:"pending,omitempty"`
+	CommandError string `json:"commandError,omitempty"`
 }
 
 // Float returns a copy of ports with Floating set to the given value on each port that has a non-loopback host address.

@@ -19,6 +19,10 @@ type Self struct {
 	// Candidacies lists the floating addresses that this host could take over, sorted by address. Each entry has this
 	// host's status in the election that chooses the address's holder.
 	Candidacies []Candidacy
+	// Routed lists the routed floating addresses that this host's configuration names.
+	Routed []netip.Addr
+	// Floating lists the floating addresses of all services, sorted. No endpoint may get one of them.
+	Floating []netip.Addr
 
 	// WireGuard lists the host's WireGuard links, one for each of its keys. A host has two keys during a key rotation.
 	// It sends through the first link in the list.

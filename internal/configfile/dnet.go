@@ -63,6 +63,8 @@ type Dnet struct {
 	DNS string
 	// ServiceMask selects the connection mark bits that published service ports may use. Empty means "0xff000000".
 	ServiceMask string
+	// Floating names the floating addresses that this host moves to itself with a command, as at a hosting provider.
+	Floating []RoutedAddress
 	// DistrustImageLabels prevents labels that a container inherits from its image from granting it access in policies.
 	DistrustImageLabels bool
 	// DefaultBindingIP is the host address for containers' published ports when neither the
@@ -115,6 +117,9 @@ func (d *Dnet) Check() Problems {
 		add("plugin %q: want a name of 1 to %d letters, digits, '_', '-' and '.', not starting with '.'", d.Plugin, maxPluginName)
 	}
 	if _, err := ParseServiceMask(d.ServiceMask); err != nil {
+		found = append(found, err)
+	}
+	if _, err := ParseRouted(d.Floating); err != nil {
 		found = append(found, err)
 	}
 	if d.ShutdownTimeout < 0 {

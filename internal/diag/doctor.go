@@ -52,6 +52,8 @@ type examination struct {
 	// handsOver is true if some connections to published services are forwarded to other hosts.
 	handsOver bool
 	floating  []engine.FloatingAddress
+	// routed has the findings about the routed floating addresses in this host's configuration.
+	routed []complaint
 	// attempts are the results of test connections to published services.
 	attempts []attempt
 	// unserved has the published services that have no ready backend.
@@ -130,7 +132,7 @@ func checks() []examine {
 		{"published-services", "service ports are published, no service waits for a port, and connections survive a failover", (*examination).checkIngress},
 		{"service-connections", "published TCP services accept connections", (*examination).checkServiceConnections},
 		{"listeners", "no container's server listens only on loopback", func(x *examination) []complaint { return x.loopback }},
-		{"floating-addresses", "every floating address has a holder", (*examination).checkFloating},
+		{"floating-addresses", "every floating address has one live holder, whose command, if any, has succeeded", (*examination).checkFloating},
 		{"ephemeral-ports", "no published port range overlaps the ephemeral ports", (*examination).checkEphemeral},
 		{"bridge-ports", "the bridges have free ports", (*examination).checkBridgePorts},
 		{"mtu", "no network's MTU exceeds that of the uplink", (*examination).checkMTU},
@@ -227,6 +229,7 @@ func (x *examination) skipUnread() {
 // readContainers collects what the engine and the containers' namespaces tell.
 func (x *examination) readContainers(ctx context.Context, e engine.Inside) {
 	x.ingress, x.portConflicts, x.handsOver, x.floating = e.IngressTrouble(), e.PortConflicts(), e.HandsOver(), e.FloatingAddresses()
+	x.routed = routedComplaints(e.Config.RoutedAddresses, x.floating)
 	x.unmatched, x.runtimes, x.full = unmatchedSelectors(e.Engine), runtimeComplaints(e.Engine), fullSubnets(e)
 	x.remoteEndpoints, x.unconfined = remoteEndpoints(e.Engine), e.Egress.Problems(ctx)
 	x.dropped, x.diverted = x.droppedSources(ctx, e.Engine), x.divertedTunnel(ctx, e)

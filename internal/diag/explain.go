@@ -104,7 +104,7 @@ func explain(ctx context.Context, o Options, q question) (httpapi.Explanation, e
 // trace follows the packet to its resolved destination.
 func (w *walk) trace(ctx context.Context, o Options) {
 	e := o.Engine.Inside()
-	w.service, w.floating = e.PublishedAtAddress, e.FloatingAddresses()
+	w.service, w.floating, w.hostID = e.PublishedAtAddress, e.FloatingAddresses(), e.ID()
 	if w.withinAccess() && w.toService(e) && w.leavesSender(ctx) {
 		w.start()
 	}

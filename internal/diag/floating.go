@@ -3,18 +3,51 @@ package diag
 import (
 	"fmt"
 	"net/netip"
+	"os/exec"
 	"slices"
+	"strings"
 
 	"github.com/docker/libnetwork/engine"
 )
 
-// checkFloating reports which host has each floating address, or why none has.
+// checkFloating reports which host has each floating address, or why none has, and what keeps it from being served.
 func (x *examination) checkFloating() (out []complaint) {
 	for _, a := range x.floating {
-		if a.HostID == "" {
-			out = append(out, wrong("choose an address that no other machine has, and start a host on its segment", "no host holds the floating address %s: %s", a.Address, plain(a.Problem)))
-		} else {
+		unheld := "choose an address that no other machine has, and start a host on its segment"
+		faulty := "start the daemon of a holder that is down, or power it off; otherwise check its link, and let the switch pass " +
+			"ARP probes (sender 0.0.0.0) and IPv6 multicast between the hosts"
+		if a.Routed {
+			unheld = "start a host that names it under [[dnet.floating]], and that has quorum"
+			faulty = "the hosts that name it must reach each other and the cluster store, and leave adding the address to dnet; all hosts need this release"
+		}
+		if a.Fault != "" {
+			out = append(out, wrong(faulty, "floating address %s: %s", a.Address, plain(a.Fault)))
+		}
+		switch {
+		case a.HostID == "":
+			out = append(out, wrong(unheld, "no host holds the floating address %s: %s", a.Address, plain(a.Problem)))
+		case a.CommandError != "":
+			out = append(out, wrong("correct the command under [[dnet.floating]] on that host, or what it calls; it is retried until it succeeds",
+				"host %q holds the floating address %s, but its command fails: %s", plain(a.Host), a.Address, plain(a.CommandError)))
+		case a.Pending:
+			out = append(out, warn("wait for it, or start that host's daemon if it is stopped",
+				"host %q holds the floating address %s, but its command has not finished", plain(a.Host), a.Address))
+		default:
 			out = append(out, inform("", "host %q holds the floating address %s", plain(a.Host), a.Address))
+		}
+	}
+	return append(out, x.routed...)
+}
+
+// routedComplaints checks this host's routed addresses. A standby would otherwise find a missing program only in a failover.
+func routedComplaints(named []engine.RoutedAddress, used []engine.FloatingAddress) (out []complaint) {
+	for _, r := range named {
+		if _, err := exec.LookPath(r.Command[0]); err != nil {
+			out = append(out, wrong("install the program and make it executable, or correct its path under [[dnet.floating]]",
+				"this host cannot run its command for the floating address %s: %v", r.Address, err))
+		}
+		if !slices.ContainsFunc(used, func(a engine.FloatingAddress) bool { return a.Address == r.Address }) {
+			out = append(out, inform("publish a service there with --floating", "this host names the floating address %s, which no service uses", r.Address))
 		}
 	}
 	return out
@@ -35,6 +68,10 @@ func (s *sample) floating() {
 	e := s.options.Engine
 	for _, a := range e.FloatingAddresses() {
 		s.put(metricFloating, digit(a.HostID == e.ID()), a.Address.String(), a.Host)
+		if a.Routed {
+			reason, _, _ := strings.Cut(plain(a.CommandError), ": ") // the command's output would make a new series at each attempt
+			s.put(metricRouteFails, digit(a.CommandError != ""), a.Address.String(), a.Host, reason)
+		}
 	}
 }
 
@@ -47,17 +84,33 @@ func (w *walk) toFloating() bool {
 		return true
 	}
 	a, place := w.floating[i], fmt.Sprintf("floating address %s", w.destination)
-	if a.HostID == "" {
+	// Every host that names a routed address answers at it, but the router sends outside clients only to the holder.
+	here := w.machine.Host.Local(w.destination)
+	direct := a.Routed && here && w.from != placeOutside
+	holder := fmt.Sprintf("host %q holds it", plain(a.Host))
+	switch {
+	case direct:
+		holder = "each host that names it answers its own clients"
+	case a.HostID == "" && a.Routed:
+		w.loseSight(place, "no host holds it, so the router may send it anywhere: "+plain(a.Problem), "dnet doctor")
+		return false
+	case a.HostID == "":
 		w.drop(place, "no host holds it: "+plain(a.Problem), "", "dnet doctor")
 		return false
+	case a.Routed:
+		here = here && a.HostID == w.hostID
 	}
-	holder := fmt.Sprintf("host %q holds it", plain(a.Host))
 	answer, published := w.service(w.protocol, w.port, w.destination)
 	answer.Closed = false // Closed describes this host, but another host may hold the floating address
 	switch {
 	case w.protocol != anyICMP && (!published || !answer.Serves(w.destination, false)):
 		w.drop(place, fmt.Sprintf("%s, and no service publishes port %d there", holder, w.port), "", "list the published ports: dnet service ls --balanced")
-	case w.machine.Host.Local(w.destination):
+	case direct:
+		w.step(place, holder, "", pass)
+		return true
+	case trouble(a) != "":
+		w.loseSight(place, holder+", but "+plain(trouble(a)), "dnet doctor")
+	case here:
 		w.step(place, holder+", which is this host", "", pass)
 		return true
 	case published && backends(answer) == 0:
@@ -67,4 +120,15 @@ func (w *walk) toFloating() bool {
 		w.step(place, holder+", whose firewall this command does not check", "", "")
 	}
 	return false
+}
+
+// trouble returns why clients may not get to the holder of a floating address, or "".
+func trouble(a engine.FloatingAddress) string {
+	switch {
+	case a.CommandError != "":
+		return "its command fails: " + a.CommandError
+	case a.Pending:
+		return "its command has not finished"
+	}
+	return a.Fault
 }

@@ -40,6 +40,7 @@ const (
 	metricMended     = prefix + "mended_total"
 	metricFailed     = prefix + "background_failures"
 	metricFloating   = prefix + "cluster_floating_address_held"
+	metricRouteFails = prefix + "cluster_floating_command_failing"
 	metricQuorum     = prefix + "cluster_quorum"
 	metricPeerUp     = prefix + "cluster_peer_up"
 	metricPeerSeen   = prefix + "cluster_peer_seen_seconds"
@@ -99,6 +100,7 @@ func metrics(perContainer bool) []metric {
 		{metricHeld, gauge, nil, "1 while this host stays out of its cluster because it may be a clone."},
 		{metricFailed, gauge, nil, "Background tasks whose last attempt failed; doctor names them."},
 		{metricFloating, gauge, []string{"address", "holder"}, "1 if this host holds a floating address, otherwise 0. The holder is empty if no host does."},
+		{metricRouteFails, gauge, []string{"address", "holder", "error"}, "1 if the last attempt of the holder's command for a routed floating address failed, otherwise 0. The error omits the command's output."},
 		{metricQuorum, gauge, nil, "1 if this host reaches a cluster store with quorum; omitted outside a cluster."},
 		{metricPeerUp, gauge, []string{"host", "id"}, "0 if another host answers no probes through one of its tunnels, otherwise 1."},
 		{metricPeerSeen, gauge, []string{"host", "id"}, "Time since another host's daemon was last heard, in seconds."},

@@ -37,6 +37,8 @@ type walk struct {
 	service func(protocol netstate.Protocol, port uint16, address netip.Addr) (engine.PublishedService, bool)
 
 	floating []engine.FloatingAddress
+	// hostID is this host's ID.
+	hostID string
 
 	// elsewhere returns the endpoints that other hosts have in a network. It is nil if the trace does not need them.
 	elsewhere func(networkID string) []*cluster.Place

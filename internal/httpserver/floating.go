@@ -16,7 +16,10 @@ func (s *Server) floatingOf(networkID, service string) (out []httpapi.FloatingAd
 	}
 	for _, a := range s.engine.FloatingAddresses() {
 		if slices.Contains(a.Services, engine.FloatingService{NetworkID: networkID, Name: service}) {
-			out = append(out, httpapi.FloatingAddress{Address: a.Address, Host: a.Host, HostID: a.HostID, Problem: a.Problem})
+			out = append(out, httpapi.FloatingAddress{
+				Address: a.Address, Host: a.Host, HostID: a.HostID, Problem: a.Problem,
+				Fault: a.Fault, Routed: a.Routed, Pending: a.Pending, CommandError: a.CommandError,
+			})
 		}
 	}
 	return out

@@ -24,6 +24,9 @@ type connections struct {
 	removed, added []conntrack.Publication
 	released       []netip.Addr
 	changedPath    []fastpath.Entry
+	// gained lists the floating addresses that the host has just taken. gainedMask is netstate.Floating.Mask.
+	gained     []netip.Addr
+	gainedMask uint32
 	// leading is the set of container addresses that stale conntrack entries may still point to.
 	leading map[netip.Addr]bool
 	// backends is the set of this host's TCP backends of published services. Connections to them have a bit of
@@ -134,6 +137,12 @@ func (c *connections) release(addresses []netip.Addr) {
 	c.order(addresses, func() { c.released = append(c.released, addresses...) }, len(addresses))
 }
 
+// gain queues the deletion of the conntrack entries of flows that reached the host before it had a floating address. NAT
+// rules see only a flow's first packet, so a client that keeps sending would otherwise never be served.
+func (c *connections) gain(address netip.Addr, mask uint32) {
+	c.order(nil, func() { c.gained, c.gainedMask = append(c.gained, address), mask }, 1)
+}
+
 // order queues conntrack deletions, and starts the worker goroutine if needed. The "add" callback must append the
 // deletions to the queue; it runs with c.mu held. The "count" parameter is the number of deletions; if it is zero,
 // order does nothing. The given container addresses cannot be reused until the worker has finished the deletions.
@@ -160,11 +169,16 @@ func (c *connections) order(addresses []netip.Addr, add func(), count int) {
 func (c *connections) work() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for len(c.removed)+len(c.added)+len(c.released)+len(c.changedPath) > 0 {
+	for len(c.removed)+len(c.added)+len(c.released)+len(c.changedPath)+len(c.gained) > 0 {
 		removed, added, released, changedPath := c.removed, c.added, c.released, c.changedPath
-		c.removed, c.added, c.released, c.changedPath = nil, nil, nil, nil
+		gained, mask := c.gained, c.gainedMask
+		c.removed, c.added, c.released, c.changedPath, c.gained = nil, nil, nil, nil, nil
 		c.mu.Unlock()
 		err := c.forget(removed, added, released)
+		if c.conn != nil && len(gained) > 0 {
+			_, gainErr := c.conn.Unserved(context.Background(), gained, mask)
+			err = errors.Join(err, gainErr)
+		}
 		if err == nil && len(changedPath) > 0 {
 			err = c.h.fastPaths.forgetNeighbours(context.Background(), c.conn, changedPath)
 		}

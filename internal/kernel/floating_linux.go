@@ -7,12 +7,14 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/errno"
 	"github.com/docker/libnetwork/internal/kernel/nft"
 	"github.com/docker/libnetwork/internal/kernel/rtnl"
 	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
 // floating holds the state of the nftables table that restricts traffic to the host's floating (failover) addresses.
@@ -28,7 +30,8 @@ func (f *firewall) floatingTable() string { return f.table() + "-floating" }
 // kernels before 5.18 do not store it. Nor can its label, because only IPv4 addresses have labels.
 func (h *host) isFloating(a rtnl.Addr) bool { return a.Metric == h.group && a.Prefix.IsSingleIP() }
 
-// Segments implements Ports. It returns the host's global unicast addresses on Ethernet links that we did not create.
+// Segments implements Ports. It returns the host's global unicast addresses on Ethernet links that we did not create,
+// and on the loopback link.
 func (p ports) Segments(ctx context.Context, containing netip.Addr) (out []netstate.Segment, err error) {
 	const op = "read the host's addresses"
 	host, err := p.h.space("")
@@ -42,10 +45,17 @@ func (p ports) Segments(ctx context.Context, containing netip.Addr) (out []netst
 	}
 	for _, a := range addrs {
 		s := netstate.Segment{Prefix: a.Prefix, Floating: p.h.isFloating(a)}
-		if s.Prefix.Addr().Is6() && s.Prefix.IsSingleIP() && !s.Floating { // assume /64, because DHCPv6 gives no prefix length
-			s.Prefix = netip.PrefixFrom(s.Prefix.Addr(), 64)
+		switch address := a.Prefix.Addr(); {
+		case a.Link == rtnl.LoopbackIndex:
+			s.Link, s.Prefix = netstate.LoopbackLink, netip.PrefixFrom(address, address.BitLen())
+		case address.Is6() && s.Prefix.IsSingleIP() && !s.Floating: // assume /64, because DHCPv6 gives no prefix length
+			s.Prefix = netip.PrefixFrom(address, 64)
 		}
 		if a.Protocol == rtnl.Protocol || !s.Prefix.Addr().IsGlobalUnicast() || containing.IsValid() && !s.Prefix.Contains(containing) {
+			continue
+		}
+		if a.Link == rtnl.LoopbackIndex {
+			out = append(out, s)
 			continue
 		}
 		var link rtnl.Link
@@ -124,8 +134,23 @@ func (f *firewall) setFloating(ctx context.Context, want netstate.Floating) erro
 		if err != nil {
 			return errno.Wrap(fmt.Sprintf("add %s to link %q", a.Address, a.Link), err)
 		}
+		awaitLocal(ctx, host.conn, a.Address)
+		f.connections.gain(a.Address, want.Mask)
 	}
 	return nil
+}
+
+// awaitLocal waits briefly until packets to a new address are delivered locally. Linux adds an IPv6 address's local route
+// in the background.
+func awaitLocal(ctx context.Context, conn *rtnl.Conn, address netip.Addr) {
+	const attempts, pause = 100, time.Millisecond
+	for i := 0; address.Is6() && i < attempts; i++ {
+		var link int
+		err := conn.Execute(ctx, rtnl.GetOutputLink(netip.AddrPortFrom(address, 1), &link))
+		if err == nil && link == rtnl.LoopbackIndex || backoff.Sleep(ctx, pause) != nil {
+			return
+		}
+	}
 }
 
 // guardFloating writes the nftables table that closes the floating addresses to all but published services. The caller
@@ -153,7 +178,7 @@ func (f *firewall) guardsFloating(want netstate.Floating) (same bool, err error)
 }
 
 // holdsFloating reports whether the firewall rules for the floating addresses are in place. It does not check the
-// addresses themselves: a missing one must not be restored, because another host may have taken it.
+// addresses themselves: another host may have taken a missing one, so only the election may restore it.
 func (f *firewall) holdsFloating(want netstate.Floating) (bool, error) {
 	f.floating.mu.Lock()
 	defer f.floating.mu.Unlock()

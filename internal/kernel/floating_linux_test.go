@@ -1,9 +1,12 @@
 package kernel_test
 
 import (
+	"fmt"
+	"net"
 	"net/netip"
 	"os/exec"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -109,5 +112,59 @@ func TestFloatingAddress(t *testing.T) {
 			wantClosed()
 			hold()
 		})
+	}
+}
+
+// A routed address is served at once, also to a client that began before, and is never the source of the host's own packets.
+func TestRoutedFloatingAddress(t *testing.T) {
+	for text, prefixes := range map[string][2]string{"203.0.113.10": {"192.0.2.1/24", "192.0.2.2/24"}, "2001:db8:7::10": {"2001:db8::1/64", "2001:db8::2/64"}} {
+		address, own := netip.MustParseAddr(text), netip.MustParsePrefix(prefixes[0]).Addr()
+		hosts := openSegment(t, own, prefixes)
+		host, client := hosts[0], hosts[1]
+		sh := func(namespace, script string) (out []byte) {
+			t.Helper()
+			check(t, kerneltest.Do(namespace, func() (err error) { out, err = exec.Command("sh", "-ec", script).Output(); return err }))
+			return out
+		}
+		// The host forwards the early datagrams to nowhere, and its NAT rule stands for that of a published service.
+		family := map[bool]string{false: "ip", true: "ip6"}[address.Is6()]
+		sh(host.namespace, fmt.Sprintf(`sysctl -qw net.ipv4.ip_forward=1 net.ipv6.conf.all.forwarding=1
+			ip link add void up type veth peer name end; ip link set end up; ip route add %s dev void
+			nft 'table %s service { chain in { type nat hook prerouting priority -100; udp dport 53 fib daddr type local dnat to %s; }; }'`, address, family, own))
+		sh(client.namespace, fmt.Sprintf("ip route add %s via %s", address, own))
+		kerneltest.Serve(t, host.namespace, "backend", 53)
+		var flow net.Conn
+		check(t, kerneltest.Do(client.namespace, func() (err error) { flow, err = net.Dial("udp", netip.AddrPortFrom(address, 53).String()); return err }))
+		t.Cleanup(func() { check(t, flow.Close()) })
+		sendUntil := func(what string, done func() bool) {
+			t.Helper()
+			for range kerneltest.Poll(kerneltest.Limit) {
+				if _, _ = flow.Write([]byte("?")); done() { // an error is about an earlier datagram
+					return
+				}
+			}
+			t.Fatalf("%s: waited for %s", address, what)
+		}
+		sendUntil("a conntrack entry", func() bool { return len(sh(host.namespace, "conntrack -L -p udp -d "+text)) > 0 })
+
+		changed := make(chan struct{}, 64)
+		stop, err := host.Ports().WatchSegments(func() { changed <- struct{}{} })
+		check(t, err)
+		table := netstate.Floating{Addresses: []netstate.FloatingAddr{{Link: netstate.LoopbackLink, Address: address}}, Mask: 0xff000000}
+		check(t, host.Apply(t.Context(), netstate.Diff(nil, []netstate.Part{{Tables: []netstate.Table{table}}})))
+		sendUntil("an answer", func() bool {
+			check(t, flow.SetReadDeadline(time.Now().Add(50*time.Millisecond)))
+			_, err := flow.Read(make([]byte, 64))
+			return err == nil
+		})
+		sendUntil("an event", func() bool { return len(changed) > 0 })
+		stop()
+		want := []netstate.Segment{{Link: netstate.LoopbackLink, Prefix: netip.PrefixFrom(address, address.BitLen()), Floating: true}}
+		if got, err := host.Ports().Segments(t.Context(), address); err != nil || !slices.Equal(got, want) {
+			t.Errorf("the segments are %+v: %v", got, err)
+		}
+		if route := sh(host.namespace, "ip route add 198.51.100.0/24 dev void; ip route get 198.51.100.1"); strings.Contains(string(route), text) {
+			t.Errorf("the host sends from the address: %s", route)
+		}
 	}
 }

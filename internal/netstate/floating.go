@@ -11,6 +11,9 @@ type Floating struct {
 	Mask uint32
 }
 
+// LoopbackLink is the link that carries routed floating addresses.
+const LoopbackLink = "lo"
+
 // FloatingAddr is a floating address on a link of the host.
 type FloatingAddr struct {
 	Link    string
@@ -23,7 +26,7 @@ func (Floating) table()  {}
 // String returns a short description of the table, for messages. The text also identifies the table in its namespace.
 func (Floating) String() string { return "the floating addresses" }
 
-// Segment describes an address of the host on an Ethernet link that this library did not create.
+// Segment describes an address of the host on an Ethernet link that this library did not create, or on LoopbackLink.
 type Segment struct {
 	Link string
 	MAC  MAC

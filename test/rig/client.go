@@ -17,10 +17,14 @@ import (
 type Uplink struct {
 	cut, storeCut, revoked       atomic.Bool
 	side, latency, lag, distance atomic.Int64
+	linkWatcher                  atomic.Pointer[func()]
 }
 
 // SetCut drops all traffic, or lets it pass again.
-func (u *Uplink) SetCut(cut bool) { u.cut.Store(cut) }
+func (u *Uplink) SetCut(cut bool) {
+	u.cut.Store(cut)
+	u.linkChanged()
+}
 
 // Cut reports whether traffic is dropped.
 func (u *Uplink) Cut() bool { return u.cut.Load() }

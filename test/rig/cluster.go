@@ -19,8 +19,9 @@ import (
 
 // Cluster is a store and the hosts that share it.
 type Cluster struct {
-	T     *testing.T
-	Store *Store
+	T      *testing.T
+	Store  *Store
+	Router Router
 	// NATTraversal turns NAT traversal on in daemons that start later. It needs real sockets unless the host is alone.
 	NATTraversal bool
 
@@ -29,6 +30,8 @@ type Cluster struct {
 	applied  atomic.Pointer[func(*Host, netstate.Changes)]
 	trace    trace
 	lan      lan
+	// noProbes and noAnnouncements are set by DropFrames.
+	noProbes, noAnnouncements atomic.Bool
 	// etcd is nil except in RunDaemons.
 	etcd *etcd
 	// namespaces counts the container namespaces of all hosts, which names them.

@@ -22,12 +22,15 @@ type Host struct {
 	Uplink Uplink
 	// Name is the host name. Empty means the real machine's. Set it before Start.
 	Name string
+	// Routed lists the routed floating addresses that the host names at its next Start. Cluster.Router gets their commands.
+	Routed []engine.RoutedAddress
 	// Configure, if it is not nil, changes the engine's configuration at each Start.
 	Configure func(*engine.Config)
 
 	cluster      *Cluster
 	number       int
 	address      atomic.Pointer[netip.Addr]
+	blocked      atomic.Pointer[[]*Host]
 	disk         cnm.Store
 	diskWrites   atomic.Int64
 	diskFull     atomic.Bool
@@ -49,7 +52,10 @@ func (h *Host) String() string { return fmt.Sprint("h", h.number) }
 func (h *Host) Address() netip.Addr { return *h.address.Load() }
 
 // SetAddress changes the host's underlay address, as a new DHCP lease would.
-func (h *Host) SetAddress(address netip.Addr) { h.address.Store(&address) }
+func (h *Host) SetAddress(address netip.Addr) {
+	h.address.Store(&address)
+	h.Uplink.linkChanged()
+}
 
 // DiskWrites returns the number of transactions that the host has written to its disk.
 func (h *Host) DiskWrites() int64 { return h.diskWrites.Load() }
@@ -97,7 +103,7 @@ func (h *Host) openEngine(addCluster func(*engine.Config) error) (*engine.Engine
 	p := &process{machine: h.machine.Load()}
 	config := engine.Config{
 		Machine: p, ID: fmt.Sprintf("%04x%060x", h.number, h.number), Store: disk{h.disk, p},
-		ExecRoot: h.cluster.execRoot, Log: h.cluster.trace.logger(h.String()),
+		ExecRoot: h.cluster.execRoot, Log: h.cluster.trace.logger(h.String()), RoutedAddresses: h.Routed,
 	}
 	if err := addCluster(&config); err != nil {
 		return nil, err

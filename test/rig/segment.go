@@ -22,18 +22,35 @@ func (h *Host) mac() netstate.MAC {
 
 // Floating returns the floating addresses in the host's kernel; none while the power is off.
 func (h *Host) Floating() (out []netip.Addr) {
-	m := h.machine.Load()
-	if m == nil {
-		return nil
+	for _, a := range h.floating() {
+		out = append(out, a.Address)
 	}
-	for _, table := range m.Tables("") {
-		if floating, is := table.(netstate.Floating); is {
-			for _, a := range floating.Addresses {
-				out = append(out, a.Address)
+	return out
+}
+
+func (h *Host) floating() []netstate.FloatingAddr {
+	if m := h.machine.Load(); m != nil {
+		for _, table := range m.Tables("") {
+			if floating, is := table.(netstate.Floating); is {
+				return floating.Addresses
 			}
 		}
 	}
-	return out
+	return nil
+}
+
+// WatchSegments implements kernel.Ports.
+func (p ports) WatchSegments(changed func()) (stop func(), _ error) {
+	watcher := &p.machine.host.Uplink.linkWatcher
+	watcher.Store(&changed)
+	return func() { watcher.CompareAndSwap(&changed, nil) }, nil
+}
+
+// linkChanged tells the host's daemon of a change of its carrier or address.
+func (u *Uplink) linkChanged() {
+	if changed := u.linkWatcher.Load(); changed != nil {
+		(*changed)()
+	}
 }
 
 // Segments implements kernel.Ports. A host whose uplink is cut has no carrier; one in a partition has.
@@ -41,15 +58,15 @@ func (p ports) Segments(_ context.Context, containing netip.Addr) (out []netstat
 	h := p.machine.host
 	own6 := Subnet6().Addr().As16()
 	own6[15] = byte(h.number)
-	add := func(prefix netip.Prefix, floating bool) {
+	add := func(link string, prefix netip.Prefix, floating bool) {
 		if !containing.IsValid() || prefix.Contains(containing) {
-			out = append(out, netstate.Segment{Link: segmentLink, MAC: h.mac(), Prefix: prefix, Carrier: !h.Uplink.Cut(), Floating: floating})
+			out = append(out, netstate.Segment{Link: link, MAC: h.mac(), Prefix: prefix, Carrier: !h.Uplink.Cut(), Floating: floating})
 		}
 	}
-	add(netip.PrefixFrom(h.Address(), 24), false)
-	add(netip.PrefixFrom(netip.AddrFrom16(own6), Subnet6().Bits()), false)
-	for _, address := range h.Floating() {
-		add(netip.PrefixFrom(address, address.BitLen()), true)
+	add(segmentLink, netip.PrefixFrom(h.Address(), 24), false)
+	add(segmentLink, netip.PrefixFrom(netip.AddrFrom16(own6), Subnet6().Bits()), false)
+	for _, a := range h.floating() {
+		add(a.Link, netip.PrefixFrom(a.Address, a.Address.BitLen()), true)
 	}
 	return out, nil
 }
@@ -91,6 +108,12 @@ func (h *Host) deliver(delay time.Duration, address netip.Addr, message netstate
 	}
 }
 
+// DropFrames makes the LAN's switch drop the probes of elections, their announcements, both or neither.
+func (c *Cluster) DropFrames(probes, announcements bool) {
+	c.noProbes.Store(probes)
+	c.noAnnouncements.Store(announcements)
+}
+
 // neighbours returns the hosts that get a frame to a MAC address, or a broadcast.
 func (s *electionSocket) neighbours(to netstate.MAC) []*Host {
 	own := s.process.host
@@ -102,7 +125,9 @@ func (s *electionSocket) neighbours(to netstate.MAC) []*Host {
 // Send implements sys.ElectionSocket. Each kernel that has the address answers, with or without its daemon.
 func (s *electionSocket) Send(m netstate.ElectionMessage) error {
 	own, to := s.process.host, m.MAC
-	m.MAC = own.mac()
+	if m.MAC = own.mac(); own.cluster.noProbes.Load() {
+		return nil
+	}
 	for _, h := range s.neighbours(to) {
 		roundTrip := own.Uplink.roundTrip(&h.Uplink)
 		if h.deliver(roundTrip/2, s.address, m); slices.Contains(h.Floating(), s.address) || h.Address() == s.address && h.Kernel() != nil {
@@ -114,6 +139,9 @@ func (s *electionSocket) Send(m netstate.ElectionMessage) error {
 
 // Announce implements sys.ElectionSocket.
 func (s *electionSocket) Announce(mac netstate.MAC) error {
+	if s.process.host.cluster.noAnnouncements.Load() {
+		return nil
+	}
 	for _, h := range s.neighbours(netstate.MAC{}) {
 		h.deliver(s.process.host.Uplink.roundTrip(&h.Uplink)/2, s.address, netstate.ElectionMessage{MAC: mac})
 	}

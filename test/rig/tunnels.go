@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/docker/libnetwork/internal/netstate"
@@ -128,10 +129,18 @@ func (m *machine) send(vni int, to netstate.MAC) (*machine, error) {
 	return target, nil
 }
 
+// BlockTunnels drops the tunnels' packets between this host and the given ones, and no others. The store and the LAN are not affected.
+func (h *Host) BlockTunnels(peers ...*Host) { h.blocked.Store(&peers) }
+
+func (h *Host) blocks(peer *Host) bool {
+	blocked := h.blocked.Load()
+	return blocked != nil && slices.Contains(*blocked, peer)
+}
+
 // route returns the machine that packets to an underlay address reach.
 func (m *machine) route(to netip.Addr) (*machine, error) {
 	for _, h := range m.host.cluster.Hosts() {
-		if target := h.machine.Load(); target != nil && h.Address() == to && h.Uplink.reaches(&m.host.Uplink) {
+		if target := h.machine.Load(); target != nil && h.Address() == to && h.Uplink.reaches(&m.host.Uplink) && !h.blocks(m.host) && !m.host.blocks(h) {
 			return target, nil
 		}
 	}

@@ -16,13 +16,19 @@ import (
 // an IPv6 VIP and the backend count.
 const nameWidth = 24
 
-const floatingUsage = "keep each IP address of --publish on one live host, which announces it"
+const floatingUsage = "keep each IP address of --publish on one live host, which announces it or runs its configured command"
 
 // floatingHolders formats each floating address with the host that currently has it, as in "192.0.2.100 on rack1".
 func floatingHolders(addresses []httpapi.FloatingAddress) string {
 	var out []string
 	for _, a := range addresses {
-		out = append(out, a.Address.String()+" on "+cmp.Or(printable(a.Host), "no host"))
+		text := a.Address.String() + " on " + cmp.Or(printable(a.Host), "no host")
+		if a.CommandError != "" {
+			text += " (command failed: " + printable(a.CommandError) + ")"
+		} else if a.Pending {
+			text += " (command running)"
+		}
+		out = append(out, text)
 	}
 	return strings.Join(out, ", ")
 }
@@ -49,6 +55,19 @@ func memberNames(ctx context.Context, c *client.Client, network string, endpoint
 	return func(e httpapi.Endpoint) string { return cutNames(members[e.ID]) }, nil
 }
 
+// floatingWarnings describes what is wrong with floating addresses, for which the table of services has no room.
+func floatingWarnings(addresses []httpapi.FloatingAddress) (out []string) {
+	for _, a := range addresses {
+		if a.Fault != "" {
+			out = append(out, fmt.Sprintf("floating address %s: %s", a.Address, printable(a.Fault)))
+		}
+		if a.CommandError != "" {
+			out = append(out, fmt.Sprintf("floating address %s: the command of host %q failed: %s", a.Address, a.Host, printable(a.CommandError)))
+		}
+	}
+	return out
+}
+
 // listBalanced prints the load-balanced services among the given endpoints. Its table has different columns from the
 // ordinary list of endpoints, but --filter and --format use the same fields in both lists.
 func (a *app) listBalanced(ctx context.Context, c *client.Client, flags *listFlags, network string, endpoints []httpapi.Endpoint) error {
@@ -73,7 +92,7 @@ func (a *app) listBalanced(ctx context.Context, c *client.Client, flags *listFla
 		a.printf("%s\n", strings.TrimSuffix(line, "\n"))
 	}
 	for _, s := range rows {
-		a.warn(s.Warnings)
+		a.warn(append(floatingWarnings(s.Floating), s.Warnings...))
 	}
 	return nil
 }

@@ -54,10 +54,10 @@ const (
 type path struct {
 	Path
 	State
-	// since is when the path last went down.
-	since    time.Time
-	mac      netstate.MAC
-	backends bool
+	// since is when the path last went down, and heard is when it last answered.
+	since, heard time.Time
+	mac          netstate.MAC
+	backends     bool
 	// wanted is the number of the last tick in which the caller asked to probe this path. answered is the number of the
 	// last tick in which a reply arrived.
 	wanted, answered int
@@ -120,6 +120,18 @@ func (m *Monitor) DownSince(node string) (since time.Time) {
 		}
 	}
 	return since
+}
+
+// LastAnswer returns when a host last answered a probe on either path, or the zero time if it never has.
+func (m *Monitor) LastAnswer(node string) (last time.Time) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, encrypted := range []bool{false, true} {
+		if p := m.paths[Path{node, encrypted}]; p != nil && p.heard.After(last) {
+			last = p.heard
+		}
+	}
+	return last
 }
 
 // Up reports whether a host answers probes on its encrypted or its unencrypted path.
@@ -256,7 +268,7 @@ func (m *Monitor) advance(p *path) (due, changed bool) {
 	wasDown := p.State == Down
 	p.age, p.idle = p.age+1, p.idle+1
 	if p.answered == m.ticks {
-		p.State, p.idle, p.misses = Up, 0, 0
+		p.State, p.heard, p.idle, p.misses = Up, time.Now(), 0, 0
 	} else if p.misses >= intervals.Get().Misses && !wasDown {
 		p.State, p.since = Down, time.Now()
 	}

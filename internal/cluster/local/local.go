@@ -66,7 +66,7 @@ func (h *Host) Record() cluster.Host { return h.RecordOf(h.Core.View().Self()) }
 // RecordOf returns the host record to publish for the given local state, which need not be committed yet.
 func (h *Host) RecordOf(self *cnm.Self) cluster.Host {
 	out := cluster.Host{Address: self.Address, MTU: min(self.LinkMTU, cmp.Or(self.PathMTU, self.LinkMTU)), Subnets: self.Subnets}
-	out.Segments, out.Candidacies = self.Segments, self.Candidacies
+	out.Segments, out.Candidacies, out.Routed = self.Segments, self.Candidacies, self.Routed
 	if self.Address.IsValid() {
 		out.Rotation, out.Waits = self.Rotation, self.RotationWaits
 		for _, link := range self.WireGuard {

@@ -29,7 +29,9 @@ func CheckHost(key string, h *cluster.Host, worker bool) error {
 		return fmt.Errorf("its address %s is not a unicast address", h.Address)
 	case len(h.Keys) > mostKeys:
 		return fmt.Errorf("it has %d WireGuard keys", len(h.Keys))
-	case slices.ContainsFunc(h.Candidacies, func(c cnm.Candidacy) bool { return strings.ContainsFunc(c.Problem, unicode.IsControl) }):
+	case len(h.Routed) > cnm.MostRouted:
+		return fmt.Errorf("it names %d routed floating addresses", len(h.Routed))
+	case slices.ContainsFunc(h.Candidacies, hasControlCharacters):
 		return errors.New("the state of a floating address has control characters")
 	}
 	for _, p := range h.Keys {
@@ -47,4 +49,8 @@ func CheckHost(key string, h *cluster.Host, worker bool) error {
 		return errors.New("it claims a release that has no workers")
 	}
 	return nil
+}
+
+func hasControlCharacters(c cnm.Candidacy) bool {
+	return strings.ContainsFunc(c.Problem+c.Fault+c.CommandError, unicode.IsControl)
 }

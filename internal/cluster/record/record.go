@@ -22,6 +22,7 @@ const (
 	Hosts     = "global/host/"     // HOST
 	Endpoints = "global/endpoint/" // NETWORK/ENDPOINT
 	Names     = "global/endname/"  // NETWORK/NAME, with NAME URL-escaped
+	Holders   = "global/floating/" // ADDRESS
 )
 
 // NameKey returns the store key that reserves an endpoint name in a network. The value stored at that key is the ID of

@@ -88,7 +88,11 @@ func (t *Table) Down(node string) bool { return t.liveness.Down(node) }
 // value is true if the host has a service backend in a network that is in use. A network is in use if it publishes a
 // service, or if hasClients returns true for it. hasClients must not call the table, and the caller must not modify the
 // map.
+//
+// All values are true if this host names a routed floating address. It must then notice quickly that the holder is down,
+// and at the same moment whether all other hosts are.
 func (t *Table) ProbeTargets(hasClients func(networkID string) bool) map[string]bool {
+	routes := len(t.local.Core.View().Self().Routed) > 0
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	used := make(map[string]bool)
@@ -103,7 +107,7 @@ func (t *Table) ProbeTargets(hasClients func(networkID string) bool) map[string]
 	t.probed, t.probedFor = make(map[string]bool, len(t.others)), used
 	for _, h := range t.others {
 		if h.Current() {
-			t.probed[h.ID] = false
+			t.probed[h.ID] = routes
 		}
 	}
 	for networkID := range used {
@@ -206,12 +210,16 @@ func (t *Table) Cluster() *cnm.Cluster {
 	out := &cnm.Cluster{Live: t.placesLive && t.hostsLive, Moved: !t.hostsLive && t.recorded != own.Address}
 	out.Worker = t.admissions[t.Node].Worker
 	hosts, known := t.vettedHosts(), t.others != nil
+	for i, h := range hosts {
+		hosts[i].Restricted = restricted(t.admissions, h.ID)
+	}
 	t.mu.Unlock()
 	if out.Legacy, out.Formats = t.Legacy(), formats(hosts); known {
 		out.Nodes = make([]cnm.Node, 0, len(hosts))
 	}
 	for _, h := range hosts {
 		node := cnm.Node{ID: h.ID, Name: cmp.Or(h.Name, cluster.ShortNode(h.ID)), Down: t.Down(h.ID), Segments: h.Segments, Candidacies: h.Candidacies}
+		node.Routed, node.Worker = h.Routed, h.Restricted
 		if obstacle(own, h) == "" {
 			node.Address = h.Address
 		}
@@ -260,7 +268,7 @@ func (t *Table) noteHosts(ctx context.Context, first bool, changes []cnm.StoreCh
 func sameHost(a, b cluster.Host) bool {
 	return a.Address == b.Address && a.MTU == b.MTU && a.Rotation == b.Rotation && a.Reads == b.Reads && a.Name == b.Name &&
 		a.Receipts == b.Receipts && slices.Equal(a.Keys, b.Keys) && a.Reach.Equal(b.Reach) &&
-		slices.Equal(a.Segments, b.Segments) && slices.Equal(a.Candidacies, b.Candidacies)
+		slices.Equal(a.Segments, b.Segments) && slices.Equal(a.Candidacies, b.Candidacies) && slices.Equal(a.Routed, b.Routed)
 }
 
 // setHosts applies changed host records to t.others, and adds them to the dirty map to be saved to disk. The "changed"

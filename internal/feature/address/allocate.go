@@ -245,11 +245,36 @@ func (a *allocator) gateway(ctx context.Context, conf cnm.PoolConfig, pool cnm.P
 
 // address requests one address.
 func (a *allocator) address(ctx context.Context, request cnm.AddressRequest) (cnm.Address, error) {
-	allocated, err := a.manager.RequestAddress(ctx, request)
+	allocated, err := a.skipFloating(ctx, request, nil)
 	if err != nil || !allocated.Prefix.IsValid() || allocated.Prefix.Addr().IsUnspecified() { // none was allocated
 		return allocated, err
 	}
 	return allocated, a.ensureRelease(ctx, &cnm.Message{IPAM: a.network.IPAM.Driver, Pool: request.PoolID, Address: allocated.Prefix.Addr()})
+}
+
+// skipFloating requests an address from IPAM, which knows no floating addresses. If IPAM picks one, that stays allocated
+// while the request is repeated. The "skipped" parameter lists those addresses.
+func (a *allocator) skipFloating(ctx context.Context, request cnm.AddressRequest, skipped []netip.Addr) (cnm.Address, error) {
+	allocated, err := a.manager.RequestAddress(ctx, request)
+	address := allocated.Prefix.Addr()
+	if err != nil || request.Address.IsValid() || !a.isFloating(address) {
+		return allocated, err
+	}
+	if slices.Contains(skipped, address) {
+		return cnm.Address{}, cnm.E("", cnm.Exists, fmt.Errorf("address %q: is a floating address, and the IPAM driver offers no other", address))
+	}
+	next, err := a.skipFloating(ctx, request, append(skipped, address))
+	if releaseErr := a.manager.ReleaseAddress(context.WithoutCancel(ctx), request.PoolID, address); releaseErr != nil {
+		a.f.Log.Warn("a floating address stays allocated in its pool", "address", address, "error", releaseErr)
+	}
+	return next, err
+}
+
+// isFloating reports whether a service has the address as a floating address, or gets it in this change.
+func (a *allocator) isFloating(address netip.Addr) bool {
+	at := func(b cnm.PortBinding) bool { return b.Floating && b.HostIP == address }
+	return slices.Contains(a.f.Core.View().Self().Floating, address) ||
+		slices.ContainsFunc(a.change.Endpoints, func(p cnm.Pair[cnm.Endpoint]) bool { return p.Is != nil && slices.ContainsFunc(p.Is.IngressPorts, at) })
 }
 
 // takenPrefixes returns the prefixes that automatic subnets must not overlap.

@@ -176,6 +176,9 @@ func (e *elector) hearAsHolder(ctx context.Context, m netstate.ElectionMessage) 
 		if e.watched = time.Now(); !m.CutOff {
 			e.watchedFit = e.watched
 		}
+		if m.MAC == e.double { // only a standby sends this, so that host's record is out of date
+			e.doubled = time.Time{}
+		}
 	case netstate.ElectionHold:
 		if e.outranks(m) {
 			e.release(ctx, "another host holds it too")

@@ -1,24 +1,22 @@
 package floating
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/sys"
 	"github.com/docker/libnetwork/internal/netstate"
-	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
 const (
-	// locatePause is the interval at which a host on the floating address's LAN segment checks its link to that
-	// segment. awayPause is the interval at which a host outside the segment checks whether it has gained such a link.
-	locatePause, awayPause = time.Second, 5 * time.Second
+	// locatePause is the pause after a failure to read the host's addresses or to open the election socket.
+	locatePause = time.Second
 	// failurePause is how long this host waits after failing to configure the floating address. The pause gives another
 	// host the chance to take the address.
 	failurePause = 5 * time.Second
@@ -26,84 +24,53 @@ const (
 	releaseTime = 10 * time.Second
 )
 
-// errWithdrawn is the cancellation cause that makes an elector give up its address, because this host is no longer a
-// candidate. Any other cause leaves the address in the kernel.
-var errWithdrawn = errors.New("this host is no longer a candidate")
-
-// status is a snapshot of an elector's state that other goroutines may read.
-type status struct {
-	cnm.Candidacy
-	onSegment bool
-	// holder is the MAC address of the machine that answers for the address, if this host is a standby.
-	holder netstate.MAC
-	// advertised is true if the machine with the address recently sent an ElectionHold message, which shows that its
-	// daemon is running.
-	advertised bool
-}
-
-// elector runs this host's side of the election for one floating address, and applies the result to the kernel. The
-// fields declared below the status field may be used only by the elector's own goroutine.
+// elector runs this host's side of the election for one floating address on a LAN segment, and applies the result to the
+// kernel. Its fields may be used only by its own goroutine.
 type elector struct {
-	feature *Feature
-	address netip.Addr
-	stop    context.CancelCauseFunc
-	done    chan struct{}
-	status  atomic.Pointer[status]
-
+	*candidate
 	election
+	faults
 	segment netstate.Segment
 	// socket sends and receives election messages. It is nil while the host cannot take part.
 	socket sys.ElectionSocket
 	// problem says why the host cannot take the address; empty if it can.
-	problem  string
-	locateAt time.Time
+	problem string
 }
 
 // startElector starts the election goroutine for an address. heldOn is the link on which an earlier process left the
 // address, or empty.
-func startElector(ctx context.Context, f *Feature, address netip.Addr, heldOn string) *elector {
-	e := &elector{feature: f, address: address, done: make(chan struct{})}
+func startElector(ctx context.Context, f *Feature, address netip.Addr, heldOn string) *candidate {
+	e := &elector{candidate: newCandidate(f, cnm.Candidacy{Address: address, Held: heldOn != ""})}
 	e.held, e.segment.Link = heldOn != "", heldOn
-	e.status.Store(&status{Candidacy: cnm.Candidacy{Address: address, Held: e.held}})
-	ctx, e.stop = context.WithCancelCause(ctx)
-	go func() {
-		defer close(e.done)
+	return e.start(ctx, func(ctx context.Context) {
 		for ctx.Err() == nil {
-			e.step(ctx)
+			woken := e.listen(ctx)
+			for e.locate(ctx); ctx.Err() == nil; {
+				if e.step(ctx, woken); woken.Err() != nil {
+					break
+				}
+			}
 		}
 		e.finish(ctx)
-	}()
-	return e
+	})
 }
 
-func (e *elector) ended() bool {
-	select {
-	case <-e.done:
-		return true
-	default:
-		return false
-	}
-}
-
-// step waits for the next messages or timer, and acts on them.
-func (e *elector) step(ctx context.Context) {
-	if !time.Now().Before(e.locateAt) {
-		e.locate(ctx)
-	}
+// step waits for the next messages or timer, and acts on them. It stops waiting when woken is done.
+func (e *elector) step(ctx, woken context.Context) {
 	e.report()
 	if e.socket == nil {
-		_ = backoff.Sleep(ctx, time.Until(e.locateAt)) // the caller checks ctx
+		<-woken.Done()
 		return
 	}
 	// Act on the timer only if it had already expired before the read below began. Otherwise a stall of this process
 	// would look like silence from the host that has the address.
 	due := !time.Now().Before(e.next)
-	messages, err := e.socket.Receive(ctx, e.next)
+	messages, err := e.socket.Receive(woken, e.next)
 	if ctx.Err() != nil {
 		return
 	} else if err != nil { // for example, the link was set down
 		e.closeSocket()
-		e.locateAt = time.Now().Add(claimPause)
+		time.AfterFunc(claimPause, e.wake)
 		return
 	}
 	e.cutOff = cutOff(e.feature.Core.View()) || e.feature.refused()
@@ -134,23 +101,19 @@ func (f *Feature) refused() bool {
 // locate finds the link that connects this host to the floating address's LAN segment. If the link is unusable, locate
 // releases the address. It also opens or closes the election socket as needed.
 func (e *elector) locate(ctx context.Context) {
-	e.locateAt = time.Now().Add(locatePause)
 	segments, err := e.feature.Segments.Segments(ctx, e.address)
 	if err != nil { // a failed lookup does not mean that the link is gone
+		time.AfterFunc(locatePause, e.wake)
 		return
 	}
-	at, problem := locate(segments, e.address), ""
-	switch {
-	case at.static:
-		problem = "another program has configured it on this host"
-	case at.Link == "":
-		e.locateAt = time.Now().Add(awayPause)
-	case !at.Carrier:
+	at := locate(segments, e.address)
+	problem := at.obstacle(e.feature.Core.View(), e.address)
+	if problem == "" && at.Link != "" && !at.Carrier {
 		problem = fmt.Sprintf("link %q is down", at.Link)
 	}
 	usable := at.Link != "" && problem == ""
 	if e.held && (!usable || at.heldOn != at.Link) {
-		e.release(ctx, "this host has lost its link or the address")
+		e.release(ctx, cmp.Or(problem, "this host has lost its link or the address"))
 	}
 	if !usable || at.Segment != e.segment {
 		e.closeSocket()
@@ -167,6 +130,7 @@ func (e *elector) open(ctx context.Context) {
 	socket, err := e.feature.Segments.Election(ctx, e.segment, e.address)
 	if err != nil {
 		e.problem = err.Error()
+		time.AfterFunc(locatePause, e.wake)
 		return
 	}
 	if e.socket, e.problem = socket, ""; !e.held {
@@ -195,7 +159,7 @@ func (e *elector) take(ctx context.Context) {
 	}
 	e.feature.Log.Info("this host now holds a floating address", "address", e.address, "link", e.segment.Link)
 	e.announce()
-	e.next = time.Now().Add(claimPause)
+	e.next, e.moves = time.Now().Add(claimPause), append(e.moves, time.Now())
 }
 
 // release removes the floating address from the link, and tells the standby hosts.
@@ -206,6 +170,7 @@ func (e *elector) release(ctx context.Context, reason string) {
 	e.feature.Log.Info("this host has released a floating address", "address", e.address, "reason", reason)
 	e.send(netstate.ElectionLeave, netstate.MAC{})
 	e.election = election{term: e.term, cutOff: e.cutOff, next: time.Now().Add(watchPause)}
+	e.moves = append(e.moves, time.Now())
 }
 
 // finish cleans up when this host stops taking part in the election for a floating address. If the host holds the
@@ -230,10 +195,12 @@ func (e *elector) announce() {
 	_ = e.socket.Announce(e.segment.MAC) // ignore the error: announcements repeat, and a neighbour that misses them all resolves the address again
 }
 
-// report updates the snapshot in e.status. If the status has changed in a way that matters to other hosts, report queues
-// an update of this host's record in the cluster store.
+// report updates the snapshot in e.status.
 func (e *elector) report() {
 	is := status{Candidacy: cnm.Candidacy{Address: e.address, MAC: e.segment.MAC, Held: e.held, Problem: e.problem}, onSegment: e.segment.Link != ""}
+	if e.socket != nil { // only then is this method called again when a fault has passed
+		is.Fault = e.fault()
+	}
 	if e.socket != nil && !e.held {
 		is.holder, is.advertised = e.holder, recent(e.advertised)
 	}
@@ -244,15 +211,5 @@ func (e *elector) report() {
 	if !is.holder.IsZero() && unidentified && nodeAt(e.feature.Core.View(), e.address, is.holder) == nil {
 		is.Problem = fmt.Sprintf("another machine (%s) answers for it", is.holder)
 	}
-	was := e.status.Load()
-	if *was == is {
-		return
-	}
-	e.status.Store(&is)
-	if is.Problem != was.Problem && is.Problem != "" {
-		e.feature.Log.Warn("this host cannot take a floating address", "address", e.address, "reason", is.Problem)
-	}
-	if is.Candidacy != was.Candidacy || is.onSegment != was.onSegment {
-		e.feature.Core.Queue.Add(kindPublish, "")
-	}
+	e.setStatus(is)
 }

@@ -4,9 +4,13 @@
 // The hosts on the address's LAN segment elect the host that holds it. The election uses ARP or neighbour discovery, so
 // it needs no quorum. The holder's kernel defends the address even while the holder's daemon is stopped. Package
 // nodeport forwards the service ports on the host that holds the address.
+//
+// A routed floating address is one that hosts name in their configuration, each with a command. All of them answer at
+// it. The cluster store decides which is the holder, and the holder's command makes a router send the address there.
 package floating
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -15,6 +19,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/docker/libnetwork/internal/cluster/store"
 	"github.com/docker/libnetwork/internal/cnm"
@@ -29,10 +34,18 @@ const (
 	kindPublish   = "this host's floating addresses in its record"
 )
 
+// awaitTime is the longest that an operation waits for a change of the floating addresses to take effect on this host.
+const awaitTime = 10 * time.Second
+
 // Options are the feature's dependencies and settings.
 type Options struct {
 	Core     *core.Core
 	Segments sys.Segments
+	// Routed lists the routed floating addresses that this host names, and Commands runs their commands.
+	Routed   []cnm.RoutedAddress
+	Commands sys.Commands
+	// Store decides which host holds a routed address. It is nil outside a cluster.
+	Store Store
 	// Table is the local copy of the cluster store, or nil outside a cluster. The feature uses it to detect that the
 	// store has started to deny this host's requests, as happens when the host is removed from the cluster.
 	Table *store.Table
@@ -50,14 +63,17 @@ type Feature struct {
 	// inUse is true while any service has a floating address. retired is true once Retire has been called.
 	inUse, retired atomic.Bool
 
-	// running is the context passed to Start. After Start, only the refresh method accesses the "running" and "loaded"
-	// fields.
+	// running is the context passed to Start. After Start, only the refresh method accesses it and the next two fields.
 	running context.Context
 	// loaded is true once the addresses that an earlier process left in the kernel have been added to the held map.
 	loaded bool
+	// stopWatch ends the watch of the host's links and addresses. It is nil while there is no candidate.
+	stopWatch func()
 
-	mu       sync.Mutex // guards what follows
-	electors map[netip.Addr]*elector
+	mu         sync.Mutex // guards what follows
+	candidates map[netip.Addr]*candidate
+	// declared is the last refresh's result of the function of that name. The map is replaced, never modified.
+	declared map[netip.Addr]*declaration
 	// held maps each floating address that this host currently has to the name of its link.
 	held map[netip.Addr]string
 	// unwritten is true while the floating addresses configured in the kernel may differ from those in f.held.
@@ -66,7 +82,15 @@ type Feature struct {
 
 // New returns the feature. It takes no floating address until Start is called.
 func New(o Options) *Feature {
-	return &Feature{Options: o, electors: make(map[netip.Addr]*elector), held: make(map[netip.Addr]string)}
+	if o.Store == nil {
+		o.Store = alone{}
+	}
+	var named []netip.Addr
+	for _, r := range o.Routed {
+		named = append(named, r.Address)
+	}
+	o.Core.LoadSelf(func(self *cnm.Self) { self.Routed = named })
+	return &Feature{Options: o, candidates: make(map[netip.Addr]*candidate), held: make(map[netip.Addr]string)}
 }
 
 // Start makes this host take part in elections until ctx is done. It returns once the addresses that an earlier process
@@ -76,13 +100,24 @@ func (f *Feature) Start(ctx context.Context) {
 	f.Core.Queue.Handle(kindPublish, f.publish)
 	f.Core.Queue.Handle(kindElections, f.refresh)
 	f.Core.Queue.Wait(ctx, kindElections, "")
+	if f.inUse.Load() {
+		f.Core.Queue.Wait(ctx, kindPublish, "")
+	}
+}
+
+// await waits until this host's own record lists the current floating addresses.
+func (f *Feature) await(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, awaitTime)
+	defer cancel()
+	f.Core.Queue.Wait(ctx, kindElections, "")
+	f.Core.Queue.Wait(ctx, kindPublish, "")
 }
 
 // Wait waits for the election goroutines to exit. Call it after the context passed to Start is done and the core's
 // queue has stopped. The host keeps the floating addresses that it has.
 func (f *Feature) Wait() {
-	for _, e := range f.allElectors() {
-		<-e.done
+	for _, c := range f.allCandidates() {
+		<-c.done
 	}
 }
 
@@ -104,11 +139,15 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	concerns := func(service bool, ports []cnm.PortBinding) bool {
 		return service && inUse || slices.ContainsFunc(ports, func(b cnm.PortBinding) bool { return b.Floating })
 	}
-	due := inUse && len(c.Networks)+len(c.Elsewhere) > 0
+	due, listed := inUse && (c.Cluster != nil || len(c.Networks)+len(c.Elsewhere) > 0), v.Self().Floating
 	for _, p := range c.Endpoints {
 		for _, ep := range []*cnm.Endpoint{p.Was, p.Is} {
-			due = due || ep != nil && concerns(ep.Balanced, ep.IngressPorts)
+			due = due || ep != nil && (concerns(ep.Balanced, ep.IngressPorts) || slices.ContainsFunc(listed, hasAddress(ep)))
 		}
+	}
+	// The next operation may start a container, which must not get a floating address.
+	if !c.Repair && !c.Here && slices.ContainsFunc(c.Endpoints, func(p cnm.Pair[cnm.Endpoint]) bool { return changesList(p, listed) }) {
+		c.Later(f.await)
 	}
 	for _, id := range c.Learned() {
 		for _, r := range v.Remotes(id) {
@@ -120,54 +159,101 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	}
 }
 
-func (f *Feature) allElectors() map[netip.Addr]*elector {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return maps.Clone(f.electors)
+// changesList reports whether a change of an endpoint adds to the listed floating addresses, or takes one from a service.
+func changesList(p cnm.Pair[cnm.Endpoint], listed []netip.Addr) bool {
+	var is []netip.Addr
+	if p.Is != nil {
+		is = cnm.FloatingAddresses(p.Is.IngressPorts)
+	}
+	return slices.ContainsFunc(is, func(a netip.Addr) bool { return !slices.Contains(listed, a) }) ||
+		p.Was != nil && p.Was.Balanced && !slices.Equal(cnm.FloatingAddresses(p.Was.IngressPorts), is)
 }
 
-// refresh starts and ends elections, so that there is one for each address that this host may hold.
+func (f *Feature) allCandidates() map[netip.Addr]*candidate {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return maps.Clone(f.candidates)
+}
+
+func (f *Feature) wakeAll() {
+	for _, c := range f.allCandidates() {
+		c.wake()
+	}
+}
+
+// refresh starts and ends candidates, so that there is one for each address that this host may hold.
 func (f *Feature) refresh(ctx context.Context, _ string) error {
 	f.inUse.Store(true) // set this first, so that Follow misses no change made while the records are read below
 	name, err := f.Core.Hostname()
 	if err = errors.Join(err, f.load(ctx)); err != nil {
 		return err
 	}
-	all, complete := declared(f.Core.View())
+	v := f.Core.View()
+	all, complete := declared(v)
 	wanted := func(address netip.Addr) bool {
+		// A worker's word must not end an election among other hosts.
+		if _, routed := cnm.NamesRouted(v, address); f.retired.Load() || routed && !slices.Contains(v.Self().Routed, address) {
+			return false
+		}
 		if d := all[address]; d != nil || complete {
-			return d != nil && d.admits(name) && !f.retired.Load()
+			return d != nil && d.admits(name)
 		}
-		return !f.retired.Load() // keep the election: the address may belong to a remote service that is not known yet
+		return true // keep the candidate: the address may belong to a remote service that is not known yet
 	}
-	for address, e := range f.allElectors() {
-		if !wanted(address) {
-			e.stop(errWithdrawn)
-			<-e.done
-		}
+	ending := f.allCandidates()
+	maps.DeleteFunc(ending, func(address netip.Addr, _ *candidate) bool { return wanted(address) })
+	for _, c := range ending {
+		c.stop(errWithdrawn)
 	}
+	for _, c := range ending {
+		<-c.done
+	}
+	candidates, unwritten := f.startCandidates(all, wanted)
+	err = f.watch(candidates > 0)
+	f.wakeAll()
+	if self := v.Self(); len(all)+len(ending)+len(self.Floating)+len(self.Candidacies) > 0 {
+		f.Core.Queue.Add(kindPublish, "")
+	}
+	if unwritten {
+		return errors.Join(err, f.write(ctx))
+	}
+	return err
+}
+
+// startCandidates starts the missing candidates, and drops the addresses that none looks after. It returns the number of
+// candidates, and f.unwritten.
+func (f *Feature) startCandidates(all map[netip.Addr]*declaration, wanted func(netip.Addr) bool) (count int, unwritten bool) {
 	f.mu.Lock()
-	maps.DeleteFunc(f.electors, func(_ netip.Addr, e *elector) bool { return e.ended() })
+	defer f.mu.Unlock()
+	f.declared = all
+	maps.DeleteFunc(f.candidates, func(_ netip.Addr, c *candidate) bool { return c.ended() })
 	for _, address := range slices.AppendSeq(slices.Collect(maps.Keys(all)), maps.Keys(f.held)) {
-		switch {
-		case f.electors[address] != nil:
+		switch i := slices.IndexFunc(f.Routed, func(r cnm.RoutedAddress) bool { return r.Address == address }); {
+		case f.candidates[address] != nil:
+		case wanted(address) && i >= 0:
+			route := f.Routed[i]
+			route.Timeout = cmp.Or(route.Timeout, cnm.DefaultRouteTimeout)
+			f.candidates[address] = startRouter(f.running, f, route)
 		case wanted(address):
-			f.electors[address] = startElector(f.running, f, address, f.held[address])
+			f.candidates[address] = startElector(f.running, f, address, f.held[address])
 		case f.held[address] != "":
 			delete(f.held, address)
 			f.unwritten = true
 		}
 	}
-	unwritten := f.unwritten
-	f.inUse.Store(len(all)+len(f.electors) > 0)
-	f.mu.Unlock()
-	if len(f.Core.View().Self().Candidacies) > 0 {
-		f.Core.Queue.Add(kindPublish, "")
+	f.inUse.Store(len(all)+len(f.candidates) > 0)
+	return len(f.candidates), f.unwritten
+}
+
+// watch starts or ends the watch that wakes the candidates when the host's links or addresses change.
+func (f *Feature) watch(needed bool) (err error) {
+	if needed && f.stopWatch == nil {
+		f.stopWatch, err = f.Segments.WatchSegments(f.wakeAll)
+	} else if !needed && f.stopWatch != nil {
+		f.stopWatch()
+		f.stopWatch = nil
 	}
-	if unwritten {
-		return f.write(ctx)
-	}
-	return nil
+	return err
 }
 
 // load finds the floating addresses that an earlier daemon process left on this host's links, and adds them to f.held.
@@ -185,6 +271,13 @@ func (f *Feature) load(ctx context.Context) error {
 	}
 	f.loaded = err == nil
 	return err
+}
+
+// linkOf returns the link on which this host is to have a floating address, or "".
+func (f *Feature) linkOf(address netip.Addr) string {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.held[address]
 }
 
 // hold adds a floating address to the named link. If the link name is empty, it removes the address instead. On
@@ -222,15 +315,18 @@ func (f *Feature) write(ctx context.Context) error {
 	return err
 }
 
-// publish commits this host's election status for each floating address to its own record (cnm.Self), from where it is
-// written to the cluster store for the other hosts.
+// publish commits the list of floating addresses, and this host's status for each, to its own record (cnm.Self). From there
+// the status is written to the cluster store for the other hosts.
 func (f *Feature) publish(ctx context.Context, _ string) error {
 	var all []cnm.Candidacy
-	for _, e := range f.allElectors() {
-		if s := e.status.Load(); s.onSegment {
+	for _, c := range f.allCandidates() {
+		if s := c.status.Load(); s.onSegment || s.Routed {
 			all = append(all, s.Candidacy)
 		}
 	}
 	slices.SortFunc(all, func(a, b cnm.Candidacy) int { return a.Address.Compare(b.Address) })
-	return f.Core.SetSelf(ctx, func(self *cnm.Self) { self.Candidacies = all })
+	f.mu.Lock()
+	listed := slices.SortedFunc(maps.Keys(f.declared), netip.Addr.Compare)
+	f.mu.Unlock()
+	return f.Core.SetSelf(ctx, func(self *cnm.Self) { self.Candidacies, self.Floating = all, listed })
 }

@@ -13,7 +13,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/undo"
 )
 
-// Reserve rejects floating addresses that no host would be able to take.
+// Reserve rejects floating addresses that no host would be able to take, and endpoints that would get a floating address
+// as their own.
 func (f *Feature) Reserve(ctx context.Context, _ *undo.Stack, v *cnm.View, c *cnm.Change) error {
 	if c.Repair || c.Here {
 		return nil
@@ -25,6 +26,12 @@ func (f *Feature) Reserve(ctx context.Context, _ *undo.Stack, v *cnm.View, c *cn
 		var was cnm.Endpoint
 		if p.Was != nil {
 			was = *p.Was
+		}
+		for _, address := range v.Self().Floating {
+			if hasAddress(p.Is)(address) && !hasAddress(&was)(address) && mayBeOnLAN(v.With(c).Network(p.Is.NetworkID)) {
+				return cnm.E(fmt.Sprintf("address %q", address), cnm.Exists,
+					errors.New("is the floating address of a service; choose another, and keep it out of the range of Docker's IPAM or a DHCP server"))
+			}
 		}
 		before := cnm.FloatingAddresses(was.IngressPorts)
 		added := slices.DeleteFunc(cnm.FloatingAddresses(p.Is.IngressPorts), func(a netip.Addr) bool { return slices.Contains(before, a) })
@@ -62,8 +69,8 @@ func (f *Feature) checkEndpoint(ctx context.Context, after *cnm.View, ep *cnm.En
 	return nil
 }
 
-// mayDeclare returns an error if floating addresses cannot be declared on this host or in the given network. Package
-// nodeport separately checks that the other hosts run a software version that supports them.
+// mayDeclare returns an error if a floating address cannot be declared on this host or in the given network. Package
+// nodeport separately checks that the other hosts run a software version that supports those on a LAN.
 func (f *Feature) mayDeclare(v *cnm.View, n *cnm.Network, address netip.Addr) error {
 	subject := "floating address " + address.String()
 	switch c := v.Cluster(); {
@@ -73,12 +80,14 @@ func (f *Feature) mayDeclare(v *cnm.View, n *cnm.Network, address netip.Addr) er
 		return cnm.E(subject, cnm.Unsupported, errors.New("it needs a daemon, and this engine is transient"))
 	case n.Dynamic:
 		return cnm.E(subject, cnm.Unsupported, errors.New("a Swarm network cannot have one"))
+	case n.Scope == cnm.Global:
+		return v.Require(cnm.RoutedRequirements(v, address), nil)
 	}
 	return nil
 }
 
-// check returns an error if no host could hold the floating address. A holder must be on the address's LAN segment, and
-// must be allowed to publish every service that uses the address.
+// check returns an error if no host could hold the floating address. A holder must be on the address's LAN segment or
+// name it as routed, and must be allowed to publish every service that uses the address.
 func (f *Feature) check(ctx context.Context, v *cnm.View, address netip.Addr, d *declaration) error {
 	if d.global && d.local {
 		return cnm.E("", cnm.Invalid, errors.New("services of cluster networks and of local networks cannot share it; choose another address"))
@@ -95,26 +104,80 @@ func (f *Feature) check(ctx context.Context, v *cnm.View, address netip.Addr, d 
 	if own.static {
 		return ownedBy(name)
 	}
+	if user := cmp.Or(localUser(v, address), remoteUser(v, address)); user != "" {
+		return cnm.E("", cnm.Exists, fmt.Errorf("it is the address of %s; choose a free one", user))
+	}
+	if i := slices.IndexFunc(nodes(v), func(n cnm.Node) bool { return n.Address == address }); i >= 0 {
+		return ownedBy(nodes(v)[i].Name)
+	}
+	_, routed := cnm.NamesRouted(v, address)
 	var hosts []string
-	if own.Link != "" {
+	if slices.Contains(v.Self().Routed, address) || !routed && own.Link != "" {
 		hosts = append(hosts, name)
 	}
 	for _, node := range nodes(v) {
-		if node.Address == address {
-			return ownedBy(node.Name)
-		}
-		if d.global && slices.ContainsFunc(node.Segments, func(p netip.Prefix) bool { return netstate.SubnetAdmits(p, address) }) {
+		onSegment := slices.ContainsFunc(node.Segments, func(p netip.Prefix) bool { return netstate.SubnetAdmits(p, address) })
+		if d.global && (slices.Contains(node.Routed, address) || !routed && onSegment) {
 			hosts = append(hosts, node.Name)
 		}
 	}
+	return d.checkHosts(hosts, routed)
+}
+
+// checkHosts returns an error unless one of the hosts that could take an address may publish its services.
+func (d *declaration) checkHosts(hosts []string, routed bool) error {
+	var problem string
 	switch {
+	case slices.ContainsFunc(hosts, d.admits):
+		return nil
+	case len(hosts) == 0 && routed:
+		problem = "only other hosts name it in their configuration; name it on this host too, or use a cluster network"
 	case len(hosts) == 0:
-		return cnm.E("", cnm.Invalid, errors.New("it is on no host's segment; choose a free address in the subnet of a host's Ethernet link, "+
-			"or in a cloud use the provider's load balancer"))
-	case !slices.ContainsFunc(hosts, d.admits):
-		return cnm.E("", cnm.Invalid, errors.New("no host on its segment publishes all of its services; change their --publish-on"))
+		problem = "it is on no host's segment; choose a free address in the subnet of a host's Ethernet link, " +
+			"or, if a provider routes it, name it under [[dnet.floating]] in the hosts' configuration and restart their daemons"
+	case routed:
+		problem = "no host that names it in its configuration publishes all of its services; change their --publish-on"
+	default:
+		problem = "no host on its segment publishes all of its services; change their --publish-on"
 	}
-	return nil
+	return cnm.E("", cnm.Invalid, errors.New(problem))
+}
+
+// mayBeOnLAN reports whether a network's endpoints can share a segment with the host, as those of a macvlan network do.
+func mayBeOnLAN(n *cnm.Network) bool { return n != nil && n.TunnelID == 0 }
+
+func hasAddress(ep *cnm.Endpoint) func(netip.Addr) bool {
+	return func(address netip.Addr) bool { return ep.IPv4.Addr() == address || ep.IPv6.Addr() == address }
+}
+
+// localUser describes the endpoint of this host that has an address, or returns "".
+func localUser(v *cnm.View, address netip.Addr) string {
+	for _, n := range v.Networks() {
+		if !mayBeOnLAN(n) {
+			continue
+		}
+		for _, ep := range v.EndpointsOf(n.ID) {
+			if hasAddress(ep)(address) {
+				return fmt.Sprintf("endpoint %q in network %q", ep.Name, n.Name)
+			}
+		}
+	}
+	return ""
+}
+
+// remoteUser describes the endpoint of another host that has an address, or returns "".
+func remoteUser(v *cnm.View, address netip.Addr) string {
+	for _, n := range v.Networks() {
+		if !mayBeOnLAN(n) {
+			continue
+		}
+		for _, r := range v.Remotes(n.ID) {
+			if slices.Contains(r.Addresses, address) {
+				return fmt.Sprintf("endpoint %q in network %q", r.Name, n.Name)
+			}
+		}
+	}
+	return ""
 }
 
 func ownedBy(host string) error {
@@ -138,6 +201,18 @@ type location struct {
 	heldOn string
 	// static is true if another program has configured the address on this host.
 	static bool
+}
+
+// obstacle returns why this host must not configure a floating address, or "". The election cannot find an endpoint of this
+// host, because a macvlan link does not hear its parent's frames.
+func (l location) obstacle(v *cnm.View, address netip.Addr) string {
+	if l.static {
+		return "another program has configured it on this host"
+	}
+	if user := localUser(v, address); user != "" {
+		return "it is the address of " + user
+	}
+	return ""
 }
 
 // locate chooses the link for a floating address. It prefers links with carrier, and among those the link that already

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/netstate"
@@ -20,6 +21,14 @@ type Status struct {
 	HostID, Host string
 	// Problem says why no host is known to have the address.
 	Problem string
+	// Fault says why clients may not be served although the address has, or has had, a holder: for example, the holder is
+	// down or keeps changing.
+	Fault string
+	// Routed is true if a command moves the address, instead of ARP or neighbour discovery.
+	Routed bool
+	// Pending is true until the holder's command has succeeded. CommandError is the error of its last attempt, if any.
+	Pending      bool
+	CommandError string
 }
 
 // Addresses returns the status of all floating addresses, sorted by address.
@@ -31,18 +40,24 @@ func (f *Feature) Addresses() (out []Status) {
 	if !f.inUse.Load() && !f.Core.Queue.Busy(kindElections, "") {
 		return nil
 	}
-	v, electors := f.Core.View(), f.allElectors()
+	v, candidates := f.Core.View(), f.allCandidates()
 	all, _ := declared(v)
 	name, _ := f.Core.Hostname() // on error, the host is still identified by its ID
 	for _, address := range slices.SortedFunc(maps.Keys(all), netip.Addr.Compare) {
 		s, own := Status{Address: address, Services: all[address].services}, &status{}
-		if e := electors[address]; e != nil {
-			own = e.status.Load()
+		if c := candidates[address]; c != nil {
+			own = c.status.Load()
 		}
 		slices.SortFunc(s.Services, func(a, b Service) int {
 			return cmp.Or(cmp.Compare(a.NetworkID, b.NetworkID), cmp.Compare(a.Name, b.Name))
 		})
-		s.findHolder(v, name, own)
+		if s.Routed = isRouted(v, address, own); s.Routed {
+			s.findRoutedHolder(v, name, own)
+			s.Fault = cmp.Or(f.routedFault(v, all[address], own), s.Fault)
+		} else {
+			s.findHolder(v, name, own)
+			s.Fault = cmp.Or(s.Fault, reported(v, address, name, own, func(c cnm.Candidacy) string { return c.Fault }))
+		}
 		out = append(out, s)
 	}
 	return out
@@ -57,7 +72,7 @@ func (s *Status) findHolder(v *cnm.View, name string, own *status) {
 	}
 	if !own.holder.IsZero() {
 		if node := nodeAt(v, s.Address, own.holder); node != nil {
-			s.HostID, s.Host = node.ID, node.Name
+			s.setHolder(node)
 		} else {
 			s.Problem = cmp.Or(own.Problem, fmt.Sprintf("%s answers for it, and is not known as a host yet", own.holder))
 		}
@@ -67,9 +82,11 @@ func (s *Status) findHolder(v *cnm.View, name string, own *status) {
 	if own.Problem != "" {
 		problems = append(problems, fmt.Sprintf("on host %q: %s", name, own.Problem))
 	}
-	pending := own.onSegment && own.Problem == ""
+	pending, waiting := own.onSegment && own.Problem == "", "its candidates are probing it"
 	for _, node := range nodes(v) {
 		switch c, is := candidacy(node, s.Address); {
+		case c.Held && node.Down:
+			waiting = fmt.Sprintf("its last known holder, host %q, is down", node.Name)
 		case !is || node.Down:
 		case c.Held:
 			s.HostID, s.Host = node.ID, node.Name
@@ -82,12 +99,80 @@ func (s *Status) findHolder(v *cnm.View, name string, own *status) {
 	}
 	switch {
 	case pending:
-		s.Problem = "its candidates are probing it"
+		s.Problem = waiting
 	case len(problems) > 0:
 		s.Problem = problems[0]
 	default:
 		s.Problem = "no candidate on its segment is up"
 	}
+}
+
+func (s *Status) setHolder(node *cnm.Node) {
+	if s.HostID, s.Host = node.ID, node.Name; node.Down {
+		s.Fault = fmt.Sprintf("its holder, host %q, is down", node.Name)
+	}
+}
+
+// reported returns the first text that this host or another live candidate has in a field of its status, with that host's
+// name.
+func reported(v *cnm.View, address netip.Addr, name string, own *status, field func(cnm.Candidacy) string) string {
+	if text := field(own.Candidacy); text != "" {
+		return fmt.Sprintf("on host %q: %s", name, text)
+	}
+	for _, node := range nodes(v) {
+		if c, _ := candidacy(node, address); field(c) != "" && !node.Down {
+			return fmt.Sprintf("on host %q: %s", node.Name, field(c))
+		}
+	}
+	return ""
+}
+
+// isRouted reports whether a floating address is routed. If only workers name it, an election on a LAN segment goes on.
+func isRouted(v *cnm.View, address netip.Addr, own *status) bool {
+	named, trusted := cnm.NamesRouted(v, address)
+	elects := func(node cnm.Node) bool {
+		c, is := candidacy(node, address)
+		return is && !c.Routed
+	}
+	return trusted || named && !own.onSegment && !slices.ContainsFunc(nodes(v), elects)
+}
+
+// findRoutedHolder is findHolder for a routed address. A former holder's record may be out of date, so the latest term wins.
+func (s *Status) findRoutedHolder(v *cnm.View, name string, own *status) {
+	id, held := own.route.Host, cnm.Candidacy{Term: own.route.Term, Pending: true}
+	if own.Held {
+		held = own.Candidacy
+	}
+	for _, node := range nodes(v) {
+		if c, _ := candidacy(node, s.Address); c.Routed && c.Held && (c.Term > held.Term || c.Term == held.Term && node.ID == id) {
+			id, held = node.ID, c
+		}
+	}
+	switch node := nodeByID(v, id); {
+	case id == v.Self().ID:
+		s.HostID, s.Host = id, name
+	case node != nil:
+		s.setHolder(node)
+	default:
+		s.Problem = "no host that names it has taken it yet"
+	}
+	if s.HostID != "" {
+		s.Pending, s.CommandError = held.Pending, held.CommandError
+	}
+	s.Fault = cmp.Or(s.Fault, reported(v, s.Address, name, own, func(c cnm.Candidacy) string { return c.Problem }))
+}
+
+// routedFault returns why a routed address cannot fail over as it should, or "".
+func (f *Feature) routedFault(v *cnm.View, d *declaration, own *status) string {
+	switch old := v.HostsBelow(cnm.RoutedFormat); {
+	case len(old) > 0 && d.global: // a host has joined through an external store, or the configuration came after the service
+		return fmt.Sprintf("hosts %s run an earlier release, which does not support routed addresses", strings.Join(old, ", "))
+	case f.Store.Away():
+		return "this host has no quorum, so it cannot confirm or change the holder"
+	case own.unconfirmed != "":
+		return "this host cannot confirm or change the holder: " + own.unconfirmed
+	}
+	return ""
 }
 
 func candidacy(node cnm.Node, address netip.Addr) (cnm.Candidacy, bool) {

@@ -74,6 +74,23 @@ func (c *Conn) Released(ctx context.Context, addresses []netip.Addr) (deleted in
 	return deleted, cnm.Wrap("conntrack: forget connections of released addresses", err)
 }
 
+// Unserved deletes the entries of connections to one of the addresses that are neither DNATed nor marked with a bit of
+// markMask. The count and errors are as for [Conn.Removed].
+func (c *Conn) Unserved(ctx context.Context, addresses []netip.Addr, markMask uint32) (deleted int, err error) {
+	all, err := byFamily(addresses, normalAddress)
+	if err == nil {
+		deleted, err = forget(ctx, c, all, func(addresses []netip.Addr, _ int) job {
+			return job{
+				rough: filter{ipv6: addresses[0].Is6()},
+				match: func(e *entry) bool {
+					return !e.translated && e.mark&markMask == 0 && slices.Contains(addresses, e.original.destination.Addr())
+				},
+			}
+		})
+	}
+	return deleted, cnm.Wrap("conntrack: forget connections from before addresses were added", err)
+}
+
 // Stranded deletes the conntrack entries of UDP flows that were DNATed to one of the addresses.
 func (c *Conn) Stranded(ctx context.Context, addresses []netip.Addr) (deleted int, err error) {
 	const udp = 17 // IANA protocol number

@@ -145,6 +145,12 @@ func (fakePorts) Probes(context.Context, string) (kernel.ProbeSocket, error) {
 
 func (fakePorts) Segments(context.Context, netip.Addr) ([]netstate.Segment, error) { return nil, nil }
 
+func (fakePorts) WatchSegments(func()) (stop func(), err error) { return func() {}, nil }
+
+func (fakePorts) RunCommand(context.Context, []string, []string) error {
+	return cnm.E("", cnm.Unsupported, errors.New("the fake host runs no programs"))
+}
+
 func (fakePorts) Election(context.Context, netstate.Segment, netip.Addr) (sys.ElectionSocket, error) {
 	return nil, cnm.E("", cnm.Unsupported, errors.New("the fake host sends no packets"))
 }

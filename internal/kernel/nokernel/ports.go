@@ -45,6 +45,12 @@ func (ports) Probes(context.Context, string) (sys.ProbeSocket, error) {
 
 func (ports) Segments(context.Context, netip.Addr) ([]netstate.Segment, error) { return nil, nil }
 
+func (ports) WatchSegments(func()) (stop func(), err error) { return func() {}, nil }
+
+func (ports) RunCommand(context.Context, []string, []string) error {
+	return Unsupported("floating addresses")
+}
+
 func (ports) Election(context.Context, netstate.Segment, netip.Addr) (sys.ElectionSocket, error) {
 	return nil, Unsupported("floating addresses")
 }

@@ -14,6 +14,9 @@ import (
 // ifaProto is the address attribute IFA_PROTO (include/uapi/linux/if_addr.h). Kernels before 5.18 ignore it.
 const ifaProto = 11
 
+// LoopbackIndex is the interface index of the loopback link in every namespace (LOOPBACK_IFINDEX in include/net/flow.h).
+const LoopbackIndex = 1
+
 // Addr is an address as the kernel reports it.
 type Addr struct {
 	Link     int // interface index
@@ -36,6 +39,9 @@ func AddAddr(link int, prefix netip.Prefix) Request {
 // address as the source of the host's own connections. The request fails if the link already has the address.
 func AddFloatingAddr(link int, address netip.Addr, metric uint32) Request {
 	r := addrRequest(unix.RTM_NEWADDR, unix.NLM_F_CREATE|unix.NLM_F_EXCL, link, netip.PrefixFrom(address, address.BitLen()))
+	if link == LoopbackIndex { // with a wider scope, an IPv4 address would be the source on every link that has none
+		r.Data[0].(*nl.IfAddrmsg).Scope = unix.RT_SCOPE_HOST
+	}
 	r.AddData(nl.NewRtAttr(unix.IFA_RT_PRIORITY, nl.Uint32Attr(metric)))
 	if address.Is6() { // a preferred lifetime of zero keeps it from being chosen as a source address (RFC 6724 section 5, rule 3)
 		r.AddData(nl.NewRtAttr(unix.IFA_FLAGS, nl.Uint32Attr(unix.IFA_F_NODAD|unix.IFA_F_NOPREFIXROUTE)))

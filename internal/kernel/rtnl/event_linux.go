@@ -55,3 +55,14 @@ func lostEntry(body []byte) (Entry, bool) {
 	n, ok := parseNeighbor(body)
 	return Entry{Link: n.Link, IP: n.IP}, ok && n.Protocol == Protocol
 }
+
+// ChangesAddresses reports whether a datagram contains a notification about a global unicast address.
+func ChangesAddresses(datagram []byte) (changes bool) {
+	_ = nlsocket.EachMessage(datagram, func(m nlsocket.Message) { // skip malformed messages
+		if m.Type == unix.RTM_NEWADDR || m.Type == unix.RTM_DELADDR {
+			a, ok := parseAddr(m.Body)
+			changes = changes || ok && a.Prefix.Addr().IsGlobalUnicast()
+		}
+	})
+	return changes
+}

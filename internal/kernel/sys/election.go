@@ -10,12 +10,24 @@ import (
 
 // Segments gives access to the Ethernet segments that the host is on.
 type Segments interface {
-	// Segments returns the host's global unicast addresses on Ethernet links that this library did not create. If the
-	// "containing" parameter is a valid address, only addresses whose subnet includes it are returned.
+	// Segments returns the host's global unicast addresses on Ethernet links that this library did not create. Those on
+	// the loopback link are included, without a subnet. If the "containing" parameter is a valid address, only addresses
+	// whose subnet includes it are returned.
 	Segments(ctx context.Context, containing netip.Addr) ([]netstate.Segment, error)
+	// WatchSegments calls changed whenever the result of Segments may have changed, until stop is called or the host is
+	// closed. The callback must not block.
+	WatchSegments(changed func()) (stop func(), err error)
 	// Election opens a packet socket on an Ethernet segment, over which hosts elect the one that takes a floating
 	// address.
 	Election(ctx context.Context, on netstate.Segment, address netip.Addr) (ElectionSocket, error)
+}
+
+// Commands runs the operator's commands, such as the one that moves a routed floating address.
+type Commands interface {
+	// RunCommand runs a program in the host's namespace, without a shell, and with only PATH and the given variables in
+	// its environment. The program and its process group are killed when ctx is done. An error ends with the last line
+	// of the program's standard error.
+	RunCommand(ctx context.Context, command, environment []string) error
 }
 
 // ElectionSocket sends and receives the ARP or NDP messages by which hosts elect the one that takes a floating

@@ -39,6 +39,8 @@ type Ports interface {
 	Probes(ctx context.Context, link string) (ProbeSocket, error)
 	// Segments gives access to the host's Ethernet segments. It is used for floating (failover) addresses.
 	Segments
+	// Commands runs the commands of routed floating addresses.
+	Commands
 	// ClientSockets opens DHCP client sockets. Opening a socket on a link that is down fails with Unavailable.
 	cnm.ClientSockets
 }

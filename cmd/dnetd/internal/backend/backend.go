@@ -70,6 +70,9 @@ func engineConfig(f *configfile.File) (engine.Config, error) {
 	if out.ServiceMask, err = configfile.ParseServiceMask(f.Dnet.ServiceMask); err != nil {
 		return out, err
 	}
+	if out.RoutedAddresses, err = configfile.ParseRouted(f.Dnet.Floating); err != nil {
+		return out, err
+	}
 	if f.Dnet.DNS != "" {
 		out.DNS, _ = netip.ParseAddr(f.Dnet.DNS) // cannot fail: the configuration has been validated
 	}

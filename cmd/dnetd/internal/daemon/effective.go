@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/cmd/internal/settings"
+	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/configfile"
 	"github.com/docker/libnetwork/internal/netstate"
 )
@@ -87,6 +88,10 @@ func literal(value any) string {
 		return list(value)
 	case configfile.AddressPool:
 		return fmt.Sprintf("{base = %q, size = %d}", value.Base, value.Size)
+	case []configfile.RoutedAddress:
+		return list(value)
+	case configfile.RoutedAddress:
+		return fmt.Sprintf("{address = %q, command = %s, timeout = %q}", value.Address, list(value.Command), cmp.Or(value.Timeout, cnm.DefaultRouteTimeout))
 	}
 	return fmt.Sprint(value)
 }

@@ -19,7 +19,7 @@ const handOverTime = 5 * time.Second
 // stops, the host keeps the addresses.
 func (d *daemon) handOverFloating() {
 	e := d.engine()
-	if !slices.ContainsFunc(e.FloatingAddresses(), func(a engine.FloatingAddress) bool { return a.HostID == e.ID() }) {
+	if !slices.ContainsFunc(e.FloatingAddresses(), func(a engine.FloatingAddress) bool { return a.HostID == e.ID() || a.Routed }) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), handOverTime)

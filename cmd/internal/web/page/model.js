@@ -7,7 +7,7 @@
  * @typedef {{id?: string, name: string, address?: string, state: "up" | "down" | "unreachable" | "silent" | "unknown", silent?: string, etcd?: boolean, relay?: string}} HostFacts
  * @typedef {{name: string, endpoint: string, state: string, reason?: string}} Member
  * @typedef {{name: string, network_id: string, addresses: string[], ports: Port[], port_hosts: string[], floating?: Floating[], members: Member[]}} Service
- * @typedef {{address: string, host?: string, host_id?: string}} Floating
+ * @typedef {{address: string, host?: string, host_id?: string, fault?: string, command_error?: string}} Floating
  * @typedef {{for?: Record<string, string>, allow: string[], audit?: boolean}} Egress
  * @typedef {{name: string, network_id: string, to?: Record<string, string>, from: string[], ports?: string[], egress?: Egress, warnings?: string[]}} Policy
  * @typedef {{level: "error" | "warning", title: string, detail: string, command?: string}} Problem

@@ -87,7 +87,7 @@ export function serviceTile(network, service) {
 	line(out, service.addresses.join(" "));
 	for (const port of service.ports) {
 		const floating = service.floating?.find((one) => one.address === port.host_ip);
-		if (floating) line(out, `${portText(port)} floating on ${floating.host ?? "no host"}`, floating.host ? "port" : "failing");
+		if (floating) line(out, `${portText(port)} floating on ${floating.host ?? "no host"}`, floating.host && !floating.fault && !floating.command_error ? "port" : "failing");
 		else line(out, `${portText(port)} on ${service.port_hosts.join(", ") || "all hosts"}`, "port");
 	}
 	line(out, `${ready} of ${service.members.length} ready`, ready < service.members.length || ready === 0 ? "failing" : undefined);

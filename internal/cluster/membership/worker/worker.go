@@ -77,6 +77,7 @@ func (c *commit) check(w remotestore.Write) error {
 	for prefix, rule := range map[string]func(string, remotestore.Write) error{
 		hosts: c.host, cluster.Admissions: c.admission, endpoints: c.endpoint, names: c.name,
 		known: c.perNetwork, released: c.perNetwork, receipts: c.receipt, taken: c.notice, answers: c.answer, addresses: c.address,
+		record.Holders: c.holder,
 	} {
 		if rest, is := strings.CutPrefix(w.Key, prefix); is {
 			return rule(rest, w)
@@ -298,6 +299,27 @@ func (c *commit) notice(rest string, w remotestore.Write) error {
 func (c *commit) answer(rest string, w remotestore.Write) error {
 	if asker, host, _ := strings.Cut(rest, "/"); host != c.ID && (asker != c.ID || !w.Delete) {
 		return errForeign
+	}
+	return nil
+}
+
+// holder checks a write to the record of a routed floating address's holder. A worker may make itself the holder of an
+// address that its host record names, and may resign.
+func (c *commit) holder(address string, w remotestore.Write) error {
+	if w.Delete {
+		return errShared
+	}
+	is, err := record.DecodeHolder(w.Value)
+	if err != nil {
+		return err
+	}
+	was, _ := stored[cnm.RouteHolder](c, w.Key)
+	own, _ := stored[cluster.Host](c, hosts+c.ID)
+	switch {
+	case is.Host != c.ID && (is.Host != "" || was.Host != c.ID):
+		return errForeign
+	case !slices.ContainsFunc(own.Routed, func(a netip.Addr) bool { return a.String() == address }):
+		return errors.New("its configuration does not name the address")
 	}
 	return nil
 }

@@ -33,21 +33,24 @@ const pool = `{"id":"GlobalDefault/p","prefix":"10.0.0.0/24"}`
 
 func TestRights(t *testing.T) {
 	records := state{
-		"global/admission/me":        `{"id":"me","address":"192.0.2.7","key_sum":"AQ==","worker":true}`,
-		"global/host/other":          `{"id":"other","address":"192.0.2.1",` + otherKey + `}`,
-		"global/endpoint/n/mine":     `{"schema":3,"node":"me","networkID":"n","name":"web"}`,
-		"global/endpoint/n/theirs":   `{"schema":3,"node":"other","networkID":"n"}`,
-		"global/endpoint/n/damaged":  `{"node":"me","names":7}`,
-		"global/endpoint/n/handed":   `{"schema":3,"node":"me","networkID":"n","name":"api","names":["api"],"service":true}`,
-		"global/endname/n/web":       `"mine"`,
-		"global/endname/n/db":        `"theirs"`,
-		"global/endname/n/api":       `"handed"`,
-		"global/network/n":           `{"schema":3,"id":"n","tunnelID":5000,"ipam":{"driver":"default"},"subnets4":[{"pool":` + pool + `}]}`,
-		"ipam/pools/GlobalDefault/p": `{"schema":1,"instance":"i","prefix":"10.0.0.0/24"}`,
-		"ipam/addresses/i/10.0.0.1":  `{"schema":1,"node":"me","gateway":true}`,
-		"ipam/addresses/i/10.0.0.2":  `{"schema":1,"node":"me"}`,
-		"ipam/addresses/i/10.0.0.3":  `{"schema":1,"node":"other"}`,
-		"ipam/addresses/x/10.1.0.3":  `{"schema":1,"node":"other"}`,
+		"global/admission/me":         `{"id":"me","address":"192.0.2.7","key_sum":"AQ==","worker":true}`,
+		"global/host/other":           `{"id":"other","address":"192.0.2.1",` + otherKey + `}`,
+		"global/host/me":              `{"id":"me","routed":["203.0.113.1","203.0.113.2"]}`,
+		"global/floating/203.0.113.1": `{"schema":6,"host":"me"}`,
+		"global/floating/203.0.113.2": `{"schema":6,"host":"other"}`,
+		"global/endpoint/n/mine":      `{"schema":3,"node":"me","networkID":"n","name":"web"}`,
+		"global/endpoint/n/theirs":    `{"schema":3,"node":"other","networkID":"n"}`,
+		"global/endpoint/n/damaged":   `{"node":"me","names":7}`,
+		"global/endpoint/n/handed":    `{"schema":3,"node":"me","networkID":"n","name":"api","names":["api"],"service":true}`,
+		"global/endname/n/web":        `"mine"`,
+		"global/endname/n/db":         `"theirs"`,
+		"global/endname/n/api":        `"handed"`,
+		"global/network/n":            `{"schema":3,"id":"n","tunnelID":5000,"ipam":{"driver":"default"},"subnets4":[{"pool":` + pool + `}]}`,
+		"ipam/pools/GlobalDefault/p":  `{"schema":1,"instance":"i","prefix":"10.0.0.0/24"}`,
+		"ipam/addresses/i/10.0.0.1":   `{"schema":1,"node":"me","gateway":true}`,
+		"ipam/addresses/i/10.0.0.2":   `{"schema":1,"node":"me"}`,
+		"ipam/addresses/i/10.0.0.3":   `{"schema":1,"node":"other"}`,
+		"ipam/addresses/x/10.1.0.3":   `{"schema":1,"node":"other"}`,
 	}
 	// A commit is writes with " & " between them. A key without a value is deleted.
 	allowed := []string{
@@ -66,8 +69,12 @@ func TestRights(t *testing.T) {
 		`global/known/n/me {} & global/answer/other/me {} & global/answer/me/other`,
 		`ipam/addresses/i/10.0.0.4 {"schema":1,"node":"me"} & global/endpoint/n/mine {"schema":3,"node":"me","networkID":"n","name":"web","addresses":["10.0.0.4"]}`,
 		`ipam/addresses/i/10.0.0.2 & ipam/addresses/x/10.1.0.3`,
+		`global/floating/203.0.113.1 {"schema":6} & global/floating/203.0.113.2 {"schema":6,"host":"me"}`,
 	}
 	refused := []string{
+		`global/floating/203.0.113.1`, `global/floating/203.0.113.1 {"schema":6,"host":"other"}`, `global/floating/203.0.113.2 {"schema":6}`,
+		`global/floating/203.0.113.3 {"schema":6,"host":"me"}`, `global/floating/203.0.113.1 {"schema":7,"host":"me"}`,
+		`global/floating/203.0.113.1 {"schema":6,"host":"me","timeout":9000000000000}`,
 		`global/network/n {}`, `global/network/n`, `global/name/app "n"`, `ipam/pools/p`, `ipam/pools/q {}`, `unknown 1`,
 		`global/host/me & global/network/n`,
 		`global/host/other`, `global/host/me {"schema":3,"reads":4,"id":"other"}`, `global/host/me {"schema":3,"reads":4,"id":"me","seen":7}`,

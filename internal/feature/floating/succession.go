@@ -1,0 +1,125 @@
+package floating
+
+import (
+	"context"
+	"net/netip"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// Store is what the feature needs of the cluster store.
+type Store interface {
+	// EditHolder reads the record of a routed address's holder with quorum, and stores what edit makes of it, atomically.
+	// The callback may run more than once.
+	EditHolder(ctx context.Context, address netip.Addr, edit func(*cnm.RouteHolder)) (cnm.RouteHolder, error)
+	// WatchHolders calls changed whenever such a record may have changed, until ctx is done.
+	WatchHolders(ctx context.Context, changed func())
+	// LastHeard returns when another host's kernel last answered a probe, and when its daemon last showed that it reaches
+	// the store.
+	LastHeard(host string) (kernel, daemon time.Time)
+	// Away reports whether this host is known to lack quorum.
+	Away() bool
+}
+
+// alone is the Store of a host outside a cluster, which always finds an address without a holder.
+type alone struct{}
+
+func (alone) EditHolder(_ context.Context, _ netip.Addr, edit func(*cnm.RouteHolder)) (h cnm.RouteHolder, _ error) {
+	edit(&h)
+	return h, nil
+}
+
+func (alone) WatchHolders(context.Context, func())        {}
+func (alone) LastHeard(string) (kernel, daemon time.Time) { return kernel, daemon }
+func (alone) Away() bool                                  { return false }
+
+const (
+	// suspectPause is the interval at which a standby asks the store while the holder seems to have failed.
+	suspectPause = 500 * time.Millisecond
+	// freshTime is how long after a holder's last answer a standby counts as having seen it fail. It allows for the
+	// election of a new leader in the store.
+	freshTime = 10 * time.Second
+	// soleTime is how long a standby waits if the holder is the only other host. If the standby itself was cut off, its
+	// probes are answered again within that time.
+	soleTime = time.Second
+	// patience is how long a standby waits if it has not seen the holder fail. It exceeds the interval of the heartbeats
+	// that a host sends to the store while its probes fail, and the time for which a restart withdraws a candidacy.
+	patience = 15 * time.Second
+)
+
+// succession decides when a standby takes a routed address from its holder.
+//
+// Probes cannot tell a host that is down from a broken path. Two hosts that both reach the store, but not each other,
+// would take the address from each other without end. So a standby acts at once only if it has seen the holder answer
+// during its term, and then fall silent. Otherwise it also waits until the holder's heartbeats have stopped.
+type succession struct {
+	// holder is the store's record, as last read.
+	holder cnm.RouteHolder
+	// since is the time from which the holder's answers count as evidence.
+	since time.Time
+	// suspected is the time since which the store has answered and the holder has been unfit; zero if that is not so.
+	suspected time.Time
+}
+
+func sameTerm(a, b cnm.RouteHolder) bool { return a.Host == b.Host && a.Term == b.Term }
+
+// note records a successful read of the store's record.
+func (s *succession) note(h cnm.RouteHolder, unfit bool) {
+	if !sameTerm(h, s.holder) {
+		s.since, s.suspected = time.Now(), time.Time{}
+	}
+	if s.holder = h; !unfit {
+		s.suspected = time.Time{}
+	} else if s.suspected.IsZero() {
+		s.suspected = time.Now()
+	}
+}
+
+// mayReplace reports whether this host may take the place of the holder in h, which the store has just returned.
+func (s *succession) mayReplace(f *Feature, address netip.Addr, h cnm.RouteHolder) bool {
+	v, known := f.Core.View(), sameTerm(h, s.holder)
+	var waited time.Duration
+	if known && !s.suspected.IsZero() {
+		waited = time.Since(s.suspected)
+	}
+	node := nodeByID(v, h.Host)
+	switch {
+	case h.Host == "":
+		return !isolated(v) || waited >= patience
+	case f.isFit(address, h.Host):
+		return false
+	case node == nil || !node.Down:
+		return waited >= patience
+	}
+	kernel, daemon := f.Store.LastHeard(h.Host)
+	if seenToFail := known && kernel.After(s.since) && time.Since(kernel) < freshTime; seenToFail && !isolated(v) {
+		return !cutOff(v) || waited >= soleTime
+	}
+	return waited >= patience && time.Since(daemon) >= patience
+}
+
+// isolated reports whether several other hosts are all down. The fault is then more likely this host's.
+func isolated(v *cnm.View) bool { return len(nodes(v)) > 1 && cutOff(v) }
+
+// isFit reports whether another host is up, and is a candidate for a routed address that can answer at it.
+func (f *Feature) isFit(address netip.Addr, hostID string) bool {
+	node := nodeByID(f.Core.View(), hostID)
+	if node == nil || node.Down {
+		return false
+	}
+	f.mu.Lock()
+	d := f.declared[address]
+	f.mu.Unlock()
+	c, _ := candidacy(*node, address)
+	return c.Routed && c.Problem == "" && (d == nil || d.admits(node.Name))
+}
+
+func nodeByID(v *cnm.View, id string) *cnm.Node {
+	for _, node := range nodes(v) {
+		if node.ID == id {
+			return &node
+		}
+	}
+	return nil
+}
