@@ -4,7 +4,8 @@
 //
 // Whenever a kernel has changed, it checks that no address or name has two holders, and that no policy, VIP or DNS name gives a
 // container the rights of an earlier holder of its address. Hosts that reach each other must have one holder of each floating
-// address within the manual's times. Distance, or another host's full disk, must make no operation fail. Nor must the
+// address within the manual's times. A routed address's command fails, hangs or takes effect late, and must never start
+// without quorum; the route must end at the live holder. Distance, or another host's full disk, must make no operation fail. Nor must the
 // fault of one host make a start fail on another. Once the faults end, the hosts must agree with the simulation's own list of
 // containers, and each kernel must equal a fresh start from the same records.
 //

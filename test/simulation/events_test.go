@@ -113,7 +113,7 @@ func (e event) String() string {
 	case deleteNetwork:
 		what = e.network.name
 	case createFloating:
-		what = fmt.Sprintf("%s in %s at %s, on %v", e.service, e.network.name, e.floating.at, e.floating.hosts)
+		what = fmt.Sprintf("%s in %s at %s, on %v, routed=%t", e.service, e.network.name, e.floating.at, e.floating.hosts, e.floating.routed)
 	case createService, deleteService, deleteFloating:
 		what = e.service + " in " + e.network.name
 	case createPolicy, deletePolicy:

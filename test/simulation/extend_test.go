@@ -16,6 +16,8 @@ type floatingSpec struct {
 	at netip.AddrPort
 	// hosts is its --publish-on.
 	hosts []string
+	// routed is true if the service has the same port at the routed address too.
+	routed bool
 }
 
 func floatingAddresses() []netip.Addr {
@@ -118,6 +120,7 @@ func (g *generator) stepFloating(number int) {
 	if e.floating.at = netip.AddrPortFrom(pick(g, floatingAddresses()...), uint16(8000+number)); g.oneIn(3) {
 		e.service = pick(g, serviceNames()...)
 	}
+	e.floating.routed = number%2 == 0
 	limited := g.oneIn(3)
 	for _, i := range g.members {
 		if limited && !g.oneIn(3) {

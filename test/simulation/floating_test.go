@@ -56,6 +56,9 @@ func (s *simulation) createFloating(h *host, n *engine.Network, e event) {
 	}
 	draft := engine.Endpoint{Name: e.service, NetworkID: n.ID, Balanced: true, ServiceOptions: engine.ServiceOptions{IngressHosts: e.floating.hosts}}
 	s.fail(engine.PublishFloating(e.floating.at.String() + ":80")(&draft))
+	if e.floating.routed {
+		s.fail(engine.PublishFloating(netip.AddrPortFrom(s.routed.address, e.floating.at.Port()).String() + ":80")(&draft))
+	}
 	start, old := time.Now(), s.previousMember()
 	s.begin(h, e.kind, func(d engine.Inside) error { _, err := d.CreateEndpoint(s.ctx, draft); return err }, func(err error) {
 		switch unsupported := errors.Is(err, engine.Unsupported); {
@@ -102,7 +105,7 @@ func filter(hosts []*host, keep func(*host) bool) (out []*host) {
 func (s *simulation) readCandidates(f *floatingState, endpoints []storedEndpoint) {
 	candidates, declared := s.order, false
 	for _, e := range endpoints {
-		if len(e.IngressPorts) > 0 && e.IngressPorts[0].HostIP == f.address {
+		if slices.Contains(e.IngressPorts, struct{ HostIP netip.Addr }{f.address}) {
 			declared = true
 			candidates = filter(candidates, func(h *host) bool { return len(e.IngressHosts) == 0 || slices.Contains(e.IngressHosts, h.Name) })
 		}

@@ -80,6 +80,8 @@ type simulation struct {
 	stats     *statistics
 	distances map[int]time.Duration
 	floating  []*floatingState
+	// routed is the routed floating address; nil unless the history uses it.
+	routed *floatingState
 	// lastTrouble is the last time at which the cluster was not calm.
 	lastTrouble time.Time
 
@@ -99,6 +101,7 @@ func run(c *rig.Cluster, h history, stats *statistics) error {
 		names: make(map[string][]string), had: make(map[int]netip.Addr), decoded: make(map[string]storedEndpoint), finished: make(chan func(), 1024), wake: make(chan struct{}, 1),
 		distances: h.distances, floating: newFloatingStates(),
 	}
+	s.prepareRouter(h)
 	for i := range h.hosts {
 		s.join(i, i == h.previous)
 	}
@@ -195,7 +198,7 @@ func (s *simulation) begin(h *host, what kind, operation func(engine.Inside) err
 
 func (s *simulation) join(i int, previous bool) {
 	h := &host{Host: s.NewHost()}
-	h.Name = h.String()
+	h.Name, h.Routed = h.String(), s.routedOf(i)
 	if d := s.distances[i]; d > 0 {
 		s.Logf("%s is %s away", h, d)
 		s.stats.add(distantHost)

@@ -164,7 +164,7 @@ func (s *simulation) converged() error {
 			all, attached = append(all, c), append(attached, c.attached)
 		}
 	}
-	if err := cmp.Or(s.storeConverged(endpoints, all), s.floatingConverged(), rig.Connected(attached...)); err != nil {
+	if err := cmp.Or(s.storeConverged(endpoints, all), s.floatingConverged(), s.routeConverged(s.restored), rig.Connected(attached...)); err != nil {
 		return err
 	}
 	for _, c := range all {
@@ -334,7 +334,7 @@ func (s *simulation) compareWithFreshStart() {
 				return errors.New(h.String() + " differs (- only before, + only fresh):" + missing("\n- ", before[h], fresh) + missing("\n+ ", fresh, before[h]))
 			}
 		}
-		return s.floatingConverged()
+		return cmp.Or(s.floatingConverged(), s.routeConverged(false))
 	})
 }
 
