@@ -27,14 +27,16 @@ var always = []string{"go", "gofmt", "git", "make"}
 
 // exempt has programs that need not be there, with the reason.
 var exempt = map[string]string{
-	"nftables":   "obey, in test/bridge/operator_linux_test.go, starts a back end by its name only where that is iptables",
-	"sudo":       "scripts/install-deps says what to do without it",
-	"micromamba": "scripts/install-conda says what is left out without it",
-	"systemctl":  "the package's scripts and the daemon start it only where systemd runs",
-	"nerdctl":    "TestRuntimes, in test/cni, does without it",
-	"biome":      "scripts/lint says that it leaves out the JavaScript checks without it",
-	"tsc":        "as biome",
-	"dnet-swarm": "is of this tree, in a module of its own",
+	"nftables":       "obey, in test/bridge/operator_linux_test.go, starts a back end by its name only where that is iptables",
+	"sudo":           "scripts/install-deps says what to do without it",
+	"micromamba":     "scripts/install-conda says what is left out without it",
+	"systemctl":      "the package's scripts and the daemon start it only where systemd runs",
+	"nerdctl":        "TestRuntimes, in test/cni, does without it",
+	"biome":          "scripts/lint says that it leaves out the JavaScript checks without it",
+	"tsc":            "as biome",
+	"mdbook":         "scripts/site says how to get it, and mdbook-mermaid",
+	"mdbook-mermaid": "as mdbook",
+	"dnet-swarm":     "is of this tree, in a module of its own",
 }
 
 func TestPrograms(t *testing.T) {
@@ -158,7 +160,8 @@ func ownPrograms(t *testing.T) []string {
 }
 
 // required returns the commands that are built into the shell, and the programs of the packages that
-// each Debian has: those of priority "required".
+// each Debian has: those of priority "required". So is apt in Debian's archive, but once it has been
+// upgraded, dpkg reports the lower priority of its own control file.
 func required(t *testing.T) map[string]bool {
 	t.Helper()
 	if _, err := exec.LookPath("dpkg-query"); err != nil {
@@ -167,7 +170,7 @@ func required(t *testing.T) map[string]bool {
 	// Some have several names: awk is a link to mawk.
 	out, err := exec.Command("bash", "-euo", "pipefail", "-c", `
 		compgen -b
-		files=$(dpkg-query --show --showformat '${Priority} ${Package}\n' | sed -n 's/^required //p' | xargs dpkg-query --listfiles | grep -E '/s?bin/.')
+		files=$(dpkg-query --show --showformat '${Priority} ${Package}\n' | sed -n 's/^required //p' | xargs dpkg-query --listfiles apt | grep -E '/s?bin/.')
 		(echo "$files"; grep -lxF "$files" /var/lib/dpkg/alternatives/*) | sed 's,.*/,,'`).Output()
 	if err != nil {
 		t.Fatal(err)
