@@ -6,7 +6,7 @@ GO ?= go
 export GOFLAGS := $(GOFLAGS) -buildvcs=false
 
 .DEFAULT_GOAL := help
-.PHONY: help build dnet dnet-cni dnet-swarm install uninstall deb rpm packages check test long engine engine-suite lint bench bench-page bench-path bench-path-guest fuzz demo
+.PHONY: help build dnet dnet-cni dnet-swarm install uninstall deb rpm packages release site check test long engine engine-suite lint bench bench-page bench-path bench-path-guest fuzz demo
 
 help: ## list the verbs
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -56,6 +56,7 @@ install: dnet dnet-cni ## install the programs, CNI plugins, units, man pages an
 		sed 's,/usr/libexec/dnet/,$(PREFIX)/bin/,' packaging/dnet-swarm.service >'$(DESTDIR)$(PREFIX)/lib/systemd/system/dnet-swarm.service'; \
 	fi
 	$(GO) run ./cmd/dnet/internal/manpages -version '$(VERSION)' '$(DESTDIR)$(PREFIX)/share/man/man8'
+	install -m 644 packaging/dnet-hook.8 '$(DESTDIR)$(PREFIX)/share/man/man8'
 	$(OUT)/dnet completion bash >'$(DESTDIR)$(PREFIX)/share/bash-completion/completions/dnet'
 
 uninstall: ## delete the files that make install wrote; data and networks stay (PREFIX=, DESTDIR=)
@@ -75,6 +76,12 @@ ARCHITECTURES ?= amd64 arm64
 packages: ## build the deb, the rpm and the tarball for amd64 and arm64 (ARCHITECTURES=)
 	@for architecture in $(ARCHITECTURES); do ARCHITECTURE=$$architecture OUT='$(OUT)' VERSION='$(VERSION)' ./scripts/package deb rpm tar || exit 1; done
 
+release: ## build the packages, their sums, notes and a signed apt repository into bin/release (SIGNING_KEY=, MAINTAINER=)
+	@OUT='$(OUT)' ARCHITECTURES='$(ARCHITECTURES)' ./scripts/release
+
+site: ## build the manual as a static site with search into bin/site; fails on a broken link
+	@OUT='$(OUT)' ./scripts/site
+
 # Without root, tests that need it or other programs skip. A namespace of users takes it from root.
 check: ## build, vet, and run the tests that need neither root nor other programs; installs nothing
 	@echo "compiling all packages, which takes some minutes the first time"
@@ -85,7 +92,7 @@ check: ## build, vet, and run the tests that need neither root nor other program
 test: ## install what the tests need, then run their short form (as root; TIERS=unit,kernel,system,smoke)
 	@./scripts/test $$(echo '$(TIERS)' | tr , ' ')
 
-long: ## run the long forms, which take hours (as root; ONLY=cross,wine,deadcode,mutants,goals,simulation,scenario,full,race,guest,stress,soak,fuzz,engine,engine-suite,runtimes,systemd,bare)
+long: ## run the long forms, which take hours (as root; ONLY=cross,wine,deadcode,mutants,goals,simulation,scenario,full,race,guest,stress,soak,fuzz,engine,engine-suite,runtimes,systemd,release,site,bare)
 	@./scripts/long $(ONLY)
 
 engine: ## the same as make long ONLY=engine

@@ -3,16 +3,16 @@ name: libnetwork-dnet
 version: ${VERSION}
 version_schema: none
 arch: ${ARCHITECTURE}
-maintainer: The libnetwork project <libnetwork@localhost>
+maintainer: ${MAINTAINER}
 license: Apache-2.0
 section: net
 priority: optional
 recommends: [nftables]
 description: |
   networks for containers: daemon and command line
-  Creates networks, endpoints and sandboxes for containers, publishes ports, resolves
-  names, and explains why a packet does not arrive. Connects Docker, podman, containerd
-  and OCI runtimes such as runc and crun.
+  Creates networks, endpoints and sandboxes for containers, publishes ports,
+  resolves names, and explains why a packet does not arrive. Connects Docker,
+  podman, containerd and OCI runtimes such as runc and crun.
 
 deb:
   compression: "@DEB_COMPRESSION@"
@@ -53,11 +53,16 @@ contents:
   - {src: files/completions/dnet.fish, dst: /usr/share/fish/vendor_completions.d/dnet.fish}
   - {dst: /usr/share/doc/libnetwork-dnet, type: dir}
   - {src: files/examples, dst: /usr/share/doc/libnetwork-dnet/examples, type: tree}
-  - {src: files/LICENSE, dst: /usr/share/doc/libnetwork-dnet/copyright}
+  - {src: files/CHANGELOG.md, dst: /usr/share/doc/libnetwork-dnet/CHANGELOG.md}
+  - {src: files/THIRD-PARTY-LICENSES, dst: /usr/share/doc/libnetwork-dnet/THIRD-PARTY-LICENSES}
+  - {src: dnet-hook.8.gz, dst: /usr/share/man/man8/libnetwork-setkey.8.gz, type: symlink}
 
   - {packager: deb, src: files/systemd/*, dst: /lib/systemd/system/}
   - {packager: deb, src: files/network/10-dnet.network, dst: /lib/systemd/network/10-libnetwork-dnet.network}
   - {packager: deb, src: files/completions/_dnet, dst: /usr/share/zsh/vendor-completions/_dnet}
+  - {packager: deb, src: debian/changelog.gz, dst: /usr/share/doc/libnetwork-dnet/changelog.gz}
+  - {packager: deb, src: debian/copyright, dst: /usr/share/doc/libnetwork-dnet/copyright}
+  - {packager: deb, src: debian/lintian-overrides, dst: /usr/share/lintian/overrides/libnetwork-dnet}
   # The names of earlier releases.
   - {packager: deb, src: dnet, dst: /usr/bin/libnetwork-dnet, type: symlink}
   - {packager: deb, src: dnet.service, dst: /lib/systemd/system/libnetwork-dnet.service, type: symlink}
@@ -68,5 +73,6 @@ contents:
   - {packager: rpm, src: files/systemd/*, dst: /usr/lib/systemd/system/}
   - {packager: rpm, src: files/network/10-dnet.network, dst: /usr/lib/systemd/network/10-libnetwork-dnet.network}
   - {packager: rpm, src: files/completions/_dnet, dst: /usr/share/zsh/site-functions/_dnet}
+  - {packager: rpm, src: files/LICENSE, dst: /usr/share/doc/libnetwork-dnet/copyright}
   # rpm has no purge, so users run teardown, which needs dnet beside it.
   - {packager: rpm, src: ../../bin/dnet, dst: /usr/libexec/dnet/dnet, type: symlink}

@@ -67,6 +67,9 @@ func TestPackage(t *testing.T) {
 		if got := output(t, exec.Command("dpkg-deb", "--show", "--showformat=${Version} ${Recommends}", deb)); got != version+" nftables" {
 			t.Errorf("the version and recommendations are %q", got)
 		}
+		unpacked := t.TempDir()
+		output(t, exec.Command("dpkg-deb", "--extract", deb, unpacked))
+		wantLicenses(t, unpacked)
 		lifecycle(t, deb)
 	})
 	t.Run("rpm", func(t *testing.T) {
@@ -87,7 +90,8 @@ func TestPackage(t *testing.T) {
 	})
 	t.Run("tar", func(t *testing.T) {
 		wantFiles(t, output(t, exec.Command("tar", "-tvf", tarball)), " "+top+"/", []string{
-			"dnet", "dnetd", "dnet-store", "dnet-cni", "dnet-netavark", "teardown", "README.md", "LICENSE", "completions/_dnet", "man/dnet.8.gz", "systemd/dnet.socket",
+			"dnet", "dnetd", "dnet-store", "dnet-cni", "dnet-netavark", "teardown", "README.md", "LICENSE", "THIRD-PARTY-LICENSES",
+			"completions/_dnet", "man/dnet.8.gz", "systemd/dnet.socket",
 		})
 		if unit := output(t, exec.Command("tar", "-xOf", tarball, top+"/systemd/dnet.service")); !strings.Contains(unit, "\nExecStart=/usr/local/bin/dnetd\n") {
 			t.Errorf("the unit does not start /usr/local/bin/dnetd:\n%s", unit)
@@ -109,6 +113,7 @@ func common(t *testing.T) []string {
 		"/usr/lib/cni/dnet-cni", "/usr/lib/cni/dnet-cni-client", "/usr/libexec/netavark/dnet", "/usr/lib/NetworkManager/conf.d/10-libnetwork-dnet.conf",
 		"/usr/share/man/man8/dnet.8.gz", "/usr/share/bash-completion/completions/dnet", "/usr/share/fish/vendor_completions.d/dnet.fish",
 		"/usr/share/doc/libnetwork-dnet/examples/10-dnet.conflist", "/usr/share/doc/libnetwork-dnet/examples/libnetwork.toml",
+		"/usr/share/doc/libnetwork-dnet/copyright", "/usr/share/doc/libnetwork-dnet/THIRD-PARTY-LICENSES", "/usr/share/man/man8/dnet-hook.8.gz",
 	}
 }
 
