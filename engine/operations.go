@@ -120,6 +120,15 @@ func (e *Engine) DeleteNetwork(ctx context.Context, n *Network) (err error) {
 	} else {
 		err = e.core.DeleteNetwork(ctx, n.ID, false)
 	}
+	if active := new(cnm.ActiveEndpointsError); !n.Ingress && errors.As(err, &active) {
+		// The caller may just have removed a service's last backend. A service that stays is reported by the second attempt.
+		for _, ep := range e.core.View().EndpointsOf(n.ID) {
+			if ep.Implied {
+				_ = e.service.DeleteUnused(ctx, ep)
+			}
+		}
+		err = e.core.DeleteNetwork(ctx, n.ID, false)
+	}
 	if errors.Is(err, cnm.ErrNoSuchNetwork(n.ID)) {
 		err = &cnm.UnknownNetworkError{Name: n.Name, ID: n.ID}
 	}

@@ -73,6 +73,12 @@ func (f *Feature) settle(ctx context.Context, networkID, name string) error {
 	return cnm.Wrap(fmt.Sprintf("service %q", name), err)
 }
 
+// DeleteUnused deletes an automatically created service if it has lost its last backend. That happens by itself, but only
+// after others can see that the backend is gone.
+func (f *Feature) DeleteUnused(ctx context.Context, service *cnm.Endpoint) error {
+	return f.settle(ctx, service.NetworkID, service.Name)
+}
+
 // settleAll creates the missing services for this host's backends in a network, and deletes this host's automatically
 // created services that have no backends left. It also resolves VIP conflicts.
 func (f *Feature) settleAll(ctx context.Context, networkID string) error {
