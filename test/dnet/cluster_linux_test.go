@@ -317,7 +317,7 @@ func TestClusterIsRestored(t *testing.T) {
 	one.dnet("network", "create", "--driver", "overlay", "app")
 	two.settle()
 	two.serve("app", "web")
-	two.refuse("only etcd members issue join tokens", "cluster", "backup", two.folder+"/backup")
+	two.refuse("only etcd members can back up", "cluster", "backup", two.folder+"/backup")
 	one.dnet("cluster", "backup", one.folder+"/backup")
 	id := one.dnet("info", "--format", "{{.ControllerID}}")
 	two.serve("app", "newer") // the backup knows nothing of it

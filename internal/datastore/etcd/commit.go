@@ -63,7 +63,7 @@ func (s *Store) enter(ctx context.Context) error {
 	case <-ctx.Done():
 		return remotestore.Interrupted(ctx, s.name)
 	case <-timeout.C:
-		return cnm.E(s.name, cnm.Unavailable, fmt.Errorf("%d earlier commits are waiting for a response; check that its servers run and can be reached", mostCommits))
+		return cnm.E(s.name, cnm.Unavailable, fmt.Errorf("%d earlier commits are waiting for a response; %s", mostCommits, s.silenceAdvice()))
 	}
 }
 

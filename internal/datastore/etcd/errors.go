@@ -38,15 +38,24 @@ func (s *Store) wrap(err error) error {
 		errors.Is(err, rpctypes.ErrAuthNotEnabled):
 		return cnm.E(s.name, cnm.Forbidden, fmt.Errorf("%w; check the user name, the password and the user's roles", err))
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled), isDeadline(err):
-		return cnm.E(s.name, cnm.Unavailable, errors.New("no answer; check that its servers run and can be reached"))
+		return cnm.E(s.name, cnm.Unavailable, fmt.Errorf("no answer; %s", s.silenceAdvice()))
 	}
 	return s.byCode(err)
+}
+
+// silenceAdvice says what to do about servers that do not answer. The user of the built-in etcd has set up no servers, and knows
+// them as hosts of the cluster.
+func (s *Store) silenceAdvice() string {
+	if s.options.Servers != nil {
+		return "there is no quorum, or this host cannot reach it; to see which etcd members are down, run: dnet doctor"
+	}
+	return "check that its servers run and can be reached"
 }
 
 func (s *Store) byCode(err error) error {
 	switch code(err) {
 	case codes.Unavailable, codes.DeadlineExceeded, codes.Canceled, codes.Aborted:
-		return cnm.E(s.name, cnm.Unavailable, fmt.Errorf("%s; check that its servers run and can be reached", status.Convert(err).Message()))
+		return cnm.E(s.name, cnm.Unavailable, fmt.Errorf("%s; %s", status.Convert(err).Message(), s.silenceAdvice()))
 	case codes.ResourceExhausted:
 		return cnm.E(s.name, cnm.Exhausted, err)
 	case codes.Unauthenticated:

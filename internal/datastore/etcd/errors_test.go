@@ -3,6 +3,7 @@ package etcd
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -28,6 +29,19 @@ func TestDeadlineAtServerIsUnavailable(t *testing.T) {
 	for _, c := range []codes.Code{codes.DeadlineExceeded, codes.Unknown} {
 		if err := new(Store).wrap(status.Error(c, context.DeadlineExceeded.Error())); !errors.Is(err, cnm.Unavailable) {
 			t.Errorf("code %s: got %v of kind %s, want Unavailable", c, err, cnm.KindOf(err))
+		}
+	}
+}
+
+func TestBuiltInStoreSpeaksOfQuorum(t *testing.T) {
+	external, builtIn := new(Store), new(Store)
+	builtIn.options.Servers = func() []string { return nil }
+	for _, cause := range []error{context.DeadlineExceeded, status.Error(codes.Unavailable, "etcdserver: no leader")} {
+		if got := builtIn.wrap(cause).Error(); !strings.Contains(got, "no quorum") || !strings.Contains(got, "dnet doctor") {
+			t.Errorf("the built-in etcd: %s", got)
+		}
+		if got := external.wrap(cause).Error(); !strings.Contains(got, "check that its servers run") {
+			t.Errorf("an external etcd: %s", got)
 		}
 	}
 }

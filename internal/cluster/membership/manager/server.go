@@ -25,7 +25,7 @@ const listenRetry = 3 * time.Second
 func (m *Manager) Invite(ctx context.Context, life time.Duration, worker bool) (out httpapi.ClusterInvitation, err error) {
 	const op = "invite hosts"
 	life = cmp.Or(life, membership.DefaultLife)
-	host, server, err := m.joinServer()
+	host, server, err := m.joinServer("issue join tokens")
 	if err != nil {
 		return out, cnm.Wrap(op, err)
 	}
@@ -45,7 +45,7 @@ func (m *Manager) Invite(ctx context.Context, life time.Duration, worker bool) (
 
 // Revoke implements httpserver.Membership. It invalidates all join tokens that this host has issued.
 func (m *Manager) Revoke() error {
-	_, server, err := m.joinServer()
+	_, server, err := m.joinServer("issue join tokens")
 	if err == nil {
 		err = server.Revoke()
 	}
@@ -54,7 +54,7 @@ func (m *Manager) Revoke() error {
 
 // Backup implements httpserver.Membership. It writes the cluster's CA and all store records as JSON.
 func (m *Manager) Backup(ctx context.Context, to io.Writer) error {
-	_, server, err := m.joinServer()
+	_, server, err := m.joinServer("can back up")
 	if err != nil {
 		return cnm.Wrap("back up the cluster", err)
 	}
@@ -66,8 +66,8 @@ func (m *Manager) Backup(ctx context.Context, to io.Writer) error {
 }
 
 // joinServer returns this host's membership record and its join server. If the host runs no join server, the error
-// tells the user on which host to run the command.
-func (m *Manager) joinServer() (*membership.Host, *membership.JoinServer, error) {
+// tells the user on which host to run the command. The task completes the sentence "only etcd members".
+func (m *Manager) joinServer(task string) (*membership.Host, *membership.JoinServer, error) {
 	host, server := m.state()
 	switch {
 	case host == nil:
@@ -77,7 +77,7 @@ func (m *Manager) joinServer() (*membership.Host, *membership.JoinServer, error)
 	case server == nil && m.hasData(host):
 		return nil, nil, cnm.E("", cnm.Forbidden, errors.New("this etcd member does not have the CA key yet; try again, or run: dnet doctor"))
 	case server == nil:
-		return nil, nil, cnm.E("", cnm.Forbidden, fmt.Errorf("only etcd members issue join tokens; run this command on %s", host.Stores[0].Addr()))
+		return nil, nil, cnm.E("", cnm.Forbidden, fmt.Errorf("only etcd members %s; run this command on %s", task, host.Stores[0].Addr()))
 	}
 	return host, server, nil
 }
