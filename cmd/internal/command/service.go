@@ -148,7 +148,7 @@ func findService(ctx context.Context, c *client.Client, argument string) (httpap
 func (a *app) serviceUnpublishCommand() *cobra.Command {
 	var force bool
 	cmd := &cobra.Command{
-		Use: "unpublish SERVICE[.NETWORK]", Aliases: []string{"rm"}, Short: "Remove a service or endpoint",
+		Use: "rm SERVICE[.NETWORK]", Aliases: []string{"unpublish"}, Short: "Remove a service or endpoint",
 		Args: exactly("SERVICE[.NETWORK]"), ValidArgsFunction: a.completeServices,
 		RunE: a.asking(func(ctx context.Context, c *client.Client, args []string) error {
 			service, err := findService(ctx, c, args[0])
