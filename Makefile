@@ -55,7 +55,7 @@ install: dnet dnet-cni ## install the programs, CNI plugins, units, man pages an
 		install -m 755 bin/dnet-swarm '$(DESTDIR)$(PREFIX)/bin' && \
 		sed 's,/usr/libexec/dnet/,$(PREFIX)/bin/,' packaging/dnet-swarm.service >'$(DESTDIR)$(PREFIX)/lib/systemd/system/dnet-swarm.service'; \
 	fi
-	$(GO) run ./cmd/dnet/internal/manpages -version '$(VERSION)' '$(DESTDIR)$(PREFIX)/share/man/man8'
+	$(GO) run ./cmd/internal/manpages -version '$(VERSION)' '$(DESTDIR)$(PREFIX)/share/man/man8'
 	install -m 644 packaging/dnet-hook.8 '$(DESTDIR)$(PREFIX)/share/man/man8'
 	$(OUT)/dnet completion bash >'$(DESTDIR)$(PREFIX)/share/bash-completion/completions/dnet'
 

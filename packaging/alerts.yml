@@ -1,0 +1,54 @@
+# Prometheus alert rules for dnet. They expect that the job "dnet" scrapes every host. See "Alerts" in the manual.
+groups:
+  - name: dnet
+    rules:
+      - alert: DnetDown
+        expr: up{job="dnet"} == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "The daemon on {{ $labels.instance }} does not answer, so its containers may resolve no names."
+
+      - alert: DnetNoQuorum
+        expr: libnetwork_cluster_quorum == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has no quorum, so networks, services and policies cannot change there."
+
+      # Every host reports the members and its peers. One alert for each is enough.
+      - alert: DnetEtcdMemberDown
+        expr: min by (member) (libnetwork_etcd_member_up) == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The etcd member {{ $labels.member }} does not answer."
+
+      - alert: DnetPeerDown
+        expr: count by (host, id) (libnetwork_cluster_peer_up == 0)
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.host }} answers no probes from {{ $value }} other hosts."
+
+      # A certificate is renewed when it has four months left.
+      - alert: DnetCertificateExpires
+        expr: libnetwork_cluster_certificate_expiry_timestamp_seconds - time() < 90 * 86400
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "The cluster certificate of {{ $labels.instance }} was not renewed, and has less than 90 days left."
+
+      - alert: DnetAddressesLow
+        expr: libnetwork_addresses_available / (libnetwork_addresses_available + libnetwork_addresses_used) < 0.1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Network {{ $labels.network }} on {{ $labels.instance }} has {{ $value | humanizePercentage }} of {{ $labels.pool }} free."
+
+      - alert: DnetBackgroundFailures
+        expr: libnetwork_background_failures > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} keeps failing to apply a change; dnet doctor names it."

@@ -1,0 +1,63 @@
+# For promtool test rules. host1 is healthy, but sees host3 down. host2 has every fault. host3 is off.
+rule_files: [../alerts.yml]
+tests:
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="dnet", instance="host1"}', values: 1+0x70}
+      - {series: 'up{job="dnet", instance="host3"}', values: 0+0x70}
+      - {series: 'up{job="other", instance="host1"}', values: 0+0x70}
+      - {series: 'libnetwork_cluster_quorum{instance="host1"}', values: 1+0x70}
+      - {series: 'libnetwork_cluster_quorum{instance="host2"}', values: 0+0x70}
+      - {series: 'libnetwork_etcd_member_up{instance="host1", member="one"}', values: 1+0x70}
+      - {series: 'libnetwork_etcd_member_up{instance="host1", member="three"}', values: 0+0x70}
+      - {series: 'libnetwork_etcd_member_up{instance="host2", member="three"}', values: 0+0x70}
+      - {series: 'libnetwork_cluster_peer_up{instance="host1", host="host2", id="2"}', values: 1+0x70}
+      - {series: 'libnetwork_cluster_peer_up{instance="host1", host="host3", id="3"}', values: 0+0x70}
+      - {series: 'libnetwork_cluster_peer_up{instance="host2", host="host3", id="3"}', values: 0+0x70}
+      - {series: 'libnetwork_cluster_certificate_expiry_timestamp_seconds{instance="host1"}', values: 10368000+0x70} # 120 days
+      - {series: 'libnetwork_cluster_certificate_expiry_timestamp_seconds{instance="host2"}', values: 7689600+0x70} # 89 days
+      - {series: 'libnetwork_addresses_available{instance="host1", network="shop", pool="10.1.0.0/24"}', values: 30+0x70}
+      - {series: 'libnetwork_addresses_used{instance="host1", network="shop", pool="10.1.0.0/24"}', values: 220+0x70}
+      - {series: 'libnetwork_addresses_available{instance="host2", network="ci", pool="10.2.0.0/24"}', values: 10+0x70}
+      - {series: 'libnetwork_addresses_used{instance="host2", network="ci", pool="10.2.0.0/24"}', values: 240+0x70}
+      - {series: 'libnetwork_background_failures{instance="host1"}', values: 0+0x70}
+      - {series: 'libnetwork_background_failures{instance="host2"}', values: 1+0x70}
+    promql_expr_test:
+      # A restart fires nothing.
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 1m, exp_samples: []}
+    alert_rule_test:
+      - alertname: DnetDown
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: dnet, instance: host3}
+            exp_annotations: {summary: "The daemon on host3 does not answer, so its containers may resolve no names."}
+      - alertname: DnetNoQuorum
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: host2}
+            exp_annotations: {summary: "host2 has no quorum, so networks, services and policies cannot change there."}
+      - alertname: DnetEtcdMemberDown
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: warning, member: three}
+            exp_annotations: {summary: "The etcd member three does not answer."}
+      - alertname: DnetPeerDown
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: warning, host: host3, id: "3"}
+            exp_annotations: {summary: "host3 answers no probes from 2 other hosts."}
+      - alertname: DnetCertificateExpires
+        eval_time: 61m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: host2}
+            exp_annotations: {summary: "The cluster certificate of host2 was not renewed, and has less than 90 days left."}
+      - alertname: DnetAddressesLow
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: host2, network: ci, pool: 10.2.0.0/24}
+            exp_annotations: {summary: "Network ci on host2 has 4% of 10.2.0.0/24 free."}
+      - alertname: DnetBackgroundFailures
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: host2}
+            exp_annotations: {summary: "host2 keeps failing to apply a change; dnet doctor names it."}
