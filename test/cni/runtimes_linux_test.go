@@ -212,6 +212,13 @@ func recipes(t *testing.T) map[string]string {
 		if commands == "" {
 			t.Fatalf("the docs have no commands for %s", title)
 		}
+		switch title { // the pages expect an installed daemon
+		case "Try it":
+		case "Docker":
+			all[title] = "dnet daemon --plugin dnet &\n" + commands
+		default:
+			all[title] = "dnet daemon &\n" + commands
+		}
 	}
 	return all
 }

@@ -17,6 +17,7 @@ func TestSwarm(t *testing.T) {
 	kerneltest.RequireRoot(t)
 	binaries.Dir(t, "dnet-swarm") // beside dnet, which is in the PATH of each host
 	page := sections(t, "../../docs/runtimes/swarm.md")
+	page["dnet"] = "dnet daemon &\n" + page["dnet"] // the page expects an installed daemon
 	swarmJoin := regexp.MustCompile(`(?m)^dnet-swarm join .*$`).FindString(page["dnet"])
 	for _, title := range []string{"podman", "containerd"} {
 		page[title] = regexp.MustCompile(`(?m)^dnet cluster join .*$`).ReplaceAllLiteralString(recipes(t)[title], swarmJoin)

@@ -1,7 +1,6 @@
 package dnet
 
 import (
-	"encoding/base64"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -10,91 +9,68 @@ import (
 	"testing"
 
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/fixture/pages"
 )
 
-// commands returns the blocks of commands of a page that name a program.
-func commands(t *testing.T, page, name string) string {
+// The pages that need no runtime are typed here. TestManual in test/systemd types them again, with all others.
+
+// follow types a page on hosts with a daemon each.
+func follow(t *testing.T, hosts []*machine, page string) {
 	t.Helper()
-	text, err := os.ReadFile(page)
+	steps, err := pages.Parse(page)
 	if err != nil {
 		t.Fatal(err)
 	}
-	script := ""
-	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(string(text), -1) {
-		if strings.Contains(block[1], name+" ") {
-			script += block[1]
-		}
+	for _, m := range hosts {
+		t.Cleanup(func() { _, _ = m.typed("dnet rm --force $(dnet ps -q)") }) // only a failure leaves any
 	}
-	if strings.Count(script, "\n") < 5 {
-		t.Fatalf("%s has these commands only:\n%s", page, script)
-	}
-	return script
+	home, path := t.TempDir(), filepath.Dir(program(t))+":"+os.Getenv("PATH")
+	typist := pages.Typist{Run: func(name, script string) (string, error) {
+		m := hosts[name[len("host")]-'1']
+		cmd := exec.Command("bash", "-ec", script)
+		cmd.Dir, cmd.Env = home, []string{"DNET_HOST=unix://" + m.socket, "PATH=" + path}
+		var out []byte
+		err := kerneltest.Do(m.host, func() (err error) {
+			out, err = cmd.CombinedOutput()
+			return err
+		})
+		return strings.ReplaceAll(string(out), " -H unix://"+m.socket, ""), err // advice names a socket that is not the default
+	}}
+	typist.Follow(t, steps)
 }
 
-// runPage runs commands of a page as they stand, on a host with a daemon, and checks what they
-// print. At the end it removes the page's network.
-func runPage(t *testing.T, script, network string, wanted ...string) {
+func readPage(t *testing.T, path string) string {
 	t.Helper()
-	m := newMachine(t, kerneltest.NewNamespace(t))
-	m.start()
-	folder, programs := t.TempDir(), filepath.Dir(program(t))
-	cmd := exec.Command("bash", "-c", "set -e\n"+script+"\nfor name in $(dnet ps -q); do dnet stop $name; done\ndnet network rm "+network+"\n")
-	cmd.Dir = folder
-	cmd.Env = append(os.Environ(), "DNET_HOST=unix://"+m.socket, "PATH="+programs+":"+os.Getenv("PATH"))
-	var out []byte
-	err := kerneltest.Do(m.host, func() (err error) {
-		out, err = cmd.CombinedOutput()
-		return err
-	})
+	page, err := os.ReadFile(filepath.Join("../..", path))
 	if err != nil {
-		t.Fatalf("%v:\n%s", err, out)
+		t.Fatal(err)
 	}
-	for _, text := range wanted {
-		if !strings.Contains(string(out), text) {
-			t.Errorf("%q is not in what the page's commands print:\n%s", text, out)
-		}
-	}
+	return string(page)
 }
 
-// onBothSides runs a test of a page with the network's name as written, which sorts after bridge, docker_gwbridge, host and none, and
-// with one that sorts before them. Rename puts the name into the page's commands.
-func onBothSides(t *testing.T, written string, test func(t *testing.T, network string, rename func(string) string)) {
+// onBothSides types a page with the network's name as written, which sorts after bridge, docker_gwbridge, host and none, and
+// with one that sorts before them.
+func onBothSides(t *testing.T, path, written string, count int) {
 	t.Helper()
 	t.Parallel()
 	word := regexp.MustCompile(`\b` + written + `\b`)
 	for _, network := range []string{written, "app"} {
 		t.Run(network, func(t *testing.T) {
-			test(t, network, func(text string) string { return word.ReplaceAllString(text, network) })
+			beside(t, count)
+			hosts := newHosts(t, count, func(m *machine) { m.arguments = nil }) // with the default network
+			follow(t, hosts, word.ReplaceAllString(readPage(t, path), network))
+			if left := hosts[0].dnet("network", "ls", "--format", "{{.Name}}"); word.MatchString(left) || strings.Contains(left, "app") {
+				t.Errorf("the page leaves a network behind:\n%s", left)
+			}
 		})
 	}
 }
 
-func TestGettingStarted(t *testing.T) {
-	onBothSides(t, "web", func(t *testing.T, network string, rename func(string) string) {
-		beside(t, 1)
-		runPage(t, rename(commands(t, "../../docs/getting-started.md", "dnet")), network, "0.0.0.0:8080->80/tcp", "10.88.0.77/24", "does not arrive", "10.88.0.2")
-	})
-}
+func TestReadme(t *testing.T) { onBothSides(t, "README.md", "shop", 3) }
+
+func TestRunPage(t *testing.T) { onBothSides(t, "docs/guides/dnet-run.md", "web", 1) }
 
 func TestApplyPage(t *testing.T) {
 	beside(t, 1)
-	const page = "../../docs/guides/apply.md"
-	text, err := os.ReadFile(page)
-	if err != nil {
-		t.Fatal(err)
-	}
-	file := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindStringSubmatch(string(text))
-	write := strings.Join([]string{"echo", base64.StdEncoding.EncodeToString([]byte(file[1])), "|", "base64", "--decode", ">", "shop.yaml"}, " ")
-	script := write + "\n" + commands(t, page, "dnet") +
-		"echo 'networks: {}' | dnet apply -f - --owner shop\ndnet container rm www\n" +
-		"dnet network create web\n" // which each page has at its end
-	runPage(t, script, "web", "create network shop", "create service db in network back", "everything is up to date", "subnet: 10.88.0.0/24", "delete container www in network shop")
-}
-
-func TestReadme(t *testing.T) {
-	onBothSides(t, "shop", func(t *testing.T, network string, rename func(string) string) {
-		beside(t, 1)
-		runPage(t, rename(commands(t, "../../README.md", "dnet")), network,
-			"Directory listing for /", "HTTP/1.0 200 OK", "0.0.0.0:8080->80/tcp", "does not arrive", " passed\n")
-	})
+	follow(t, newHosts(t, 1), readPage(t, "docs/guides/apply.md"))
 }

@@ -30,6 +30,12 @@ func TestServiceExistsAlready(t *testing.T) {
 			}
 		}
 		if i == 0 {
+			if got := m.dnet("service", "ls", "--balanced", "--format", "{{.Name}}"); got != "web" {
+				t.Errorf("a template lists %q, want web", got)
+			}
+			if got := m.dnet("service", "ls", "--balanced", "--filter", "name=other"); strings.Contains(got, "web") {
+				t.Errorf("the filter is ignored:\n%s", got)
+			}
 			continue
 		}
 		out, _ := m.try("service", "create", "--alias", "www", "--check", "tcp:80", "--publish", "8080:80", "--port", "http=80", "--session-affinity", "ClientIP", "web.app")

@@ -38,7 +38,7 @@ func TestWhatAWorkerCanStillDo(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, list, _ := strings.Cut(string(page), "Each line is a test.\n\n")
+	_, list, _ := strings.Cut(string(page), "can still do the following.\n\n")
 	list, _, _ = strings.Cut(list, "\n\n")
 	runSite(t, func(s *site) {
 		for line := range strings.Lines(list) {

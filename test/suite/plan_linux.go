@@ -14,7 +14,7 @@ func systemTests() []selection {
 	return []selection{
 		{dir: "test/scenario"},
 		{dir: "test/dnet", only: []string{
-			"TestReadme", "TestReadmeCluster", "TestGettingStarted", "TestClusterInTwoCommands", "TestWorker", "TestPublishedService", "TestPolicyCluster",
+			"TestReadme", "TestRunPage", "TestClusterInTwoCommands", "TestWorker", "TestPublishedService", "TestPolicyCluster",
 			"TestHostStartsWithoutQuorum", "TestClusterWait", "TestEgressCommands", "TestApply", "TestPluginCreatesOverlay",
 			"TestListeners", "TestListenersInSource",
 			"TestDoctorConnectsToServices", "TestHostnameResolves", "TestPeerDoesNotReachHost", "TestForwardedUDPFlowsMove",

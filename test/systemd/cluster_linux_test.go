@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/fixture/pages"
 	"github.com/docker/libnetwork/test/fixture/testhost"
 )
 
@@ -16,8 +17,8 @@ func TestMain(m *testing.M) { kerneltest.Main(m) }
 
 // cluster is the three hosts of the guide.
 type cluster struct {
-	hosts []*host
-	token string
+	hosts  []*host
+	typist pages.Typist
 }
 
 // newLAN creates the bridge of the hosts, and returns their base root.
@@ -36,6 +37,7 @@ func newLAN(t testing.TB) string {
 func newCluster(t testing.TB, variable string, runtimes ...string) *cluster {
 	t.Helper()
 	c, base := &cluster{}, newLAN(t)
+	c.typist.Run = func(name, script string) (string, error) { return c.host(name).try(script) }
 	testhost.Reserve(t, len(runtimes))
 	for i, runtime := range runtimes {
 		h := newHost(t, base, i+1, runtime)
@@ -52,6 +54,9 @@ func newCluster(t testing.TB, variable string, runtimes ...string) *cluster {
 	}
 	return c
 }
+
+// host returns the host of a name such as "host2".
+func (c *cluster) host(name string) *host { return c.hosts[name[len("host")]-'1'] }
 
 // download replaces the package in root's home directory with the one that a variable names.
 func (h *host) download(t testing.TB, variable string) {

@@ -6,33 +6,19 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/docker/libnetwork/test/fixture/pages"
 )
 
 const guidePath = "../../docs/guides/compose-quadlet.md"
 
-// block is a code block of the guide. Its first line is "# HOST, HOST" for commands, and "# HOST, HOST: PATH" for a file.
-type block struct {
-	hosts      []string
-	path, text string
-}
-
-// section returns the blocks below a heading of the guide.
-func section(t testing.TB, heading string) (out []block) {
+// section returns the steps below a heading of the guide.
+func section(t testing.TB, heading string) []pages.Step {
 	t.Helper()
-	page, err := os.ReadFile(guidePath)
-	check(t, err)
-	_, text, _ := strings.Cut(string(page), "\n## "+heading+"\n")
-	text, _, _ = strings.Cut(text, "\n## ")
-	for _, m := range regexp.MustCompile("(?s)```\\w+\n# (host\\d(?:, host\\d)*)(?:: (\\S+))?\n(.*?)```").FindAllStringSubmatch(text, -1) {
-		out = append(out, block{hosts: strings.Split(m[1], ", "), path: m[2], text: m[3]})
-	}
-	if len(out) == 0 || 2*len(out) != strings.Count(text, "```") {
-		t.Fatalf("%s: section %q has no code blocks, or one that names no hosts", guidePath, heading)
-	}
-	return out
+	return pages.Read(t, guidePath, heading)
 }
 
-// TestSections fails in make test if the guide gets a section or a block that the long form would not type.
+// TestSections fails if the guide gets a section or a block that the long form would not type.
 func TestSections(t *testing.T) {
 	page, err := os.ReadFile(guidePath)
 	check(t, err)
@@ -42,11 +28,11 @@ func TestSections(t *testing.T) {
 		section(t, m[1])
 	}
 	typed := []string{
-		"Install", "Connect Docker", "Create the cluster", "Start the application",
+		"Install", "Connect Docker", "Create the cluster", "Start the application", "Check it",
 		"Restrict access", "Update nginx", "Upgrade dnet", "Remove everything",
 	}
 	if !slices.Equal(headings, typed) {
-		t.Errorf("%s has the sections %q; TestGuide and TestUpgrade type %q", guidePath, headings, typed)
+		t.Errorf("%s has the sections %q; TestGuide, TestUpgrade and TestManual type %q", guidePath, headings, typed)
 	}
 }
 
@@ -56,8 +42,8 @@ func TestCommandCount(t *testing.T) {
 	count := 0
 	for _, heading := range []string{"Install", "Connect Docker", "Create the cluster", "Start the application"} {
 		for _, b := range section(t, heading) {
-			if b.path == "" {
-				count += len(b.hosts) * (strings.Count(b.text, "\n") + strings.Count(b.text, "&&") + strings.Count(b.text, ";"))
+			if b.Path == "" {
+				count += len(b.Hosts) * (strings.Count(b.Text, "\n") + strings.Count(b.Text, "&&") + strings.Count(b.Text, ";"))
 			}
 		}
 	}
@@ -85,20 +71,11 @@ func (c *cluster) install(t testing.TB) {
 	}
 }
 
-// typeOn types a block if it is for the host. It fills in the join token that an earlier command has printed.
-func (c *cluster) typeOn(t testing.TB, h *host, b block) string {
+// typeOn types a step if it is for the host.
+func (c *cluster) typeOn(t testing.TB, h *host, step pages.Step) string {
 	t.Helper()
-	if !slices.Contains(b.hosts, h.name) {
+	if !slices.Contains(step.Hosts, h.name) {
 		return ""
 	}
-	if b.path != "" {
-		h.write(t, b.path, []byte(b.text))
-		return ""
-	}
-	out := h.Run(t, strings.ReplaceAll(b.text, "dnet-1-...", c.token))
-	t.Logf("%s# %s%s", h.name, b.text, out)
-	if token := regexp.MustCompile(`dnet-1-\S+`).FindString(out); token != "" {
-		c.token = token
-	}
-	return out + "\n"
+	return c.typist.Type(t, h.name, step)
 }

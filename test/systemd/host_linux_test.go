@@ -152,6 +152,19 @@ func (h *host) cutPower(t testing.TB) {
 	check(t, testhost.RemoveCgroupTrees(limit, h.cgroup))
 }
 
+// shutDown stops the host as its operator would.
+func (h *host) shutDown(t testing.TB) {
+	t.Helper()
+	_, _ = h.try("systemctl --no-block poweroff") // that may end the shell
+	await(t, "the shutdown of "+h.name, func() error {
+		if _, err := os.Stat(filepath.Join("/proc", h.init, "root")); err == nil {
+			return errors.New("its systemd runs")
+		}
+		return nil
+	})
+	h.cutPower(t)
+}
+
 // shell returns a root shell of the host, for enter.
 func (h *host) shell(ctx context.Context) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, "nsenter", "--all", "--target", h.init, "bash", "-e", "-o", "pipefail")
@@ -180,11 +193,16 @@ func (h *host) try(script string) (string, error) {
 	return strings.TrimSpace(out.String()), err
 }
 
-// write creates a file. A relative path starts at root's home directory.
-func (h *host) write(t testing.TB, path string, content []byte) {
-	t.Helper()
+// file returns the path at which the test finds a file of the host. A relative path starts at root's home directory.
+func (h *host) file(path string) string {
 	if !filepath.IsAbs(path) {
 		path = filepath.Join("/root", path)
 	}
-	check(t, os.WriteFile(filepath.Join("/proc", h.init, "root", path), content, 0o644))
+	return filepath.Join("/proc", h.init, "root", path)
+}
+
+// write creates a file.
+func (h *host) write(t testing.TB, path string, content []byte) {
+	t.Helper()
+	check(t, os.WriteFile(h.file(path), content, 0o644))
 }

@@ -17,7 +17,7 @@ func (c *cluster) update(t testing.TB, l *load, h *host, first string) interval 
 	h.pullNginx(t)
 	began := time.Now()
 	for _, b := range section(t, "Update nginx") {
-		b.text = first + b.text
+		b.Text = first + b.Text
 		c.typeOn(t, h, b)
 	}
 	t.Logf("%s: from %s to %s", h.name, began.Format(time.StampMilli), time.Now().Format(time.StampMilli))

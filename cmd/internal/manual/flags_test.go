@@ -28,6 +28,8 @@ var (
 func foreignFlags() []string {
 	return []string{
 		"cluster-advertise", "constraint", "live-restore", // Docker
+		"no-deps",                                // Compose
+		"resolve",                                // curl
 		"disable-dns", "interface-name", "route", // podman
 		"auto-compaction-retention", // etcd
 		"ctorigdstport",             // iptables

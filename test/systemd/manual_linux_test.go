@@ -1,0 +1,167 @@
+package systemd
+
+import (
+	"net"
+	"net/http"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/docker/libnetwork/test/fixture/pages"
+	"github.com/docker/libnetwork/test/fixture/testhost"
+)
+
+// lesson is some sections of a page, or all of it.
+type lesson struct {
+	page     string
+	sections []string
+}
+
+// lessons lists the pages for one host, and then those for three. Each page finds the hosts as those before it have left them.
+func lessons() []lesson {
+	const compose = "docs/guides/compose-quadlet.md"
+	return []lesson{
+		{compose, []string{"Install"}},
+		{"README.md", nil},
+		{"docs/guides/clusters.md", []string{"Dissolve a cluster"}},
+		{"docs/getting-started.md", nil},
+		{"docs/runtimes/docker.md", []string{"Set up"}},
+		{"docs/runtimes/podman.md", []string{"Set up"}},
+		{"docs/guides/services.md", nil},
+		{"docs/guides/policies.md", nil},
+		{"docs/guides/egress.md", nil},
+		{"docs/guides/flows.md", nil},
+		{"docs/guides/dns.md", nil},
+		{"docs/guides/apply.md", nil},
+		{"docs/guides/dnet-run.md", nil},
+		{"docs/guides/migration.md", nil},
+		{"docs/guides/clusters.md", []string{"Create a cluster", "Remove a host"}},
+		{"docs/guides/join-script.md", nil},
+		{"docs/guides/move-compose.md", nil},
+		{"docs/guides/clusters.md", []string{"Dissolve a cluster"}},
+		{compose, []string{"Connect Docker", "Create the cluster", "Start the application", "Check it", "Restrict access", "Update nginx"}},
+		{"docs/guides/https.md", nil},
+		{"docs/guides/access.md", nil},
+		{"docs/operations/logs.md", nil},
+		{"docs/operations/alerts.md", nil},
+		{"docs/operations/backup.md", []string{"Back up"}},
+		{"docs/operations/maintenance.md", nil},
+		{compose, []string{"Upgrade dnet", "Remove everything"}},
+	}
+}
+
+func (l lesson) steps(t *testing.T) []pages.Step {
+	t.Helper()
+	return pages.Read(t, filepath.Join("../..", l.page), l.sections...)
+}
+
+// TestLessons needs no hosts. It fails if a page has commands that TestManual could not type.
+func TestLessons(t *testing.T) {
+	for _, l := range lessons() {
+		l.steps(t)
+	}
+}
+
+// TestManual types the README and the tutorials on one set of hosts, and compares the output that they show.
+func TestManual(t *testing.T) {
+	c := newCluster(t, "LIBNETWORK_DEB", "docker", "docker", "docker")
+	c.equip(t)
+	r := reader{cluster: c, home: t.TempDir()}
+	c.typist.Run = r.run
+	for _, l := range lessons() {
+		completed := false
+		t.Run(strings.TrimSuffix(filepath.Base(l.page), ".md"), func(t *testing.T) {
+			for _, step := range l.steps(t) {
+				r.do(t, step)
+			}
+			completed = true
+		})
+		if !completed { // after a wrong output, the hosts are still as the next page expects them
+			t.FailNow()
+		}
+	}
+}
+
+// equip gives the hosts what the pages take for granted: images, Python, and an internet. The third gets podman beside Docker.
+func (c *cluster) equip(t *testing.T) {
+	serveDNS(t)
+	testhost.IP(t, "address", "add", outsideAnswer+"/32", "dev", "lan")
+	listener, err := net.Listen("tcp", outsideAnswer+":80")
+	check(t, err)
+	t.Cleanup(func() { check(t, listener.Close()) })
+	go http.Serve(listener, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})) //nolint:errcheck // it ends with its listener
+
+	for _, h := range c.hosts {
+		h.Run(t, "echo nameserver "+testhost.Router+" >/etc/resolv.conf; mkdir /images/redis/data; cp -a /images/nginx /images/busybox")
+		h.pull(t, "busybox", `CMD ["sh"]`, "SIGTERM")
+	}
+	for _, h := range c.hosts[:2] {
+		h.pull(t, "redis", `CMD ["redis-server", "--protected-mode", "no", "--dir", "/data"]`, "SIGTERM")
+		h.Run(t, "cp -a /images/nginx /images/caddy")
+		caddy, err := exec.LookPath("caddy")
+		check(t, err)
+		copyFiles(t, caddy, h.file("/images/caddy/bin"))
+		h.pull(t, "caddy", `CMD ["env", "XDG_DATA_HOME=/data", "XDG_CONFIG_HOME=/config", "caddy", "run", "--config", "/etc/caddy/Caddyfile"]`, "SIGTERM")
+	}
+	c.hosts[2].runtime = "podman"
+	c.hosts[2].pullNginx(t)
+
+	library, err := exec.Command("/usr/bin/python3", "-c", "import os; print(os.path.dirname(os.__file__), end='')").Output()
+	check(t, err)
+	copyFiles(t, "/usr/bin/python3", c.hosts[0].file("/usr/bin"))
+	copyFiles(t, string(library), c.hosts[0].file("/usr/lib"))
+}
+
+func copyFiles(t *testing.T, from, to string) {
+	t.Helper()
+	if out, err := exec.Command("cp", "-RHp", from, to).CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+}
+
+// reader has the three hosts, and sits at the machine "client" on their LAN.
+type reader struct {
+	*cluster
+	home string
+}
+
+func (r reader) run(name, script string) (string, error) {
+	if name != "client" {
+		return r.host(name).try(script)
+	}
+	cmd := exec.Command("bash", "-ec", script)
+	cmd.Dir, cmd.Env = r.home, []string{"PATH=/usr/bin:/bin"}
+	out, err := cmd.CombinedOutput()
+	return string(out), err
+}
+
+// do types a step. It stands in for SSH, which the hosts lack, and for the power switch: a host is turned on when the page needs it.
+func (r reader) do(t *testing.T, step pages.Step) {
+	t.Helper()
+	for _, name := range step.Hosts {
+		if name != "client" && r.host(name).nspawn == nil {
+			r.host(name).powerOn(t)
+			r.host(name).Run(t, "systemctl is-system-running --wait || { systemctl --failed; false; }")
+		}
+		switch words := strings.Fields(step.Text); words[0] {
+		case "poweroff", "reboot":
+			r.host(name).shutDown(t)
+		case "scp":
+			copyFiles(t, r.file(name, words[len(words)-2]), r.file(name, words[len(words)-1]))
+		default:
+			r.typist.Type(t, name, step)
+		}
+	}
+}
+
+// file returns the test's path for an argument of scp that is typed on a machine.
+func (r reader) file(machine, argument string) string {
+	if name, path, remote := strings.Cut(argument, ":"); remote {
+		machine, argument = name, path
+	}
+	if machine == "client" {
+		return filepath.Join(r.home, argument)
+	}
+	return r.host(machine).file(argument)
+}
