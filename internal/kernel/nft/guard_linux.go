@@ -7,6 +7,7 @@ import (
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
 
+	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
@@ -105,14 +106,19 @@ func byLink() rule {
 	return static("check packets from bridges, bridge ports and WireGuard links", meta(expr.MetaKeyIIFNAME, register1), verdictMap(setLinks))
 }
 
-// notHandedOver matches all packets except the IPv4 packets that an ingress tunnel is about to carry to another host.
-// The excluded packets have a temporary destination in 240.0.0.0/4.
+// notHandedOver matches all packets except those that an ingress tunnel is about to carry to another host. The excluded
+// packets have a temporary destination in 240.0.0.0/4, or in the /48 of the tunnels' IPv6 prefixes.
 //
 // The caller rewrites the source of matching packets to the connection's original destination. For an excluded packet,
-// the new source would be another host's address, which may fail the reverse path check.
+// the new source may fail the reverse path check, or select a routing table that does not lead to the tunnel.
 func (f family) notHandedOver() match {
 	if f.suffix == ipv6 {
-		return nil
+		const bytes = 48 / 8
+		_, prefix := cnm.IngressTunnel{}.Prefixes()
+		return match{
+			&expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: f.destination, Len: bytes, DestRegister: register1},
+			&expr.Cmp{Op: expr.CmpOpNeq, Register: register1, Data: prefix.Addr().AsSlice()[:bytes]},
+		}
 	}
 	return append(f.address(f.destination, register1),
 		&expr.Bitwise{SourceRegister: register1, DestRegister: register1, Len: 4, Mask: []byte{0xf0, 0, 0, 0}, Xor: make([]byte, 4)},
