@@ -14,7 +14,7 @@ func catalogue() []chapter {
 	return []chapter{
 		{layout{name: "firewall", hosts: 3}, hostFirewallFaults()},
 		{layout{name: "path", hosts: 3}, append(providerFaults(), hostFaults()...)},
-		{layout{name: "outage", hosts: 3}, outageFaults()},
+		{layout{name: "outage", hosts: 3}, append(floatingFaults(), outageFaults()...)},
 		{layout{name: "machine", hosts: 3, disk: true}, machineFaults()},
 		{layout{name: "docker", hosts: 2, docker: true}, append(containerFaults(), dockerPathFaults()...)},
 	}
@@ -140,6 +140,34 @@ func providerFaults() []fault {
 		name: "udp", cause: "A provider's firewall drops UDP 4786-4787",
 		do: provider("ip daddr 192.0.2.2 udp dport 4786-4787 drop"), undo: noProvider(), lost: []route{toDB(), toService()},
 		first: []finding{{1, "peers", `"host2" answers no probes through the encrypted tunnel (UDP 4786 and 4787), although its daemon runs`}, {2, "peers", "although its daemon runs"}},
+	}}
+}
+
+// floatingFaults keep a floating address of the service "web" from being served.
+func floatingFaults() []fault {
+	float := func(address string) action {
+		return on(1, "dnet cluster wait; dnet service update --floating --publish 8080:80 --publish "+address+":80:80 web.shop")
+	}
+	sink := on(1, "dnet service update --publish 8080:80 web.shop; dnet cluster wait")
+	configure := func(script string) action {
+		return inOrder(on(1, script), func(t *testing.T, s *site) {
+			s.hosts[1].stopDaemon(t)
+			s.hosts[1].startDaemon(t, programs)
+			s.awaitHealth(t)
+		})
+	}
+	const file = "/etc/default/libnetwork.toml"
+	return []fault{{
+		name: "arp-probes", cause: "A switch drops ARP probes",
+		do: inOrder(provider("arp saddr ip 0.0.0.0 drop"), float("192.0.2.100")), undo: inOrder(sink, noProvider()),
+		first: []finding{{1, "floating-addresses", "floating address 192.0.2.100: on host"}},
+	}, {
+		name: "floating-command", cause: "The command of a routed floating address fails",
+		do: inOrder(configure(`printf '%s\n' '[[dnet.floating]]' 'address = "203.0.113.10"' 'command = ["/bin/sh", "-c", "echo denied >&2; exit 7"]' >`+file),
+			float("203.0.113.10")),
+		undo:  inOrder(sink, configure("rm "+file)),
+		first: []finding{{1, "floating-addresses", "its command fails: exit status 7: denied"}, {2, "floating-addresses", "its command fails"}},
+		lost:  []route{{to: "203.0.113.10:80"}},
 	}}
 }
 
