@@ -105,33 +105,42 @@ func holdersOf(hosts []*host, address string) []*host {
 func (l *lab) floats(hosts ...*host) error {
 	for _, address := range floatingAddresses {
 		to := netip.AddrPortFrom(netip.MustParseAddr(address), 443)
-		connect := func(client string, limit time.Duration) error {
-			dialer := net.Dialer{Timeout: limit, LocalAddr: net.TCPAddrFromAddrPort(netip.AddrPortFrom(outsideAddress(client, to.Addr().Is6()), 0))}
-			return kerneltest.Do(l.router.Namespace(), func() error {
-				conn, err := dialer.Dial("tcp", to.String())
-				if err != nil {
-					return err
-				}
-				return conn.Close()
-			})
-		}
-		err := l.await(fmt.Sprint(hosts, " serve the office at ", to), func(context.Context) (err error) {
+		err := l.servesOffice(to, func() error {
 			if holders := holdersOf(hosts, address); len(holders) != 1 {
-				return fmt.Errorf("the holders are %v", holders)
+				return fmt.Errorf("the holders among %v are %v", hosts, holders)
 			}
-			for i := 0; i < 20 && err == nil; i++ {
-				err = connect(model.Office, time.Second)
-			}
-			return err
+			return nil
 		})
-		for i := 0; i < 10 && err == nil; i++ {
-			if connect(model.Stranger, 100*time.Millisecond) == nil {
-				err = fmt.Errorf("a stranger has connected to %s", to)
-			}
-		}
 		if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// servesOffice waits until a condition holds and the office is served at an address. A stranger must get no connection.
+func (l *lab) servesOffice(to netip.AddrPort, condition func() error) error {
+	connect := func(client string, limit time.Duration) error {
+		dialer := net.Dialer{Timeout: limit, LocalAddr: net.TCPAddrFromAddrPort(netip.AddrPortFrom(outsideAddress(client, to.Addr().Is6()), 0))}
+		return kerneltest.Do(l.router.Namespace(), func() error {
+			conn, err := dialer.Dial("tcp", to.String())
+			if err != nil {
+				return err
+			}
+			return conn.Close()
+		})
+	}
+	err := l.await(fmt.Sprint("the office is served at ", to), func(context.Context) error {
+		err := condition()
+		for i := 0; i < 20 && err == nil; i++ {
+			err = connect(model.Office, time.Second)
+		}
+		return err
+	})
+	for i := 0; i < 10 && err == nil; i++ {
+		if connect(model.Stranger, 100*time.Millisecond) == nil {
+			err = fmt.Errorf("a stranger has connected to %s", to)
+		}
+	}
+	return err
 }

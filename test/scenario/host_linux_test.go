@@ -132,7 +132,7 @@ func (h *host) start() error {
 	if h.Runtime == model.Docker {
 		settings = fmt.Appendf(settings, "[dnet]\nplugin = \"dnet\"\ndns = %q\n", dockerBridge)
 	}
-	if err := os.WriteFile(filepath.Join(h.dir(), "settings"), settings, 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(h.dir(), "settings"), append(settings, h.lab.moreSettings...), 0o600); err != nil {
 		return err
 	}
 	daemon, err := h.init.StartDaemon("/var/lib/pid", fmt.Sprintf("'%s/dnetd' -c /var/lib/settings >>/var/lib/log 2>&1", h.programs()))

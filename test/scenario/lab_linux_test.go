@@ -40,8 +40,10 @@ type lab struct {
 	router *testhost.Machine
 	// upstream is the router's DNS server; nil if the hosts have none.
 	upstream io.Closer
-	hosts    []*host
-	world    *model.World
+	// moreSettings ends each host's configuration file.
+	moreSettings string
+	hosts        []*host
+	world        *model.World
 	// expected and previous are of this step and the one before. They are replaced with mu held.
 	expected, previous map[model.Probe]model.Expectation
 	// flushes counts the steps that have flushed a ruleset, likewise.
