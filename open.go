@@ -46,7 +46,7 @@ func open(ctx context.Context, cfg *config.Config) (*controller, error) {
 	if cfg.Daemon.ClusterProvider != nil && nokernel.Selected(given.Host) {
 		return nil, nokernel.Unsupported("clusters")
 	}
-	d, to := &cfg.Daemon, engine.Config{Machine: given.Host, Store: given.Store, ID: given.ID}
+	d, to := &cfg.Daemon, engine.Config{Machine: given.Host, Store: given.Store, ID: given.ID, LegacySubnets: true}
 	to.DataDir, to.ExecRoot, to.HostNamespace = d.DataDir, d.ExecRoot, d.HostNamespace
 	to.DefaultDriver, to.Bridge, to.Firewall, to.AcceptMark, to.AcceptMask = d.DefaultDriver, bridge, firewall(ctx, d.FirewallBackend, bridge), mark, mask
 	to.AnnounceCount, to.AnnounceInterval, to.NeverUse = d.Announce.Count, d.Announce.Interval, never

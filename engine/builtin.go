@@ -60,12 +60,13 @@ func (e opening) setFeatures(ctx context.Context) error {
 	e.claims, e.events = identity.NewClaims(), event.New()
 	e.identity = identity.New(e.claims, e.providers)
 	e.attach = attach.New(e.host, e.claims, e.providers, e.paths, e.log)
-	e.overlay = overlay.New(overlay.Options{Core: e.core, Host: e.host, Drivers: e.providers, Events: e.events, RotateAfter: e.config.RotateKeys, Log: e.log})
+	e.overlay = overlay.New(overlay.Options{Core: e.core, Host: e.host, Drivers: e.providers, Log: e.log})
 	if err := e.setAgent(ctx); err != nil {
 		return err
 	}
 	e.addresses = address.New(address.Options{
-		Core: e.core, Drivers: e.providers, Container: e.host.Container(), Table: e.shared, Host: ShortID(e.id), Events: e.events, Outbox: e.outbox, Log: e.log,
+		Core: e.core, Drivers: e.providers, Container: e.host.Container(), Host: ShortID(e.id), Events: e.events, Outbox: e.outbox, Log: e.log,
+		LegacySubnets: e.config.LegacySubnets,
 	})
 	e.calls = plugin.New(plugin.Options{Core: e.core, Drivers: e.providers, Attach: e.attach, Outbox: e.outbox, Log: e.log})
 	e.ports = portmap.New(e.host.Ports(), e.log)
@@ -117,18 +118,14 @@ const defaultServiceMask = 0xff000000
 // setServiceFeatures creates the components that implement services: virtual IPs, ports published on all hosts,
 // floating addresses and Swarm's routing mesh.
 func (e opening) setServiceFeatures(ctx context.Context) {
-	services := service.Options{Core: e.core, Container: e.host.Container(), Log: e.log}
-	if !e.config.Transient {
-		services.Table = e.shared
-	}
-	e.service = service.New(services)
+	e.service = service.New(service.Options{Core: e.core, Container: e.host.Container(), Watching: e.shared != nil && !e.config.Transient, Log: e.log})
 	e.swarm = swarm.New(swarm.Options{Core: e.core, Drivers: e.providers, Attach: e.attach, Container: e.host.Container(), Log: e.log})
 	e.nodeport = nodeport.New(nodeport.Options{
 		Core: e.core, Drivers: e.providers, Ports: e.ports, Sockets: e.host.Ports(), Underlay: e.agent.Underlay, Rootless: rootless.Active(),
 		Mask: cmp.Or(e.config.ServiceMask, defaultServiceMask), Log: e.log,
 	})
 	failover := floating.Options{
-		Core: e.core, Segments: e.host.Ports(), Table: e.shared, Mask: e.nodeport.Mask, Transient: e.config.Transient, Log: e.log,
+		Core: e.core, Segments: e.host.Ports(), Mask: e.nodeport.Mask, Transient: e.config.Transient, Log: e.log,
 		Routed: e.config.RoutedAddresses, Commands: e.host.Ports(),
 	}
 	if e.shared != nil {
@@ -157,7 +154,7 @@ func (e opening) setAgent(ctx context.Context) error {
 		Core: e.core, Host: e.host, Drivers: e.providers, Outbox: e.outbox, Overlay: e.overlay, Running: e.background.ctx,
 		Disk: e.store, Shared: e.config.Shared, Pools: pools, Address: e.config.Address, Toward: e.config.Toward, Site: e.config.Site,
 		GossipMTU: e.config.GossipMTU, ServiceMask: e.config.ServiceMask, Transient: e.config.Transient, Log: e.log,
-		ServesDNS: e.config.DNS.IsValid(),
+		ServesDNS: e.config.DNS.IsValid(), RotateKeys: e.config.RotateKeys,
 	})
 	if err != nil {
 		return err
@@ -166,7 +163,7 @@ func (e opening) setAgent(ctx context.Context) error {
 	if e.shared, e.member = e.agent.Table, e.agent.Member; e.shared == nil {
 		return nil
 	}
-	e.overlay.LoadKeys(ctx, e.store)
+	e.agent.Rotation.LoadKeys(ctx, e.store)
 	_, space, err := local.AddressSpaces(ctx)
 	e.providers.Clustered, e.providers.IPAMs[address.Default] = true, &ipam.Scoped{IPAM: local, Shared: e.agent.IPAM, Space: space}
 	return err

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cluster/rotation"
 	"github.com/docker/libnetwork/internal/cluster/store"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/feature/overlay"
 	"github.com/docker/libnetwork/internal/ipams/builtin"
 	"github.com/docker/libnetwork/internal/ipams/shared"
 )
@@ -110,6 +110,7 @@ const releaseWait = 5 * time.Second
 // WhileTaken to reserve a name or address that another host has just freed, because the news of the release may not
 // have reached this host yet.
 func (Inside) WhileTaken(ctx context.Context, do func() error) error {
+	// This polls, because a failed attempt writes to the store, and so would end a wait for the next change.
 	for end := time.Now().Add(releaseWait); ; time.Sleep(releaseWait / 100) {
 		if err := do(); !errors.Is(err, cnm.Exists) || ctx.Err() != nil || time.Now().After(end) {
 			return err
@@ -147,7 +148,7 @@ func (e Cluster) Leave(ctx context.Context) error {
 		}
 	}
 	// Delete the WireGuard keys, so that the host generates a new key when it next joins a cluster.
-	return overlay.ForgetKeys(ctx, e.store)
+	return rotation.ForgetKeys(ctx, e.store)
 }
 
 // ForgetHost frees the names, addresses and other resources that the engine with the given ID has reserved in a cluster
@@ -182,7 +183,7 @@ func (e Cluster) SetChannelKeys(keys []ClusterKey) error {
 // sequence number without waiting for the hosts. A host has finished when its ClusterHost.Rotation is at least that
 // number and it has only one key left.
 func (e Cluster) RotateKeys(context.Context) (number int, err error) {
-	return e.overlay.Rotate(e.shared)
+	return e.agent.Rotation.Rotate()
 }
 
 // Peers returns the cluster's hosts that participate in a network, or nil outside a cluster.

@@ -88,6 +88,9 @@ type Config struct {
 	RoutedAddresses []RoutedAddress
 	// Pools are the address ranges from which subnets are allocated automatically; nil means the built-in ranges.
 	Pools []Pool
+	// LegacySubnets gives an overlay network without a subnet a /24 of 10.0.0.0/8, as Docker does, instead of a /20 of
+	// 10.64.0.0/12.
+	LegacySubnets bool
 	// NeverUse lists prefixes that an automatically allocated subnet must not overlap.
 	NeverUse []netip.Prefix
 	// AnnounceCount is how many gratuitous ARPs or neighbour advertisements are sent for a new address. Zero sends

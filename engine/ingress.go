@@ -22,7 +22,7 @@ func (e Inside) IngressPorts(networkID, service string) []PortBinding {
 // yet.
 func (e Inside) DeclaredPorts(networkID string) map[string][]PortBinding {
 	v := e.View()
-	return nodeport.PublishedPorts(v.EndpointsOf(networkID), v.Remotes(networkID))
+	return nodeport.PublishedPorts(v.EndpointsOf(networkID), cnm.PublishersOf(v, networkID))
 }
 
 // IngressTrouble returns the last error in publishing service ports on this host, or nil if they are all published.

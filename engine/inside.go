@@ -128,7 +128,7 @@ func (e Inside) Places(networkID string) map[string]*cluster.Place { return e.ag
 // Received returns the number of bytes received from each other host over WireGuard, keyed by that host's public key.
 // It returns nil if there are no encrypted networks.
 func (e Inside) Received(ctx context.Context) map[cluster.PublicKey]int64 {
-	return e.overlay.Received(ctx)
+	return e.agent.Rotation.Received(ctx)
 }
 
 // Discard sends an empty UDP datagram from the host's namespace to the discard port (RFC 863) of each address.
@@ -199,9 +199,17 @@ func (e Inside) Parts(owner string) []Part {
 	if err != nil {
 		e.log.Error("compute the desired state of a record", "owner", owner, "error", err)
 	}
-	return slices.DeleteFunc(parts, func(p Part) bool {
-		return p.Owner != owner && core.OwnerID("parent", p.Owner) == ""
-	})
+	return ownedBy(owner, parts)
+}
+
+// DriverParts is like Parts for a network, but leaves out the entries for other hosts' endpoints, which may be many.
+func (e Inside) DriverParts(n *Network) []Part {
+	parts, _ := e.providers.NetworkParts(e.View(), n) // a network that cannot be set up has none, and doctor reports why
+	return ownedBy(n.Owner(), slices.Clone(parts))
+}
+
+func ownedBy(owner string, parts []Part) []Part {
+	return slices.DeleteFunc(parts, func(p Part) bool { return p.Owner != owner && core.OwnerID("parent", p.Owner) == "" })
 }
 
 // Filter returns the firewall rules that the stored records require (wanted), and the rules that are installed in the

@@ -183,12 +183,9 @@ func (e opening) start(ctx context.Context) {
 		e.swarm.Start()
 	}
 	if e.member != nil || e.shared != nil {
-		e.overlay.Start(e.shared)
+		e.overlay.Start()
 	}
 	e.agent.Start(e.background.run)
-	if e.shared != nil {
-		e.background.run(func(ctx context.Context) { e.overlay.RunRotation(ctx, e.shared) })
-	}
 	e.background.await(e.core.Queue.Start(e.background.ctx))
 	e.nodeport.Await(ctx)
 	e.floating.Start(e.background.ctx) // must follow nodeport.Await: the ports must be open before a floating address moves here

@@ -118,6 +118,8 @@ type DeclaredService struct {
 	HealthCheck string `json:"health_check,omitempty"`
 	// SessionAffinity "ClientIP" sends all connections from one client to the same backend.
 	SessionAffinity string `json:"session_affinity,omitempty"`
+	// PreferLocal makes a host that has a ready backend send new connections only to its own backends.
+	PreferLocal bool `json:"prefer_local,omitempty"`
 	// EndpointMode is "vip" (the default), or "dnsrr" for a name that resolves to the backends' addresses.
 	EndpointMode string `json:"endpoint_mode,omitempty"`
 	// NamedPorts are ports that clients can look up as SRV records, such as "http=80".

@@ -74,6 +74,8 @@ type Endpoint struct {
 	Membership *Membership `json:"membership,omitempty"`
 	// HealthCheck is the check that the service's backends must pass.
 	HealthCheck string `json:"health_check,omitempty"`
+	// PreferLocal is true for a service whose hosts send new connections only to their own backends, if they have a ready one.
+	PreferLocal bool `json:"prefer_local,omitempty"`
 	// DNS lists the upstream DNS servers. Empty means the default ones.
 	DNS []string `json:"dns,omitempty"`
 	// DriverOpts are the network driver's options.

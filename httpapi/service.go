@@ -36,6 +36,8 @@ type BalancedService struct {
 type ServiceStatus struct {
 	// SessionAffinity is "ClientIP" if all connections from one client go to the same backend; otherwise empty.
 	SessionAffinity string `json:"session_affinity,omitempty"`
+	// PreferLocal is true if a host that has a ready backend sends new connections only to its own backends.
+	PreferLocal bool `json:"prefer_local,omitempty"`
 	// EndpointMode is "vip" for a service with a virtual IP, or "dnsrr" for one whose name resolves directly to its
 	// backends.
 	EndpointMode string `json:"endpoint_mode"`
@@ -135,6 +137,8 @@ type BalancedServiceCreate struct {
 	// SessionAffinity "ClientIP" sends all connections from one client to the same backend, as long as that backend
 	// exists. "None" or empty disables affinity.
 	SessionAffinity string `json:"session_affinity,omitempty"`
+	// PreferLocal makes a host that has a ready backend send new connections only to its own backends.
+	PreferLocal bool `json:"prefer_local,omitempty"`
 	// EndpointMode is "vip" (the default) for a service with a VIP, or "dnsrr" for DNS round robin, where the name
 	// resolves to the backends' addresses in rotating order.
 	EndpointMode string `json:"endpoint_mode,omitempty"`
@@ -159,6 +163,8 @@ type BalancedServiceUpdate struct {
 	HealthCheck *string `json:"health_check,omitempty"`
 	// SessionAffinity is "ClientIP", or "None" to disable affinity.
 	SessionAffinity *string `json:"session_affinity,omitempty"`
+	// PreferLocal says whether a host that has a ready backend sends new connections only to its own backends.
+	PreferLocal *bool `json:"prefer_local,omitempty"`
 	// Ports replaces the named ports for SRV lookups.
 	Ports *[]string `json:"ports,omitempty"`
 	// IngressPorts replaces the ports that are published on the cluster's hosts.

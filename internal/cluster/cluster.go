@@ -89,6 +89,8 @@ type Host struct {
 	// Quiet is true if the host has stopped writing heartbeats to the store. Heartbeats are then unnecessary, because
 	// the host's liveness probes already show that its daemon is running.
 	Quiet bool `json:"quiet,omitempty"`
+	// Suspects has the IDs of the hosts that this host watches for the others, and finds down. The others then probe them.
+	Suspects []string `json:"suspects,omitempty"`
 	// Questions are the host's pending requests to other hosts.
 	Questions []Question `json:"questions,omitempty"`
 	// Endpoints is the number of the host's endpoints on cluster networks.

@@ -25,5 +25,5 @@ func CheckRoom(hosts, most int) error {
 		return nil
 	}
 	return cnm.E("", cnm.Forbidden, fmt.Errorf(`the cluster has %d hosts, and its limit is %d; remove one with "dnet cluster rm", `+
-		`or widen the setting servicemask on all hosts: each bit above %d doubles the limit`, hosts, most, defaultMarkBits))
+		`or widen the setting servicemask on all hosts: each bit above %d doubles the limit, and publishing services on both encrypted and unencrypted networks halves it`, hosts, most, defaultMarkBits))
 }

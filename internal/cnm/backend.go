@@ -56,7 +56,7 @@ func servesPublished(v *View, ep *Endpoint) bool {
 			return true
 		}
 	}
-	for _, other := range v.Remotes(ep.NetworkID) {
+	for _, other := range PublishersOf(v, ep.NetworkID).All() {
 		if len(other.Ports()) > 0 && (serves(other.MemberOf) || other.Service && serves(other.Names...)) {
 			return true
 		}

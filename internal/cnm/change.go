@@ -33,11 +33,15 @@ type Change struct {
 	Entries []Pair[KeyValue]
 	// Forwarding changes the overlay forwarding records. They are committed with the rest but not persisted.
 	Forwarding []Pair[Forwarding]
+	// Sources changes the records of which policies' sources the firewall lists. They are not persisted either.
+	Sources []Pair[PolicySources]
 	// Cluster, if not nil, replaces the record of the other hosts. It describes observed state rather than a request,
-	// so it is never rolled back. The same is true of the fields Elsewhere, RoutingMeshes, Health and Drained.
+	// so it is never rolled back. The same is true of the fields Elsewhere, Programmed, RoutingMeshes, Health and Drained.
 	Cluster *Cluster
 	// Elsewhere holds the changes to the records that list other hosts' endpoints. There is one record per network.
 	Elsewhere []Pair[Elsewhere]
+	// Programmed lists the networks whose kernel state has caught up with other hosts.
+	Programmed []Programmed
 	// RoutingMeshes updates the ports that a Docker Swarm publishes.
 	RoutingMeshes []Pair[RoutingMesh]
 	// Health updates the health check results of this host's backends.

@@ -1,10 +1,13 @@
 package cnm
 
 import (
+	"iter"
+	"maps"
 	"net/netip"
 	"time"
 
 	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/util/immutable"
 )
 
 // This file defines the records that describe other hosts. They are not persisted with this host's records:
@@ -25,6 +28,8 @@ type Cluster struct {
 	Formats map[string]int
 	// Worker is true if this host has the worker role in the cluster, as opposed to the administrator role.
 	Worker bool
+	// Outage is the kind of error with which requests to the cluster store fail, or empty while it answers.
+	Outage Kind
 }
 
 // Node describes another host in the cluster.
@@ -40,6 +45,8 @@ type Node struct {
 	Name string
 	// Down is true if the host does not answer liveness probes.
 	Down bool
+	// Subnets are the private IPv4 subnets to which the host has routes.
+	Subnets []netip.Prefix
 	// Segments are the subnets of the host's Ethernet links, in which it can hold floating addresses.
 	Segments []netip.Prefix
 	// Candidacies holds the host's election status for each floating address that it could take over.
@@ -58,11 +65,13 @@ func (n Node) Sources() (out []netip.Addr) {
 	return out
 }
 
+// Remotes holds other hosts' containers and services, by endpoint ID.
+type Remotes = immutable.Map[string, *Remote]
+
 // Elsewhere records the endpoints that other hosts have in one network.
 type Elsewhere struct {
 	NetworkID string
-	// Endpoints holds the other hosts' containers and services, by endpoint ID.
-	Endpoints map[string]*Remote
+	Endpoints Remotes
 	// Down is the set of IDs of the unreachable hosts. Fenced is the set of IDs of the hosts whose traffic this host
 	// blocks in the network. A host is blocked if it has not acknowledged an endpoint's deletion, and that endpoint's
 	// address has since been reused.
@@ -75,17 +84,55 @@ type Elsewhere struct {
 	Cursor map[string]int64
 }
 
+func (e *Elsewhere) endpoints() Remotes {
+	if e == nil {
+		return Remotes{}
+	}
+	return e.Endpoints
+}
+
+// ChangedRemotes iterates over the endpoints that a pair creates, changes or deletes, by ID. Its cost does not depend on
+// how many others the network has.
+func ChangedRemotes(p Pair[Elsewhere]) iter.Seq2[string, immutable.Difference[*Remote]] {
+	return immutable.Diff(p.Was.endpoints(), p.Is.endpoints())
+}
+
+// HostsChanged reports whether a pair makes a network's remote endpoints known or unknown, or changes which of their hosts are
+// down or lost.
+func HostsChanged(p Pair[Elsewhere]) bool {
+	return p.Was == nil || p.Is == nil || !maps.Equal(p.Was.Down, p.Is.Down) || !maps.Equal(p.Was.Lost, p.Is.Lost)
+}
+
+// Programmed says that the kernel has the entries for a version of a network's remote endpoints, and enforces a revision of
+// its policies. This host acknowledges that to the other hosts.
+type Programmed struct {
+	NetworkID string
+	// Cursor is the [Elsewhere.Cursor] of that version.
+	Cursor         map[string]int64
+	PolicyRevision int
+	// Connected is false while a host's WireGuard peer is missing. Only the released addresses are then acknowledged,
+	// because they do not depend on it.
+	Connected bool
+}
+
 // Forwarding records the remote endpoints for which this host's kernel has FDB and neighbour entries in a network. It
 // is updated in a separate commit, after [Elsewhere], which holds the latest known endpoints. The separate record lets
 // a concurrent policy change work from the entries that the kernel really has.
 type Forwarding struct {
 	NetworkID string
-	Endpoints map[string]*Remote
+	Endpoints Remotes
+	// Source is the record that Endpoints was taken from. Local and Encrypted describe the tunnel that they were selected for.
+	Source    *Elsewhere
+	Local     netip.Addr
+	Encrypted bool
+	// ByAddress and ByMAC count the Endpoints that have each address.
+	ByAddress immutable.Map[netip.Addr, int]
+	ByMAC     immutable.Map[netstate.MAC, int]
 	// Altered lists the IDs of the endpoints whose FDB or neighbour entries may have changed since the previous version
 	// of this Forwarding record.
 	Altered []string
-	// Hosts is the set of VTEP addresses of the hosts that Endpoints are on.
-	Hosts map[netip.Addr]bool
+	// Hosts counts the Endpoints by the VTEP address of their host.
+	Hosts map[netip.Addr]int
 	// Admitted holds the VTEP addresses of the hosts whose frames this host accepts. The value is the zero time while the
 	// other host has an endpoint in the network, and otherwise the time at which its last endpoint left.
 	Admitted map[netip.Addr]time.Time
@@ -97,11 +144,14 @@ func (r *Records) putLearned(c *Change, changes backendChanges) {
 		r.cluster = c.Cluster
 	}
 	for _, p := range c.Elsewhere {
-		put(r.elsewhere, p, func(e *Elsewhere) string { return e.NetworkID })
 		r.indexRemote(p, changes)
+		put(r.elsewhere, p, func(e *Elsewhere) string { return e.NetworkID })
 	}
 	for _, p := range c.RoutingMeshes {
 		put(r.meshes, p, func(m *RoutingMesh) string { return m.NetworkID })
+	}
+	for _, p := range c.Sources {
+		r.sources[p.Is.NetworkID] = p.Is
 	}
 	for _, p := range c.Forwarding {
 		put(r.forwarding, p, func(f *Forwarding) string { return f.NetworkID })
@@ -110,6 +160,7 @@ func (r *Records) putLearned(c *Change, changes backendChanges) {
 		if p.Is == nil {
 			delete(r.forwarding, p.Was.ID)
 			delete(r.meshes, p.Was.ID)
+			delete(r.sources, p.Was.ID)
 		}
 	}
 }
@@ -151,12 +202,22 @@ func (v *View) Elsewhere(networkID string) *Elsewhere {
 	return v.records.elsewhere[networkID]
 }
 
-// Remotes returns the other hosts' endpoints in a network by ID, or nil until they are known.
+// RemotesOf returns the other hosts' endpoints in a network. There are none until they are known.
+func RemotesOf(v *View, networkID string) Remotes { return v.Elsewhere(networkID).endpoints() }
+
+// PublishersOf returns those of the other hosts' endpoints in a network that publish or keep ports for a service.
+func PublishersOf(v *View, networkID string) Remotes {
+	v.records.mu.RLock()
+	defer v.records.mu.RUnlock()
+	return v.records.publishers[networkID]
+}
+
+// Remotes returns a copy of the other hosts' endpoints in a network by ID, or nil until they are known.
 //
 // Deprecated: For use within this module only.
 func (v *View) Remotes(networkID string) map[string]*Remote {
 	if e := v.Elsewhere(networkID); e != nil {
-		return e.Endpoints
+		return maps.Collect(e.Endpoints.All())
 	}
 	return nil
 }
@@ -182,7 +243,7 @@ func (v *View) WithServices() *View {
 	all := &Change{Self: Pair[Self]{Is: v.Self()}}
 	for _, n := range v.Networks() {
 		all.Networks = append(all.Networks, Pair[Network]{Is: n})
-		for id, r := range v.Remotes(n.ID) {
+		for id, r := range RemotesOf(v, n.ID).All() {
 			if r.Service && r.Task == nil && v.Endpoint(id) == nil {
 				all.Endpoints = append(all.Endpoints, Pair[Endpoint]{Is: r.ServiceRecord(n, id)})
 			}

@@ -16,6 +16,13 @@ const EgressOptionsFormat = 5
 // ServiceRangesFormat is the record format version that added port ranges (PortEnd) to the published ports of services.
 const ServiceRangesFormat = 5
 
+// PreferLocalFormat is the record format version that added ServiceOptions.PreferLocal.
+const PreferLocalFormat = 6
+
+// ManyPoliciesFormat is the first record format version whose hosts enforce more than FewPolicies ingress or egress
+// policies on a container.
+const ManyPoliciesFormat, FewPolicies = 6, 16
+
 // Requirement states the minimum record format version that every host must support before an option can be used. All
 // hosts meet the zero Requirement.
 type Requirement struct {
@@ -36,7 +43,33 @@ func (n *Network) Requirements() (out []Requirement) {
 	for i := range n.Policies {
 		out = append(out, n.Policies[i].requirements(n)...)
 	}
+	return append(out, n.crowdedSelectors()...)
+}
+
+// crowdedSelectors returns a Requirement for each policy target whose containers have more than FewPolicies policies,
+// whether or not such a container exists yet.
+func (n *Network) crowdedSelectors() (out []Requirement) {
+	if len(n.Policies) <= FewPolicies {
+		return nil
+	}
+	seen := make(map[string]bool)
+	for _, target := range n.Policies {
+		selector := FormatSelector(target.To)
+		if !seen[selector] && CountPolicies(n, target.To).Most() > FewPolicies {
+			out = append(out, Requirement{ManyPoliciesFormat, fmt.Sprintf("more than %d policies for the containers %q of network %q", FewPolicies, selector, n.Name)})
+		}
+		seen[selector] = true
+	}
 	return out
+}
+
+// ServiceRequirements returns one Requirement for each setting of a cluster network's service that a host with an older
+// record format would ignore.
+func ServiceRequirements(o ServiceOptions) []Requirement {
+	if !o.PreferLocal {
+		return nil
+	}
+	return []Requirement{{PreferLocalFormat, "prefer-local"}}
 }
 
 func (p *Policy) requirements(n *Network) (out []Requirement) {

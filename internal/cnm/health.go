@@ -1,7 +1,6 @@
 package cnm
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -22,18 +21,17 @@ type (
 	healthKey struct{ endpointID, service string }
 )
 
-// remoteService identifies a service owned by another host, with its health check.
-type remoteService struct{ id, check string }
-
 // serviceIndex indexes services, their backends and the backends' health. It is embedded in Records, whose lock guards
 // it.
 type serviceIndex struct {
 	// services and backends index this host's endpoints by network and name, then by endpoint ID. A backend is listed
 	// under each name in its MemberOf.
 	services, backends map[nameKey]map[string]*Endpoint
-	// remote has the services of other hosts, by network ID and name.
-	remote map[string]map[string][]remoteService
-	health map[healthKey]*Health
+	// remote has the health checks of other hosts' services, by network and name, then by endpoint ID.
+	remote map[nameKey]map[string]string
+	// publishers has the result of [PublishersOf], by network ID.
+	publishers map[string]Remotes
+	health     map[healthKey]*Health
 	// drained maps the endpoint ID of each backend whose connections have been reset to its DrainUntil time.
 	drained map[string]time.Time
 }
@@ -41,7 +39,8 @@ type serviceIndex struct {
 func newServiceIndex() serviceIndex {
 	return serviceIndex{
 		services: make(map[nameKey]map[string]*Endpoint), backends: make(map[nameKey]map[string]*Endpoint),
-		remote: make(map[string]map[string][]remoteService), health: make(map[healthKey]*Health), drained: make(map[string]time.Time),
+		remote: make(map[nameKey]map[string]string), publishers: make(map[string]Remotes),
+		health: make(map[healthKey]*Health), drained: make(map[string]time.Time),
 	}
 }
 
@@ -60,9 +59,9 @@ func (r *Records) serviceCheck(key nameKey) (check string, exists bool) {
 	for _, service := range r.services[key] {
 		check, exists = max(check, service.HealthCheck), true
 	}
-	for _, service := range r.remote[key.networkID][key.name] {
-		if r.endpoints[service.id] == nil { // skip a service that is moving to this host
-			check, exists = max(check, service.check), true
+	for id, remote := range r.remote[key] {
+		if r.endpoints[id] == nil { // skip a service that is moving to this host
+			check, exists = max(check, remote), true
 		}
 	}
 	return check, exists
@@ -139,39 +138,48 @@ func (r *Records) eachName(ep *Endpoint, do func(map[nameKey]map[string]*Endpoin
 	}
 }
 
-// indexRemote updates the index of other hosts' services in one network.
+// indexRemote updates the indexes of other hosts' services and published ports in one network. It reads the previous state
+// from the records, so call it before they change.
 func (r *Records) indexRemote(p Pair[Elsewhere], changes backendChanges) {
 	networkID := p.one().NetworkID
-	was, is := r.remote[networkID], remoteServices(p.Is)
-	for _, names := range []map[string][]remoteService{was, is} {
-		for name := range names {
-			if !slices.Equal(was[name], is[name]) {
-				changes.names[nameKey{networkID, name}] = true
+	publishers := r.publishers[networkID]
+	for id, d := range ChangedRemotes(Pair[Elsewhere]{r.elsewhere[networkID], p.Is}) {
+		if publishers = publishers.Without(id); d.Is.Publishes() {
+			publishers = publishers.With(id, d.Is)
+		}
+		was, is := checksOf(d.Was), checksOf(d.Is)
+		if maps.Equal(was, is) {
+			continue
+		}
+		for name := range was {
+			key := nameKey{networkID, name}
+			forget(r.remote, key, id)
+			changes.names[key] = true
+		}
+		for name, check := range is {
+			key := nameKey{networkID, name}
+			if r.remote[key] == nil {
+				r.remote[key] = make(map[string]string)
 			}
+			r.remote[key][id], changes.names[key] = check, true
 		}
 	}
-	if r.remote[networkID] = is; len(is) == 0 {
-		delete(r.remote, networkID)
+	if r.publishers[networkID] = publishers; publishers.Len() == 0 {
+		delete(r.publishers, networkID)
 	}
 }
 
-func remoteServices(e *Elsewhere) map[string][]remoteService {
-	if e == nil {
+// checksOf returns the health check of another host's service, under each of its names. It returns nil for other records.
+func checksOf(r *Remote) map[string]string {
+	if r == nil || !r.Service {
 		return nil
 	}
-	out := make(map[string][]remoteService)
-	for id, r := range e.Endpoints {
-		if !r.Service {
-			continue
-		}
-		service := remoteService{id, r.HealthCheck}
-		if strings.HasPrefix(service.check, CheckByProgram) {
-			service.check = "" // ignore an "exec:" check: another host must not choose which programs run on this one
-		}
-		for _, name := range r.Names {
-			out[name] = append(out[name], service)
-			slices.SortFunc(out[name], func(a, b remoteService) int { return cmp.Compare(a.id, b.id) })
-		}
+	out, check := make(map[string]string), r.HealthCheck
+	if strings.HasPrefix(check, CheckByProgram) {
+		check = "" // ignore an "exec:" check: another host must not choose which programs run on this one
+	}
+	for _, name := range r.Names {
+		out[name] = check
 	}
 	return out
 }

@@ -35,6 +35,12 @@ type IngressPeer struct {
 	Sources []netip.Addr `json:"sources"`
 }
 
+// fewPeers is the number of other hosts up to which a host probes all that have backends at the full rate.
+const fewPeers = 9
+
+// Large reports whether the tunnel has so many hosts that only those in use are probed at the full rate.
+func (t IngressTunnel) Large() bool { return len(t.Hosts) > fewPeers }
+
 // Link returns the name of the tunnel's link, which is the same on all hosts.
 func (t IngressTunnel) Link() string {
 	if t.Encrypted {

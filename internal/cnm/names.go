@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// This file lists the containers and services of a network on all hosts. DNS, VIPs, published services and diagnosis all use this list.
+// This file describes the containers and services of a network, as its Directory lists them.
 
 // These are the fixed reasons why a backend gets no new connections. Other reasons are possible: they describe a failed
 // health check, or the state that the container runtime reports.
@@ -49,6 +49,18 @@ type Named struct {
 func (n Named) Equal(o Named) bool {
 	return n.ID == o.ID && n.Host == o.Host && n.Service == o.Service && n.Ended == o.Ended && n.Down == o.Down && n.Bypassed == o.Bypassed && n.Lost == o.Lost &&
 		slices.Equal(n.Names, o.Names) && slices.Equal(n.Addresses, o.Addresses) && n.ServiceOptions.Equal(o.ServiceOptions) && maps.Equal(n.Withheld, o.Withheld)
+}
+
+// AllNames returns the names of a container or service, including those that are withheld from it. It may be nil.
+func (n *Named) AllNames() []string {
+	if n == nil {
+		return nil
+	}
+	return slices.AppendSeq(slices.Clone(n.Names), maps.Keys(n.Withheld))
+}
+
+func compareNamed(a, b Named) int {
+	return cmp.Or(strings.Compare(a.Names[0], b.Names[0]), strings.Compare(a.ID, b.ID))
 }
 
 // ServedBy reports whether member is a backend of the service n. If the backend currently gets no new connections, the
@@ -97,9 +109,7 @@ func (all Names) Backends(service Named) (out []Backend) {
 			out = append(out, Backend{one, reason})
 		}
 	}
-	slices.SortFunc(out, func(a, b Backend) int {
-		return cmp.Or(strings.Compare(a.Names[0], b.Names[0]), strings.Compare(a.ID, b.ID))
-	})
+	slices.SortFunc(out, func(a, b Backend) int { return compareNamed(a.Named, b.Named) })
 	return out
 }
 
@@ -107,65 +117,19 @@ func (all Names) Backends(service Named) (out []Backend) {
 //
 // Deprecated: For use within this module only.
 func (v *View) Backends(networkID, service string) []Backend {
-	all := v.Names(networkID)
-	return all.Backends(all.Service(service))
+	d := DirectoryOf(v, networkID)
+	return d.Backends(d.Service(service))
 }
 
-// Names returns the connected endpoints and the services of a network, on all hosts.
+// Names returns the connected endpoints and the services of a network on all hosts, sorted by name.
 //
 // Deprecated: For use within this module only.
 func (v *View) Names(networkID string) (out Names) {
-	for _, ep := range v.EndpointsOf(networkID) {
-		if one, is := NamesOf(v, ep); is {
-			out = append(out, one)
-		}
+	for one := range DirectoryOf(v, networkID).all.Values() {
+		out = append(out, *one)
 	}
-	remote := v.Elsewhere(networkID)
-	if remote == nil {
-		return out
-	}
-	for id, r := range remote.Endpoints {
-		if len(r.Names) == 0 || r.Service && v.Endpoint(id) != nil {
-			continue // not connected, or a service that is moving to this host
-		}
-		out = append(out, Named{
-			ID: id, Host: r.Node, Names: r.Names, Addresses: r.Addresses, Service: r.Service, ServiceOptions: r.ServiceOptions, Withheld: r.Withheld, Ended: r.Ended,
-			Down: !r.Service && remote.Down[r.Node], Lost: !r.Service && remote.Lost[r.Node],
-		})
-	}
-	out.bypassDownHosts()
+	slices.SortFunc(out, compareNamed)
 	return out
-}
-
-// bypassDownHosts stops traffic to endpoints on unreachable hosts, by removing those endpoints' aliases and service
-// names. It removes a name only if a reachable endpoint also has that name. If all backends of a name appear to be
-// down, the probes are probably wrong, and there is no other backend to use anyway.
-func (all Names) bypassDownHosts() {
-	if !slices.ContainsFunc(all, func(one Named) bool { return one.Down }) {
-		return
-	}
-	served := make(map[string]bool)
-	for _, one := range all {
-		for _, name := range one.Names {
-			served[name] = served[name] || !one.Down && !one.Service
-		}
-	}
-	for i := range all {
-		one := &all[i]
-		if !one.Down || !slices.ContainsFunc(one.Names[1:], func(name string) bool { return served[name] }) {
-			continue
-		}
-		names, withheld := one.Names[:1:1], make(map[string]string)
-		maps.Copy(withheld, one.Withheld)
-		for _, name := range one.Names[1:] {
-			if served[name] {
-				withheld[name] = BackendHostDown
-			} else {
-				names = append(names, name)
-			}
-		}
-		one.Names, one.Withheld, one.Bypassed = names, withheld, true
-	}
 }
 
 // NamesOf returns the DNS names, addresses and service state of one of this host's endpoints. The second result is true

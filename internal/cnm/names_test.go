@@ -1,10 +1,11 @@
 package cnm
 
 import (
-	"maps"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/docker/libnetwork/internal/util/immutable"
 )
 
 // site has the containers "one" and "two" with the alias "web" in the network "app".
@@ -50,10 +51,12 @@ func failing(id, reason string) *Change {
 }
 
 func remoteWeb(check string, more map[string]*Remote, down ...string) *Change {
-	e := &Elsewhere{NetworkID: "app", Down: make(map[string]bool), Endpoints: map[string]*Remote{
+	e := &Elsewhere{NetworkID: "app", Down: make(map[string]bool), Endpoints: immutable.Of(map[string]*Remote{
 		"s": {Node: "far", Names: []string{"site", "web"}, Service: true, ServiceOptions: ServiceOptions{HealthCheck: check}},
-	}}
-	maps.Copy(e.Endpoints, more)
+	})}
+	for id, r := range more {
+		e.Endpoints = e.Endpoints.With(id, r)
+	}
 	for _, node := range down {
 		e.Down[node] = true
 	}

@@ -28,6 +28,53 @@ func Selecting(n *Network, labels map[string]string) (out []*Policy) {
 	return out
 }
 
+// PolicyCount is the number of ingress and of egress policies that select a container.
+type PolicyCount struct{ Ingress, Egress int }
+
+// Most returns the larger count.
+func (c PolicyCount) Most() int { return max(c.Ingress, c.Egress) }
+
+// CountPolicies counts the network's policies that select a container with these labels.
+func CountPolicies(n *Network, labels map[string]string) (out PolicyCount) {
+	for i := range n.Policies {
+		switch p := &n.Policies[i]; {
+		case !AppliesTo(n, p, labels):
+		case p.Egress == nil:
+			out.Ingress++
+		default:
+			out.Egress++
+		}
+	}
+	return out
+}
+
+// PolicySources records for which of a network's ingress policies the firewall lists the containers that they allow.
+// Policies with the same label and network selectors share one list, and a list exists only while one of its policies
+// selects a local container. The record is derived from the others, and is not persisted.
+type PolicySources struct {
+	NetworkID string
+	// Policies is the slice of the network's record that this one was derived from.
+	Policies []Policy
+	// List maps the number of each policy that has such selectors to the policy that stands for its list.
+	List map[uint32]*Policy
+	// InUse has the policies that stand for the existing lists.
+	InUse map[*Policy]bool
+}
+
+// SourcesOf returns a network's PolicySources record, or nil if there is none for its current policies.
+func SourcesOf(v *View, n *Network) *PolicySources {
+	s, pending := pendingRecord(v.changes, func(c *Change) []Pair[PolicySources] { return c.Sources }, func(s *PolicySources) bool { return s.NetworkID == n.ID })
+	if !pending {
+		v.records.mu.RLock()
+		s = v.records.sources[n.ID]
+		v.records.mu.RUnlock()
+	}
+	if s == nil || len(s.Policies) != len(n.Policies) || len(n.Policies) > 0 && &s.Policies[0] != &n.Policies[0] {
+		return nil
+	}
+	return s
+}
+
 // Covers reports whether the policy's ports include the given protocol and port. Use port zero for ICMP.
 func Covers(p *Policy, protocol uint8, port uint16) bool {
 	return len(p.Ports) == 0 || slices.ContainsFunc(p.Ports, func(r PolicyPorts) bool { return r.Protocol == protocol && r.Port <= port && port <= r.PortEnd })

@@ -98,6 +98,9 @@ func (p *Remote) ServiceRecord(n *Network, id string) *Endpoint {
 	return ep
 }
 
+// Publishes reports whether the endpoint publishes or keeps ports for a service. It may be nil.
+func (p *Remote) Publishes() bool { return p != nil && len(p.Ports())+len(p.PortClaims) > 0 }
+
 // PoolOf returns the network's pool that contains address, or the zero Pool if none does.
 func PoolOf(n *Network, address netip.Addr) Pool {
 	for _, subnet := range slices.Concat(n.Subnets4, n.Subnets6) {

@@ -21,6 +21,8 @@ type ServiceOptions struct {
 	// RoundRobin selects DNS round robin: the service has no VIP, and its name resolves to the backends' addresses in
 	// rotating order.
 	RoundRobin bool `json:"roundRobin,omitempty"`
+	// PreferLocal makes a host that has a ready backend send new connections only to its own backends.
+	PreferLocal bool `json:"preferLocal,omitempty"`
 	// ServicePorts are named ports, which clients can look up as SRV records (RFC 2782).
 	ServicePorts []ServicePort `json:"servicePorts,omitempty"`
 	// IngressHosts names the hosts that publish the service's ports. Empty means all hosts.
@@ -36,7 +38,7 @@ type ServicePort struct {
 // Equal reports whether o and p hold the same settings.
 func (o ServiceOptions) Equal(p ServiceOptions) bool {
 	return o.HealthCheck == p.HealthCheck && o.Affinity == p.Affinity && o.RoundRobin == p.RoundRobin && slices.Equal(o.ServicePorts, p.ServicePorts) &&
-		slices.Equal(o.IngressHosts, p.IngressHosts)
+		slices.Equal(o.IngressHosts, p.IngressHosts) && o.PreferLocal == p.PreferLocal
 }
 
 // Membership controls whether a backend receives connections from its services.
@@ -84,7 +86,7 @@ func (e *Endpoint) checkService() error {
 	}
 	if !e.Balanced {
 		if none := (ServiceOptions{}); !none.Equal(e.ServiceOptions) {
-			return invalid("health check, affinity, round robin and named ports: apply only to services; create a named service first")
+			return invalid("health check, affinity, prefer-local, round robin and named ports: apply only to services; create a named service first")
 		}
 		return nil
 	}
@@ -98,6 +100,9 @@ func (e *Endpoint) checkService() error {
 	}
 	if e.RoundRobin && e.Affinity {
 		return invalid("service %q: with DNS round robin, clients choose the backend; omit the affinity or the mode", e.Name)
+	}
+	if e.RoundRobin && e.PreferLocal {
+		return invalid("service %q: with DNS round robin, clients choose the backend; omit prefer-local or the mode", e.Name)
 	}
 	for i, p := range e.ServicePorts {
 		if err := p.check(); err != nil {

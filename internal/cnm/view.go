@@ -26,6 +26,9 @@ type Records struct {
 	elsewhere  map[string]*Elsewhere
 	forwarding map[string]*Forwarding
 	meshes     map[string]*RoutingMesh
+	sources    map[string]*PolicySources
+	// directories is keyed by network ID.
+	directories map[string]*directoryCache
 	serviceIndex
 }
 
@@ -36,6 +39,7 @@ func NewRecords() *Records {
 		of: make(map[string][]*Endpoint), in: make(map[string]map[string]*Endpoint),
 		self: &Self{}, elsewhere: make(map[string]*Elsewhere), forwarding: make(map[string]*Forwarding),
 		meshes: make(map[string]*RoutingMesh), serviceIndex: newServiceIndex(),
+		sources: make(map[string]*PolicySources), directories: make(map[string]*directoryCache),
 	}
 }
 
@@ -75,6 +79,7 @@ func (r *Records) Put(c *Change) {
 		put(r.endpoints, p, func(e *Endpoint) string { return e.ID })
 	}
 	r.putHealth(c, changes)
+	r.markStale(c)
 }
 
 func put[R any](into map[string]*R, p Pair[R], id func(*R) string) {
@@ -107,7 +112,7 @@ func compareSandboxes(a, b *Sandbox) int {
 	return cmp.Or(cmp.Compare(a.ContainerID, b.ContainerID), cmp.Compare(a.ID, b.ID))
 }
 
-func forget[K comparable](index map[K]map[string]*Endpoint, key K, id string) {
+func forget[K comparable, V any](index map[K]map[string]V, key K, id string) {
 	delete(index[key], id)
 	if len(index[key]) == 0 {
 		delete(index, key)

@@ -213,6 +213,7 @@ func compareEndpoints(was, is *cnm.Endpoint, priority int) (fixed, free differen
 	}
 	free.add("health_check", was.HealthCheck, is.HealthCheck)
 	free.add("session_affinity", was.Affinity, is.Affinity)
+	free.add("prefer_local", was.PreferLocal, is.PreferLocal)
 	if !slices.Equal(was.ServicePorts, is.ServicePorts) {
 		free.add("named_ports", joined(was.ServicePorts), joined(is.ServicePorts))
 	}

@@ -2,70 +2,68 @@ package diag
 
 import (
 	"cmp"
-	"encoding/binary"
-	"math"
-	"net/netip"
+	"fmt"
 	"slices"
 
 	"github.com/docker/libnetwork/engine"
-	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// fullSubnets reports the networks that have no address left for another container.
+// nearlyFull is the share of its addresses, in percent, from which a cluster network is reported. A subnet cannot grow, and
+// re-creating such a network stops containers on many hosts, so operators need time.
+const nearlyFull = 80
+
+// fullSubnets reports the networks that have no address left for another container, or soon will.
 func fullSubnets(e engine.Inside) (out []complaint) {
-	for _, n := range e.View().Networks() {
+	v := e.View()
+	for _, n := range v.Networks() {
 		uses, err := e.AddressUse(n.ID)
 		if err != nil {
 			out = append(out, unchecked("%v", err))
 			continue
 		}
+		advice := "remove containers, or re-create the network with a larger --subnet; this lists the addresses: " + shellcmd.Line("dnet network inspect", n.Name)
 		for _, ipv6 := range []bool{false, true} {
 			family := slices.DeleteFunc(slices.Clone(uses), func(u engine.SubnetUse) bool { return u.Pool.Addr().Is6() != ipv6 })
-			idle := 0 // other hosts' endpoints without a container, whose records do not say which address they hold
-			if len(family) == 1 {
-				idle = len(slices.DeleteFunc(e.Elsewhere(n.ID), func(p *cluster.Place) bool { return len(p.Addresses) > 0 }))
+			if len(family) == 0 || slices.ContainsFunc(family, func(u engine.SubnetUse) bool { return !u.Known }) {
+				continue
 			}
-			if len(family) > 0 && !slices.ContainsFunc(family, func(u engine.SubnetUse) bool { return !isFull(n, u, idle) }) {
-				out = append(out, warn("remove containers, or re-create the network with a larger --subnet; this lists the addresses: "+shellcmd.Line("dnet network inspect", n.Name),
-					"subnet %s of network %q is full: no further container can start on it", cmp.Or(family[0].Range, family[0].Pool), n.Name))
+			subnet := fmt.Sprintf("subnet %s of network %q", cmp.Or(family[0].Range, family[0].Pool), n.Name)
+			switch used, free := countAddresses(family); {
+			case free == 0:
+				out = append(out, warn(advice, "%s is full: no further container can start on it", subnet))
+				for _, service := range servicesWithoutVIP(v, n) {
+					out = append(out, wrong(advice, "service %q has no VIP, because %s is full", service, subnet))
+				}
+			case n.Scope == cnm.Global && 100*used >= nearlyFull*(used+free):
+				out = append(out, warn(advice, "%s is %.0f %% full: %.0f addresses are left", subnet, 100*used/(used+free), free))
 			}
 		}
 	}
 	return out
 }
 
-// isFull reports whether a subnet is known to have no free address. A cluster network's allocator does not tell, so its addresses
-// are counted: those of its holders, and the given number of others.
-func isFull(n *cnm.Network, u engine.SubnetUse, others int) bool {
-	const mostCounted = 20 // host bits; no cluster fills a larger subnet
-	if u.Known {
-		return u.Available == 0
-	}
-	from := cmp.Or(u.Range, u.Pool)
-	bits := from.Addr().BitLen() - from.Bits()
-	if n.Scope != cnm.Global || !from.IsValid() || bits > mostCounted {
-		return false
-	}
-	free := 1<<bits - others
-	if from.Contains(u.Pool.Addr()) { // the subnet's own address
-		free--
-	}
-	if from.Addr().Is4() && from.Contains(lastAddress(u.Pool)) { // the broadcast address
-		free--
-	}
-	for _, h := range u.Holders {
-		if from.Contains(h.Address) {
-			free--
+// countAddresses returns how many of the addresses that subnets allocate automatically are used, and how many are free.
+func countAddresses(subnets []engine.SubnetUse) (used, free float64) {
+	for _, u := range subnets {
+		for _, h := range u.Holders {
+			if cmp.Or(u.Range, u.Pool).Contains(h.Address) {
+				used++
+			}
 		}
+		free += float64(u.Available)
 	}
-	return free <= 0
+	return used, free
 }
 
-// lastAddress returns the highest address of an IPv4 prefix.
-func lastAddress(p netip.Prefix) netip.Addr {
-	bytes := p.Addr().As4()
-	binary.BigEndian.PutUint32(bytes[:], binary.BigEndian.Uint32(bytes[:])|math.MaxUint32>>p.Bits())
-	return netip.AddrFrom4(bytes)
+// servicesWithoutVIP returns the services that this host's containers name in a network, but that do not exist.
+func servicesWithoutVIP(v *cnm.View, n *cnm.Network) (names []string) {
+	for _, ep := range v.EndpointsOf(n.ID) {
+		if _, exists := cnm.ServiceCheck(v, n.ID, ep.Service); ep.Service != "" && ep.SandboxID != "" && !exists {
+			names = append(names, ep.Service)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }

@@ -287,10 +287,6 @@ func reserved(list string, first, last int) bool {
 	return false
 }
 
-// mostPorts is the maximum number of ports on a Linux bridge (BR_MAX_PORTS in net/bridge/br_private.h, minus the unused
-// port 0).
-const mostPorts = 1023
-
 func (x *examination) checkBridgePorts() []complaint {
 	count := make(map[string]int)
 	for _, l := range x.machine.Host.Links {
@@ -299,15 +295,18 @@ func (x *examination) checkBridgePorts() []complaint {
 	var out []complaint
 	for _, n := range x.records.Networks {
 		bridge := bridgeOf(x.records, n).Name
-		if bridge == "" || count[bridge] < mostPorts*9/10 {
+		if bridge == "" || count[bridge] < cnm.MostBridgePorts*9/10 {
 			continue
 		}
 		level := warn
-		if count[bridge] >= mostPorts {
+		if count[bridge] >= cnm.MostBridgePorts {
 			level = wrong
 		}
-		out = append(out, level("connect additional containers to another network",
-			"the bridge of network %q uses %d of at most %d ports", n.Name, count[bridge], mostPorts))
+		advice := "connect additional containers to another network"
+		if n.IsGateway() {
+			advice = cnm.GatewayFullAdvice
+		}
+		out = append(out, level(advice, "the bridge of network %q uses %d of at most %d ports", n.Name, count[bridge], cnm.MostBridgePorts))
 	}
 	return out
 }

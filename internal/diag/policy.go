@@ -75,7 +75,7 @@ func (w *walk) allowedBy(selecting []uint32, ep *cnm.Endpoint, from sender) bool
 	where, sends := fmt.Sprintf("container %q", w.sandboxes[ep.SandboxID].Called()), []string(nil)
 	for _, number := range selecting {
 		mayPort := w.permits(number, func(i netstate.Intent) bool { return i.Kind == netstate.PermitPorts && w.isFor(i) })
-		maySend := w.permits(number, func(i netstate.Intent) bool { return i.Kind == netstate.Permit && from.isNamed(i) })
+		maySend := w.permitsSource(number, from)
 		if mayPort && maySend {
 			w.step(where, "its policies allow the packet", w.policyName(number), pass)
 			return true
@@ -106,6 +106,20 @@ func (w *walk) allowedBy(selecting []uint32, ep *cnm.Endpoint, from sender) bool
 		w.next = "retry with the source address: " + shellcmd.Line("dnet why ADDRESS", cmp.Or(w.asked, targetText(w.destination.String(), w.port, w.protocol)))
 	}
 	return false
+}
+
+// permitsSource reports whether a policy allows a sender. Its containers may be listed under another policy's number.
+func (w *walk) permitsSource(number uint32, from sender) bool {
+	list := number
+	if share, is := w.intent(func(i netstate.Intent) bool { return i.Kind == netstate.Share && i.PolicyNumber == number }); is {
+		list = share.Sources
+	}
+	return w.permits(number, func(i netstate.Intent) bool {
+		return i.Kind == netstate.Permit && i.Prefix.IsValid() && from.isNamed(i)
+	}) ||
+		w.permits(list, func(i netstate.Intent) bool {
+			return i.Kind == netstate.Permit && i.Source.IsValid() && from.isNamed(i)
+		})
 }
 
 func (w *walk) permits(number uint32, fits func(netstate.Intent) bool) bool {

@@ -2,6 +2,7 @@ package diag
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -14,8 +15,8 @@ import (
 // reports whether the trace continues. If the destination is not a VIP, it does nothing and returns true.
 func (w *walk) toService(e engine.Inside) bool {
 	for id := range w.networks {
-		for _, one := range e.View().Names(id) {
-			if one.Service && len(one.Names) > 0 && slices.Contains(one.Addresses, w.destination) {
+		for one := range cnm.DirectoryOf(e.View(), id).At(w.destination) {
+			if one.Service {
 				return w.toMember(e, id, one.Names[0])
 			}
 		}
@@ -33,7 +34,15 @@ func (w *walk) toMember(e engine.Inside, networkID, service string) bool {
 	}
 	var names, withheld []string
 	ipv4 := w.destination.Is4()
-	for _, member := range e.View().Backends(networkID, service) {
+	directory := cnm.DirectoryOf(e.View(), networkID)
+	all, which := directory.Backends(directory.Service(service)), "its backends"
+	local := slices.DeleteFunc(slices.Clone(all), func(b cnm.Backend) bool {
+		return b.Host != "" || b.Reason != "" || !slices.ContainsFunc(b.Addresses, func(a netip.Addr) bool { return a.Is4() == ipv4 })
+	})
+	if directory.Service(service).PreferLocal && len(local) > 0 {
+		all, which = local, "its backends on this host, which it prefers"
+	}
+	for _, member := range all {
 		if member.Reason != "" {
 			withheld = append(withheld, fmt.Sprintf("%q: %s", member.Names[0], member.Reason))
 			continue
@@ -53,7 +62,7 @@ func (w *walk) toMember(e engine.Inside, networkID, service string) bool {
 		w.drop(place, "it has no backends", "", addBackend(w.networkName(networkID), service))
 		return false
 	}
-	w.step(place, fmt.Sprintf("each connection goes to one of its backends, %s; the path to the first follows", strings.Join(names, ", ")), "", translate)
+	w.step(place, fmt.Sprintf("each connection goes to one of %s, %s; the path to the first follows", which, strings.Join(names, ", ")), "", translate)
 	return true
 }
 
@@ -82,6 +91,10 @@ func (w *walk) toPublishedService(a engine.PublishedService) {
 		w.dropWithoutBackend(placeHost, what, a)
 	case len(a.Own) == 0:
 		w.arrive(placeHost, fmt.Sprintf("%s: this host forwards it to one of %d backends on other hosts, which see %s", what, total, w.seen()))
+	case a.PreferLocal:
+		w.toOwnBackend(a)
+		w.step(placeHost, fmt.Sprintf("%s: each connection goes to one of its %d backends on this host, which it prefers; the path to one follows", what, len(a.Own)), "", translate)
+		w.route()
 	default:
 		w.toOwnBackend(a)
 		w.step(placeHost, fmt.Sprintf("%s: each connection goes to one of its %d backends, %d of which are on this host; the path to a local one follows",

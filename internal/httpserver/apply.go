@@ -191,6 +191,7 @@ func declaredService(key string, in httpapi.DeclaredService) (out engine.Declare
 	out.SetAddresses(in.IPv4Address, in.IPv6Address, nil)
 	out.ServiceOptions, err = serviceOptions(&httpapi.BalancedServiceCreate{
 		HealthCheck: in.HealthCheck, SessionAffinity: in.SessionAffinity, EndpointMode: in.EndpointMode, Ports: in.NamedPorts, IngressHosts: in.PublishOn,
+		PreferLocal: in.PreferLocal,
 	})
 	if err == nil {
 		out.IngressPorts, err = portsOfText(in.Ports)
@@ -362,7 +363,7 @@ func declarationOfService(ep *engine.Endpoint, network string) httpapi.DeclaredS
 	out := httpapi.DeclaredService{
 		Network: network, Aliases: ep.MyAliases, IPv4Address: ep.IPv4.Addr(), IPv6Address: ep.IPv6.Addr(), HealthCheck: ep.HealthCheck,
 		Ports: textOfPorts(ep.IngressPorts), PublishOn: ep.IngressHosts, Floating: len(cnm.FloatingAddresses(ep.IngressPorts)) > 0,
-		Labels: usersLabels(ep.Labels),
+		Labels: usersLabels(ep.Labels), PreferLocal: ep.PreferLocal,
 	}
 	if ep.Affinity {
 		out.SessionAffinity = httpapi.AffinityClientIP

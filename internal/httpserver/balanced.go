@@ -71,10 +71,8 @@ func (s *Server) balanced(ctx context.Context, key string) (*engine.Network, eng
 		var all []found
 		v := s.engine.View()
 		for _, n := range v.Networks() {
-			for _, one := range v.Names(n.ID) {
-				if one.Service {
-					all = append(all, found{n, one.ID, one.Names})
-				}
+			for one := range cnm.DirectoryOf(v, n.ID).Services() {
+				all = append(all, found{n, one.ID, one.Names})
 			}
 		}
 		return find("service", key, all, func(f found) string { return f.id }, func(f found) (names []string) {
@@ -186,7 +184,7 @@ func (s *Server) checkHosts(names []string) error {
 }
 
 func serviceOptions(in *httpapi.BalancedServiceCreate) (out engine.ServiceOptions, err error) {
-	out.HealthCheck, out.IngressHosts = in.HealthCheck, in.IngressHosts
+	out.HealthCheck, out.IngressHosts, out.PreferLocal = in.HealthCheck, in.IngressHosts, in.PreferLocal
 	switch strings.ToLower(strings.ReplaceAll(in.SessionAffinity, "-", "")) {
 	case "", "none":
 	case "clientip":
@@ -240,6 +238,7 @@ func (s *Server) portWarnings(n *engine.Network, service string) (out []string) 
 func statusView(s engine.ServiceStatus) httpapi.ServiceStatus {
 	out := httpapi.ServiceStatus{
 		EndpointMode: httpapi.ModeVIP, Ready: s.Ready(), Draining: s.Draining(), Connections: s.Connections(), Members: []httpapi.ServiceMember{},
+		PreferLocal: s.PreferLocal,
 	}
 	if s.Affinity {
 		out.SessionAffinity = httpapi.AffinityClientIP

@@ -35,6 +35,9 @@ func errServiceExists(service string, in *httpapi.BalancedServiceCreate) error {
 	if in.Floating {
 		update = update.Switch("--floating")
 	}
+	if in.PreferLocal {
+		update = update.Switch("--prefer-local")
+	}
 	advice := "change it with: " + update.String()
 	switch {
 	case in.IPv4.IsValid() || in.IPv6.IsValid() || in.EndpointMode == httpapi.ModeDNSRR:
@@ -70,6 +73,7 @@ func (s *Server) serviceEdit(in *httpapi.BalancedServiceUpdate) (func(*engine.En
 		replace(&draft.MyAliases, in.Aliases, given(in.Aliases))
 		replace(&draft.HealthCheck, in.HealthCheck, given(in.HealthCheck))
 		replace(&draft.Affinity, in.SessionAffinity, options.Affinity)
+		replace(&draft.PreferLocal, in.PreferLocal, given(in.PreferLocal))
 		replace(&draft.ServicePorts, in.Ports, options.ServicePorts)
 		replace(&draft.IngressHosts, in.IngressHosts, given(in.IngressHosts))
 		draft.IngressPorts, err = updatePorts(draft.IngressPorts, ports, in)

@@ -97,7 +97,7 @@ func (s *Server) placeView(x service) httpapi.Endpoint {
 	out := httpapi.Endpoint{
 		EndpointSummary: httpapi.EndpointSummary{Name: x.name, ID: x.id, Network: s.networkName(x.networkID)},
 		NetworkID:       x.networkID, Container: printable(x.there.Container), Host: s.hostName(x.there.Node), HealthCheck: printable(x.there.HealthCheck),
-		HostID: printable(x.there.Node), ContainerName: printable(cnm.RemoteName(x.there)),
+		HostID: printable(x.there.Node), ContainerName: printable(cnm.RemoteName(x.there)), PreferLocal: x.there.PreferLocal,
 	}
 	if !x.there.MAC.IsZero() {
 		out.MAC = x.there.MAC.String()

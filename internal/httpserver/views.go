@@ -29,7 +29,7 @@ func (s *Server) networkView(n *engine.Network, holders bool) httpapi.Network {
 		EnableIPv4: n.EnableIPv4, EnableIPv6: n.EnableIPv6, Internal: n.Internal, Attachable: n.Attachable, HostAccess: n.HostAccess,
 		DNS: n.DNS, IPAMDriver: n.IPAM.Driver, IPAMOpts: n.IPAM.Options, Subnets: []httpapi.Subnet{},
 	}
-	out.HostLinks, out.Encryption = hostLinks(s.engine.Parts(n.Owner())), encryptionOf(s.engine.Plan(n))
+	out.HostLinks, out.Encryption = hostLinks(s.engine.DriverParts(n)), encryptionOf(s.engine.Plan(n))
 	for _, ep := range s.endpoints(n.ID) {
 		out.Endpoints = append(out.Endpoints, s.summary(ep))
 	}
@@ -107,7 +107,7 @@ func (s *Server) endpointView(e *engine.Endpoint) httpapi.Endpoint {
 		}
 	}
 	if n := v.Network(e.NetworkID); n != nil {
-		out.NetworkLinks = hostLinks(s.engine.Parts(n.Owner()))
+		out.NetworkLinks = hostLinks(s.engine.DriverParts(n))
 	}
 	if e.Lease != nil {
 		out.Lease = &httpapi.Lease{Server: e.Lease.Server, ClientID: e.Lease.ClientID, End: e.Lease.End}
@@ -137,7 +137,7 @@ func (s *Server) endpointView(e *engine.Endpoint) httpapi.Endpoint {
 	}
 	out.Ports, out.IngressPorts = mappings(ports), mappings(e.IngressPorts)
 	out.Ports = append(out.Ports, runtimePorts(v, e)...)
-	out.Service, out.HealthCheck = e.Service, e.HealthCheck
+	out.Service, out.HealthCheck, out.PreferLocal = e.Service, e.HealthCheck, e.PreferLocal
 	if len(e.IngressPorts) > 0 {
 		out.Warnings = s.portWarnings(v.Network(e.NetworkID), e.Service)
 	}

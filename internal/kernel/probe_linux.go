@@ -5,12 +5,14 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/errno"
+	"github.com/docker/libnetwork/internal/kernel/nft"
 	"github.com/docker/libnetwork/internal/kernel/rtnl"
 	"github.com/docker/libnetwork/internal/netstate"
 )
@@ -24,6 +26,9 @@ const mostProbeFrames, probeRoom = 4096, 1 << 20
 type probeSocket struct {
 	fd, link int
 	mac      netstate.MAC
+	host     *host
+	// recipients is opened at first use.
+	recipients *nft.Recipients
 }
 
 func arpProtocol() uint16 {
@@ -42,7 +47,7 @@ func (p ports) Probes(ctx context.Context, link string) (ProbeSocket, error) {
 	if err := host.conn.Execute(ctx, rtnl.GetLink(link, &found)); err != nil {
 		return nil, errno.Wrap(op, err)
 	}
-	s := &probeSocket{link: found.Index}
+	s := &probeSocket{link: found.Index, host: p.h}
 	if s.mac, err = netstate.MACFrom(found.MAC); err != nil {
 		return nil, cnm.E(op, cnm.Unsupported, err)
 	}
@@ -104,5 +109,25 @@ func (s *probeSocket) Receive() (answered, synced []netstate.MAC) {
 	return answered, synced
 }
 
-// Close closes the packet socket.
-func (s *probeSocket) Close() error { return unix.Close(s.fd) }
+// Recipients implements ProbeSocket.
+func (s *probeSocket) Recipients() ([]netip.Addr, error) {
+	if s.recipients == nil {
+		host, err := s.host.space("")
+		if err != nil {
+			return nil, err
+		}
+		defer host.release()
+		if s.recipients, err = nft.OpenRecipients(nft.Options{Table: s.host.firewall.table(), Namespace: host.namespace.FD()}); err != nil {
+			return nil, err
+		}
+	}
+	return s.recipients.Read()
+}
+
+// Close closes the sockets.
+func (s *probeSocket) Close() (err error) {
+	if s.recipients != nil {
+		err = s.recipients.Close()
+	}
+	return errors.Join(err, unix.Close(s.fd))
+}

@@ -22,7 +22,8 @@ func validateIntent(verb netstate.Verb, i netstate.Intent) error {
 	switch i.Kind {
 	case netstate.Allow:
 		return errors.Join(validateName(i.From), validateName(i.Link))
-	case netstate.Trace, netstate.Inbound, netstate.Confine, netstate.Loopback, netstate.Separate, netstate.Guard, netstate.Bound, netstate.Encrypting, netstate.Relay, netstate.Isolate, netstate.Count:
+	case netstate.Trace, netstate.Inbound, netstate.Confine, netstate.Loopback, netstate.Separate, netstate.Guard, netstate.Bound, netstate.Encrypting,
+		netstate.Meter, netstate.Relay, netstate.Isolate, netstate.Count:
 		return validateName(i.Link)
 	case netstate.Sender:
 		return validateSender(i)
@@ -41,7 +42,7 @@ func validateIntent(verb netstate.Verb, i netstate.Intent) error {
 		return validatePrefix(i.Prefix)
 	case netstate.Publish:
 		return validatePublish(i)
-	case netstate.Restrict, netstate.Permit, netstate.PermitPorts, netstate.AllowClients:
+	case netstate.Restrict, netstate.Share, netstate.Permit, netstate.PermitPorts, netstate.AllowClients:
 		return validateRestriction(i)
 	}
 	return validatePorts(i)
@@ -56,7 +57,7 @@ func validateSender(i netstate.Intent) error {
 
 func validateRestriction(i netstate.Intent) error {
 	switch {
-	case i.Kind == netstate.Restrict:
+	case i.Kind == netstate.Restrict, i.Kind == netstate.Share:
 		return validateName(i.Link)
 	case i.Kind == netstate.AllowClients:
 		return errors.Join(validatePorts(i), validatePrefix(i.Prefix))

@@ -82,6 +82,7 @@ func (i Intent) Clearance() Clearance {
 		Kind: i.Kind, Link: i.Link, From: i.From, IPv6: i.IPv6, Policy: i.Policy, Prefix: i.Prefix, Source: i.Source, MAC: i.MAC,
 		Protocol: i.Protocol, Host: i.Host, Port: i.Port, PortEnd: i.PortEnd, Target: i.Target, TargetPort: i.TargetPort,
 		TunnelID: i.TunnelID, Encrypted: i.Encrypted, Channeled: i.Channeled, PolicyNumber: i.PolicyNumber, Place: i.Place, Account: i.Account,
+		Sources: i.Sources,
 	}
 	if i != known {
 		return ClearNothing
@@ -91,11 +92,11 @@ func (i Intent) Clearance() Clearance {
 		return ClearAll
 	case Guard, Bound, Sender: // the fast path checks sources itself
 		return ClearAll
-	case Tunneled, Admit, Relay: // these affect only outer packets, and frames sent back into their tunnel
+	case Tunneled, Admit, Meter, Relay: // these affect only outer packets, and frames sent back into their tunnel
 		return ClearAll
 	case LocalGateway: // the fast path leads neither to nor from the host, and opens no connection
 		return ClearAll
-	case Permit, PermitPorts, Enforce, Audit, Reach: // these have no effect until a port has a Restrict or Egress rule
+	case Share, Permit, PermitPorts, Enforce, Audit, Reach: // these have no effect until a port has a Restrict or Egress rule
 		return ClearAll
 	case Trace, Count: // these affect only a connection's first packet, which never takes the fast path
 		return ClearAll

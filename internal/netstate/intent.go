@@ -58,6 +58,8 @@ type Intent struct {
 	// Place is the index of a policy among the policies of one bridge port. The kinds Restrict and Egress use it. A
 	// port's indexes start at 0, have no gaps, and are below MostPolicies.
 	Place int `json:"place,omitempty"`
+	// Sources is the number of the policy whose Permit rules a rule of the kind Share refers to.
+	Sources uint32 `json:"sources,omitempty"`
 	// Account identifies the container whose connections a rule of the kind Count counts; see [AccountOf].
 	Account uint32 `json:"account,omitempty"`
 }
@@ -115,6 +117,9 @@ const (
 	Admit IntentKind = "admit"
 	// Encrypting marks Link as an encrypted tunnel. Only the networks' VXLAN packets are accepted from it.
 	Encrypting IntentKind = "encrypting"
+	// Meter makes the firewall remember which hosts have lately been sent unicast frames other than liveness probes,
+	// through any tunnel. Intent.Link names the tunnel whose probes depend on that.
+	Meter IntentKind = "metered"
 	// Relay lets a unicast IP packet that arrived on the bridge port Intent.Link be sent back out of that port once.
 	// The packet's TTL is reduced, so that it cannot loop between two hosts that forward to each other. The port must
 	// be in hairpin mode (Link.Hairpin).
@@ -132,6 +137,11 @@ const (
 	// of its policies permits, and replies to its own traffic. A port without such a rule receives everything that
 	// reaches the bridge.
 	Restrict IntentKind = "restrict"
+	// Share makes the ingress policy Intent.PolicyNumber, on the bridge port Intent.Link, allow the containers that the
+	// Permit rules of the policy Intent.Sources list, instead of its own. A port's policies that use the same list must
+	// have consecutive places, and Intent.Sources must be the last of them. If the port lacks that policy, the last one's
+	// rule has the place after its own in Intent.Place.
+	Share IntentKind = "share"
 	// Permit adds an allowed source to the ingress policy that Intent.PolicyNumber identifies. The source is either the
 	// container at Intent.Source on the same bridge, or any address in Intent.Prefix on any interface.
 	Permit IntentKind = "permit"
@@ -148,13 +158,13 @@ const (
 )
 
 // MostPolicies is the maximum number of policies on one bridge port.
-const MostPolicies = 16
+const MostPolicies = 4096
 
 // Guards reports whether the firewall rule checks where packets come from, or counts or logs them by source. Such rules
 // are always implemented in nftables, whichever firewall backend is in use.
 func (i Intent) Guards() bool {
 	switch i.Kind {
-	case Trace, Guard, Bound, Sender, Count, Tunneled, Admit, Encrypting, Relay, Isolate, LocalGateway:
+	case Trace, Guard, Bound, Sender, Count, Tunneled, Admit, Encrypting, Meter, Relay, Isolate, LocalGateway:
 		return true
 	}
 	return false
@@ -163,7 +173,7 @@ func (i Intent) Guards() bool {
 // Restricts reports whether the firewall rule belongs to an ingress policy. Such rules are always implemented in
 // nftables, whichever firewall backend is in use.
 func (i Intent) Restricts() bool {
-	return i.Kind == Restrict || i.Kind == Permit || i.Kind == PermitPorts || i.Kind == FilterClients || i.Kind == AllowClients
+	return i.Kind == Restrict || i.Kind == Share || i.Kind == Permit || i.Kind == PermitPorts || i.Kind == FilterClients || i.Kind == AllowClients
 }
 
 // Policy selects the traffic that an Inbound rule accepts, in addition to replies and to traffic accepted by Allow
@@ -243,7 +253,7 @@ func (i Intent) String() string {
 		return fmt.Sprintf("confine %s %s", family(i.IPv6), i.Link)
 	case Allow:
 		return fmt.Sprintf("allow %s to %s", i.From, i.Link)
-	case Trace, Loopback, Separate, Guard, Bound, Encrypting, Relay, Isolate:
+	case Trace, Loopback, Separate, Guard, Bound, Encrypting, Meter, Relay, Isolate:
 		return fmt.Sprintf("%s %s", i.Kind, i.Link)
 	case Sender:
 		return fmt.Sprintf("sender %s %s %s", i.Link, i.MAC, i.Source)
@@ -295,6 +305,8 @@ func (i Intent) restriction() string {
 		return fmt.Sprintf("clients %s %s from %s", i.Protocol, ports(i.Target, i.Port, i.PortEnd), i.Prefix)
 	case Restrict:
 		return fmt.Sprintf("restrict %s place %d by %08x", i.Link, i.Place, i.PolicyNumber)
+	case Share:
+		return fmt.Sprintf("share %s then %d with %08x by %08x", i.Link, i.Place, i.Sources, i.PolicyNumber)
 	case Permit:
 		if i.Source.IsValid() {
 			return fmt.Sprintf("permit %s by %08x", i.Source, i.PolicyNumber)

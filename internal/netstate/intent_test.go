@@ -53,6 +53,8 @@ func intents() []netstate.Intent {
 		{Kind: netstate.Restrict, Link: "veth1", PolicyNumber: 0xa},
 		{Kind: netstate.Restrict, Link: "veth1", Place: 15, PolicyNumber: 0xffffffff},
 		{Kind: netstate.Permit, Source: address("172.18.0.2"), PolicyNumber: 1},
+		{Kind: netstate.Share, Link: "veth1", Place: 17, Sources: 2, PolicyNumber: 1},
+		{Kind: netstate.Meter, Link: "vx-ingress"},
 		{Kind: netstate.Permit, Prefix: prefix("fd00::/64"), PolicyNumber: 1},
 		{Kind: netstate.PermitPorts, PolicyNumber: 1},
 		{Kind: netstate.PermitPorts, Protocol: netstate.ICMP, PolicyNumber: 1},
@@ -83,7 +85,7 @@ func TestParseIntentRefuses(t *testing.T) {
 		"publish icmp 0.0.0.0:1 to 1.2.3.4:1", "publish tcp 0.0.0.0:9-8 to 1.2.3.4:1", "publish tcp 0.0.0.0:1  to 1.2.3.4:1",
 		"tunneled 5000 port 4788 channeled encrypted", "tunneled 5000 port 4788 in clear",
 		"guard", "bound veth1 veth2", "sender veth1 02:00:00:00:00:01", "sender veth1 1.2.3.4 02:00:00:00:00:01",
-		"restrict veth1 place 16 by 00000001", "restrict veth1 place 0 by 1", "permit by 00000001", "permit 1.2.3.4 by", "ports tcp by 00000001",
+		"restrict veth1 place 4096 by 00000001", "restrict veth1 place 0 by 1", "permit by 00000001", "permit 1.2.3.4 by", "ports tcp by 00000001",
 		"ports tcp:0 by 00000001", "ports tcp:9-8 by 00000001", "ports tcp:8-8 by 00000001", "ports icmp:8 by 00000001", "ports all by 000000001",
 		"open tcp 1.2.3.4", "open tcp 1.2.3.4:70000", "open tcp 1.2.3.4:1-99999",
 	} {

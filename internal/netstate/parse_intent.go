@@ -51,7 +51,7 @@ func (p *intentParser) intent(kind IntentKind) Intent {
 		i.From = p.next()
 		p.word("to")
 		i.Link = p.next()
-	case Trace, Loopback, Separate, Guard, Bound, Encrypting, Relay, Isolate:
+	case Trace, Loopback, Separate, Guard, Bound, Encrypting, Meter, Relay, Isolate:
 		i.Link = p.next()
 	case Sender:
 		i.Link, i.MAC, i.Source = p.next(), p.mac(), p.address()
@@ -90,7 +90,7 @@ func (p *intentParser) intent(kind IntentKind) Intent {
 			p.word("from")
 			i.Prefix = p.prefix()
 		}
-	case Restrict, Permit, PermitPorts:
+	case Restrict, Share, Permit, PermitPorts:
 		p.restriction(&i)
 	case Egress, Enforce, Audit, Reach, Resolve:
 		p.egress(&i)
@@ -116,12 +116,13 @@ func (p *intentParser) restriction(i *Intent) {
 	case Restrict, Egress:
 		i.Link = p.next()
 		p.word("place")
-		text := p.next()
-		place, err := strconv.Atoi(text)
-		if err != nil || place < 0 || place >= MostPolicies {
-			p.fail("%q: want a number from 0 to %d", text, MostPolicies-1)
-		}
-		i.Place = place
+		i.Place = p.place(MostPolicies - 1)
+	case Share:
+		i.Link = p.next()
+		p.word("then")
+		i.Place = p.place(MostPolicies)
+		p.word("with")
+		i.Sources = p.policyNumber()
 	case Permit:
 		if len(p.fields) > 0 && strings.Contains(p.fields[0], "/") {
 			i.Prefix = p.prefix()
@@ -144,12 +145,25 @@ func (p *intentParser) restriction(i *Intent) {
 		}
 	}
 	p.word("by")
+	i.PolicyNumber = p.policyNumber()
+}
+
+func (p *intentParser) place(last int) int {
+	text := p.next()
+	place, err := strconv.Atoi(text)
+	if err != nil || place < 0 || place > last {
+		p.fail("%q: want a number from 0 to %d", text, last)
+	}
+	return place
+}
+
+func (p *intentParser) policyNumber() uint32 {
 	text := p.next()
 	number, err := strconv.ParseUint(text, 16, 32)
 	if err != nil {
 		p.fail("%q: is no number of a policy", text)
 	}
-	i.PolicyNumber = uint32(number)
+	return uint32(number)
 }
 
 func (p *intentParser) account() uint32 {

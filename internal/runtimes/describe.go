@@ -73,8 +73,8 @@ func (f *follower) describe(running context.Context, r *runtime, sb *cnm.Sandbox
 // that its labels name. If that service is rejected, it stores the rest of the description, together with the reason
 // for the rejection.
 func (f *follower) recordWithService(ctx context.Context, sb *cnm.Sandbox, d description) error {
-	if d.service.check != "" {
-		if sb.Runtime.ID == "" { // store the labels first: policies need them now, and declareCheck may block on the cluster store
+	if len(d.service.optionLabels()) > 0 {
+		if sb.Runtime.ID == "" { // store the labels first: policies need them now, and declareOptions may block on the cluster store
 			first := d
 			first.service = service{}
 			if err := f.record(ctx, sb, first); err != nil {
@@ -84,7 +84,7 @@ func (f *follower) recordWithService(ctx context.Context, sb *cnm.Sandbox, d des
 				return nil
 			}
 		}
-		if err := f.declareCheck(ctx, d.service, d.members); err != nil {
+		if err := f.declareOptions(ctx, d.service, d.members); err != nil {
 			d.service = service{}
 			d.complain("%v", err)
 			if errors.Is(err, cnm.Invalid) || errors.Is(err, cnm.Unsupported) {

@@ -28,6 +28,12 @@ func TestParseService(t *testing.T) {
 	if err != nil || len(got.ports) != 2 || got.ports[0].Floating || !got.ports[1].Floating {
 		t.Errorf("got %+v, %v", got, err)
 	}
+	for value, want := range map[string]bool{"true": true, "false": false} {
+		got, err = parseService(map[string]string{labelService: "web", labelPreferLocal: value}, nil)
+		if err != nil || got.over(cnm.ServiceOptions{PreferLocal: !want}).PreferLocal != want {
+			t.Errorf("%s=%s: got %+v, %v", labelPreferLocal, value, got, err)
+		}
+	}
 	for want, c := range map[string]struct{ labels, image map[string]string }{
 		"is empty":             {labels: map[string]string{labelPublish: "80"}},
 		"is unknown":           {labels: map[string]string{labelService: "web", labelService + ".alias": "www"}},
@@ -36,6 +42,7 @@ func TestParseService(t *testing.T) {
 		`is "exec:/bin/true"`:  {labels: map[string]string{labelService: "web", labelCheck: "exec:/bin/true"}},
 		labelPublish:           {labels: map[string]string{labelService: "web", labelPublish: "http"}},
 		"want true or false":   {labels: map[string]string{labelService: "web", labelPublish: "192.0.2.100:80:80", labelFloating: "yes"}},
+		labelPreferLocal:       {labels: map[string]string{labelService: "web", labelPreferLocal: "always"}},
 		"has an address":       {labels: map[string]string{labelService: "web", labelPublish: "80:80", labelFloating: "true"}},
 		"comes from the image": {map[string]string{labelService: "web", labelPublish: "22"}, map[string]string{labelPublish: "22"}},
 	} {

@@ -26,6 +26,8 @@ const (
 	// labelFloating is the container label that enables floating addresses. If its value is "true", the host addresses
 	// listed in labelPublish can move between hosts.
 	labelFloating = labelService + ".floating"
+	// labelPreferLocal sets the service's --prefer-local to "true" or "false".
+	labelPreferLocal = labelService + ".prefer-local"
 )
 
 func isServiceLabel(key string) bool {
@@ -37,6 +39,8 @@ type service struct {
 	name  string
 	ports []cnm.PortBinding
 	check string
+	// preferLocal is nil if the label is absent.
+	preferLocal *bool
 }
 
 // readService parses a container's service labels into d.service. If the labels cannot be applied, it records the
@@ -77,8 +81,8 @@ func mayServe(ep *cnm.Endpoint) bool { return ep.Labels[server.LabelPlugin] == "
 // otherwise an image could open ports on every host.
 func parseService(labels map[string]string, fromImage []string) (service, error) {
 	for _, key := range slices.Sorted(maps.Keys(labels)) {
-		if !slices.Contains([]string{labelService, labelPublish, labelCheck, labelFloating}, key) {
-			return service{}, fmt.Errorf("label %q is unknown; want %s, %s, %s or %s", key, labelService, labelPublish, labelFloating, labelCheck)
+		if !slices.Contains([]string{labelService, labelPublish, labelCheck, labelFloating, labelPreferLocal}, key) {
+			return service{}, fmt.Errorf("label %q is unknown; want %s, %s, %s, %s or %s", key, labelService, labelPublish, labelFloating, labelPreferLocal, labelCheck)
 		}
 		if slices.Contains(fromImage, key) {
 			return service{}, fmt.Errorf("label %q comes from the image; set it on the container only", key)
@@ -104,16 +108,32 @@ func parseService(labels map[string]string, fromImage []string) (service, error)
 			out.ports = append(out.ports, ports...)
 		}
 	}
-	if text, is := labels[labelFloating]; is {
-		floating, err := strconv.ParseBool(text)
-		if err != nil {
-			return service{}, fmt.Errorf("label %q is %q; want true or false", labelFloating, text)
-		}
-		if out.ports, err = cnm.Float(out.ports, floating); err != nil {
+	floating, err := booleanLabel(labels, labelFloating)
+	if err != nil {
+		return service{}, err
+	}
+	if floating != nil {
+		if out.ports, err = cnm.Float(out.ports, *floating); err != nil {
 			return service{}, fmt.Errorf("label %q: %w", labelFloating, err)
 		}
 	}
+	if out.preferLocal, err = booleanLabel(labels, labelPreferLocal); err != nil {
+		return service{}, err
+	}
 	return out, nil
+}
+
+// booleanLabel returns the value of a label, or nil if it is absent.
+func booleanLabel(labels map[string]string, key string) (*bool, error) {
+	text, is := labels[key]
+	if !is {
+		return nil, nil
+	}
+	value, err := strconv.ParseBool(text)
+	if err != nil {
+		return nil, fmt.Errorf("label %q is %q; want true or false", key, text)
+	}
+	return &value, nil
 }
 
 // backends selects which of a container's endpoints become backends of the service, and returns them in join order. It

@@ -55,9 +55,9 @@ func BenchmarkGuardRoundTrips(b *testing.B) {
 	}
 }
 
-// delayPort delays the frames that a port of the segment receives from its host by oneWay nanoseconds, until the benchmark ends.
+// delayPort delays the frames that a port of the segment receives from its host by oneWay nanoseconds, until the test ends.
 // They pass through two TAP links, since not every kernel has netem.
-func delayPort(b *testing.B, segment, port string, oneWay *atomic.Int64) {
+func delayPort(b testing.TB, segment, port string, oneWay *atomic.Int64) {
 	outer, inner := openTAP(b, segment, port+"-host"), openTAP(b, segment, port+"-lan")
 	var group sync.WaitGroup
 	group.Go(func() { relayFrames(outer, inner, oneWay) })
@@ -76,7 +76,7 @@ func delayPort(b *testing.B, segment, port string, oneWay *atomic.Int64) {
 }
 
 // openTAP creates a TAP link, which lasts until the file is closed.
-func openTAP(b *testing.B, namespace, name string) (tap *os.File) {
+func openTAP(b testing.TB, namespace, name string) (tap *os.File) {
 	err := kerneltest.Do(namespace, func() error {
 		request, err := unix.NewIfreq(name)
 		if err != nil {

@@ -43,15 +43,15 @@ func (m *machine) wantExplained(t *testing.T, encrypted bool) {
 	}
 	for _, c := range []struct{ from, to, says string }{
 		{"second", "first:80", "the address belongs to a container on another host: the frame is tunnelled to " + way},
-		{"host", "10.0.0.1:80", "which only its own containers can reach"},
-		{"second", "10.0.0.99:80", "no known container has the address"},
+		{"host", "10.64.0.1:80", "which only its own containers can reach"},
+		{"second", "10.64.0.99:80", "no known container has the address"},
 	} {
 		if out := m.dnet("why", c.from, c.to); !strings.Contains(out, c.says) || strings.Contains(out, ": arrives") != (c.to == "first:80") {
 			t.Errorf("why %s %s says\n%s", c.from, c.to, out)
 		}
 	}
 	holders := m.dnet("network", "inspect", "--format", "{{range .Subnets}}{{.Pool}}{{range .Holders}} {{.Name}} {{.Address}} {{len .Host}}{{end}}{{end}}", "lan")
-	if want := "10.0.0.0/24 first 10.0.0.1 64 second 10.0.0.2 0"; strings.TrimSpace(holders) != want {
+	if want := "10.64.0.0/20 first 10.64.0.1 64 second 10.64.0.2 0"; strings.TrimSpace(holders) != want {
 		t.Errorf("the network's addresses are %q, want %q", holders, want)
 	}
 	if links := run(t, m.host, "ip", "-o", "link", "show", "type", "vxlan"); !strings.Contains(links, mtu) {

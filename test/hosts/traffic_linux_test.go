@@ -46,6 +46,8 @@ type echo struct{ sent []netstate.MAC }
 func (e *echo) Send(to netstate.MAC, _ bool) error { e.sent = append(e.sent, to); return nil }
 func (e *echo) Close() error                       { return nil }
 
+func (e *echo) Recipients() ([]netip.Addr, error) { return nil, nil }
+
 func (e *echo) Receive() (answered, synced []netstate.MAC) {
 	answered, e.sent = e.sent, nil
 	return answered, answered

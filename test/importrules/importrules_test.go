@@ -58,7 +58,7 @@ var helpers = []string{
 var suites = []string{"internal/util/faketime", "internal/datastore/storetest", "datastore/storetest", "testutils", "internal/kernel/kerneltest", "internal/plugin/plugintest", "plugin/plugintest", "test/storeserver", "test/binaries", "test/fixture", "test/fixture/pages", "test/fixture/testhost"}
 
 // everywhere are the packages that count as part of the standard library: any package may import them.
-var everywhere = []string{"internal/util/backoff", "internal/util/shellcmd", "internal/util/defaultpath", "internal/util/durable"}
+var everywhere = []string{"internal/util/backoff", "internal/util/shellcmd", "internal/util/defaultpath", "internal/util/durable", "internal/util/immutable"}
 
 // rules are checked for each file of the packages in of that are not in except. An
 // import must match one of only, if there are any, and none of never.
@@ -140,6 +140,10 @@ var rules = []rule{
 	{
 		of: []string{"internal/feature/..."}, notInTests: true, never: []string{"internal/kernel/..."}, allow: []string{"internal/kernel/sys", "internal/kernel/datagram"},
 		why: "features describe parts, and the core has them applied: kernel/sys is all that they may ask of the host",
+	},
+	{
+		of: []string{"internal/feature/..."}, never: []string{"internal/cluster/store"},
+		why: "features take what they know of other hosts from the view",
 	},
 	{
 		of: []string{"..."}, except: []string{"internal/feature/...", "engine/...", ".", "internal/httpserver", "internal/cluster/...", "internal/swarm/managed"}, never: []string{"internal/feature/..."},

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -18,6 +19,30 @@ type Uplink struct {
 	cut, storeCut, revoked       atomic.Bool
 	side, latency, lag, distance atomic.Int64
 	linkWatcher                  atomic.Pointer[func()]
+
+	mu      sync.Mutex // guards traffic
+	traffic Traffic
+}
+
+// Traffic counts what a host has sent.
+type Traffic struct {
+	// Commits counts the transactions that have written something, and Keys what they have written or deleted.
+	Commits, Keys int
+	// Reads counts the keys and prefixes that transactions have read.
+	Reads  int
+	Probes int
+}
+
+func (u *Uplink) count(edit func(*Traffic)) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	edit(&u.traffic)
+}
+
+// TakeTraffic returns what the host has sent since the last call.
+func (u *Uplink) TakeTraffic() (out Traffic) {
+	u.count(func(t *Traffic) { out, *t = *t, Traffic{} })
+	return out
 }
 
 // SetCut drops all traffic, or lets it pass again.
@@ -134,6 +159,9 @@ func (c *client) Update(ctx context.Context, fn func(cnm.Tx) error) error {
 		if err != nil {
 			return err
 		}
+		if outcome == nil {
+			c.uplink.count(func(t *Traffic) { t.Commits, t.Keys = t.Commits+1, t.Keys+len(tx.Writes()) })
+		}
 		return outcome
 	})
 }
@@ -218,6 +246,7 @@ func (r *reader) Get(key string) ([]byte, bool, error) {
 		return nil, false, err
 	}
 	r.keys = append(r.keys, key)
+	r.client.uplink.count(func(t *Traffic) { t.Reads++ })
 	if e := r.entries.get(key); e != nil {
 		return bytes.Clone(e.value), true, nil
 	}
@@ -230,6 +259,7 @@ func (r *reader) List(prefix string) (out []cnm.KeyValue, _ error) {
 		return nil, err
 	}
 	r.prefixes = append(r.prefixes, prefix)
+	r.client.uplink.count(func(t *Traffic) { t.Reads++ })
 	for _, e := range r.entries.below(prefix) {
 		out = append(out, cnm.KeyValue{Key: e.key, Value: bytes.Clone(e.value)})
 	}

@@ -22,7 +22,12 @@ type holdSite struct {
 
 func runHolding(t *testing.T, test func(*holdSite)) {
 	rig.Run(t, 2, func(c *rig.Cluster) {
-		s := &holdSite{Cluster: c, shop: c.CreateNetwork("shop", false), here: c.Hosts()[0], there: c.Hosts()[1]}
+		draft := rig.Overlay("shop", false)
+		draft.IPAM.IPv4 = []cnm.PoolConfig{{Pool: netip.MustParsePrefix("10.7.0.0/24")}} // small enough to fill
+		shop, err := c.Hosts()[0].CreateNetwork(c.T.Context(), draft)
+		must(c, err)
+		c.Advance(time.Second)
+		s := &holdSite{Cluster: c, shop: shop, here: c.Hosts()[0], there: c.Hosts()[1]}
 		s.here.MustAttach(s.shop, engine.Endpoint{Name: "resident"})
 		s.watcher = s.there.MustAttach(s.shop, engine.Endpoint{Name: "watcher"})
 		c.Advance(time.Second)

@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
@@ -233,6 +234,9 @@ func (h *Host) Reaches(to *Container) error {
 	if !known || mac != to.Endpoint.MAC {
 		return fmt.Errorf("%s has no neighbour entry for %s (%s)", h, to, address)
 	}
+	m.mu.Lock()
+	m.recipients[own.forwards[netstate.Forward{Link: own.byVNI[to.Network.TunnelID].Name, MAC: mac}]] = time.Now()
+	m.mu.Unlock()
 	target, err := m.send(to.Network.TunnelID, mac)
 	if err == nil && target.host != to.Host {
 		err = fmt.Errorf("%s sends the frames of %s to %s", h, to, target.host)

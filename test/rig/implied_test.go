@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/test/rig"
 )
 
@@ -31,5 +32,21 @@ func TestImpliedServiceIsCreatedAfterARivalFails(t *testing.T) {
 			}
 			return nil
 		})
+	})
+}
+
+// A service that a backend has created goes with its last backend, even if that is one only by an alias.
+func TestImpliedServiceGoesWithItsLastAlias(t *testing.T) {
+	rig.Run(t, 2, func(c *rig.Cluster) {
+		n, h := c.CreateNetwork("shop", false), c.Hosts()[0]
+		first := h.MustAttach(n, engine.Endpoint{Name: "first", Service: "web"})
+		last := h.MustAttach(n, engine.Endpoint{Name: "last", MyAliases: []string{"web"}})
+		for _, container := range []*rig.Container{first, last} {
+			stop(c, container)
+			c.Advance(time.Minute)
+			if exists := cnm.DirectoryOf(h.View(), n.ID).IsService("web"); exists != (container == first) {
+				t.Errorf("after %s has stopped, the service exists: %t", container, exists)
+			}
+		}
 	})
 }

@@ -47,3 +47,27 @@ func TestFullCluster(t *testing.T) {
 		await(c, "the host with a wider mask", func() bool { return len(late.Places(n.ID)) == 1 && late.View().Network(n.ID) != nil })
 	})
 }
+
+// Each tunnel numbers the other hosts separately in the connection mark, so two tunnels halve the limit.
+func TestPublishingOnBothKindsHalvesTheLimit(t *testing.T) {
+	for hosts, want := range map[int]error{64: nil, 65: cnm.Exhausted} {
+		rig.Run(t, 1, func(c *rig.Cluster) {
+			h, plain, secret := c.Hosts()[0], c.CreateNetwork("plain", false), c.CreateNetwork("secret", true)
+			must(c, h.Shared.Store().Update(c.T.Context(), func(tx cnm.Tx) (err error) {
+				for i := range hosts - 1 {
+					err = errors.Join(err, tx.Put(fmt.Sprint("global/host/", i), fmt.Appendf(nil, `{"schema":3,"id":"%d","reads":%d,"quiet":true}`, i, cluster.Reads)))
+				}
+				return err
+			}))
+			await(c, "the hosts", func() bool { return len(h.View().Cluster().Nodes) == hosts-1 })
+			publish := func(n *engine.Network, name string, port uint16) error {
+				_, err := h.CreateEndpoint(c.T.Context(), engine.Endpoint{Name: name, NetworkID: n.ID, Balanced: true, IngressPorts: servicePorts(port)})
+				return err
+			}
+			must(c, errors.Join(publish(secret, "one", 8081), publish(secret, "two", 8082)))
+			if err := publish(plain, "three", 8083); !errors.Is(err, want) {
+				t.Errorf("among %d hosts, publishing on the second kind of network returns %v, want %v", hosts, err, want)
+			}
+		})
+	}
+}

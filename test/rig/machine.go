@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel"
@@ -27,12 +28,14 @@ type machine struct {
 	tunnels *tunnels
 	// probes are the open probe sockets, by link.
 	probes map[string]*probeSocket
+	// recipients has the time of the last frame to each VTEP address.
+	recipients map[netip.Addr]time.Time
 	// elections are the open sockets for floating addresses.
 	elections []*electionSocket
 }
 
 func newMachine(h *Host) *machine {
-	return &machine{Fake: kerneltest.NewFake(), host: h, probes: make(map[string]*probeSocket)}
+	return &machine{Fake: kerneltest.NewFake(), host: h, probes: make(map[string]*probeSocket), recipients: make(map[netip.Addr]time.Time)}
 }
 
 func (m *machine) changed() {

@@ -2,6 +2,8 @@ package rig
 
 import (
 	"fmt"
+	"net/netip"
+	"time"
 
 	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/netstate"
@@ -30,6 +32,7 @@ func (s *probeSocket) Send(to netstate.MAC, synced bool) error {
 	if !exists {
 		return fmt.Errorf("link %q: does not exist", s.link)
 	}
+	s.machine.host.Uplink.count(func(t *Traffic) { t.Probes++ })
 	if target, _ := s.machine.send(link.Tunnel.ID, to); target != nil && target.state().links[s.link].MAC == to {
 		roundTrip := s.machine.host.Uplink.roundTrip(&target.host.Uplink)
 		target.mu.Lock()
@@ -51,6 +54,21 @@ func (s *probeSocket) Receive() (answered, synced []netstate.MAC) {
 	s.machine.mu.Lock()
 	defer s.machine.mu.Unlock()
 	return s.answered.take(), s.synced.take()
+}
+
+// recipientTime is how long a kernel remembers that it has sent a container's frame to a host.
+const recipientTime = 30 * time.Second
+
+// Recipients implements kernel.ProbeSocket. Host.Reaches counts as traffic.
+func (s *probeSocket) Recipients() (out []netip.Addr, _ error) {
+	s.machine.mu.Lock()
+	defer s.machine.mu.Unlock()
+	for vtep, sent := range s.machine.recipients {
+		if time.Since(sent) < recipientTime {
+			out = append(out, vtep)
+		}
+	}
+	return out, nil
 }
 
 // Close implements kernel.ProbeSocket.

@@ -20,7 +20,7 @@ func addRoute(c *rig.Cluster, h *rig.Host, destination string) {
 
 // An automatic subnet avoids the routes of all hosts, unless they leave none.
 func TestSubnetAvoidsOtherHosts(t *testing.T) {
-	for route, want := range map[string]string{"10.0.0.0/23": "10.0.2.0/24", "10.0.0.0/8": "10.0.0.0/24"} {
+	for route, want := range map[string]string{"10.64.0.0/19": "10.64.32.0/20", "10.64.0.0/12": "10.64.0.0/20", "10.0.0.0/8": "10.64.0.0/20"} {
 		t.Run(route, func(t *testing.T) {
 			rig.RunDaemons(t, 2, func(c *rig.Cluster) {
 				addRoute(c, c.Hosts()[1], route)
@@ -38,9 +38,9 @@ func TestJoinReportsSubnetCollision(t *testing.T) {
 		line := invite(c, form(c)[0], 0)
 		c.CreateNetwork("app", false)
 		late := c.AddHost()
-		addRoute(c, late, "10.0.0.0/16")
+		addRoute(c, late, "10.64.0.0/16")
 		joined, err := late.Membership().Join(c.T.Context(), httpapi.ClusterJoin{Host: line.Host, Token: line.Token})
-		if err != nil || !strings.Contains(joined.Warning, `network "app" overlaps this host's route to 10.0.0.0/16`) {
+		if err != nil || !strings.Contains(joined.Warning, `network "app" overlaps this host's route to 10.64.0.0/16`) {
 			c.T.Errorf("join returns %+v, %v", joined, err)
 		}
 	})

@@ -110,16 +110,19 @@ func (h *host) runLabeled(o newerOption) error {
 
 // awaitServed waits until a container answers the office at an address.
 func (l *lab) awaitServed(address, container string) error {
+	return l.await(container+" answers at "+address, func(context.Context) error { return l.served(address, container) })
+}
+
+// served returns an error unless a container answers the office's next connection to an address.
+func (l *lab) served(address, container string) error {
 	to := netip.MustParseAddrPort(address)
 	r := route{namespace: l.router.Namespace(), source: outsideAddress(model.Office, to.Addr().Is6()), to: to}
-	return l.await(container+" answers at "+address, func(context.Context) error {
-		receivers := make(chan string, 1)
-		if err := l.send(r, l.ticket(func(receiver string) { receivers <- receiver }), ticketSize, time.Second); err != nil {
-			return err
-		}
-		if receiver := <-receivers; receiver != container {
-			return fmt.Errorf("%s does", receiver)
-		}
-		return nil
-	})
+	receivers := make(chan string, 1)
+	if err := l.send(r, l.ticket(func(receiver string) { receivers <- receiver }), ticketSize, time.Second); err != nil {
+		return err
+	}
+	if receiver := <-receivers; receiver != container {
+		return fmt.Errorf("%s answers instead of %s", receiver, container)
+	}
+	return nil
 }

@@ -290,11 +290,13 @@ func (s *simulation) namesConverged(client *container, neighbors []*container, e
 
 // policiesConverged checks which policies restrict a container, and which sources they permit.
 func (s *simulation) policiesConverged(c *container, neighbors []*container) error {
-	restricted, permitted := make(map[uint32]bool), make(map[uint32][]netip.Addr)
+	restricted, permitted, shared := make(map[uint32]bool), make(map[uint32][]netip.Addr), make(map[uint32]uint32)
 	for _, part := range c.host.Observed() {
 		for _, i := range part.Intents {
 			if i.Kind == netstate.Restrict && part.Owner == c.attached.Endpoint.Owner() {
 				restricted[i.PolicyNumber] = true
+			} else if i.Kind == netstate.Share {
+				shared[i.PolicyNumber] = i.Sources
 			} else if i.Kind == netstate.Permit && i.Source.IsGlobalUnicast() {
 				permitted[i.PolicyNumber] = append(permitted[i.PolicyNumber], i.Source)
 			}
@@ -302,8 +304,8 @@ func (s *simulation) policiesConverged(c *container, neighbors []*container) err
 	}
 	for _, p := range c.host.View().Network(c.network.ID).Policies {
 		from, to, _ := strings.Cut(p.Name, "-to-")
-		got, want := sorted(permitted[p.Number]), addressesOf(neighbors, func(c *container) bool { return c.app == from })
-		if restricted[p.Number] != (c.app == to) || !slices.Equal(got, want) {
+		got, want := sorted(permitted[cmp.Or(shared[p.Number], p.Number)]), addressesOf(neighbors, func(c *container) bool { return c.app == from })
+		if restricted[p.Number] != (c.app == to) || c.app == to && !slices.Equal(got, want) {
 			return fmt.Errorf("policy %s restricts it: %t; it permits %v, want %v", p.Name, restricted[p.Number], got, want)
 		}
 	}

@@ -18,7 +18,7 @@ func systemTests() []selection {
 			"TestHostStartsWithoutQuorum", "TestClusterWait", "TestEgressCommands", "TestApply", "TestPluginCreatesOverlay",
 			"TestListeners", "TestListenersInSource",
 			"TestDoctorConnectsToServices", "TestHostnameResolves", "TestPeerDoesNotReachHost", "TestForwardedUDPFlowsMove",
-			"TestPodmanCreatesOverlay", "TestServiceExistsAlready",
+			"TestPodmanCreatesOverlay", "TestServiceExistsAlready", "TestPreferLocal",
 		}},
 		{dir: "test/engine", only: []string{"TestPublishedServiceBesideDocker", "TestDockerClosesForwardingAfterBoot", "TestDockerOnClusterNetworks", "TestDNSInsideDockerContainers", "TestDNSAddressOnTheHost"}},
 		{dir: "test/cni", only: []string{

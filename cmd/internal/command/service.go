@@ -30,6 +30,8 @@ service. Use "ls --balanced" to list only load-balanced services.`,
 		a.serviceListCommand(), a.serviceInfoCommand(), a.serviceInspectCommand())
 }
 
+const preferLocalUsage = "a host that has a ready backend sends new connections only to its own"
+
 func (a *app) serviceCreateCommand() *cobra.Command {
 	var addresses, publish []string
 	var create httpapi.BalancedServiceCreate
@@ -47,6 +49,7 @@ func (a *app) serviceCreateCommand() *cobra.Command {
 	flags.StringArrayVar(&create.Aliases, "alias", nil, "additional DNS `name`; repeatable")
 	flags.StringVar(&create.HealthCheck, "check", "", `health check: tcp:PORT, http:PORT/PATH or "exec:/PATH ARGUMENTS"`)
 	flags.StringVar(&create.SessionAffinity, "session-affinity", "", "ClientIP sends all connections of a client to one backend (default None)")
+	flags.BoolVar(&create.PreferLocal, "prefer-local", false, preferLocalUsage)
 	flags.StringVar(&create.EndpointMode, "endpoint-mode", "", "vip for a virtual IP, or dnsrr for DNS round robin (default vip)")
 	flags.StringArrayVarP(&publish, "publish", "p", nil, "publish a `port` on all hosts, as [[IP:]PORT:]PORT[/PROTOCOL]; repeatable")
 	flags.StringSliceVar(&create.IngressHosts, "publish-on", nil, "publish only on these comma-separated `hosts` (default: all)")

@@ -15,7 +15,7 @@ import (
 func (a *app) serviceUpdateCommand() *cobra.Command {
 	var aliases, publish, hosts, ports []string
 	var check, affinity string
-	var floating bool
+	var floating, preferLocal bool
 	cmd := &cobra.Command{
 		Use: "update SERVICE[.NETWORK]", Short: "Change a load-balanced service",
 		Long: `Change a load-balanced service, from any host. It keeps its VIPs and open connections. Each flag
@@ -28,6 +28,7 @@ replaces the whole setting, and an empty value clears it.`,
 	flags.StringArrayVar(&aliases, "alias", nil, "additional DNS `name`; repeatable")
 	flags.StringVar(&check, "check", "", `health check: tcp:PORT, http:PORT/PATH or "exec:/PATH ARGUMENTS"`)
 	flags.StringVar(&affinity, "session-affinity", "", "ClientIP sends all connections of a client to one backend, and None does not")
+	flags.BoolVar(&preferLocal, "prefer-local", false, preferLocalUsage+"; =false ends that")
 	flags.StringArrayVarP(&publish, "publish", "p", nil, "publish a `port` on all hosts, as [[IP:]PORT:]PORT[/PROTOCOL]; repeatable")
 	flags.StringSliceVar(&hosts, "publish-on", nil, "publish only on these comma-separated `hosts`")
 	flags.BoolVar(&floating, "floating", false, floatingUsage)
@@ -45,6 +46,9 @@ replaces the whole setting, and an empty value clears it.`,
 		}
 		if flags.Changed("session-affinity") {
 			update.SessionAffinity = &affinity
+		}
+		if flags.Changed("prefer-local") {
+			update.PreferLocal = &preferLocal
 		}
 		if flags.Changed("floating") {
 			update.Floating = &floating

@@ -9,12 +9,14 @@ import (
 	"log/slog"
 	"net/netip"
 	"sync"
+	"time"
 
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cluster/ipam"
 	"github.com/docker/libnetwork/internal/cluster/liveness"
 	"github.com/docker/libnetwork/internal/cluster/local"
 	"github.com/docker/libnetwork/internal/cluster/nat/paths"
+	"github.com/docker/libnetwork/internal/cluster/rotation"
 	"github.com/docker/libnetwork/internal/cluster/store"
 	"github.com/docker/libnetwork/internal/cluster/underlay"
 	"github.com/docker/libnetwork/internal/cnm"
@@ -52,7 +54,9 @@ type Options struct {
 	GossipMTU   int
 	ServiceMask uint32
 	Transient   bool
-	Log         *slog.Logger
+	// RotateKeys is engine.Config.RotateKeys.
+	RotateKeys time.Duration
+	Log        *slog.Logger
 }
 
 // Agent keeps this host in sync with its cluster, and implements cnm.Feature. Every engine has one, even outside a
@@ -62,6 +66,8 @@ type Agent struct {
 	Underlay *underlay.Underlay
 	// Table mirrors the cluster store. It is nil without a cluster store.
 	Table *store.Table
+	// Rotation keeps this host's WireGuard keys.
+	Rotation *rotation.Rotation
 	// IPAM allocates from the cluster's address space. It is nil without a cluster store.
 	IPAM cnm.IPAM
 	// Member exchanges endpoints with the other nodes of a swarm by gossip. It is nil if the binary was built without
@@ -101,6 +107,7 @@ func New(ctx context.Context, o Options) (*Agent, error) {
 			return nil, err
 		}
 	}
+	a.Rotation = rotation.New(rotation.Options{Core: o.Core, Host: o.Host, Drivers: o.Drivers, Table: a.Table, After: o.RotateKeys, Log: o.Log})
 	if open := registry.Gossip(); open != nil && !o.Transient {
 		a.Member = open(a.Local, o.GossipMTU, o.Host.Ports(), o.Log)
 		a.tables = append(a.tables, a.Member)
@@ -174,7 +181,7 @@ func (a *Agent) Load(ctx context.Context, messages []*cnm.Message) {
 // Start copies the known hosts and their endpoints into this host's in-memory records, and then starts the agent's
 // background loops. It passes each loop to the run callback, which must start the loop in a goroutine.
 func (a *Agent) Start(run func(func(context.Context))) {
-	a.learn(true, a.core.View().Networks())
+	a.learn(learnWithHosts, a.core.View().Networks())
 	if a.Member != nil {
 		run(a.Member.Run)
 	}
@@ -182,6 +189,7 @@ func (a *Agent) Start(run func(func(context.Context))) {
 		return
 	}
 	run(a.followStore)
+	run(a.Rotation.Run)
 	run(a.Underlay.Follow)
 	run(a.Underlay.FollowSubnets)
 	run(a.Underlay.Measure)

@@ -22,16 +22,31 @@ func (a *Agent) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 		a.awaitOthers(v, c)
 		a.recheckNetworks(c)
 		a.holdAddresses(v, c)
+		a.acknowledge(c.Programmed)
+	}
+	if c.Cluster != nil {
+		a.Rotation.Notify()
 	}
 	for _, p := range c.Networks { // when a cluster network is created or deleted, do the same to the record of its remote endpoints
 		if n := cmp.Or(p.Is, p.Was); (p.Was == nil || p.Is == nil) && isGlobal(n) {
-			a.learn(false, []*cnm.Network{n})
+			a.learn(learnAnew, []*cnm.Network{n})
 		}
 		if p.Is == nil && isGlobal(p.Was) && a.claims != nil {
 			a.claims.ForgetNetwork(p.Was)
 		}
 	}
 	a.publish(v, c)
+}
+
+// acknowledge tells the other hosts which of their changes this host's kernel has.
+func (a *Agent) acknowledge(all []cnm.Programmed) {
+	for _, p := range all {
+		if p.Connected {
+			a.Table.Acks.Applied(p.NetworkID, p.Cursor, p.PolicyRevision)
+		} else {
+			a.Table.Acks.AppliedReleases(p.NetworkID, p.Cursor)
+		}
+	}
 }
 
 // holdAddresses keeps the addresses of the containers that leave a cluster network, and of deleted implicit services,

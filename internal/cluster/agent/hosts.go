@@ -23,6 +23,9 @@ func (a *Agent) probe(ctx context.Context) {
 		if len(result.Changed) > 0 {
 			a.Local.HostsChanged() // the resulting refresh also repairs a tunnel that is missing the other host's key
 		}
+		if result.NeighbourChanged {
+			a.Table.Report()
+		}
 		if result.Unanswered || rotating(a.core.View()) {
 			a.core.Queue.Add(kindHandshakes, "")
 		}

@@ -2,6 +2,7 @@ package agent
 
 import (
 	"context"
+	"maps"
 	"slices"
 
 	"github.com/docker/libnetwork/internal/cnm"
@@ -27,7 +28,7 @@ func (a *Agent) learnQueued(_ context.Context, ids []string) map[string]error {
 	if hosts {
 		a.learnHosts(networks...)
 	} else {
-		a.learn(false, networks)
+		a.learn(learnChanges, networks)
 	}
 	return nil
 }
@@ -35,29 +36,45 @@ func (a *Agent) learnQueued(_ context.Context, ids []string) map[string]error {
 // learnHosts refreshes this host's in-memory records of the other hosts and their endpoints. It covers all known
 // cluster networks, and any further networks passed as arguments.
 func (a *Agent) learnHosts(more ...*cnm.Network) {
-	a.learn(true, append(slices.DeleteFunc(a.core.View().Networks(), func(n *cnm.Network) bool { return !isGlobal(n) }), more...))
+	a.learn(learnWithHosts, append(slices.DeleteFunc(a.core.View().Networks(), func(n *cnm.Network) bool { return !isGlobal(n) }), more...))
 	a.Underlay.Look()
 }
 
-// learn copies the other hosts' endpoints in the given networks into this host's in-memory records. If the hosts
-// parameter is true, it also refreshes the list of other hosts.
-func (a *Agent) learn(hosts bool, networks []*cnm.Network) {
+// extent says how much [Agent.learn] passes on to the features.
+type extent int
+
+const (
+	// learnChanges passes on the endpoints that have changed.
+	learnChanges extent = iota
+	// learnWithHosts also refreshes the list of other hosts.
+	learnWithHosts
+	// learnAnew passes on all endpoints, because features may have ignored them while this host lacked their network.
+	learnAnew
+)
+
+// learn copies the other hosts' endpoints in the given networks into this host's in-memory records.
+func (a *Agent) learn(what extent, networks []*cnm.Network) {
 	a.learning.Lock()
 	defer a.learning.Unlock()
 	v, change := a.core.View(), &cnm.Change{}
 	// Also refresh the host list if the set of hosts on old releases has changed. Hosts of the first release write no
 	// host record, so they are noticed only when their endpoints arrive.
-	if a.Table != nil && (hosts || !slices.Equal(a.Table.Legacy(), v.Legacy())) {
+	if a.Table != nil && (what == learnWithHosts || !slices.Equal(a.Table.Legacy(), v.Legacy())) {
 		change.Cluster = a.Table.Cluster()
 	}
 	for _, n := range networks {
 		pair := cnm.Pair[cnm.Elsewhere]{Was: v.Elsewhere(n.ID), Is: a.remote(n.ID, v.Network(n.ID))}
+		if what == learnAnew {
+			pair.Was = nil
+		}
 		if pair.Was == nil && pair.Is == nil {
 			pair.Was = &cnm.Elsewhere{NetworkID: n.ID} // use a placeholder, so that each cnm.Feature is still notified about this network
 		}
 		change.Elsewhere = append(change.Elsewhere, pair)
 	}
-	a.core.Learn(change)
+	if a.core.Learn(change); a.Table != nil {
+		a.Table.Wake()
+	}
 }
 
 // remote returns the other hosts' endpoints in the network with the given ID, as one record. The parameter n is this
@@ -69,16 +86,24 @@ func (a *Agent) remote(id string, n *cnm.Network) *cnm.Elsewhere {
 	if clustered {
 		out.Cursor = a.Table.Acks.Cursor(id) // read the cursor before the endpoints, so that it never covers a change that they lack
 	}
-	if out.Endpoints = a.Places(id); out.Endpoints == nil || n == nil && len(out.Endpoints) == 0 {
+	endpoints, hosts, known := a.remotes(id)
+	if out.Endpoints = endpoints; !known || n == nil && endpoints.Len() == 0 {
 		return nil
 	}
-	for _, r := range out.Endpoints {
-		if _, known := out.Down[r.Node]; clustered && !known {
-			out.Down[r.Node], out.Fenced[r.Node] = a.Down(n, r.Node), a.Fences(id, r.Node)
-			out.Lost[r.Node] = a.lost(n, r.Node)
+	if !clustered {
+		return out
+	}
+	mark := func(set map[string]bool, node string, is bool) {
+		if is {
+			set[node] = true
 		}
 	}
-	if clustered && a.claims.Isolated(id) {
+	for _, node := range hosts {
+		mark(out.Down, node, a.Down(n, node))
+		mark(out.Fenced, node, a.Fences(id, node))
+		mark(out.Lost, node, a.lost(n, node))
+	}
+	if a.claims.Isolated(id) {
 		for _, h := range a.Table.Others() {
 			out.Fenced[h.ID] = true
 		}
@@ -86,21 +111,30 @@ func (a *Agent) remote(id string, n *cnm.Network) *cnm.Elsewhere {
 	return out
 }
 
-// Places returns the other hosts' endpoints in a network, including placeholder records that only reserve a name. It
-// returns nil until the endpoints are known. It reads this host's caches of the cluster store and of the gossip state.
-// If both caches have an endpoint, the record from the cluster store wins.
-func (a *Agent) Places(networkID string) (all map[string]*cnm.Remote) {
-	for _, table := range a.tables {
-		there := table.Places(networkID)
-		if all == nil {
-			all = there
-			continue
-		}
-		for id, r := range there {
-			if all[id] == nil {
-				all[id] = r
-			}
+// remotes returns the other hosts' endpoints in a network from the caches of the cluster store and of the gossip state. If both
+// have an endpoint, the record from the cluster store wins. It also returns the hosts that have endpoints in the store.
+func (a *Agent) remotes(networkID string) (all cnm.Remotes, hosts []string, known bool) {
+	if a.Table != nil {
+		all, hosts, known = a.Table.Remotes(networkID)
+	}
+	if a.Member == nil {
+		return all, hosts, known
+	}
+	gossiped := a.Member.Places(networkID)
+	for id, r := range gossiped {
+		if all.Get(id) == nil {
+			all = all.With(id, r)
 		}
 	}
-	return all
+	return all, hosts, known || gossiped != nil
+}
+
+// Places returns the other hosts' endpoints in a network, including placeholder records that only reserve a name. It
+// returns nil until the endpoints are known.
+func (a *Agent) Places(networkID string) map[string]*cnm.Remote {
+	all, _, known := a.remotes(networkID)
+	if !known {
+		return nil
+	}
+	return maps.Collect(all.All())
 }

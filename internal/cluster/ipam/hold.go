@@ -9,7 +9,6 @@ import (
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/ipams/shared"
-	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
 // This file keeps a released address for the next container of the same name. Clients such as nginx resolve a name only
@@ -25,8 +24,6 @@ const (
 	// ackTime is how long after a release the next container waits for the acknowledgements. It is counted from the
 	// release, so that the waits for a host that does not answer do not add up.
 	ackTime = 5 * time.Second
-	// ackPause is the interval at which that container checks for them.
-	ackPause = 40 * time.Millisecond
 )
 
 // hold reserves a released address for a name. The zero value reserves nothing.
@@ -92,51 +89,54 @@ func (l *Ledger) heldFor(poolID, holder string) (key, *claim) {
 	return key{}, nil
 }
 
-// overdue reports whether a release in a pool has waited for a host for longer than ackTime. Hosts acknowledge releases in
-// order, so that host is late for the newer ones too. The caller holds mu.
-func (l *Ledger) overdue(poolID string) bool {
-	for at, c := range l.claims {
-		if at.Pool == poolID && c.state == resting && len(c.unaware) > 0 && c.release != nil && time.Since(c.release.At) > ackTime {
-			return true
+// held returns a copy of the claim that is held for a request's holder, and how long the request may wait for it. The claim is
+// nil if there is none. Hosts acknowledge releases in order, so one that is late for an older release is late for this one too.
+func (k *Keeper) held(r cnm.AddressRequest) (_ key, _ *claim, patience time.Duration) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	at, held := k.heldFor(r.PoolID, r.Holder)
+	if held == nil {
+		return at, nil, 0
+	}
+	if held.acknowledged { // it may still be busy
+		return at, new(*held), markTime
+	}
+	patience = ackTime - time.Since(held.hold.since)
+	for other, c := range k.claims {
+		if other.Pool == r.PoolID && c.state == resting && len(c.unaware) > 0 && c.release != nil {
+			patience = min(patience, ackTime-time.Since(c.release.At))
 		}
 	}
-	return false
+	return at, new(*held), patience
 }
 
 // takeHeld takes the address that is held for the request's holder, once all hosts have acknowledged its release. The
 // new endpoint may have other labels, so it must not get the address earlier. takeHeld returns the zero Addr if no
 // address is held, or if a host does not answer.
 func (k *Keeper) takeHeld(ctx context.Context, n *cnm.Network, r cnm.AddressRequest) (netip.Addr, error) {
-	for r.Holder != "" && !r.Address.IsValid() && !k.Table.Offline() {
-		k.mu.Lock()
-		at, held := k.heldFor(r.PoolID, r.Holder)
-		if held == nil {
-			k.mu.Unlock()
-			break
-		}
-		c, overdue := *held, k.overdue(r.PoolID)
-		k.mu.Unlock()
-		switch {
-		case c.state == spare: // no other host has seen it in use
-			return k.takeSpare(n, r), nil
-		case c.acknowledged && !c.busy:
-			taken, err := k.seize(ctx, shared.Claim{Pool: at.Pool, Address: at.Address, Node: k.Node, Idle: c.mark()}, r)
-			if taken {
-				return at.Address, nil
-			}
-			if errors.Is(err, cnm.Unavailable) {
-				err = nil
-			}
-			return netip.Addr{}, err
-		case !c.acknowledged && (time.Since(c.hold.since) > ackTime || slices.ContainsFunc(c.unaware, k.Table.Down)), len(c.unaware) > 0 && overdue:
-			return netip.Addr{}, nil
-		}
-		k.Changed()
-		if err := backoff.Sleep(ctx, ackPause); err != nil {
-			return netip.Addr{}, err
-		}
+	if r.Holder == "" || r.Address.IsValid() {
+		return netip.Addr{}, nil
 	}
-	return netip.Addr{}, nil
+	at, c, patience := k.held(r)
+	ready := func() bool { return c.state == spare || c.acknowledged && !c.busy }
+	k.Table.AwaitFor(ctx, patience, func() bool {
+		at, c, _ = k.held(r)
+		return c == nil || k.Table.Offline() || ready() || slices.ContainsFunc(c.unaware, k.Table.Down)
+	})
+	switch {
+	case c == nil || k.Table.Offline() || !ready():
+		return netip.Addr{}, ctx.Err()
+	case c.state == spare: // no other host has seen it in use
+		return k.takeSpare(n, r), nil
+	}
+	taken, err := k.seize(ctx, shared.Claim{Pool: at.Pool, Address: at.Address, Node: k.Node, Idle: c.mark()}, r)
+	if taken {
+		return at.Address, nil
+	}
+	if errors.Is(err, cnm.Unavailable) {
+		err = nil
+	}
+	return netip.Addr{}, err
 }
 
 // mark returns what the cluster store says of a resting address whose release is known.
@@ -147,6 +147,7 @@ func (c *claim) mark() shared.Idle {
 // noteProgress records which hosts have yet to acknowledge the release of an address, unless the address has been
 // used or released again since the copy "seen" was made.
 func (k *Keeper) noteProgress(at key, seen claim, unaware []string) {
+	defer k.Table.Wake()
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if c := k.claims[at]; c != nil && c.state == resting && c.release == seen.release {

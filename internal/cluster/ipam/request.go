@@ -22,8 +22,6 @@ const (
 	// yieldTime is how long an address request waits for another host to give up an address that it has reserved in
 	// advance. After this time, the host is asked again.
 	yieldTime = 4 * time.Second
-	// contendPause is the polling interval of Keeper.contend, which waits for an address that is claimed but unused.
-	contendPause = 100 * time.Millisecond
 )
 
 // RequestAddress implements cnm.IPAM. It tries these sources in order:
@@ -138,10 +136,12 @@ func (k *Keeper) takeBack(ctx context.Context, n *cnm.Network, r cnm.AddressRequ
 	same := func(c *claim) bool {
 		return c.state == resting && r.Rights != "" && c.rights == r.Rights && (!offline || !c.offered)
 	}
-	address, busy := k.take(n, r, same)
-	for end := time.Now().Add(markTime); busy && time.Now().Before(end); address, busy = k.take(n, r, same) {
-		time.Sleep(contendPause / 20)
-	}
+	var address netip.Addr
+	k.Table.AwaitFor(ctx, markTime, func() bool {
+		var busy bool
+		address, busy = k.take(n, r, same)
+		return !busy
+	})
 	if !address.IsValid() || offline {
 		return address, nil
 	}
@@ -205,36 +205,57 @@ func (k *Keeper) takeSpare(n *cnm.Network, r cnm.AddressRequest) netip.Addr {
 // contend tries to take over an address that is reserved but unused, because a host has reserved it in advance or has
 // recently released it. Call it after an allocation has failed because the requested address is reserved or the pool is
 // full. The refusal parameter is that allocation's error, which is returned if no address can be taken over.
-func (k *Keeper) contend(ctx context.Context, n *cnm.Network, r cnm.AddressRequest, refusal error) (cnm.Address, error) {
-	for start := time.Now(); ; {
-		if k.inUse(key{r.PoolID, r.Address}) {
-			return cnm.Address{}, refusal
-		}
-		claims, err := k.Claims(ctx, r.PoolID)
-		if err != nil {
-			return cnm.Address{}, err
-		}
-		address, unaware, err := k.takeIdle(ctx, n, r, claims, start)
-		if address.IsValid() || err != nil {
-			return prefixed(n, address), err
-		}
-		if allocated, err := k.allocate(ctx, r); !errors.Is(err, cnm.Exists) && !errors.Is(err, cnm.Exhausted) {
-			return allocated, err
-		}
-		switch waited := time.Since(start); {
-		case unaware == nil && waited > k.markLimit(n, r, claims), ctx.Err() != nil:
-			return cnm.Address{}, refusal
-		case unaware != nil && waited > restTime:
-			for i, node := range unaware {
-				unaware[i] = k.Table.NameOf(node)
-			}
-			if slices.ContainsFunc(claims, func(c shared.Claim) bool { return c.Spare && c.Address == r.Address }) {
-				return cnm.Address{}, fmt.Errorf("%w; it is a spare address of host %q, which does not answer and may be using it", refusal, unaware[0])
-			}
-			return cnm.Address{}, fmt.Errorf("%w; a released address is held back until the daemons of hosts %q acknowledge its release", refusal, unaware)
-		}
-		time.Sleep(contendPause)
+func (k *Keeper) contend(ctx context.Context, n *cnm.Network, r cnm.AddressRequest, refusal error) (address cnm.Address, err error) {
+	start := time.Now()
+	for _, limit := range []time.Duration{store.LegacyTime, markTime, restTime} {
+		defer time.AfterFunc(limit, k.Table.Wake).Stop()
 	}
+	ended := k.Table.AwaitClaims(ctx, n.ID, func() (releasing []string, done bool) {
+		address, releasing, err = k.tryToContend(ctx, n, r, start, refusal)
+		return releasing, address.Prefix.IsValid() || err != nil
+	})
+	if ended != nil {
+		return cnm.Address{}, refusal
+	}
+	return address, err
+}
+
+// tryToContend makes one attempt for contend. If it returns neither an address nor an error, the request should wait. It then
+// returns the hosts whose released addresses the request may take.
+func (k *Keeper) tryToContend(ctx context.Context, n *cnm.Network, r cnm.AddressRequest, start time.Time, refusal error) (_ cnm.Address, releasing []string, _ error) {
+	waited := time.Since(start)
+	if k.inUse(key{r.PoolID, r.Address}) || ctx.Err() != nil {
+		return cnm.Address{}, nil, refusal
+	}
+	claims, err := k.Claims(ctx, r.PoolID)
+	if err != nil {
+		return cnm.Address{}, nil, err
+	}
+	address, unaware, err := k.takeIdle(ctx, n, r, claims, start)
+	if address.IsValid() || err != nil {
+		return prefixed(n, address), nil, err
+	}
+	if allocated, err := k.allocate(ctx, r); !errors.Is(err, cnm.Exists) && !errors.Is(err, cnm.Exhausted) {
+		return allocated, nil, err
+	}
+	if unaware == nil && waited >= k.markLimit(n, r, claims) {
+		return cnm.Address{}, nil, refusal
+	}
+	if unaware != nil && time.Since(start) >= restTime {
+		for i, node := range unaware {
+			unaware[i] = k.Table.NameOf(node)
+		}
+		if slices.ContainsFunc(claims, func(c shared.Claim) bool { return c.Spare && c.Address == r.Address }) {
+			return cnm.Address{}, nil, fmt.Errorf("%w; it is a spare address of host %q, which does not answer and may be using it", refusal, unaware[0])
+		}
+		return cnm.Address{}, nil, fmt.Errorf("%w; a released address is held back until the daemons of hosts %q acknowledge its release", refusal, unaware)
+	}
+	for _, c := range claims {
+		if c.Resting && k.mayTake(n, r, c) {
+			releasing = append(releasing, c.Node)
+		}
+	}
+	return cnm.Address{}, releasing, nil
 }
 
 // markLimit returns how long a request waits for an address to be marked as released. It waits longer if another live

@@ -15,7 +15,8 @@ import (
 )
 
 // settle writes this host's address reservations to the cluster store. It also frees each released address once all
-// hosts have acknowledged the release. It returns core.ErrPending while it waits for other hosts.
+// hosts have acknowledged the release. Their receipts queue it again; it returns core.ErrPending while it waits for
+// anything else.
 func (k *Keeper) settle(ctx context.Context) error {
 	if k.Table.Away() || !k.Table.Live() {
 		// Once the cluster store is reachable, Verify queues this work again. Save the holds now: the last hosts of a
@@ -150,7 +151,7 @@ func (k *Keeper) settleClaims(ctx context.Context) error {
 	if len(due) == 0 {
 		return nil
 	}
-	pools, acks := k.sharedPools(ctx), acknowledged{}
+	pools := k.sharedPools(ctx)
 	var errs []error
 	pending := false
 	for at, c := range due {
@@ -160,7 +161,7 @@ func (k *Keeper) settleClaims(ctx context.Context) error {
 		case n == nil:
 			err = k.update(ctx, at, c, nil)
 		case c.state == resting:
-			err = k.rest(ctx, n, at, c, acks)
+			err = k.rest(ctx, n, at, c)
 		default:
 			err = k.update(ctx, at, c, &shared.Idle{Spare: c.state == spare})
 		}
@@ -176,20 +177,10 @@ func (k *Keeper) settleClaims(ctx context.Context) error {
 	return core.ErrPending
 }
 
-// acknowledged maps a network ID to the earliest address release that is still waiting for an acknowledgement. It is a
-// cache that lasts for one call of settleClaims.
-type acknowledged map[string]awaited
-
-// awaited is a release, by its sequence number (store.Release.Count), and the hosts that have not acknowledged it.
-type awaited struct {
-	count   int64
-	unaware []string
-}
-
 // rest frees a released address once all hosts have acknowledged that its endpoint is gone, and its hold has ended.
 // Until then, it marks the address in the cluster store as resting (unused, but not yet reusable). The mark lets a host
 // that needs the address find it.
-func (k *Keeper) rest(ctx context.Context, n *cnm.Network, at key, c claim, acks acknowledged) error {
+func (k *Keeper) rest(ctx context.Context, n *cnm.Network, at key, c claim) error {
 	if c.release == nil {
 		release, done, err := k.Table.Acks.Released(ctx, n.ID, c.endpoint, at.Address)
 		if !done {
@@ -203,8 +194,8 @@ func (k *Keeper) rest(ctx context.Context, n *cnm.Network, at key, c claim, acks
 	if err := k.Table.Save(ctx); err != nil {
 		return err
 	}
-	unaware := acks[n.ID].unaware
-	if waiting, known := acks[n.ID]; !known || c.release.Count < waiting.count {
+	unaware, polls := k.Table.Acks.Pending(*c.release)
+	if len(unaware) == 0 {
 		var rolledBack bool
 		var err error
 		if unaware, rolledBack, err = k.Table.Acks.Progress(ctx, *c.release, false); err != nil {
@@ -215,7 +206,7 @@ func (k *Keeper) rest(ctx context.Context, n *cnm.Network, at key, c claim, acks
 			k.setRelease(at, c.endpoint, nil)
 			return core.ErrPending
 		case len(unaware) > 0:
-			acks[n.ID] = awaited{c.release.Count, unaware}
+			polls = true
 		case !c.hold.lasts(), k.Table.Holder(n.ID, at.Address) != nil: // after a restore, another endpoint can have it too
 			return k.update(ctx, at, c, nil)
 		}
@@ -225,7 +216,7 @@ func (k *Keeper) rest(ctx context.Context, n *cnm.Network, at key, c claim, acks
 			return err
 		}
 	}
-	if k.noteProgress(at, c, unaware); len(unaware) == 0 {
+	if k.noteProgress(at, c, unaware); len(unaware) == 0 || !polls {
 		return nil
 	}
 	return core.ErrPending
@@ -260,6 +251,7 @@ func (k *Keeper) update(ctx context.Context, at key, seen claim, idle *shared.Id
 	if err == nil {
 		_, own, err = k.Swap(ctx, at.Pool, at.Address, func(stored *shared.Claim) bool { return k.rewrite(stored, idle) })
 	}
+	defer k.Table.Wake()
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	c.busy = false

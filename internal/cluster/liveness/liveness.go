@@ -7,6 +7,7 @@ import (
 	"context"
 	"log/slog"
 	"maps"
+	"net/netip"
 	"sync"
 	"time"
 
@@ -17,20 +18,9 @@ import (
 	"github.com/docker/libnetwork/internal/util/intervals"
 )
 
-// These durations are in ticks. One tick is one probe interval.
-const (
-	// idleTicks is the number of ticks between probes to a host that is up, if this host uses none of that host's
-	// service backends.
-	idleTicks = 12
-	// These constants delay the first probe to a remote host, so that container traffic, not a probe, starts the
-	// WireGuard handshake. firstTicks applies if this host uses a service backend on the remote host, and
-	// firstIdleTicks otherwise. This host adds staggerTicks if its ID is the higher of the two, because simultaneous
-	// handshakes both fail and are retried only after 5 s.
-	firstTicks, firstIdleTicks, staggerTicks = 4, 25, 2
-	// downTicks is the number of ticks between checks of the WireGuard handshake while a path is down. The caller of
-	// Monitor.Tick does the check whenever Result.Unanswered is true.
-	downTicks = 2
-)
+// downTicks is the number of ticks between checks of the WireGuard handshake while a path is down. One tick is one probe
+// interval. The caller of Monitor.Tick does the check whenever Result.Unanswered is true.
+const downTicks = 2
 
 // Path identifies the encrypted or the unencrypted tunnel to a host.
 type Path struct {
@@ -57,10 +47,18 @@ type path struct {
 	// since is when the path last went down, and heard is when it last answered.
 	since, heard time.Time
 	mac          netstate.MAC
-	backends     bool
+	// sources are the host's VTEP addresses.
+	sources []netip.Addr
+	// backends is true if this host may use service backends on the other. quick is true if the path is probed at each tick.
+	backends, quick bool
+	// neighbour is true if this host tells the others when the path is down. suspect asks for a probe at the next tick.
+	// The monitor's lock guards both.
+	neighbour, suspect bool
 	// wanted is the number of the last tick in which the caller asked to probe this path. answered is the number of the
 	// last tick in which a reply arrived.
 	wanted, answered int
+	// sent is the number of the tick in which the last probe was sent.
+	sent int
 	// age is the number of ticks since the path was added. idle is the number of ticks since the last reply. misses is
 	// the number of probes sent since the last reply.
 	age, idle, misses int
@@ -73,10 +71,11 @@ type Monitor struct {
 	ports sys.Ports
 	log   *slog.Logger
 	// sockets holds the probe sockets; the key is true for the encrypted tunnel. Only Tick and Close use the fields
-	// sockets, byMAC and ticks.
+	// sockets, byMAC, ticks and used.
 	sockets map[bool]sys.ProbeSocket
 	byMAC   map[netstate.MAC]*path
 	ticks   int
+	used    usage
 
 	mu    sync.Mutex // guards what follows
 	paths map[Path]*path
@@ -157,6 +156,8 @@ type Result struct {
 	Changed []string
 	// Heard lists the hosts that have reported, in a probe, that their daemon can reach the cluster store.
 	Heard []string
+	// NeighbourChanged is true if the result of [Monitor.DownNeighbours] may have changed.
+	NeighbourChanged bool
 	// Unanswered is true if an encrypted path is down or has not answered yet. The caller should then check the
 	// WireGuard handshakes.
 	Unanswered bool
@@ -210,7 +211,7 @@ func (m *Monitor) want(tunnel cnm.IngressTunnel, peers map[string]bool) []*path 
 			p = &path{Path: key, mac: tunnel.MAC(h.ID)}
 			m.paths[key], m.byMAC[p.mac] = p, p
 		}
-		p.wanted, p.backends = m.ticks, backends
+		p.wanted, p.backends, p.sources = m.ticks, backends, h.Sources
 		paths = append(paths, p)
 	}
 	return paths
@@ -236,33 +237,41 @@ func (m *Monitor) probe(ctx context.Context, tunnel cnm.IngressTunnel, paths []*
 	}
 	for _, mac := range requests {
 		if p := m.byMAC[mac]; p != nil && p.Encrypted == tunnel.Encrypted {
-			out.Heard = append(out.Heard, p.Node)
+			if out.Heard = append(out.Heard, p.Node); p.State == Down {
+				m.Suspect(p.Node)
+			}
 		}
 	}
 	for _, p := range paths {
-		due, changed := m.advance(p)
-		if changed {
-			if p.State == Down {
-				m.log.Warn("a host answers no probes; its backends get no new connections", "host", cluster.ShortNode(p.Node), "encrypted", p.Encrypted)
-			} else {
-				m.log.Info("a host answers probes again", "host", cluster.ShortNode(p.Node), "encrypted", p.Encrypted)
-			}
-			out.Changed = append(out.Changed, p.Node)
-		}
+		m.note(p, tunnel.Large(), out)
+	}
+	for _, p := range m.schedule(tunnel, socket, paths) {
 		m.noteLost(p, out)
-		if p.Encrypted && (p.State == Unknown || p.State == Down && m.ticks%downTicks == 0) {
-			out.Unanswered = true
-		}
-		if due && socket.Send(p.mac, synced) != nil {
+		if socket.Send(p.mac, synced) != nil {
 			m.close(tunnel.Encrypted) // the link was deleted; if it is recreated, its interface index may differ
 			return
 		}
 	}
 }
 
-// advance moves a path on by one tick. It reports whether a probe is due, and whether the path has gone down or come
-// up.
-func (m *Monitor) advance(p *path) (due, changed bool) {
+// note moves a path on by one tick, and reports what has changed.
+func (m *Monitor) note(p *path, large bool, out *Result) {
+	if m.advance(p) {
+		if p.State == Down {
+			m.log.Warn("a host answers no probes; its backends get no new connections", "host", cluster.ShortNode(p.Node), "encrypted", p.Encrypted)
+		} else {
+			m.log.Info("a host answers probes again", "host", cluster.ShortNode(p.Node), "encrypted", p.Encrypted)
+		}
+		out.Changed, out.NeighbourChanged = append(out.Changed, p.Node), out.NeighbourChanged || p.neighbour
+	}
+	waiting := p.State == Unknown && (!large || p.quick || p.misses > 0) // in a large cluster, its first probe may be long in coming
+	if p.Encrypted && (waiting || p.State == Down && m.ticks%downTicks == 0) {
+		out.Unanswered = true
+	}
+}
+
+// advance updates a path's state, and reports whether it has gone down or come up.
+func (m *Monitor) advance(p *path) (changed bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	wasDown := p.State == Down
@@ -272,16 +281,5 @@ func (m *Monitor) advance(p *path) (due, changed bool) {
 	} else if p.misses >= intervals.Get().Misses && !wasDown {
 		p.State, p.since = Down, time.Now()
 	}
-	first := firstIdleTicks
-	if p.backends {
-		first = firstTicks
-	}
-	if m.view.Self().ID > p.Node {
-		first += staggerTicks
-	}
-	due = p.misses > 0 || p.State == Unknown && p.age > first || p.State == Up && (p.backends || p.idle >= idleTicks)
-	if due {
-		p.misses++
-	}
-	return due, wasDown != (p.State == Down) && !m.silent[p.Node]
+	return wasDown != (p.State == Down) && !m.silent[p.Node]
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"net/netip"
 	"slices"
 	"testing"
 
@@ -55,6 +56,8 @@ func (w *wire) Receive() (answered, synced []netstate.MAC) {
 	answered, w.answered = w.answered, nil
 	return answered, nil
 }
+
+func (*wire) Recipients() ([]netip.Addr, error) { return nil, nil }
 
 func (*wire) Close() error { return nil }
 

@@ -170,7 +170,7 @@ func TestJoin(t *testing.T) {
 func TestFullCluster(t *testing.T) {
 	f := found(t)
 	token := f.invite(t, time.Hour)
-	full := open(t, f.folder, f.store, func(d *membership.JoinServer) { d.MostHosts = 1 })
+	full := open(t, f.folder, f.store, func(d *membership.JoinServer) { d.MostHosts = func() int { return 1 } })
 	_, err := join(t, full.at, token)
 	hosts, listErr := membership.Admissions(t.Context(), f.store)
 	if !errors.Is(err, cnm.Forbidden) || !strings.Contains(err.Error(), "its limit is 1") || !strings.Contains(err.Error(), "servicemask") || len(hosts) != 1 {

@@ -122,8 +122,8 @@ type JoinServer struct {
 	// RemoveHost removes the host with the given ID from the cluster. If it is nil, a rebuilt host cannot replace its
 	// entry from a backup.
 	RemoveHost func(ctx context.Context, id string) error
-	// MostHosts is the maximum number of hosts in the cluster. Zero means no limit.
-	MostHosts int
+	// MostHosts returns the maximum number of hosts in the cluster. Nil means no limit.
+	MostHosts func() int
 
 	client    Client
 	authority *ca.Authority
@@ -334,7 +334,11 @@ func (d *JoinServer) admit(ctx context.Context, from string, k *joinRequest, wor
 				return err
 			}
 		}
-		return admitAmong(ctx, store, certificate, k.Name, false, d.MostHosts)
+		most := 0
+		if d.MostHosts != nil {
+			most = d.MostHosts()
+		}
+		return admitAmong(ctx, store, certificate, k.Name, false, most)
 	})
 	if err != nil {
 		return nil, err

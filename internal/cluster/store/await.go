@@ -4,53 +4,121 @@ import (
 	"context"
 	"maps"
 	"net/netip"
-	"slices"
+	"strings"
 	"time"
 
+	"github.com/docker/libnetwork/internal/cluster/local"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
-const (
-	// awaitTime is the longest that a new container waits for other hosts to acknowledge it. Waiting longer gains
-	// nothing: TCP retransmits a lost first segment after one second (RFC 6298 section 2.1).
-	awaitTime = time.Second
-	// firstPause is the initial interval for polling acknowledgements. The interval grows by 50% per poll, up to
-	// lastPause. The backoff limits the load on the store in large clusters, where acknowledgements take longer.
-	firstPause = 3 * time.Millisecond
-	lastPause  = 25 * time.Millisecond
-	// sampleSize is the maximum number of hosts that are polled at a time while waiting for acknowledgements of a new
-	// endpoint. Once every host in the sample has acknowledged, the acknowledgements of all hosts are read again.
-	sampleSize = 4
-)
+// This file watches the other hosts' acknowledgements of this host's changes, and waits for them. A watch starts at the first
+// wait in its network, and lasts until that is deleted. It covers only the receipts about this host, so the traffic of a host
+// does not grow with the square of the cluster. A watch can lag, which only prolongs a wait.
+
+// awaitTime is the longest that a new container waits for other hosts to acknowledge it. Waiting longer gains
+// nothing: TCP retransmits a lost first segment after one second (RFC 6298 section 2.1).
+const awaitTime = time.Second
+
+// runWatches lets watches of acknowledgements run until ctx is done.
+func (a *Acks) runWatches(ctx context.Context) {
+	w, end := newWatches(ctx)
+	defer end()
+	set := func(w *watches) {
+		a.table.mu.Lock()
+		defer a.table.mu.Unlock()
+		a.watches = w
+	}
+	set(w)
+	a.table.Wake()
+	a.table.local.Core.Queue.Add(local.KindClaims, "")
+	<-ctx.Done()
+	set(nil)
+}
+
+// prefixOf returns the key prefix of the records in which the other hosts acknowledge a host's endpoints in a network.
+func (a *Acks) prefixOf(networkID, node string) string {
+	if a.usesReceipts() {
+		return receiptsOf(networkID, node)
+	}
+	return knownKey(networkID, "")
+}
+
+// watched returns the acknowledgements under a key prefix, by the ID of the host that has written them. There are none until
+// its watch has answered. The caller holds the table's mu, and must not keep the map.
+func (a *Acks) watched(prefix string) map[string]known {
+	if a.watches != nil {
+		a.watches.add(a.table, prefix, func(_ bool, changes []cnm.StoreChange) { a.noteWatched(prefix, changes) })
+	}
+	return a.heard[prefix]
+}
+
+func (a *Acks) noteWatched(prefix string, changes []cnm.StoreChange) {
+	a.table.mu.Lock()
+	defer a.table.mu.Unlock()
+	if a.watches == nil || a.watches.stops[prefix] == nil { // the network has just been deleted
+		return
+	}
+	if a.heard[prefix] == nil {
+		a.heard[prefix] = make(map[string]known)
+	}
+	heard, releases := a.heard[prefix], knownReleased+a.table.Node
+	for _, change := range changes {
+		node, is := idOf(change.Key), known(nil)
+		if strings.HasPrefix(prefix, keyKnown) {
+			is = decodeKnown(change.Value)
+		} else {
+			r := decodeReceipt(change.Value)
+			is = known{a.table.Node: r.Published, releases: r.Released}
+		}
+		if is[releases] != heard[node][releases] {
+			a.table.local.Core.Queue.Add(local.KindClaims, "")
+		}
+		if heard[node] = is; change.Deleted {
+			delete(heard, node)
+		}
+	}
+}
+
+// forgetNetwork ends the watches of a deleted network. The caller holds the table's mu.
+func (a *Acks) forgetNetwork(id string) {
+	for _, prefix := range []string{receiptsOf(id, a.table.Node), knownKey(id, "")} {
+		if delete(a.heard, prefix); a.watches != nil && a.watches.stops[prefix] != nil {
+			a.watches.stops[prefix]()
+			delete(a.watches.stops, prefix)
+		}
+	}
+}
+
+// receiptsFrom returns what each other host with containers in a network has acknowledged of this host's changes there.
+func (a *Acks) receiptsFrom(networkID string) map[string]receipt {
+	nodes := a.withContainers(networkID, a.table.Node)
+	if len(nodes) == 0 {
+		return nil
+	}
+	prefix, out := a.prefixOf(networkID, a.table.Node), make(map[string]receipt, len(nodes))
+	a.table.mu.Lock()
+	defer a.table.mu.Unlock()
+	heard := a.watched(prefix)
+	for _, node := range nodes {
+		out[node] = heard[node].receiptFor(a.table.Node)
+	}
+	return out
+}
+
+// within waits for at most awaitTime until done returns true or the store is away. It reports whether either has happened.
+func (a *Acks) within(ctx context.Context, done func() bool) bool {
+	return a.table.AwaitFor(ctx, awaitTime, func() bool { return a.table.Away() || done() })
+}
 
 // Await waits until every host with containers in a network has acknowledged the local endpoint with the given ID, and
 // can therefore forward traffic to it. A host that times out is not waited for again until it acknowledges something
 // new.
 func (a *Acks) Await(ctx context.Context, networkID, id string) {
+	// Writing the endpoint has its own timeout, so that a slow store does not shorten the time that hosts have to acknowledge.
+	a.within(ctx, func() bool { return len(a.receiptsFrom(networkID)) == 0 || a.publishedAs(networkID, id) != 0 })
 	var left known
-	var sample []string
-	pause := backoff.Backoff{First: firstPause, Max: lastPause, Factor: 1.5}
-	a.awaitPublished(networkID, id)
-	for end := time.Now().Add(awaitTime); ; {
-		if a.table.Away() {
-			return
-		}
-		late := !time.Now().Before(end)
-		if sample = a.stillUnaware(ctx, networkID, id, sample); len(sample) == 0 || late {
-			if len(sample) == 0 && len(left) > 0 && len(left) <= sampleSize {
-				return // the sample held all remaining hosts, and they have all acknowledged
-			}
-			var err error
-			if left, err = a.unaware(ctx, networkID, id); err != nil || len(left) == 0 {
-				return // all hosts have acknowledged, or the store has failed and none can
-			}
-			sample = slices.Collect(maps.Keys(left))[:min(sampleSize, len(left))]
-		}
-		if late {
-			break
-		}
-		time.Sleep(pause.Next())
+	if a.within(ctx, func() bool { left = a.unaware(networkID, id); return len(left) == 0 }) {
+		return
 	}
 	a.table.mu.Lock()
 	maps.Copy(a.silent, left)
@@ -60,30 +128,16 @@ func (a *Acks) Await(ctx context.Context, networkID, id string) {
 	}
 }
 
-// awaitPublished waits, for at most awaitTime, until a local endpoint has been written to the cluster store. Other hosts
-// cannot acknowledge the endpoint until then. This wait has its own timeout so that a slow store does not shorten the
-// time that they have to acknowledge.
-func (a *Acks) awaitPublished(networkID, id string) {
-	for end := time.Now().Add(awaitTime); a.publishedAs(networkID, id) == 0 && time.Now().Before(end); time.Sleep(time.Millisecond) {
-		if a.table.Away() || len(a.withContainers(networkID, a.table.Node)) == 0 {
-			return
-		}
-	}
-}
-
 // AwaitWithheld is Await for a local backend that has just been disabled. It first waits, for at most awaitTime, until the
 // cluster store has the backend's new record.
 func (a *Acks) AwaitWithheld(ctx context.Context, networkID, id string) {
-	published := func() bool {
+	a.within(ctx, func() bool {
 		own := a.table.local.Endpoint(networkID, id)
 		a.table.mu.Lock()
 		defer a.table.mu.Unlock()
 		p := a.table.places[networkID][id]
 		return own == nil || p != nil && maps.Equal(p.Withheld, own.Withheld)
-	}
-	for end := time.Now().Add(awaitTime); !published() && !a.table.Away() && time.Now().Before(end); {
-		time.Sleep(time.Millisecond)
-	}
+	})
 	a.Await(ctx, networkID, id)
 }
 
@@ -98,72 +152,37 @@ func (a *Acks) publishedAs(networkID, id string) int64 {
 	return 0
 }
 
-// stillUnaware drops hosts from the front of the "nodes" list while they have acknowledged the endpoint with the given
-// ID. It returns the rest of the list, starting at the first host that has not. Hosts without containers in the network
-// are omitted. It returns nil on error.
-func (a *Acks) stillUnaware(ctx context.Context, networkID, id string, nodes []string) []string {
-	if len(nodes) == 0 {
-		return nil
-	}
-	concerned := a.withContainers(networkID, a.table.Node)
-	nodes = slices.DeleteFunc(nodes, func(node string) bool { return !slices.Contains(concerned, node) })
-	published := a.publishedAs(networkID, id)
-	if published == 0 {
-		return nodes
-	}
-	ctx, cancel := context.WithTimeout(ctx, releaseTime)
-	defer cancel()
-	err := a.table.store.View(ctx, func(tx cnm.Tx) error {
-		for ; len(nodes) > 0; nodes = nodes[1:] {
-			if knows, err := a.knowsUntil(tx, networkID, nodes[0]); err != nil || knows < published {
-				return err
-			}
-		}
-		return nil
-	})
-	if err != nil {
-		return nil
-	}
-	return nodes
-}
-
 // unaware returns the hosts that have not acknowledged the endpoint yet, each with the latest publication sequence
 // number (cluster.Place.Published) that it has acknowledged.
-func (a *Acks) unaware(ctx context.Context, networkID, id string) (known, error) {
-	published, nodes := a.publishedAs(networkID, id), a.withContainers(networkID, a.table.Node)
-	if len(nodes) == 0 {
-		return nil, nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, releaseTime)
-	defer cancel()
-	there, err := a.knowUntil(ctx, networkID, nodes)
+func (a *Acks) unaware(networkID, id string) known {
+	published, receipts := a.publishedAs(networkID, id), a.receiptsFrom(networkID)
 	a.table.mu.Lock()
 	defer a.table.mu.Unlock()
 	left := make(known)
-	for node, knows := range there {
+	for node, r := range receipts {
 		before, silent := a.silent[node]
-		if silent && knows > before {
+		if silent && r.Published > before {
 			delete(a.silent, node)
 			silent = false
 		}
-		if !silent && (published == 0 || knows < published) {
-			left[node] = knows
+		if !silent && (published == 0 || r.Published < published) {
+			left[node] = r.Published
 		}
 	}
-	return left, err
+	return left
 }
 
 // Behind returns the IDs of the hosts that may still send tunnel traffic to the given address, which this host no longer
 // uses. The result includes this host itself until its endpoints in the cluster store have the new address.
-func (a *Acks) Behind(ctx context.Context, address netip.Addr) (map[string]bool, error) {
+func (a *Acks) Behind(address netip.Addr) map[string]bool {
 	out, newest := make(map[string]bool), make(map[string]int64)
 	a.table.mu.Lock()
 	if !a.table.placesLive {
 		out[a.table.Node] = true
 	}
-	for networkID, places := range a.table.places {
-		for _, p := range places {
-			if p.Node != a.table.Node || p.MAC.IsZero() {
+	for networkID := range a.table.places {
+		for p := range a.table.sides[side{networkID, true}].Values() {
+			if p.MAC.IsZero() {
 				continue
 			}
 			if newest[networkID] = max(newest[networkID], p.Published); p.Host == address {
@@ -173,15 +192,11 @@ func (a *Acks) Behind(ctx context.Context, address netip.Addr) (map[string]bool,
 	}
 	a.table.mu.Unlock()
 	for networkID, published := range newest {
-		there, err := a.knowUntil(ctx, networkID, a.withContainers(networkID, a.table.Node))
-		if err != nil {
-			return out, err
-		}
-		for node, knows := range there {
-			if knows < published {
+		for node, r := range a.receiptsFrom(networkID) {
+			if r.Published < published {
 				out[node] = true
 			}
 		}
 	}
-	return out, nil
+	return out
 }

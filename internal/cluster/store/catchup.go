@@ -10,7 +10,6 @@ import (
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/netstate"
-	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
 // A freed IP address is reused only after all hosts with containers in its network have acknowledged the release. A
@@ -20,12 +19,8 @@ import (
 // Before such a host starts its first container in the network, it takes two steps. It marks the new endpoint as
 // starting, so that later releases wait for the host's acknowledgement. It then reads all earlier releases.
 
-const (
-	// catchUpTime is how long an operation waits for the local copy of the cluster store to become current.
-	catchUpTime = 10 * time.Second
-	// maxPoll is the longest pause between two checks meanwhile.
-	maxPoll = 250 * time.Millisecond
-)
+// catchUpTime is how long an operation waits for the local copy of the cluster store to become current.
+const catchUpTime = 10 * time.Second
 
 // startingMAC returns a placeholder MAC address. In the cluster store, it marks an endpoint whose container is
 // starting. Other hosts, whichever software version they run, count any endpoint with a MAC address as a container.
@@ -84,7 +79,7 @@ func (t *Table) Claiming(networkID string) bool {
 func (t *Table) hasOwn(networkID string, match func(id string, p *cluster.Place) bool) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for id, p := range t.sides[side{networkID, true}] {
+	for id, p := range t.sides[side{networkID, true}].All() {
 		if t.placesLive && match(id, p) {
 			return true
 		}
@@ -200,19 +195,19 @@ func (t *Table) countRelease(tx cnm.Tx, networkID string) (int64, error) {
 	return next, put(tx, releasedKey(networkID, t.Node), count{Schema: cluster.FirstVersion, Count: next})
 }
 
-// awaitView polls the callback until it returns true or an error. It fails if the cluster store is offline, or after
+// awaitView waits until the callback returns true or an error. It fails if the cluster store is offline, or after
 // catchUpTime.
-func (t *Table) awaitView(ctx context.Context, done func() (bool, error)) error {
-	pause := backoff.Backoff{First: firstPause, Max: maxPoll}
-	for end := time.Now().Add(catchUpTime); ; {
-		if outage := t.Outage(); outage != nil && t.Offline() {
-			return cnm.E("", cnm.Unavailable, outage.Err)
+func (t *Table) awaitView(ctx context.Context, done func() (bool, error)) (err error) {
+	ended := t.AwaitFor(ctx, catchUpTime, func() (is bool) {
+		if outage := t.Outage(); outage != nil && outage.offline() {
+			err = cnm.E("", cnm.Unavailable, outage.Err)
+		} else {
+			is, err = done()
 		}
-		if is, err := done(); is || err != nil {
-			return err
-		}
-		if time.Now().After(end) || pause.Wait(ctx) != nil {
-			return cnm.E("", cnm.Timeout, errors.New("this host is behind the cluster store, and may not know who has which address; try again"))
-		}
+		return is || err != nil
+	})
+	if !ended {
+		return cnm.E("", cnm.Timeout, errors.New("this host is behind the cluster store, and may not know who has which address; try again"))
 	}
+	return err
 }

@@ -49,6 +49,7 @@ func (t *Table) requirements() (out []cnm.Requirement) {
 		for _, p := range places {
 			out = append(out, cnm.PortRequirements(p.IngressPorts)...)
 			out = append(out, cnm.RoutedRequirements(t.local.Core.View(), cnm.FloatingAddresses(p.IngressPorts)...)...)
+			out = append(out, cnm.ServiceRequirements(p.ServiceOptions)...)
 		}
 	}
 	return out

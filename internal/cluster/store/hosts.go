@@ -49,6 +49,7 @@ func (t *Table) report(ctx context.Context) error {
 	own.Schema, own.ID, own.Name, own.Seen = cluster.RecordVersion, t.Node, name, time.Now().UTC().Truncate(time.Second)
 	quiet, unreached := t.quiet()
 	own.Reads, own.Receipts, own.Quiet = cluster.Reads, true, quiet
+	own.Suspects = t.liveness.DownNeighbours()
 	t.reporting.Lock()
 	defer t.reporting.Unlock()
 	own.Questions = t.Requests.pending()
@@ -118,14 +119,6 @@ func (t *Table) ProbeTargets(hasClients func(networkID string) bool) map[string]
 		}
 	}
 	return t.probed
-}
-
-// SubnetsOfOthers returns the private subnets that the other hosts have routes to.
-func (t *Table) SubnetsOfOthers() (out []netip.Prefix) {
-	for _, h := range t.Others() {
-		out = append(out, h.Subnets[:min(len(h.Subnets), cluster.MaxSubnets)]...)
-	}
-	return slices.DeleteFunc(out, func(p netip.Prefix) bool { return !p.IsValid() })
 }
 
 func (t *Table) needsHeartbeat() bool {
@@ -208,7 +201,7 @@ func (t *Table) Cluster() *cnm.Cluster {
 	own := t.local.Record()
 	t.mu.Lock()
 	out := &cnm.Cluster{Live: t.placesLive && t.hostsLive, Moved: !t.hostsLive && t.recorded != own.Address}
-	out.Worker = t.admissions[t.Node].Worker
+	out.Worker, out.Outage = t.admissions[t.Node].Worker, t.Outage().kind()
 	hosts, known := t.vettedHosts(), t.others != nil
 	for i, h := range hosts {
 		hosts[i].Restricted = restricted(t.admissions, h.ID)
@@ -220,6 +213,7 @@ func (t *Table) Cluster() *cnm.Cluster {
 	for _, h := range hosts {
 		node := cnm.Node{ID: h.ID, Name: cmp.Or(h.Name, cluster.ShortNode(h.ID)), Down: t.Down(h.ID), Segments: h.Segments, Candidacies: h.Candidacies}
 		node.Routed, node.Worker = h.Routed, h.Restricted
+		node.Subnets = slices.DeleteFunc(slices.Clone(h.Subnets[:min(len(h.Subnets), cluster.MaxSubnets)]), func(p netip.Prefix) bool { return !p.IsValid() })
 		if obstacle(own, h) == "" {
 			node.Address = h.Address
 		}
@@ -268,7 +262,7 @@ func (t *Table) noteHosts(ctx context.Context, first bool, changes []cnm.StoreCh
 func sameHost(a, b cluster.Host) bool {
 	return a.Address == b.Address && a.MTU == b.MTU && a.Rotation == b.Rotation && a.Reads == b.Reads && a.Name == b.Name &&
 		a.Receipts == b.Receipts && slices.Equal(a.Keys, b.Keys) && a.Reach.Equal(b.Reach) &&
-		slices.Equal(a.Segments, b.Segments) && slices.Equal(a.Candidacies, b.Candidacies) && slices.Equal(a.Routed, b.Routed)
+		slices.Equal(a.Subnets, b.Subnets) && slices.Equal(a.Segments, b.Segments) && slices.Equal(a.Candidacies, b.Candidacies) && slices.Equal(a.Routed, b.Routed)
 }
 
 // setHosts applies changed host records to t.others, and adds them to the dirty map to be saved to disk. The "changed"
@@ -301,6 +295,7 @@ func (t *Table) setHosts(first bool, changes []cnm.StoreChange, dirty map[string
 			continue
 		}
 		read, dirty[change.Key] = append(read, *h), change.Value
+		t.noteSuspects(last.Suspects, h.Suspects)
 		// Drop invalid WireGuard keys. Also drop keys that equal this host's own; a clone of this machine would publish the
 		// same keys.
 		h.Keys = slices.DeleteFunc(slices.Clone(h.Keys), func(p cluster.Peer) bool {
@@ -316,6 +311,17 @@ func (t *Table) setHosts(first bool, changes []cnm.StoreChange, dirty map[string
 		t.probed = nil
 	}
 	return read, changed
+}
+
+// noteSuspects has the hosts probed that another host has started or stopped to suspect.
+func (t *Table) noteSuspects(was, is []string) {
+	const most = 1 << 10 // the lists are untrusted
+	was, is = was[:min(len(was), most)], is[:min(len(is), most)]
+	for _, node := range slices.Concat(was, is) {
+		if slices.Contains(was, node) != slices.Contains(is, node) {
+			t.liveness.Suspect(node)
+		}
+	}
 }
 
 // vetHost decodes and validates a host record. If the record cannot be decoded, vetHost returns nil and false, and the
@@ -418,7 +424,7 @@ func (t *Table) complete(out []cluster.Host, places []*cluster.Place) []cluster.
 		// No heartbeat from h has arrived since the watch began, at t.listening. Treat h as last seen at t.listening in
 		// two cases. The first is that h's own timestamp is later. The second is that h has stopped writing heartbeats
 		// and the watch is so new that no liveness probe from h may have arrived yet.
-		case h.Seen.After(t.listening), h.Quiet && time.Since(t.listening) < intervals.Get().Overdue:
+		case h.Seen.After(t.listening), h.Quiet && time.Since(t.listening) < max(intervals.Get().Overdue, liveness.Round(len(out))):
 			h.Seen = t.listening
 		}
 	}

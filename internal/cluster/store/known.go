@@ -56,12 +56,18 @@ type Acks struct {
 	// receipts holds the acknowledgements that this host has written as one record per pair of hosts, by store key. A
 	// zero value means that the write may or may not have succeeded. Only Table.Run uses it.
 	receipts map[string]receipt
-	// reread is set if this host's acknowledgements must be reloaded from the cluster store before any more are written.
-	reread atomic.Bool
+	witness  witness
+	// reread is set if this host's acknowledgements must be compared with the cluster store before any more are written.
+	// lost is set too if the store is known to have lost records.
+	reread, lost atomic.Bool
+	// watches is nil unless Table.Run is running. heard has their records, by key prefix and then by the ID of the
+	// acknowledging host. Table.mu guards both.
+	watches *watches
+	heard   map[string]map[string]known
 }
 
 func newAcks(t *Table) *Acks {
-	return &Acks{table: t, applied: make(map[string]known), silent: make(known), receipts: make(map[string]receipt)}
+	return &Acks{table: t, applied: make(map[string]known), silent: make(known), receipts: make(map[string]receipt), heard: make(map[string]map[string]known)}
 }
 
 // Cursor returns a marker of the latest changes to a network that this host has read from the cluster store. Pass the
@@ -76,11 +82,8 @@ func (a *Acks) Cursor(networkID string) map[string]int64 {
 		return nil
 	}
 	newest := make(known)
-	for _, p := range a.table.sides[side{networkID, false}] {
-		if last, seen := newest[p.Node]; (!seen || p.Published > last) && p.Node != a.table.Node && !p.MAC.IsZero() {
-			newest[p.Node] = p.Published
-		}
-	}
+	maps.Copy(newest, a.table.newest[networkID])
+	delete(newest, a.table.Node)
 	for key, count := range a.table.released {
 		if node, is := strings.CutPrefix(key, networkID+"/"); is && node != a.table.Node {
 			newest[knownReleased+node] = count
@@ -152,8 +155,11 @@ func (a *Acks) acknowledge(ctx context.Context) error {
 		return nil
 	}
 	if a.reread.Swap(false) {
+		if err := a.verifyReceipts(ctx); err != nil {
+			a.reread.Store(true)
+			return err
+		}
 		a.acknowledged = nil
-		a.doubtReceipts()
 	}
 	receipts := a.usesReceipts()
 	if receipts {

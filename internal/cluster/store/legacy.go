@@ -80,13 +80,16 @@ func (t *Table) needsCurrent(node, what string) error {
 	return cnm.E("", cnm.Unsupported, fmt.Errorf("host %q runs an earlier release, which cannot %s; upgrade it to 0.3.0 or later, or remove it", t.NameOf(node), what))
 }
 
+// LegacyTime is how long a host of an old release is given to see a change that a request waits for.
+const LegacyTime = time.Second
+
 // legacyKnows guesses whether a host has seen a change that was made at the given time. The guess is for hosts of old
 // releases, which send no acknowledgements. It returns true if the host has sent a heartbeat since the change. If
-// "urgent" is set, it also returns true if the change is over one second old and the host's heartbeats are on time.
+// "urgent" is set, it also returns true if the change is at least LegacyTime old and the host's heartbeats are on time.
 func (t *Table) legacyKnows(node string, changed time.Time, urgent bool) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if urgent && time.Since(changed) > awaitTime && time.Since(t.others[keyHost+node].Seen) < intervals.Get().Overdue {
+	if urgent && time.Since(changed) >= LegacyTime && time.Since(t.others[keyHost+node].Seen) < intervals.Get().Overdue {
 		return true
 	}
 	return !changed.IsZero() && t.heard[keyHost+node].After(changed)

@@ -191,7 +191,9 @@ func (t *Table) noteNetworks(changes []cnm.StoreChange) {
 	}
 	for _, change := range changes {
 		id := strings.TrimPrefix(change.Key, keyNetwork)
-		if delete(t.networks, id); !change.Deleted {
+		if delete(t.networks, id); change.Deleted {
+			t.Acks.forgetNetwork(id)
+		} else {
 			t.networks[id], _ = decodeNetwork(id, change.Value) // an undecodable network is stored as nil; ReadNetwork reports the error
 		}
 	}

@@ -29,6 +29,14 @@ func (t *Table) Offline() bool {
 	return o != nil && o.offline()
 }
 
+// kind returns the kind of the outage's error, or "" if there is no outage.
+func (o *Outage) kind() cnm.Kind {
+	if o == nil {
+		return ""
+	}
+	return cnm.KindOf(o.Err)
+}
+
 func (o *Outage) offline() bool {
 	return errors.Is(o.Err, cnm.Unavailable) || errors.Is(o.Err, cnm.Timeout)
 }
@@ -77,7 +85,12 @@ func (t *Table) noteOutage(err error) bool {
 	if before := t.outage.Load(); before != nil {
 		now.Since = before.Since
 	}
-	return t.outage.Swap(now) == nil
+	before := t.outage.Swap(now)
+	if before.kind() != now.kind() {
+		t.local.HostsChanged()
+		t.Wake()
+	}
+	return before == nil
 }
 
 func (t *Table) disconnected(err error) {
@@ -87,13 +100,21 @@ func (t *Table) disconnected(err error) {
 	}
 }
 
+// connected ends an outage. The store may have been restored meanwhile, so this host compares what it has written. It rewrites
+// only what is missing, because a store that is merely slow must not get more work.
 func (t *Table) connected() {
-	if t.outage.Swap(nil) != nil {
-		t.log.Info("the cluster store answers again")
-		t.resync()
-		t.Report()
-		t.progress.wake()
+	outage := t.outage.Swap(nil)
+	if outage == nil {
+		return
 	}
+	t.log.Info("the cluster store answers again")
+	if time.Since(outage.Since) > intervals.Get().Heartbeat { // the others have not heard from this host for that long
+		t.due.Store(true)
+	}
+	t.resync()
+	t.Look()
+	t.local.HostsChanged()
+	t.Wake()
 }
 
 // recheckTime is the pause between two reads during an outage.
@@ -128,6 +149,7 @@ func (t *Table) followQuorum(ctx context.Context) {
 		t.connected()
 		if written != nil && written == t.reported.Load() && !bytes.Equal(stored, written.value) {
 			t.outdated.Store(true)
+			t.Report()
 		}
 	}
 }

@@ -85,13 +85,38 @@ func (a *Acks) writeReceipts(ctx context.Context, wanted map[string]receipt) err
 		if err != nil {
 			return err
 		}
-		for _, key := range keys {
-			if a.receipts[key] = wanted[key]; wanted[key] == (receipt{}) {
-				delete(a.receipts, key)
-			}
-		}
+		a.noteWritten(keys, wanted)
 	}
 	return nil
+}
+
+// noteWritten records that one commit has given the keys their wanted values, and picks its newest receipt as the witness.
+func (a *Acks) noteWritten(keys []string, wanted map[string]receipt) {
+	var newest witness
+	for _, key := range keys {
+		r, is := wanted[key]
+		if a.receipts[key] = r; !is {
+			delete(a.receipts, key)
+		} else if newest.key == "" || r.Published > newest.Published {
+			newest = witness{key, r}
+		}
+	}
+	if _, stays := a.receipts[a.witness.key]; newest.key == "" && !stays {
+		for key, r := range a.receipts {
+			if r.Published > newest.Published {
+				newest = witness{key, r}
+			}
+		}
+		a.witness = newest
+	} else if newest.key != "" {
+		a.witness = newest
+	}
+}
+
+// witness is the receipt that this host has written last. A store that has it also has all earlier ones.
+type witness struct {
+	key string
+	receipt
 }
 
 // usesReceipts reports whether all hosts support receipts. A receipt holds one host's acknowledgements for one other
@@ -131,32 +156,6 @@ func (a *Acks) readReceipts(tx cnm.Tx, networkID, node string) (map[string]recei
 	return out, err
 }
 
-// knowsUntil returns the latest publication sequence number (cluster.Place.Published) that the given host has
-// acknowledged for this host's endpoints in a network.
-func (a *Acks) knowsUntil(tx cnm.Tx, networkID, node string) (int64, error) {
-	if !a.usesReceipts() {
-		value, err := get(tx, knownKey(networkID, node))
-		return decodeKnown(value)[a.table.Node], err
-	}
-	value, err := get(tx, receiptsOf(networkID, a.table.Node)+node)
-	return decodeReceipt(value).Published, err
-}
-
-// knowUntil returns, for each of the given hosts, the latest publication sequence number that it has acknowledged for
-// this host's endpoints in a network.
-func (a *Acks) knowUntil(ctx context.Context, networkID string, nodes []string) (known, error) {
-	var there map[string]receipt
-	err := a.table.store.View(ctx, func(tx cnm.Tx) (err error) {
-		there, err = a.readReceipts(tx, networkID, a.table.Node)
-		return err
-	})
-	out := make(known)
-	for _, node := range nodes {
-		out[node] = there[node].Published
-	}
-	return out, err
-}
-
 // forgetReceipts deletes all acknowledgement records that involve the given host: the records that it wrote, and the
 // records that other hosts wrote about its endpoints.
 func (a *Acks) forgetReceipts(ctx context.Context, node string) error {
@@ -167,10 +166,24 @@ func (a *Acks) forgetReceipts(ctx context.Context, node string) error {
 	return err
 }
 
-// doubtReceipts makes this host write all its per-host acknowledgement records again, since the cluster store may have
-// lost some.
-func (a *Acks) doubtReceipts() {
-	for key := range a.receipts {
-		a.receipts[key] = receipt{}
+// verifyReceipts makes this host write all its receipts again if the store has lost some, as after a restore. One read tells.
+func (a *Acks) verifyReceipts(ctx context.Context) error {
+	var stored receipt
+	if a.witness.key != "" {
+		err := a.table.store.View(ctx, func(tx cnm.Tx) error {
+			value, err := get(tx, a.witness.key)
+			stored = decodeReceipt(value)
+			return err
+		})
+		if err != nil {
+			return err
+		}
 	}
+	// The store is ahead of the witness if a commit was applied, but its reply was lost.
+	if a.lost.Swap(false) || stored.Schema == 0 || stored.Published < a.witness.Published || stored.Released < a.witness.Released {
+		for key := range a.receipts {
+			a.receipts[key] = receipt{}
+		}
+	}
+	return nil
 }

@@ -90,7 +90,7 @@ func TestReceipts(t *testing.T) {
 		if unaware, err := a.Acks.Unaware(t.Context(), release, false); err != nil || !slices.Equal(unaware, []string{"b"}) {
 			t.Errorf("with a receipt of a later version %q are unaware: %v", unaware, err)
 		}
-		b.resync() // as after a restore
+		b.resync() // as after an outage
 		b.Look()
 		faketime.Wait()
 		if unaware, err := a.Acks.Unaware(t.Context(), release, false); err != nil || len(unaware) > 0 {
@@ -109,12 +109,12 @@ func TestReceipts(t *testing.T) {
 	})
 }
 
-// Await ends with the last receipt, also if that is not in its sample, and gives up only on the hosts that have written none.
+// Await ends with the last receipt, and gives up only on the hosts that have written none.
 func TestAwaitMany(t *testing.T) {
 	faketime.Test(t, func(t *testing.T) {
 		shared := newShared(t)
 		here := newMember(t, shared, "here")
-		const hosts, apart = 3 * sampleSize, 2 * lastPause
+		const hosts, apart = 12, 50 * time.Millisecond
 		for i := range hosts {
 			addHost(t, shared, fmt.Sprint(i), 4, true)
 		}
@@ -130,7 +130,7 @@ func TestAwaitMany(t *testing.T) {
 			if answering < hosts {
 				want = awaitTime
 			}
-			if got := <-took; got < want || got > want+lastPause || len(here.Acks.silent) != hosts-answering {
+			if got := <-took; got != want || len(here.Acks.silent) != hosts-answering {
 				t.Errorf("%d hosts answer: it took %v, want %v; silent are %v", answering, got, want, here.Acks.silent)
 			}
 		}
@@ -148,8 +148,8 @@ func TestAcknowledgementsOfLegacyHost(t *testing.T) {
 			t.Errorf("the legacy host reads %q", got)
 		}
 		for _, want := range []bool{true, false} {
-			if behind, err := here.Acks.Behind(t.Context(), netip.IPv6Loopback()); err != nil || behind["old"] != want {
-				t.Errorf("behind are %v: %v", behind, err)
+			if behind := here.Acks.Behind(netip.IPv6Loopback()); behind["old"] != want {
+				t.Errorf("behind are %v", behind)
 			}
 			write(t, shared, knownKey("app", "old"), fmt.Sprintf(`{"here":%d}`, here.Acks.publishedAs("app", "web")))
 		}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/docker/libnetwork/internal/cluster/local"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
 const (
@@ -28,10 +27,8 @@ func (t *Table) Refresh(ctx context.Context, name string) {
 	networks, endpoints := t.lookUp(ctx, name)
 	ctx, cancel := context.WithTimeout(ctx, refreshTime)
 	defer cancel()
-	for pause := (backoff.Backoff{First: firstPause, Max: lastPause}); !t.hasSeen(networks, endpoints); {
-		if pause.Wait(ctx) != nil {
-			return
-		}
+	if t.Await(ctx, func() bool { return t.hasSeen(networks, endpoints) }) != nil {
+		return
 	}
 	for _, n := range networks {
 		if own := t.local.Core.View().Network(n.ID); own == nil || own.PolicyRevision < n.PolicyRevision {

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
 // Special keys in the map of acknowledgements that a host publishes for a network. All other keys of that map are host
@@ -78,6 +77,26 @@ func (a *Acks) Unaware(ctx context.Context, r Release, urgent bool) ([]string, e
 	return nodes, err
 }
 
+// Pending is like Unaware for a release of this host, but does not query the store. Its result may therefore include hosts that
+// have just acknowledged, and an empty one must be confirmed with Progress. If polls is false, a change of the result queues
+// local.KindClaims.
+func (a *Acks) Pending(r Release) (unaware []string, polls bool) {
+	a.table.mu.Lock()
+	counted := a.table.released[r.NetworkID+"/"+r.Node] >= r.Count
+	a.table.mu.Unlock()
+	if !counted { // the store may have been restored, which only Progress can tell
+		return nil, true
+	}
+	for node, acknowledged := range a.receiptsFrom(r.NetworkID) {
+		legacy := a.table.isLegacy(node)
+		if legacy && !a.table.legacyKnows(node, r.At, false) || !legacy && acknowledged.Released < r.Count {
+			unaware, polls = append(unaware, node), polls || legacy
+		}
+	}
+	slices.Sort(unaware)
+	return unaware, polls
+}
+
 // Progress is like Unaware, and also reports whether the stored release counter is lower than r's, as after a restore
 // or the host's removal. The deleted endpoint may then be back in the store.
 func (a *Acks) Progress(ctx context.Context, r Release, urgent bool) (unaware []string, rolledBack bool, err error) {
@@ -110,12 +129,17 @@ func (a *Acks) Lagging(ctx context.Context, n *cnm.Network) ([]string, error) {
 		return nil, nil
 	}
 	there, err := a.readKnown(ctx, knownKey(n.ID, ""))
+	return a.lagging(nodes, n, there), err
+}
+
+// lagging removes from nodes the hosts whose acknowledgements cover a network's policies.
+func (a *Acks) lagging(nodes []string, n *cnm.Network, there map[string]known) []string {
 	return slices.DeleteFunc(nodes, func(node string) bool {
 		if a.table.isLegacy(node) {
 			return a.table.legacyKnows(node, time.Time{}, true)
 		}
 		return there[node][knownPolicies] >= int64(n.PolicyRevision)
-	}), err
+	})
 }
 
 // policiesTime is the maximum time that a policy change waits for the other hosts to enforce the new policies.
@@ -123,17 +147,16 @@ const policiesTime = 3 * time.Second
 
 // AwaitPolicies waits, for at most policiesTime, until all hosts that are up enforce a network's current policies.
 func (a *Acks) AwaitPolicies(ctx context.Context, n *cnm.Network) {
-	ctx, cancel := context.WithTimeout(ctx, policiesTime)
-	defer cancel()
-	for retry := (backoff.Backoff{First: firstPause, Max: maxPoll}); ; {
-		left, err := a.Lagging(ctx, n)
-		if err != nil || len(slices.DeleteFunc(left, a.table.Down)) == 0 {
-			return
+	a.table.AwaitFor(ctx, policiesTime, func() bool {
+		nodes := slices.DeleteFunc(a.withContainers(n.ID, a.table.Node), a.table.Down)
+		if len(nodes) == 0 || a.table.Away() {
+			return true
 		}
-		if retry.Wait(ctx) != nil {
-			return
-		}
-	}
+		a.table.mu.Lock()
+		there := maps.Clone(a.watched(knownKey(n.ID, "")))
+		a.table.mu.Unlock()
+		return len(a.lagging(nodes, n, there)) == 0
+	})
 }
 
 // sweepReleased deletes this host's address release counters for networks that no longer exist.

@@ -139,5 +139,6 @@ func (t *Table) forgetService(ctx context.Context, id string) error {
 			return err
 		}
 	}
+	defer t.Wake()
 	return t.local.Core.ForgetService(ctx, id)
 }

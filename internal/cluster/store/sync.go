@@ -6,6 +6,7 @@ import (
 	"hash/maphash"
 	"maps"
 	"sync"
+	"time"
 
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cluster/record"
@@ -21,7 +22,7 @@ type progress struct {
 	mu sync.Mutex // guards what follows
 	// applied has a hash of each entry, by watched prefix and key. A prefix is absent until its first batch.
 	applied map[string]map[string]uint64
-	// changed is closed at the next batch, or when an outage ends. It is nil while nobody waits.
+	// changed is closed by the next call of Table.Wake. It is nil while nobody waits.
 	changed chan struct{}
 }
 
@@ -31,7 +32,6 @@ func newProgress() *progress {
 
 // note records a batch that the table has applied.
 func (p *progress) note(prefix string, changes []cnm.StoreChange) {
-	defer p.wake()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.applied[prefix] == nil {
@@ -87,6 +87,54 @@ func (p *progress) differing(prefix string, stored []cnm.KeyValue) map[string]bo
 	return out
 }
 
+// Await waits until done returns true, or returns the error of ctx. It calls done at once, and again whenever the table, the
+// store's availability or this host's copy of the other hosts' records has changed, or someone has called Wake.
+func (t *Table) Await(ctx context.Context, done func() bool) error {
+	for {
+		changed := t.progress.next()
+		if done() {
+			return nil
+		}
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// AwaitFor is Await with a time limit. It reports whether done has returned true.
+func (t *Table) AwaitFor(ctx context.Context, limit time.Duration, done func() bool) bool {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	return t.Await(ctx, done) == nil
+}
+
+// AwaitClaims is Await for a caller that reads address claims from the store, and acknowledgements of other hosts' releases in
+// a network. The table does not have these, so they are watched meanwhile. The callback returns the hosts whose releases it
+// is waiting for.
+func (t *Table) AwaitClaims(ctx context.Context, networkID string, done func() (releasing []string, done bool)) error {
+	w, end := newWatches(ctx)
+	defer end()
+	ignore := func(bool, []cnm.StoreChange) {}
+	return t.Await(ctx, func() bool {
+		releasing, is := done()
+		if is {
+			return true
+		}
+		w.add(t, shared.Keys, ignore)
+		for _, node := range releasing {
+			w.add(t, t.Acks.prefixOf(networkID, node), ignore)
+		}
+		return false
+	})
+}
+
+// Wake makes the callers of Await check their condition again. Call it after changing something else that they wait for.
+func (t *Table) Wake() { t.progress.wake() }
+
 // Sync waits until the table has every record that the store holds now, or a later version of it. The work that these
 // records cause is then in the core's queue.
 func (t *Table) Sync(ctx context.Context) error {
@@ -134,20 +182,11 @@ func (t *Table) syncPrefix(ctx context.Context, prefix string) error {
 
 // AwaitStore waits while the store is unreachable or has no quorum. It returns the cause of an outage that remains.
 func (t *Table) AwaitStore(ctx context.Context) error {
-	for {
-		changed, outage := t.progress.next(), t.Outage()
-		if outage == nil {
-			return nil
-		}
-		if !outage.offline() {
-			return outage.Err
-		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
-			return outage.Err
-		}
+	_ = t.Await(ctx, func() bool { return !t.Offline() }) // the outage's error says more
+	if outage := t.Outage(); outage != nil {
+		return outage.Err
 	}
+	return nil
 }
 
 // AwaitPublished waits until Run has written this host's pending changes to the store: its record, its endpoints and its

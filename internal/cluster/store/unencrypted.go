@@ -26,8 +26,8 @@ func obstacle(own, other cluster.Host) string {
 func (t *Table) CheckUnencrypted(networkID string) error {
 	own, concerned := t.local.Record(), make(map[string]bool)
 	t.mu.Lock()
-	for _, p := range t.sides[side{networkID, false}] {
-		concerned[p.Node] = concerned[p.Node] || p.Host.IsValid() && !restricted(t.admissions, p.Node)
+	for node := range t.tunneling[networkID] {
+		concerned[node] = !restricted(t.admissions, node)
 	}
 	t.mu.Unlock()
 	for _, h := range append(t.Others(), own) {

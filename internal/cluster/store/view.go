@@ -31,16 +31,18 @@ type view struct {
 	// been read from the cluster store or from disk.
 	places map[string]map[string]*cluster.Place
 	// sides is a second index of the endpoints. For each network it has two maps: one of this host's endpoints, and one
-	// of the other hosts'. Copying one of these maps is cheaper than filtering all endpoints.
-	sides map[side]map[string]*cluster.Place
+	// of the other hosts'. They are immutable, so readers need no copy.
+	sides map[side]cnm.Remotes
 	// holders indexes the endpoints by network and address. Two endpoints can share an address while it moves between
 	// them.
 	holders map[located][]*cluster.Place
 	// keys maps each endpoint to its store key.
 	keys map[*cluster.Place]string
-	// The containers map counts the endpoints that have a MAC address. The backends map counts the endpoints that are
-	// service backends. Both are keyed by network ID and then by host ID.
-	containers, backends map[string]map[string]int
+	// These maps count endpoints by network ID and then by host ID: all of them, those with a MAC address, those with a tunnel
+	// address, and service backends.
+	present, containers, tunneling, backends map[string]map[string]int
+	// newest has the highest sequence number (cluster.Place.Published) seen from each host in containers.
+	newest map[string]known
 	// publishers counts the endpoints that publish a service's ports, by network ID.
 	publishers map[string]int
 	// ofFirstVersion counts the endpoint records of version cluster.FirstVersion, by host ID.
@@ -73,8 +75,9 @@ func newView() view {
 	return view{
 		holders: make(map[located][]*cluster.Place), released: make(map[string]int64), savedReleased: make(map[string]int64),
 		dirty: make(map[string][]byte), onDisk: make(map[string]bool), containers: make(map[string]map[string]int),
-		backends: make(map[string]map[string]int), ofFirstVersion: make(map[string]int), sides: make(map[side]map[string]*cluster.Place),
-		keys: make(map[*cluster.Place]string), publishers: make(map[string]int),
+		backends: make(map[string]map[string]int), ofFirstVersion: make(map[string]int), sides: make(map[side]cnm.Remotes),
+		keys: make(map[*cluster.Place]string), publishers: make(map[string]int), present: make(map[string]map[string]int),
+		tunneling: make(map[string]map[string]int), newest: make(map[string]known),
 	}
 }
 
@@ -118,10 +121,14 @@ func (t *Table) placesOf(networkID string, own bool) map[string]*cluster.Place {
 	if t.places == nil {
 		return nil
 	}
-	if some := t.sides[side{networkID, own}]; some != nil {
-		return maps.Clone(some)
-	}
-	return make(map[string]*cluster.Place)
+	return maps.Collect(t.sides[side{networkID, own}].All())
+}
+
+// Remotes is like Places, but takes constant time. It also returns the IDs of the hosts that have endpoints in the network.
+func (t *Table) Remotes(networkID string) (all cnm.Remotes, hosts []string, known bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.sides[side{networkID, false}], slices.Collect(maps.Keys(t.present[networkID])), t.places != nil
 }
 
 // side identifies a subset of a network's endpoints: this host's, or all other hosts'.
@@ -305,6 +312,10 @@ func (v *view) tally(networkID string, p *cluster.Place, delta int) {
 	if p == nil {
 		return
 	}
+	addIn(v.present, networkID, p.Node, delta)
+	if p.Host.IsValid() {
+		addIn(v.tunneling, networkID, p.Node, delta)
+	}
 	if p.Backend {
 		addIn(v.backends, networkID, p.Node, delta)
 	}
@@ -316,6 +327,21 @@ func (v *view) tally(networkID string, p *cluster.Place, delta int) {
 	}
 	if !p.MAC.IsZero() {
 		addIn(v.containers, networkID, p.Node, delta)
+		v.noteNewest(networkID, p)
+	}
+}
+
+// noteNewest updates v.newest after a container's endpoint was added or removed.
+func (v *view) noteNewest(networkID string, p *cluster.Place) {
+	if v.newest[networkID] == nil {
+		v.newest[networkID] = make(known)
+	}
+	newest := v.newest[networkID]
+	if newest[p.Node] = max(newest[p.Node], p.Published); v.containers[networkID][p.Node] == 0 {
+		delete(newest, p.Node)
+	}
+	if len(newest) == 0 {
+		delete(v.newest, networkID)
 	}
 }
 
@@ -337,7 +363,7 @@ func (t *Table) setPlace(networkID, id string, p *cluster.Place) {
 	t.tally(networkID, t.places[networkID][id], -1)
 	if was := t.places[networkID][id]; was != nil {
 		of := t.sideOf(networkID, was)
-		if delete(t.sides[of], id); len(t.sides[of]) == 0 {
+		if t.sides[of] = t.sides[of].Without(id); t.sides[of].Len() == 0 {
 			delete(t.sides, of)
 		}
 		for _, address := range was.Addresses {
@@ -357,10 +383,7 @@ func (t *Table) setPlace(networkID, id string, p *cluster.Place) {
 		t.places[networkID] = make(map[string]*cluster.Place)
 	}
 	of := t.sideOf(networkID, p)
-	if t.sides[of] == nil {
-		t.sides[of] = make(map[string]*cluster.Place)
-	}
-	t.places[networkID][id], t.sides[of][id] = p, p
+	t.places[networkID][id], t.sides[of] = p, t.sides[of].With(id, p)
 	for _, address := range p.Addresses {
 		t.holders[located{networkID, address}] = append(t.holders[located{networkID, address}], p)
 	}

@@ -65,6 +65,7 @@ func (t *Table) Run(ctx context.Context) {
 	})
 	group.Go(func() { t.followQuorum(ctx) })
 	group.Go(func() { t.keepSaved(ctx) })
+	group.Go(func() { t.Acks.runWatches(ctx) })
 	compare, heartbeat := time.NewTicker(compareEach), time.NewTicker(intervals.Get().Heartbeat)
 	defer compare.Stop()
 	defer heartbeat.Stop()
@@ -83,6 +84,7 @@ func (t *Table) Run(ctx context.Context) {
 			t.allStale.Store(true)
 		case <-heartbeat.C:
 			if t.outdated.Swap(false) {
+				t.Acks.lost.Store(true)
 				t.resync()
 				t.due.Store(true)
 			} else if t.needsHeartbeat() {
@@ -127,9 +129,17 @@ func (t *Table) publish(ctx context.Context) error {
 
 func (t *Table) watcher() cnm.Watcher { return t.store.(watched).Store.(cnm.Watcher) }
 
-// watch passes each batch of changes under a key prefix to the do function. The first batch has all existing keys. The
-// function is not called during an outage.
+// watch is like follow, for the records that [Table.Sync] waits for.
 func (t *Table) watch(ctx context.Context, prefix string, do func(first bool, changes []cnm.StoreChange)) {
+	t.follow(ctx, prefix, func(first bool, changes []cnm.StoreChange) {
+		do(first, changes)
+		t.progress.note(prefix, changes)
+	})
+}
+
+// follow passes each batch of changes under a key prefix to the do function, and then wakes the callers of [Table.Await]. The
+// first batch has all existing keys. The function is not called during an outage.
+func (t *Table) follow(ctx context.Context, prefix string, do func(first bool, changes []cnm.StoreChange)) {
 	first := true
 	for changes, err := range t.watcher().Watch(ctx, prefix) {
 		if err != nil {
@@ -140,7 +150,33 @@ func (t *Table) watch(ctx context.Context, prefix string, do func(first bool, ch
 		}
 		t.connected()
 		do(first, changes)
-		t.progress.note(prefix, changes)
+		t.Wake()
 		first = false
+	}
+}
+
+// watches is a set of watches that start on demand. It is not safe for concurrent use.
+type watches struct {
+	// start runs a function in a goroutine, with a context that the returned function ends.
+	start func(run func(context.Context)) (stop func())
+	stops map[string]func() // by key prefix
+}
+
+// newWatches returns an empty set, and a function that ends its watches and waits for them.
+func newWatches(ctx context.Context) (_ *watches, end func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var group sync.WaitGroup
+	start := func(run func(context.Context)) func() {
+		ctx, stop := context.WithCancel(ctx)
+		group.Go(func() { run(ctx) })
+		return stop
+	}
+	return &watches{start, make(map[string]func())}, func() { cancel(); group.Wait() }
+}
+
+// add follows a prefix, unless the set already does.
+func (w *watches) add(t *Table, prefix string, do func(first bool, changes []cnm.StoreChange)) {
+	if w.stops[prefix] == nil {
+		w.stops[prefix] = w.start(func(ctx context.Context) { t.follow(ctx, prefix, do) })
 	}
 }

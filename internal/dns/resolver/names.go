@@ -2,9 +2,8 @@ package resolver
 
 import (
 	"encoding/binary"
-	"math/rand/v2"
 	"net/netip"
-	"slices"
+	"sync"
 	"sync/atomic"
 )
 
@@ -36,35 +35,59 @@ type Service struct {
 	Targets []string
 }
 
-// Names holds the DNS names, services and prefixes of one network, or the private ones of one container. It is
-// immutable. A nil Names is empty.
+// Names holds the DNS names, services and prefixes of one network, or the private ones of one container. It is safe for
+// concurrent use. A nil Names is empty.
 type Names struct {
-	nodes    map[string]*node      // by lower-case name in wire format
-	reverse  map[netip.Addr][]byte // PTR names in wire format
-	prefixes []netip.Prefix
+	table *table
 	// final and delegated are set by [Names.Final].
 	final, delegated bool
+}
+
+// table holds the records of a Names and its variants. A change replaces nodes, so readers hold mu only for the lookup.
+type table struct {
+	prefixes []netip.Prefix
+
+	mu      sync.RWMutex            // guards the maps
+	nodes   map[string]*node        // by lower-case name in wire format
+	reverse map[netip.Addr][]string // PTR names in wire format, of which the first is served
+}
+
+func (t *table) node(key []byte) *node {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return t.nodes[string(key)]
+}
+
+func (t *table) name(addr netip.Addr) []byte {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	if names := t.reverse[addr]; len(names) > 0 {
+		return []byte(names[0])
+	}
+	return nil
 }
 
 // Final returns a variant of n whose names a [View] never combines with those of other networks: the first network that
 // has such a name answers for all record types. If delegated is true, the view treats n's names as unknown, so that
 // queries for them are forwarded.
 func (n *Names) Final(delegated bool) *Names {
-	out := *n
-	out.final, out.delegated = true, delegated
-	return &out
+	return &Names{table: n.table, final: true, delegated: delegated}
 }
 
 // node holds the records of one name.
 type node struct {
 	v4, v6   addresses
 	services []target
+	// records counts the records that have the name.
+	records int
 }
 
 // addresses holds a name's addresses of one family.
 type addresses struct {
 	packed []byte // the addresses' bytes, concatenated
 	count  int
+	// repeated has an element for each further record that has one of the addresses.
+	repeated []netip.Addr
 	// next is the round-robin counter. IPv4 and IPv6 have separate counters: clients query A and AAAA alternately, so
 	// with a shared counter and two addresses they would always get the same address first.
 	next atomic.Uint32
@@ -75,117 +98,6 @@ type target struct {
 	port uint16
 	name []byte // in wire format
 	key  string // the target's key in Names.nodes
-}
-
-// NewNames builds a Names from the records, in order, and the services. A reverse query for an unnamed address in one
-// of the prefixes gets NXDOMAIN instead of being forwarded. NewNames takes linear time and memory, and does not retain
-// its arguments.
-func NewNames(records []Record, services []Service, prefixes []netip.Prefix) *Names {
-	reverse := 0
-	for _, r := range records {
-		if r.Reverse {
-			reverse += len(r.Addrs)
-		}
-	}
-	most := len(records) + len(services)
-	b := namesBuilder{
-		Names: &Names{nodes: make(map[string]*node, most), reverse: make(map[netip.Addr][]byte, reverse)},
-		slab:  make([]node, 0, most),
-	}
-	for _, r := range records {
-		b.addRecord(r)
-	}
-	for _, s := range services {
-		b.addService(s)
-	}
-	n := b.Names
-	for _, p := range prefixes {
-		if !p.IsValid() {
-			continue
-		}
-		if p.Addr().Is4In6() && p.Bits() >= 96 {
-			p = netip.PrefixFrom(p.Addr().Unmap(), p.Bits()-96)
-		}
-		n.prefixes = append(n.prefixes, p.Masked())
-	}
-	for _, node := range n.nodes {
-		// Start the round-robin at a random address. The table is rebuilt on each change, so the first address would
-		// otherwise get more traffic.
-		node.v4.next.Store(rand.Uint32())
-		node.v6.next.Store(rand.Uint32())
-	}
-	return n
-}
-
-// namesBuilder builds a Names with few allocations, because a network with a thousand containers is rebuilt on each
-// change. All nodes come from one slice, and a name is copied only if it is stored.
-type namesBuilder struct {
-	*Names
-	slab   []node // preallocated for all nodes
-	buffer [maxName]byte
-}
-
-func (n *namesBuilder) addRecord(r Record) {
-	wire, ok := appendName(n.buffer[:0], r.Name)
-	if !ok {
-		return
-	}
-	if r.Reverse {
-		wire = slices.Clone(wire)
-	}
-	at := n.node(wire)
-	for _, addr := range r.Addrs {
-		addr = addr.Unmap().WithZone("")
-		switch {
-		case addr.Is4():
-			at.v4.add(addr)
-		case addr.Is6():
-			at.v6.add(addr)
-		default:
-			continue
-		}
-		if _, taken := n.reverse[addr]; r.Reverse && !taken {
-			n.reverse[addr] = wire
-		}
-	}
-}
-
-func (n *namesBuilder) addService(s Service) {
-	owner, ok := appendName(n.buffer[:0], "_"+s.Port+"._"+s.Proto+"."+s.Name)
-	if !ok {
-		return
-	}
-	at := n.node(owner)
-	for _, name := range s.Targets {
-		if wire, ok := appendName(nil, name); ok {
-			at.services = append(at.services, target{port: s.Number, name: wire, key: string(lower(slices.Clone(wire)))})
-		}
-	}
-}
-
-// node returns the node for a name, and creates it if needed.
-func (n *namesBuilder) node(wire []byte) *node {
-	var buffer [maxName]byte
-	key := lower(append(buffer[:0], wire...))
-	at := n.nodes[string(key)]
-	if at == nil {
-		n.slab = append(n.slab, node{})
-		at = &n.slab[len(n.slab)-1]
-		n.nodes[string(key)] = at
-	}
-	return at
-}
-
-func (a *addresses) add(addr netip.Addr) {
-	size := addr.BitLen() / 8
-	raw := addr.AsSlice()
-	for old := range slices.Chunk(a.packed, size) {
-		if slices.Equal(old, raw) {
-			return
-		}
-	}
-	a.packed = append(a.packed, raw...)
-	a.count++
 }
 
 // turn returns the round-robin index of the address to list first.
@@ -211,8 +123,8 @@ func (a *addresses) appendTo(out []netip.Addr) []netip.Addr {
 	return out
 }
 
-// View holds the names that one container can resolve: its private ones, and those of its networks. It is immutable. A
-// nil View is empty.
+// View holds the names that one container can resolve: its private ones, and those of its networks. A nil View is
+// empty.
 type View struct {
 	layers []*Names
 }
@@ -226,7 +138,7 @@ type View struct {
 func NewView(private *Names, networks ...*Names) *View {
 	v := &View{layers: make([]*Names, 0, 1+len(networks))}
 	for _, n := range append([]*Names{private}, networks...) {
-		if n != nil {
+		if n != nil && n.table != nil {
 			v.layers = append(v.layers, n)
 		}
 	}
@@ -241,7 +153,7 @@ func (v *View) each(key []byte, fn func(*node) bool) bool {
 		return false
 	}
 	for _, layer := range v.layers {
-		at := layer.nodes[string(key)]
+		at := layer.table.node(key)
 		if at == nil {
 			continue
 		}
@@ -291,12 +203,12 @@ func (v *View) name(addr netip.Addr) (name []byte, inside bool) {
 		return nil, false
 	}
 	for _, layer := range v.layers {
-		if name := layer.reverse[addr]; name != nil {
+		if name := layer.table.name(addr); name != nil {
 			return name, true
 		}
 	}
 	for _, layer := range v.layers {
-		for _, p := range layer.prefixes {
+		for _, p := range layer.table.prefixes {
 			if p.Contains(addr) {
 				return nil, true
 			}

@@ -66,6 +66,9 @@ func (d *Driver) ingressPart(c host, h cnm.IngressTunnel) netstate.Part {
 			part.Intents = append(part.Intents, netstate.Intent{Kind: netstate.Admit, Source: source, TunnelID: h.TunnelID()})
 		}
 	}
+	if h.Large() {
+		part.Intents = append(part.Intents, netstate.Intent{Kind: netstate.Meter, Link: link})
+	}
 	if h.Idle { // no service uses the tunnel: drop all IP packets, but let ARP probes pass (a Bound rule without addresses)
 		part.Intents = append(part.Intents, netstate.Intent{Kind: netstate.Bound, Link: link})
 		return part

@@ -11,7 +11,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/docker/libnetwork/internal/cluster/store"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/core/outbox"
@@ -28,15 +27,14 @@ type Options struct {
 	Core      *core.Core
 	Drivers   *providers.Set
 	Container sys.Container
-	// Table is the local copy of the cluster store, used to look up the subnets that other hosts have routes to. It is
-	// nil without a cluster store.
-	Table *store.Table
 	// Host identifies this host in DHCP client IDs, so that endpoints with the same name on different hosts get
 	// different leases.
 	Host   string
 	Events *event.Feature
 	Outbox *outbox.Outbox
 	Log    *slog.Logger
+	// LegacySubnets is engine.Config.LegacySubnets.
+	LegacySubnets bool
 }
 
 // Feature allocates and releases subnets and addresses. It implements [cnm.Feature].

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core/outbox"
 	"github.com/docker/libnetwork/internal/util/subnets"
@@ -127,9 +126,14 @@ func (a *allocator) subnet(ctx context.Context, conf cnm.PoolConfig, ipv6 bool) 
 	n := a.network
 	request := cnm.PoolRequest{
 		AddressSpace: n.IPAM.AddressSpace, Pool: conf.Pool, SubPool: conf.SubPool, IPv6: ipv6,
-		Holder: holder(n), Creating: true, Options: n.IPAM.Options, Segment: a.plan.Segment, Uncommon: n.OneInterface(),
+		Holder: holder(n), Creating: true, Options: n.IPAM.Options, Segment: a.plan.Segment,
+		Uncommon: n.OneInterface() || a.plan.Tunnel && !n.Dynamic && !a.f.LegacySubnets,
 	}
 	pool, err := a.pool(ctx, request)
+	if errors.Is(err, cnm.Exhausted) && request.Uncommon && !n.OneInterface() { // there are only 256, and a VPN may cover them
+		request.Uncommon = false
+		pool, err = a.pool(ctx, request)
+	}
 	if err != nil {
 		return cnm.Subnet{}, err
 	}
@@ -174,9 +178,11 @@ func (a *allocator) pool(ctx context.Context, request cnm.PoolRequest) (cnm.Pool
 		return cnm.Pool{}, err
 	}
 	request.Avoid = slices.Concat(avoid, a.f.pending.all())
-	if a.network.Scope == cnm.Global && !a.plugin && a.f.Table != nil {
+	if a.network.Scope == cnm.Global && !a.plugin && a.f.Core.View().Cluster() != nil {
 		wider := request
-		wider.Avoid = slices.Concat(request.Avoid, a.f.Table.SubnetsOfOthers())
+		for _, host := range a.otherHosts() {
+			wider.Avoid = slices.Concat(wider.Avoid, host.Subnets)
+		}
 		pool, err := a.manager.RequestPool(ctx, wider)
 		if !errors.Is(err, cnm.Exhausted) {
 			return pool, err
@@ -191,16 +197,20 @@ func (a *allocator) pool(ctx context.Context, request cnm.PoolRequest) (cnm.Pool
 // checkOtherHosts refuses the subnet of a network with one_interface if another host has a route that overlaps it. That
 // host would lose the machines behind the route to the network's gateway.
 func (a *allocator) checkOtherHosts(subnet netip.Prefix) error {
-	if !a.network.OneInterface() || a.f.Table == nil {
+	if !a.network.OneInterface() {
 		return nil
 	}
-	for _, h := range a.f.Table.Others() {
+	for _, h := range a.otherHosts() {
 		if i := slices.IndexFunc(h.Subnets, subnet.Overlaps); i >= 0 {
 			return cnm.E("", cnm.Forbidden, fmt.Errorf("subnet %q: host %q has a route to %s, and option %s gives every host a route to the subnet; choose another subnet",
-				subnet, cmp.Or(h.Name, cluster.ShortNode(h.ID)), h.Subnets[i], cnm.OptOneInterface))
+				subnet, h.Name, h.Subnets[i], cnm.OptOneInterface))
 		}
 	}
 	return nil
+}
+
+func (a *allocator) otherHosts() []cnm.Node {
+	return cmp.Or(a.f.Core.View().Cluster(), &cnm.Cluster{}).Nodes
 }
 
 func holder(n *cnm.Network) string { return fmt.Sprintf("network %q", n.Name) }

@@ -2,6 +2,9 @@ package address
 
 import (
 	"cmp"
+	"encoding/binary"
+	"maps"
+	"math"
 	"net/netip"
 	"slices"
 	"strings"
@@ -19,7 +22,8 @@ type SubnetUse struct {
 	// Holders lists the allocated addresses and their users, sorted by address.
 	Holders []Holder
 	// Available is the number of addresses left for automatic allocation, capped at math.MaxUint64. Available is valid
-	// only if Known is true, because not every IPAM driver reports the number.
+	// only if Known is true, because not every IPAM driver reports the number. In a cluster network it includes the
+	// addresses that hosts keep as spares, or for a recreated container.
 	Available uint64
 	Known     bool
 }
@@ -50,7 +54,6 @@ func (f *Feature) Use(n *cnm.Network) ([]SubnetUse, error) {
 		return nil, err
 	}
 	teller, tells := manager.(poolStatus)
-	tells = tells && !f.Drivers.Shared(n) // skip pools in the cluster store, whose usage would need a store query
 	holders := endpointHolders(v, n)
 	var out []SubnetUse
 	for _, subnet := range slices.Concat(n.Subnets4, n.Subnets6) {
@@ -71,7 +74,9 @@ func (f *Feature) Use(n *cnm.Network) ([]SubnetUse, error) {
 		slices.SortFunc(use.Holders, func(a, b Holder) int {
 			return cmp.Or(a.Address.Compare(b.Address), strings.Compare(a.Kind, b.Kind), strings.Compare(a.Name, b.Name))
 		})
-		if tells {
+		if f.Drivers.Shared(n) { // asking the allocator would need a store query
+			use.Available, use.Known = unused(use, idleElsewhere(v, n, use.Pool)), v.Elsewhere(n.ID) != nil
+		} else if tells {
 			status, err := teller.Status(subnet.Pool.ID)
 			if err != nil {
 				return nil, err
@@ -83,9 +88,53 @@ func (f *Feature) Use(n *cnm.Network) ([]SubnetUse, error) {
 	return out, nil
 }
 
+// unused counts the addresses of a subnet's range that neither its holders nor so many others have.
+func unused(u SubnetUse, others int) uint64 {
+	const countable = 63 // host bits
+	from := cmp.Or(u.Range, u.Pool)
+	bits := from.Addr().BitLen() - from.Bits()
+	if bits > countable {
+		return math.MaxUint64
+	}
+	taken := make(map[netip.Addr]bool)
+	if u.Pool.Addr().BitLen()-u.Pool.Bits() > 1 { // a point-to-point subnet reserves nothing
+		taken[u.Pool.Addr()] = true
+		if u.Pool.Addr().Is4() {
+			taken[broadcast(u.Pool)] = true
+		}
+	}
+	for _, h := range u.Holders {
+		taken[h.Address] = true
+	}
+	maps.DeleteFunc(taken, func(a netip.Addr, _ bool) bool { return !from.Contains(a) })
+	size := uint64(1) << bits
+	return size - min(size, uint64(len(taken)+others))
+}
+
+// broadcast returns the highest address of an IPv4 prefix.
+func broadcast(p netip.Prefix) netip.Addr {
+	bytes := p.Addr().As4()
+	binary.BigEndian.PutUint32(bytes[:], binary.BigEndian.Uint32(bytes[:])|math.MaxUint32>>p.Bits())
+	return netip.AddrFrom4(bytes)
+}
+
+// idleElsewhere counts the other hosts' endpoints without a container, if subnet is the network's only one of its family. Their
+// records do not say which address they hold.
+func idleElsewhere(v *cnm.View, n *cnm.Network, subnet netip.Prefix) (count int) {
+	if subnet.Addr().Is4() && len(n.Subnets4) > 1 || subnet.Addr().Is6() && len(n.Subnets6) > 1 {
+		return 0
+	}
+	for p := range cnm.RemotesOf(v, n.ID).Values() {
+		if len(p.Addresses) == 0 && !p.Service {
+			count++
+		}
+	}
+	return count
+}
+
 // holdersElsewhere returns the addresses in subnet that endpoints on other hosts use.
 func holdersElsewhere(v *cnm.View, n *cnm.Network, subnet netip.Prefix) (out []Holder) {
-	for id, p := range v.Remotes(n.ID) {
+	for id, p := range cnm.RemotesOf(v, n.ID).All() {
 		for _, address := range p.Addresses {
 			if subnet.Contains(address) {
 				out = append(out, Holder{Address: address, Kind: "endpoint", Name: p.Name, ID: id, Host: p.Node})

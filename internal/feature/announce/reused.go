@@ -48,7 +48,7 @@ func (h *history) seed(v *cnm.View, networkID string) {
 		}
 	}
 	if forwarding := v.Forwarding(networkID); forwarding != nil {
-		for _, remote := range forwarding.Endpoints {
+		for remote := range forwarding.Endpoints.Values() {
 			add(remote.Addresses, remote.MAC)
 		}
 	}

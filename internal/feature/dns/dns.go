@@ -86,7 +86,7 @@ func New(options Options) *Feature {
 	return f
 }
 
-// network returns the name cache of a network, creating it if necessary.
+// network returns the names of a network, creating them if necessary.
 func (f *Feature) network(id string) *networkNames {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -97,9 +97,6 @@ func (f *Feature) network(id string) *networkNames {
 	}
 	return n
 }
-
-// changed invalidates the cached names of a network.
-func (f *Feature) changed(networkID string) { f.network(networkID).version.Add(1) }
 
 // box returns the DNS state of a sandbox, creating it if necessary.
 func (f *Feature) box(id string) *sandboxDNS {
@@ -181,24 +178,14 @@ func asksForServer(v *cnm.View, sb *cnm.Sandbox) bool {
 // Parts returns no kernel state, because DNS needs only sockets.
 func (f *Feature) Parts(*cnm.View, *cnm.Change) ([]netstate.Part, error) { return nil, nil }
 
-// Follow invalidates the cached names of the affected networks, schedules updates of containers' hosts and resolv.conf
+// Follow updates the names of the affected networks, schedules updates of containers' hosts and resolv.conf
 // files, and stops the DNS servers of deleted sandboxes.
 func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	if len(c.Networks)+len(c.Endpoints)+len(c.Sandboxes) > 0 {
 		f.commits.Add(1)
 	}
-	for _, id := range c.Learned() {
+	for _, id := range renamed(c) {
 		f.changed(id)
-	}
-	for _, ep := range c.Backends() {
-		f.changed(ep.NetworkID)
-	}
-	for _, p := range c.Endpoints {
-		for _, ep := range []*cnm.Endpoint{p.Was, p.Is} {
-			if ep != nil && p.Is != p.Was && (ep.SandboxID != "" || ep.Balanced) {
-				f.changed(ep.NetworkID)
-			}
-		}
 	}
 	for _, p := range c.Sandboxes {
 		if p.Is == nil {
@@ -236,6 +223,23 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 			f.mu.Unlock()
 		}
 	}
+}
+
+// renamed returns the IDs of the networks whose names a change may affect.
+func renamed(c *cnm.Change) []string {
+	ids := append(c.Learned(), c.NetworkIDs()...)
+	for _, ep := range c.Backends() {
+		ids = append(ids, ep.NetworkID)
+	}
+	for _, p := range c.Endpoints {
+		for _, ep := range []*cnm.Endpoint{p.Was, p.Is} {
+			if ep != nil && p.Is != p.Was && (ep.SandboxID != "" || ep.Balanced) {
+				ids = append(ids, ep.NetworkID)
+			}
+		}
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
 }
 
 // forget stops a deleted sandbox's DNS server and removes its files.

@@ -4,152 +4,12 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-	"sync"
-	"sync/atomic"
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/dns/resolver"
 	"github.com/docker/libnetwork/internal/netstate"
 )
-
-// networkNames caches the DNS names of one network. They are rebuilt from the records at the first query after a
-// change, so that starting a thousand containers does not rebuild them a thousand times.
-type networkNames struct {
-	id string
-	// version is incremented by each change to the network's names.
-	version atomic.Uint64
-	// made holds the last computed names, with the version that they reflect.
-	made   atomic.Pointer[namesOf]
-	making sync.Mutex // serializes rebuilds
-}
-
-type namesOf struct {
-	version uint64
-	// names holds the records served to containers. outside holds the records for clients that cannot reach VIPs, in
-	// which services resolve to their backends.
-	names, outside *resolver.Names
-	// docker holds the names that Docker's DNS server would resolve in this network. It is nil unless the network is
-	// one of Docker's single-host networks.
-	docker *resolver.Names
-}
-
-func (n *namesOf) of(outside bool) *resolver.Names {
-	if outside {
-		return n.outside
-	}
-	return n.names
-}
-
-// current returns a network's up-to-date names, rebuilding them if necessary. If outside is true, it returns the
-// variant for clients that cannot reach VIPs.
-func (f *Feature) current(n *networkNames, outside bool) *resolver.Names {
-	if made := n.made.Load(); made != nil && made.version == n.version.Load() {
-		return made.of(outside)
-	}
-	n.making.Lock()
-	defer n.making.Unlock()
-	version := n.version.Load() // read before the records, so that a concurrent change forces a rebuild
-	if made := n.made.Load(); made != nil && made.version == version {
-		return made.of(outside)
-	}
-	v, prefixes, name, gateway := f.Core.View(), []netip.Prefix(nil), n.id, false
-	if rec := v.Network(n.id); rec != nil {
-		name, gateway = rec.Name, rec.IsGateway()
-		for _, subnet := range slices.Concat(rec.Subnets4, rec.Subnets6) {
-			prefixes = append(prefixes, subnet.Pool.Prefix)
-		}
-	}
-	// Serve no names for the gateway network, because containers of unrelated networks share it. Still list that
-	// network's subnets, so that reverse queries for their addresses are not forwarded upstream.
-	var all cnm.Names
-	if !gateway {
-		all = v.Names(n.id)
-	}
-	inside := records(all, name)
-	made := &namesOf{version: version, names: resolver.NewNames(inside, ports(all, name, false), prefixes)}
-	if made.outside = made.names; slices.ContainsFunc(all, func(one cnm.Named) bool { return one.Service }) {
-		members := slices.DeleteFunc(slices.Clone(all), func(one cnm.Named) bool { return one.Service })
-		tasks := slices.DeleteFunc(inside, func(r resolver.Record) bool { return !strings.HasPrefix(r.Name, allMembers) })
-		made.outside = resolver.NewNames(append(records(members, name), tasks...), ports(all, name, true), prefixes)
-	}
-	made.docker = dockerNames(v, n.id)
-	n.made.Store(made)
-	return made.of(outside)
-}
-
-// allMembers is the prefix that makes a service's name resolve to all of its backends instead of its VIP, as in Docker's
-// "tasks.NAME".
-const allMembers = "tasks."
-
-// records returns the DNS records for all endpoints and services. Each name appears both as NAME and as NAME.NETWORK. A
-// reverse lookup returns an endpoint's first name. If a service has a VIP, its name resolves to the VIP, and only
-// "tasks.NAME" resolves to its backends.
-func records(all cnm.Names, networkName string) (out []resolver.Record) {
-	services, balanced := make(map[string]bool), make(map[string]bool)
-	for _, one := range all {
-		for _, name := range one.Names {
-			services[name] = services[name] || one.Service
-			if one.Service && !one.RoundRobin { // in any spelling, a container's name must not add its address to the VIP
-				balanced[strings.ToLower(name)], balanced[strings.ToLower(name+"."+networkName)] = true, true
-			}
-		}
-	}
-	for _, one := range all {
-		var names []string
-		for _, name := range one.Names {
-			if one.Service || !balanced[strings.ToLower(name)] {
-				names = append(names, name)
-			}
-			if services[name] && !one.Service {
-				names = append(names, allMembers+name)
-			}
-		}
-		out = append(out, namesFor(networkName, names, one.Addresses)...)
-	}
-	return out
-}
-
-// ports returns the SRV records for services' named ports. A record normally points to the service's name. It points to
-// the backends instead if the service has no VIP, or if the outside parameter is true, meaning that the client cannot
-// reach VIPs.
-func ports(all cnm.Names, networkName string, outside bool) (out []resolver.Service) {
-	for _, service := range all {
-		if !service.Service || len(service.ServicePorts) == 0 {
-			continue
-		}
-		targets := service.Names[:1]
-		if service.RoundRobin || outside {
-			targets = nil
-			for _, backend := range all.Backends(service) {
-				if backend.Reason == "" {
-					targets = append(targets, backend.Names[0])
-				}
-			}
-		}
-		for _, p := range service.ServicePorts {
-			for _, name := range service.Names {
-				record := resolver.Service{Name: name, Port: p.Name, Proto: netstate.Protocol(p.Protocol).String(), Number: p.Port.Port, Targets: targets}
-				out = append(out, record)
-				record.Name += "." + networkName
-				out = append(out, record)
-			}
-		}
-	}
-	return out
-}
-
-func namesFor(networkName string, names []string, addresses []netip.Addr) (out []resolver.Record) {
-	if len(addresses) == 0 {
-		return nil
-	}
-	for i, name := range names {
-		out = append(out,
-			resolver.Record{Name: name + "." + networkName, Addrs: addresses, Reverse: i == 0},
-			resolver.Record{Name: name, Addrs: addresses})
-	}
-	return out
-}
 
 // alias is a sandbox's private name for an endpoint. network is the index of that endpoint's network in
 // dnsScope.networks.
@@ -171,29 +31,28 @@ type dnsScope struct {
 	// they cannot reach Docker's server, ours also resolves the names that Docker's would.
 	namespace string
 	mode      netstate.RedirectMode
-	// view is cached. It was built from names, which has an element for each network, and from report.
-	view   *resolver.View
-	names  []*resolver.Names
-	report *dockerReport
+	// view is cached. It was built from report, and from the networks when their versions had this sum.
+	view    *resolver.View
+	version uint64
+	report  *dockerReport
 }
 
-// look returns the names that the sandbox can currently resolve. If nothing has changed, it costs one comparison per
+// look returns the names that the sandbox can currently resolve. If nothing has changed, it costs one load per
 // network.
 func (b *sandboxDNS) look() *resolver.View {
 	s := b.surroundings.Load()
 	if s == nil {
 		return nil
 	}
-	report := b.f.docker.Load()
-	outdated := func(n *networkNames) bool { return !slices.Contains(s.names, b.f.current(n, s.outside)) }
-	if s.view != nil && (s.namespace == "" || s.report == report) && !slices.ContainsFunc(s.networks, outdated) {
+	report, version := b.f.docker.Load(), uint64(0)
+	for _, n := range s.networks {
+		version += n.version.Load()
+	}
+	if s.view != nil && (s.namespace == "" || s.report == report) && s.version == version {
 		return s.view
 	}
 	fresh := *s
-	fresh.names, fresh.report = nil, report
-	for _, n := range s.networks {
-		fresh.names = append(fresh.names, b.f.current(n, s.outside))
-	}
+	fresh.version, fresh.report = version, report
 	fresh.view = b.f.viewOf(s, report, s.mode == netstate.RedirectAhead)
 	// Ignore a failed swap: another query has already refreshed the cache, or the sandbox has joined another network.
 	b.surroundings.CompareAndSwap(s, &fresh)
@@ -234,7 +93,10 @@ func (b *sandboxDNS) updateScope(v *cnm.View) {
 		return n != nil && n.Ingress || docker && (ep.DisableResolution || ep.Labels[cnm.LabelLocalNames] != "")
 	})
 	for i, ep := range s.endpoints {
-		s.networks = append(s.networks, b.f.network(ep.NetworkID))
+		n := b.f.network(ep.NetworkID)
+		if s.networks = append(s.networks, n); !b.f.Silent {
+			b.f.current(n, s.outside) // build the names before the first query
+		}
 		for own, name := range ep.Aliases {
 			s.aliases = append(s.aliases, alias{own, name, i})
 		}

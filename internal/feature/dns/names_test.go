@@ -10,6 +10,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/dns/resolver"
+	"github.com/docker/libnetwork/internal/util/immutable"
 )
 
 // TestNamesOfServices: containers find a service by its name, and those who cannot reach it find its members.
@@ -17,12 +18,12 @@ func TestNamesOfServices(t *testing.T) {
 	address := func(text string) []netip.Addr { return []netip.Addr{netip.MustParseAddr(text)} }
 	log := slog.New(slog.DiscardHandler)
 	c := core.New(nil, nil, log)
-	c.Learn(&cnm.Change{Elsewhere: []cnm.Pair[cnm.Elsewhere]{{Is: &cnm.Elsewhere{NetworkID: "app", Endpoints: map[string]*cnm.Remote{
+	c.Learn(&cnm.Change{Elsewhere: []cnm.Pair[cnm.Elsewhere]{{Is: &cnm.Elsewhere{NetworkID: "app", Endpoints: immutable.Of(map[string]*cnm.Remote{
 		"web": {Names: []string{"web"}, Addresses: address("10.0.0.9"), Service: true},
 		"one": {Names: []string{"one", "web"}, Addresses: address("10.0.0.1")},
 		"two": {Names: []string{"two", "web"}, Addresses: address("10.0.0.2")},
 		"odd": {Names: []string{"odd", "Web", "web.app"}, Addresses: address("10.0.0.3")},
-	}}}}})
+	})}}}})
 	f := New(Options{Core: c, Log: log})
 	for _, c := range []struct {
 		outside    bool

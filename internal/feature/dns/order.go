@@ -29,7 +29,13 @@ type dockerReport struct {
 func newDockerReport(networks cnm.DockerNetworks) *dockerReport {
 	r := &dockerReport{order: networks.Order, names: make(map[string]func() *resolver.Names), replaced: make(chan struct{})}
 	for network, members := range networks.Members {
-		r.names[network] = sync.OnceValue(func() *resolver.Names { return resolver.NewNames(records(members, network), nil, nil) })
+		r.names[network] = sync.OnceValue(func() *resolver.Names {
+			var records []resolver.Record
+			for _, one := range members {
+				records = append(records, namesFor(network, one.Names, one.Addresses)...)
+			}
+			return resolver.NewNames(records, nil, nil)
+		})
 	}
 	return r
 }
@@ -86,7 +92,7 @@ func (f *Feature) namesIn(s *dnsScope, l layer, report *dockerReport, delegate b
 	case l.ours == nil:
 		return []*resolver.Names{report.names[l.docker]().Final(delegate)}
 	case s.mode == netstate.RedirectExclusive:
-		return []*resolver.Names{f.current(l.ours, s.outside), l.ours.made.Load().docker}
+		return []*resolver.Names{f.current(l.ours, s.outside), (*l.ours.docker.Load())()}
 	}
 	return []*resolver.Names{f.current(l.ours, s.outside)}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/util/immutable"
 )
 
 // A container is on the overlay network "app", which sorts first, and on Docker's network "own". Both have a "db".
@@ -16,9 +17,9 @@ func TestWhoAnswersDockerContainers(t *testing.T) {
 	address := func(text string) []netip.Addr { return []netip.Addr{netip.MustParseAddr(text)} }
 	log := slog.New(slog.DiscardHandler)
 	c := core.New(nil, nil, log)
-	c.Learn(&cnm.Change{Elsewhere: []cnm.Pair[cnm.Elsewhere]{{Is: &cnm.Elsewhere{NetworkID: "app", Endpoints: map[string]*cnm.Remote{
+	c.Learn(&cnm.Change{Elsewhere: []cnm.Pair[cnm.Elsewhere]{{Is: &cnm.Elsewhere{NetworkID: "app", Endpoints: immutable.Of(map[string]*cnm.Remote{
 		"db": {Names: []string{"db"}, Addresses: address("10.0.0.1")},
-	}}}}})
+	})}}}})
 	report := cnm.DockerNetworks{
 		Order:   map[string][]cnm.DockerEndpoint{"/netns": {{Network: "app", ID: "on-app"}, {Network: "own", ID: "on-own"}}},
 		Members: map[string]cnm.Names{"app": nil, "own": {{Names: []string{"db"}, Addresses: address("172.18.0.2")}}},

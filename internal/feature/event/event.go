@@ -100,8 +100,11 @@ func (*Feature) Reserve(context.Context, *undo.Stack, *cnm.View, *cnm.Change) er
 // Parts returns nothing: events need no kernel state.
 func (*Feature) Parts(*cnm.View, *cnm.Change) ([]netstate.Part, error) { return nil, nil }
 
-// Follow emits events for the networks, endpoints and sandboxes in a committed change.
+// Follow emits events for the networks, endpoints, sandboxes and keys in a committed change.
 func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
+	if was, is := c.Self.Was, c.Self.Is; was != nil && is != nil && len(was.WireGuard) == 2 && len(is.WireGuard) == 1 { // the old key is gone
+		f.Add(Event{Type: Controller, Action: Rotate, Detail: "a new key for encrypted networks"})
+	}
 	for _, p := range c.Networks {
 		switch {
 		case p.Was == nil:

@@ -91,11 +91,8 @@ func cutOff(v *cnm.View) bool {
 // refused reports whether the cluster store denies access to this host, as it does after the host is removed from the
 // cluster. Liveness probes cannot detect a removal, because removed hosts may still reach each other.
 func (f *Feature) refused() bool {
-	if f.Table == nil {
-		return false
-	}
-	outage := f.Table.Outage()
-	return outage != nil && errors.Is(outage.Err, cnm.Forbidden)
+	c := f.Core.View().Cluster()
+	return c != nil && c.Outage == cnm.Forbidden
 }
 
 // locate finds the link that connects this host to the floating address's LAN segment. If the link is unusable, locate

@@ -41,7 +41,7 @@ func (e *elector) fault() string {
 // secondHolder returns the name of a live host that has long held the address together with this one, or "". Without quorum
 // the other hosts' records may be out of date.
 func (e *elector) secondHolder() string {
-	if e.held && !e.feature.Store.Away() {
+	if e.held && !withoutQuorum(e.feature.Core.View()) {
 		for _, node := range nodes(e.feature.Core.View()) {
 			c, _ := candidacy(node, e.address)
 			if !c.Held || node.Down {

@@ -21,7 +21,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/docker/libnetwork/internal/cluster/store"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/kernel/sys"
@@ -46,9 +45,6 @@ type Options struct {
 	Commands sys.Commands
 	// Store decides which host holds a routed address. It is nil outside a cluster.
 	Store Store
-	// Table is the local copy of the cluster store, or nil outside a cluster. The feature uses it to detect that the
-	// store has started to deny this host's requests, as happens when the host is removed from the cluster.
-	Table *store.Table
 	// Mask selects the connection mark bits that published services use.
 	Mask uint32
 	// Transient is true for an engine that exits after one operation.
@@ -139,7 +135,7 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	concerns := func(service bool, ports []cnm.PortBinding) bool {
 		return service && inUse || slices.ContainsFunc(ports, func(b cnm.PortBinding) bool { return b.Floating })
 	}
-	due, listed := inUse && (c.Cluster != nil || len(c.Networks)+len(c.Elsewhere) > 0), v.Self().Floating
+	due, listed := inUse && (len(c.Networks) > 0 || c.Cluster != nil), v.Self().Floating
 	for _, p := range c.Endpoints {
 		for _, ep := range []*cnm.Endpoint{p.Was, p.Is} {
 			due = due || ep != nil && (concerns(ep.Balanced, ep.IngressPorts) || slices.ContainsFunc(listed, hasAddress(ep)))
@@ -149,9 +145,12 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	if !c.Repair && !c.Here && slices.ContainsFunc(c.Endpoints, func(p cnm.Pair[cnm.Endpoint]) bool { return changesList(p, listed) }) {
 		c.Later(f.await)
 	}
-	for _, id := range c.Learned() {
-		for _, r := range v.Remotes(id) {
-			due = due || concerns(r.Service, r.IngressPorts)
+	for _, p := range c.Elsewhere {
+		due = due || inUse && cnm.HostsChanged(p)
+		for _, d := range cnm.ChangedRemotes(p) {
+			for _, r := range []*cnm.Remote{d.Was, d.Is} {
+				due = due || r != nil && concerns(r.Service, r.IngressPorts)
+			}
 		}
 	}
 	if due {

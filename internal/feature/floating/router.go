@@ -213,7 +213,7 @@ func (r *router) attempt(ctx context.Context) {
 
 // withdraw lets another host take over at once, and removes the address.
 func (r *router) withdraw(ctx context.Context) {
-	if !r.feature.Store.Away() {
+	if !withoutQuorum(r.feature.Core.View()) {
 		limited, cancel := context.WithTimeout(ctx, resignTime)
 		defer cancel()
 		_, _ = r.feature.Store.EditHolder(limited, r.address, r.resign) // or the others take over once they miss this candidate

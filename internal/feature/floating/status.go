@@ -167,7 +167,7 @@ func (f *Feature) routedFault(v *cnm.View, d *declaration, own *status) string {
 	switch old := v.HostsBelow(cnm.RoutedFormat); {
 	case len(old) > 0 && d.global: // a host has joined through an external store, or the configuration came after the service
 		return fmt.Sprintf("hosts %s run an earlier release, which does not support routed addresses", strings.Join(old, ", "))
-	case f.Store.Away():
+	case withoutQuorum(v):
 		return "this host has no quorum, so it cannot confirm or change the holder"
 	case own.unconfirmed != "":
 		return "this host cannot confirm or change the holder: " + own.unconfirmed

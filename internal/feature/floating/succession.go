@@ -18,8 +18,6 @@ type Store interface {
 	// LastHeard returns when another host's kernel last answered a probe, and when its daemon last showed that it reaches
 	// the store.
 	LastHeard(host string) (kernel, daemon time.Time)
-	// Away reports whether this host is known to lack quorum.
-	Away() bool
 }
 
 // alone is the Store of a host outside a cluster, which always finds an address without a holder.
@@ -32,7 +30,9 @@ func (alone) EditHolder(_ context.Context, _ netip.Addr, edit func(*cnm.RouteHol
 
 func (alone) WatchHolders(context.Context, func())        {}
 func (alone) LastHeard(string) (kernel, daemon time.Time) { return kernel, daemon }
-func (alone) Away() bool                                  { return false }
+
+// withoutQuorum reports whether this host is known to lack quorum.
+func withoutQuorum(v *cnm.View) bool { return v.Cluster() != nil && v.Cluster().Outage != "" }
 
 const (
 	// suspectPause is the interval at which a standby asks the store while the holder seems to have failed.

@@ -6,6 +6,7 @@ package gateway
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"slices"
 	"strings"
@@ -108,6 +109,9 @@ func (f *Feature) add(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Ch
 	n, err := f.network(ctx, u, v, slices.ContainsFunc(members, func(ep *cnm.Endpoint) bool { return ep.IPv6.IsValid() }))
 	if err != nil {
 		return err
+	}
+	if len(v.EndpointsOf(n.ID)) >= cnm.MostBridgePorts {
+		return cnm.E("", cnm.Exhausted, fmt.Errorf("its bridge is full, with %d ports; %s", cnm.MostBridgePorts, cnm.GatewayFullAdvice))
 	}
 	sb, order := v.Sandbox(sandboxID), 1
 	for _, ep := range members {

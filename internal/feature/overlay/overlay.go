@@ -2,8 +2,8 @@
 // overlay network, it installs an FDB entry on the VXLAN link, and a neighbour entry with which the bridge answers
 // containers' address queries.
 //
-// It does not react to individual messages from other hosts. Whenever their endpoints change, the entries are
-// recomputed and the difference is applied.
+// It does not react to individual messages from other hosts. Whenever their endpoints change, it compares them with
+// the ones that it has programmed, and applies the difference.
 //
 // The feature also encrypts the tunnels: with WireGuard in a cluster with a store, and with IPsec in a Docker Swarm.
 package overlay
@@ -24,10 +24,8 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/cluster"
-	"github.com/docker/libnetwork/internal/cluster/store"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
-	"github.com/docker/libnetwork/internal/feature/event"
 	"github.com/docker/libnetwork/internal/kernel/sys"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/registry/providers"
@@ -39,30 +37,24 @@ type Options struct {
 	Core    *core.Core
 	Host    sys.Host
 	Drivers *providers.Set
-	Events  *event.Feature
-	// RotateAfter is the age at which the WireGuard key is replaced; zero keeps it until a rotation is requested.
-	RotateAfter time.Duration
-	Log         *slog.Logger
+	Log     *slog.Logger
 }
 
 // Feature maintains the forwarding entries and the encryption of overlay networks. It implements [cnm.Feature].
 type Feature struct {
 	Options
-	// table is the local copy of the cluster store, or nil if there is no such store. Start sets it.
-	table *store.Table
 	// created is the set of IDs of the networks whose VXLAN link this process has created.
-	created  sync.Map
-	rotation rotation
+	created sync.Map
+	// peersDue is set if the WireGuard peers may differ from the records. reached has their tunnel addresses, or is nil if they
+	// could not be configured. Only the queue's handler uses it.
+	peersDue atomic.Bool
+	reached  map[netip.Addr]bool
 	// ipsecKeys holds the latest keys from the swarm manager.
 	ipsecKeys atomic.Pointer[[]cluster.Key]
 }
 
 // New returns the feature. After Start, it keeps the kernel in sync with other hosts' endpoints.
-func New(options Options) *Feature {
-	f := &Feature{Options: options}
-	f.rotation.Feature, f.rotation.wake = f, make(chan struct{}, 1)
-	return f
-}
+func New(options Options) *Feature { return &Feature{Options: options} }
 
 // The range of VNIs that are assigned automatically. VNIs below firstID are left for users to choose.
 const (
@@ -104,9 +96,6 @@ func (f *Feature) Reserve(_ context.Context, u *undo.Stack, v *cnm.View, c *cnm.
 // Follow queues an update of the forwarding entries and WireGuard peers of the overlay networks that the change
 // affects.
 func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
-	if c.Cluster != nil {
-		f.rotation.notify()
-	}
 	f.followPeers(v, c)
 	for _, id := range c.Learned() {
 		f.Changed(id)
@@ -133,13 +122,9 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 // kind names the background work (core.Scope.Kind) that updates a network's forwarding entries.
 const kind = "the entries for other hosts"
 
-// Start registers the queue handler that programs the kernel for other hosts' endpoints. That handler acknowledges the
-// endpoints through table, the local copy of the cluster store. Pass a nil table in a Docker Swarm, which has no such
-// store.
-func (f *Feature) Start(table *store.Table) {
-	f.table = table
-	f.Core.Queue.HandleTogether(kind, f.apply)
-}
+// Start registers the queue handler that programs the kernel for other hosts' endpoints. That handler reports its progress
+// as cnm.Change.Programmed.
+func (f *Feature) Start() { f.Core.Queue.HandleTogether(kind, f.apply) }
 
 // Changed queues an update of a network's forwarding entries.
 func (f *Feature) Changed(networkID string) { f.Core.Queue.Add(kind, networkID) }
@@ -155,41 +140,31 @@ func (f *Feature) Applied(ctx context.Context, networkID string) error {
 func (f *Feature) apply(ctx context.Context, ids []string) map[string]error {
 	// Install the forwarding entries of all networks before adding WireGuard peers. Other hosts treat this host as
 	// ready as soon as they can reach it.
-	applied, errs := make(map[string]func(connected bool)), f.protect(ctx, ids)
+	versions, errs := make(map[string]cnm.Programmed), f.protect(ctx, ids)
 	for _, id := range ids {
 		n := f.Core.View().Network(id)
 		if n == nil || n.TunnelID == 0 {
 			continue
 		}
-		if applied[id] = f.acknowledgement(n); errs[id] == nil {
+		// Note the version first, so that it never covers a change that the kernel lacks.
+		versions[id] = cnm.Programmed{NetworkID: id, Cursor: cmp.Or(f.Core.View().Elsewhere(id), &cnm.Elsewhere{}).Cursor, PolicyRevision: n.PolicyRevision}
+		if errs[id] == nil {
 			errs[id] = f.refresh(ctx, id)
 		}
 	}
 	connect := sync.OnceValues(func() (map[netip.Addr]bool, error) { return f.connect(ctx) }) // all networks share the peers
-	for id, acknowledge := range applied {
+	var done cnm.Change
+	for id, version := range versions {
 		err := f.connected(id, connect)
-		if errs[id] == nil {
-			acknowledge(err == nil)
+		if version.Connected = err == nil; errs[id] == nil && version.Cursor != nil {
+			done.Programmed = append(done.Programmed, version)
 		}
 		errs[id] = cmp.Or(err, errs[id])
 	}
-	return errs
-}
-
-// acknowledgement captures the current version of a network's remote endpoints and policies. The returned function
-// tells other hosts that the kernel has applied that version. If the WireGuard peers are not connected yet, it
-// acknowledges only the released addresses, which do not depend on them.
-func (f *Feature) acknowledgement(n *cnm.Network) func(connected bool) {
-	remote := f.Core.View().Elsewhere(n.ID)
-	return func(connected bool) {
-		switch {
-		case f.table == nil || remote == nil:
-		case connected:
-			f.table.Acks.Applied(n.ID, remote.Cursor, n.PolicyRevision)
-		default:
-			f.table.Acks.AppliedReleases(n.ID, remote.Cursor)
-		}
+	if len(done.Programmed) > 0 {
+		f.Core.Learn(&done)
 	}
+	return errs
 }
 
 var errUnknown = fmt.Errorf("the endpoints of other hosts are not known yet: %w", core.ErrPending)
@@ -204,9 +179,6 @@ func (f *Feature) refresh(ctx context.Context, id string) (err error) {
 	pair, now := cnm.Pair[cnm.Forwarding]{}, time.Now()
 	edit := func(v *cnm.View, c *cnm.Change) bool {
 		pair = cnm.Pair[cnm.Forwarding]{Was: v.Forwarding(id), Is: f.next(v, n, now)}
-		if pair.Was != nil && pair.Is != nil {
-			pair.Is.Altered = altered(pair.Was.Endpoints, pair.Is.Endpoints)
-		}
 		c.Forwarding = append(c.Forwarding, pair)
 		return pair.Is != nil
 	}

@@ -36,9 +36,11 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) (out []netstate.Part, _ erro
 		case forwarding == nil:
 			out = append(out, netstate.Part{Owner: n.Owner(), KeepForwards: true})
 		default:
-			endpoints := forwarding.Endpoints
+			var endpoints map[string]*cnm.Remote
 			if p, only := changes[id]; only {
-				endpoints = pick(endpoints, p.Is.Altered)
+				endpoints = pick(forwarding.Endpoints, p.Is.Altered)
+			} else {
+				endpoints = maps.Collect(forwarding.Endpoints.All())
 			}
 			part, err := f.entries(v, n, forwarding, endpoints)
 			if err != nil {
@@ -50,47 +52,10 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) (out []netstate.Part, _ erro
 	return out, nil
 }
 
-// altered returns the IDs of the remote endpoints whose forwarding entries may differ between the old and the new map.
-// Only those are diffed, because diffing all would be slow in a large network. If a changed endpoint shares an IP or MAC
-// address with an unchanged one, as while an address moves, all IDs are returned.
-func altered(was, is map[string]*cnm.Remote) (ids []string) {
-	macs, addresses := make(map[netstate.MAC]bool), make(map[netip.Addr]bool)
-	note := func(id string, p *cnm.Remote) {
-		ids, macs[p.MAC] = append(ids, id), true
-		for _, address := range p.Addresses {
-			addresses[address] = true
-		}
-	}
-	kept := make([]*cnm.Remote, 0, len(is))
-	for id, p := range is {
-		if was[id] == p {
-			kept = append(kept, p)
-		} else {
-			note(id, p)
-		}
-	}
-	left := len(was) - len(kept)
-	for id, p := range was {
-		if left == 0 {
-			break
-		}
-		if is[id] != p {
-			note(id, p)
-			left--
-		}
-	}
-	if len(ids) > 0 && slices.ContainsFunc(kept, func(p *cnm.Remote) bool {
-		return macs[p.MAC] || slices.ContainsFunc(p.Addresses, func(a netip.Addr) bool { return addresses[a] })
-	}) {
-		return slices.AppendSeq(ids, maps.Keys(is))
-	}
-	return ids
-}
-
-func pick(endpoints map[string]*cnm.Remote, ids []string) map[string]*cnm.Remote {
+func pick(endpoints cnm.Remotes, ids []string) map[string]*cnm.Remote {
 	out := make(map[string]*cnm.Remote, len(ids))
 	for _, id := range ids {
-		if p := endpoints[id]; p != nil {
+		if p := endpoints.Get(id); p != nil {
 			out[id] = p
 		}
 	}
@@ -123,7 +88,7 @@ func (f *Feature) entries(v *cnm.View, n *cnm.Network, forwarding *cnm.Forwardin
 			part.Intents = append(part.Intents, netstate.Intent{Kind: netstate.Admit, Source: host, TunnelID: link.Tunnel.ID})
 		}
 	}
-	part.Intents = slices.Concat(part.Intents, policy.Elsewhere(n, endpoints), egress.Elsewhere(v, n, endpoints))
+	part.Intents = slices.Concat(part.Intents, policy.Elsewhere(v, n, endpoints), egress.Elsewhere(v, n, endpoints))
 	slices.SortFunc(part.Forwards, func(a, b netstate.Forward) int {
 		return cmp.Or(slices.Compare(a.MAC[:], b.MAC[:]), a.Host.Compare(b.Host))
 	})
@@ -154,52 +119,18 @@ func tunnelTo(n *cnm.Network, tunnels []netstate.Link, p *cnm.Remote) string {
 	return tunnels[0].Name
 }
 
-// carries returns a function that reports whether a network's tunnel can send to a host address. The address must be of
-// the tunnel's IP family, because the kernel rejects other entries. For an encrypted network it must also be reached
-// through WireGuard, or the frames would be sent in the clear.
-func (f *Feature) carries(v *cnm.View, n *cnm.Network) func(netip.Addr) bool {
-	plan := f.Drivers.PlanOf(n)
-	links, _ := f.Drivers.NetworkParts(v, n) // Feature.entries gets the same error and reports it
-	tunnel, encrypted := tunnelsOf(links)[0], netstate.EncryptedHosts()
-	local := tunnel.Tunnel.Local
-	return func(host netip.Addr) bool {
-		return host.IsValid() && (!local.IsValid() || host.Is4() == local.Is4() && host != local && encrypted.Contains(host) == plan.Encrypted)
-	}
-}
-
-// reachable returns the remote containers that this host can send to, and the tunnel addresses of their hosts. It omits
-// hosts that this host has fenced off (cnm.Elsewhere.Fenced), and hosts that the tunnel cannot reach. The caller must
-// not modify the returned map of containers.
-func reachable(there *cnm.Elsewhere, carries func(netip.Addr) bool) (out map[string]*cnm.Remote, hosts map[netip.Addr]bool) {
-	if there == nil {
-		return nil, nil
-	}
-	out, hosts = there.Endpoints, make(map[netip.Addr]bool)
-	shared := true // true while "out" is still the record's own map, which must be copied before any change
-	for id, p := range there.Endpoints {
-		if carries(p.Host) && !p.MAC.IsZero() && !there.Fenced[p.Node] {
-			if !hosts[p.Host] {
-				hosts[p.Host] = true
-			}
-			continue
-		}
-		if shared {
-			out, shared = maps.Clone(out), false
-		}
-		delete(out, id)
-	}
-	return out, hosts
-}
-
 // next computes a network's Forwarding record, which describes how to reach the endpoints on other hosts. It returns
 // nil until those endpoints and their hosts are known.
 func (f *Feature) next(v *cnm.View, n *cnm.Network, now time.Time) *cnm.Forwarding {
-	out := &cnm.Forwarding{NetworkID: n.ID, Admitted: make(map[netip.Addr]time.Time)}
-	out.Endpoints, out.Hosts = reachable(v.Elsewhere(n.ID), f.carries(v, n))
-	hosts := v.Cluster()
+	there, hosts := v.Elsewhere(n.ID), v.Cluster()
+	if there == nil {
+		return nil
+	}
+	links, _ := f.Drivers.NetworkParts(v, n) // Feature.entries gets the same error and reports it
+	out := derive(v.Forwarding(n.ID), there, tunnelsOf(links)[0].Tunnel.Local, f.Drivers.PlanOf(n).Encrypted)
 	// Wait until the other hosts' records are known. A host that is rotating its key sends from two tunnel addresses,
 	// and accepting only one of them would drop its frames.
-	if out.Endpoints == nil || len(out.Endpoints) > 0 && hosts != nil && hosts.Nodes == nil {
+	if out.Endpoints.Len() > 0 && hosts != nil && hosts.Nodes == nil {
 		return nil
 	}
 	for host := range out.Hosts {
@@ -219,7 +150,7 @@ func (f *Feature) next(v *cnm.View, n *cnm.Network, now time.Time) *cnm.Forwardi
 		}
 	}
 	for _, node := range cmp.Or(hosts, &cnm.Cluster{}).Nodes {
-		if v.Elsewhere(n.ID).Fenced[node.ID] { // block a fenced-off host without a grace period: its VIPs and names may point to a reused address
+		if there.Fenced[node.ID] { // block a fenced-off host without a grace period: its VIPs and names may point to a reused address
 			for _, source := range append(node.Sources(), node.Address) {
 				delete(out.Admitted, source)
 			}

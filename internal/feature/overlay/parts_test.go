@@ -25,11 +25,10 @@ func (flooding) Network(*cnm.Self, *cnm.Network) ([]netstate.Part, error) {
 // The altered endpoints alone give the same changes as all, also while several have one address.
 func TestAlteredEndpointsSuffice(t *testing.T) {
 	f, n := New(Options{Drivers: &providers.Set{Drivers: map[string]cnm.Driver{"": flooding{}}}}), &cnm.Network{ID: "app", TunnelID: 5000}
-	changes := func(was, is map[string]*cnm.Remote, some func(map[string]*cnm.Remote) map[string]*cnm.Remote) (out []string) {
+	changes := func(was, is *cnm.Forwarding, some func(cnm.Remotes) map[string]*cnm.Remote) (out []string) {
 		var parts [2][]netstate.Part
-		for i, all := range []map[string]*cnm.Remote{was, is} {
-			_, hosts := reachable(&cnm.Elsewhere{Endpoints: all}, netip.Addr.IsValid)
-			part, err := f.entries(cnm.NewRecords().View(), n, &cnm.Forwarding{Endpoints: all, Hosts: hosts}, some(all))
+		for i, forwarding := range []*cnm.Forwarding{was, is} {
+			part, err := f.entries(cnm.NewRecords().View(), n, forwarding, some(forwarding.Endpoints))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -40,25 +39,33 @@ func TestAlteredEndpointsSuffice(t *testing.T) {
 		}
 		return out
 	}
-	random, was, shortened := rand.New(rand.NewPCG(1, 2)), make(map[string]*cnm.Remote), 0
+	all := func(all cnm.Remotes) map[string]*cnm.Remote { return maps.Collect(all.All()) }
+	random, shortened := rand.New(rand.NewPCG(1, 2)), 0
 	number := func(below int) byte { return byte(1 + random.IntN(below)) }
+	was := derive(nil, &cnm.Elsewhere{}, netip.Addr{}, false)
 	for range 1000 {
-		is := maps.Clone(was)
+		there := *was.Source
 		for range number(2) {
-			id := fmt.Sprint(number(12))
-			if delete(is, id); number(3) > 1 {
-				is[id] = &cnm.Remote{
-					MAC: netstate.MAC{2, 5: number(30)}, Host: netip.AddrFrom4([4]byte{192, 0, 2, number(4)}),
-					Addresses: []netip.Addr{netip.AddrFrom4([4]byte{10, 0, 0, number(30)})},
-				}
+			id, host := fmt.Sprint(number(12)), netip.AddrFrom4([4]byte{192, 0, 2, number(4)})
+			if there.Endpoints = there.Endpoints.Without(id); number(3) > 1 {
+				there.Endpoints = there.Endpoints.With(id, &cnm.Remote{
+					Node: host.String(), MAC: netstate.MAC{2, 5: number(30)}, Host: host, Addresses: []netip.Addr{netip.AddrFrom4([4]byte{10, 0, 0, number(30)})},
+				})
 			}
 		}
-		want := changes(was, is, func(all map[string]*cnm.Remote) map[string]*cnm.Remote { return all })
-		got := changes(was, is, func(all map[string]*cnm.Remote) map[string]*cnm.Remote { return pick(all, altered(was, is)) })
+		if number(10) == 1 {
+			there.Fenced = map[string]bool{fmt.Sprint("192.0.2.", number(8)): true}
+		}
+		is, fresh := derive(was, &there, netip.Addr{}, false), derive(nil, &there, netip.Addr{}, false)
+		if !maps.Equal(all(is.Endpoints), all(fresh.Endpoints)) || !maps.Equal(is.Hosts, fresh.Hosts) {
+			t.Fatalf("the record has %v on %v, and a fresh one %v on %v", all(is.Endpoints), is.Hosts, all(fresh.Endpoints), fresh.Hosts)
+		}
+		want := changes(was, is, all)
+		got := changes(was, is, func(all cnm.Remotes) map[string]*cnm.Remote { return pick(all, is.Altered) })
 		if !slices.Equal(got, want) {
 			t.Fatalf("the changes are %q, want %q", got, want)
 		}
-		if len(want) > 0 && len(pick(is, altered(was, is))) < len(is) {
+		if len(want) > 0 && len(pick(is.Endpoints, is.Altered)) < is.Endpoints.Len() {
 			shortened++
 		}
 		was = is

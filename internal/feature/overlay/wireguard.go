@@ -21,8 +21,12 @@ func (f *Feature) encrypted(v *cnm.View) []*cnm.Network {
 	return slices.DeleteFunc(v.Tunneled(), func(n *cnm.Network) bool { return !f.Drivers.PlanOf(n).Encrypted })
 }
 
-// connect configures the WireGuard peers, and returns their tunnel addresses.
+// connect configures the WireGuard peers, and returns their tunnel addresses. A change of endpoints alone does not make it
+// read them from the kernel again.
 func (f *Feature) connect(ctx context.Context) (reached map[netip.Addr]bool, err error) {
+	if !f.peersDue.Swap(false) && f.reached != nil {
+		return f.reached, nil
+	}
 	var peers []netstate.WireGuardPeer
 	err = f.Core.KeepWithSelf(ctx, peersScope(), func(v *cnm.View) (_ core.Kept, err error) {
 		if peers, err = f.peers(v); err != nil {
@@ -35,6 +39,9 @@ func (f *Feature) connect(ctx context.Context) (reached map[netip.Addr]bool, err
 		for _, source := range p.Sources {
 			reached[source] = true
 		}
+	}
+	if f.reached = reached; err != nil {
+		f.reached = nil
 	}
 	return reached, err
 }
@@ -147,6 +154,9 @@ func (f *Feature) configureNewLinks(u *undo.Stack, v *cnm.View, c *cnm.Change) {
 // followPeers queues an update of the WireGuard peers if the change edits this host's own record. If the change deletes
 // the last encrypted network, followPeers stops maintaining the peers.
 func (f *Feature) followPeers(v *cnm.View, c *cnm.Change) {
+	if c.Cluster != nil || len(c.Networks) > 0 {
+		f.peersDue.Store(true)
+	}
 	if c.Self.Is != nil {
 		f.queueEncrypted(v)
 	}
@@ -157,6 +167,7 @@ func (f *Feature) followPeers(v *cnm.View, c *cnm.Change) {
 }
 
 func (f *Feature) queueEncrypted(v *cnm.View) {
+	f.peersDue.Store(true)
 	for _, n := range f.encrypted(v) {
 		f.Changed(n.ID)
 	}

@@ -21,6 +21,8 @@ type gates struct {
 	of map[string]*semaphore.Weighted // by the network's id
 	// held has the locks that each commit holds. A commit is known by its undo stack.
 	held sync.Map // of hold
+	// leaving counts, by sandbox ID, the running commits that may take a sandbox away from its policies.
+	leaving map[string]int
 }
 
 // hold is a commit's lock on a network.
@@ -48,7 +50,7 @@ func (g *gates) enter(ctx context.Context, commit *undo.Stack, networks map[stri
 	// Lock in ID order to avoid deadlocks.
 	for _, id := range slices.Sorted(maps.Keys(networks)) {
 		own := hold{commit, id}
-		if _, has := g.held.Load(own); has {
+		if g.holds(commit, id) {
 			continue
 		}
 		weight := int64(1)
@@ -67,6 +69,38 @@ func (g *gates) enter(ctx context.Context, commit *undo.Stack, networks map[stri
 		})
 	}
 	return release, nil
+}
+
+// leave announces that sandboxes may leave their policies, until done is called. It returns all sandboxes for which that is
+// announced.
+func (g *gates) leave(sandboxes []string) (all map[string]bool, done func()) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.leaving == nil {
+		g.leaving = make(map[string]int)
+	}
+	for _, id := range sandboxes {
+		g.leaving[id]++
+	}
+	all = make(map[string]bool, len(g.leaving))
+	for id := range g.leaving {
+		all[id] = true
+	}
+	return all, func() {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		for _, id := range sandboxes {
+			if g.leaving[id]--; g.leaving[id] == 0 {
+				delete(g.leaving, id)
+			}
+		}
+	}
+}
+
+// holds reports whether a commit has locked a network.
+func (g *gates) holds(commit *undo.Stack, id string) bool {
+	_, has := g.held.Load(hold{commit, id})
+	return has
 }
 
 func (g *gates) get(id string) *semaphore.Weighted {

@@ -61,9 +61,10 @@ type port struct {
 	sources []netip.Addr
 	// policies is the number of policies in the network.
 	policies int
-	// The field "by" has the numbers of the policies that restrict traffic to this container. The field "as" has the
-	// numbers of the policies that allow this container as a source.
-	by, as []uint32
+	// The field "by" has the policies that restrict traffic to this container. The field "as" has the numbers of the lists of
+	// sources that it is in.
+	by cnm.Rules
+	as []uint32
 }
 
 // ports returns the bridge ports of a sandbox's endpoints.
@@ -81,12 +82,8 @@ func (f *Feature) ports(v *cnm.View, sb *cnm.Sandbox) ([]port, error) {
 		if n == nil || one.link == "" {
 			continue
 		}
-		one.policies, one.by = len(n.Policies), numbers(atBridge(v, ep))
-		networks := cnm.SharedNetworks(v, sb.ID, n)
-		for _, p := range n.Policies {
-			if p.Names(labels, networks) {
-				one.as = append(one.as, p.Number)
-			}
+		if one.policies, one.by = len(n.Policies), atBridge(v, ep); one.policies > 0 {
+			one.as = listing(sourcesOf(v, n), labels, cnm.SharedNetworks(v, sb.ID, n))
 		}
 		out = append(out, one)
 	}
@@ -132,15 +129,6 @@ func (p *port) dropOthers(members []*cnm.Endpoint) {
 	}
 }
 
-// intents returns the firewall rules for the bridge port. Some restrict traffic to the port's container. The others
-// allow that container as a source in the policies of other containers.
-func (p port) intents() (out []netstate.Intent) {
-	for place, number := range p.by[:min(len(p.by), netstate.MostPolicies)] {
-		out = append(out, netstate.Intent{Kind: netstate.Restrict, Link: p.link, Place: place, PolicyNumber: number})
-	}
-	return append(out, permits(p.as, p.sources)...)
-}
-
 func permits(policies []uint32, sources []netip.Addr) (out []netstate.Intent) {
 	for _, number := range policies {
 		for _, source := range sources {
@@ -150,12 +138,13 @@ func permits(policies []uint32, sources []netip.Addr) (out []netstate.Intent) {
 	return out
 }
 
-// Elsewhere returns the firewall rules that allow traffic from containers on other hosts, for each container that one
-// of the network's policies names as a source.
-func Elsewhere(n *cnm.Network, places map[string]*cnm.Remote) (out []netstate.Intent) {
+// Elsewhere returns the firewall rules that allow traffic from containers on other hosts, for each container that a
+// policy of a local container names as a source.
+func Elsewhere(v *cnm.View, n *cnm.Network, places map[string]*cnm.Remote) (out []netstate.Intent) {
 	if len(n.Policies) == 0 {
 		return nil
 	}
+	lists := sourcesOf(v, n)
 	for _, place := range places {
 		if place.MAC.IsZero() {
 			continue // the remote endpoint is not attached to a container
@@ -164,11 +153,7 @@ func Elsewhere(n *cnm.Network, places map[string]*cnm.Remote) (out []netstate.In
 		if slices.ContainsFunc(sources, netip.Addr.Is6) {
 			sources = append(sources, linkoption.LinkLocal(place.MAC))
 		}
-		for _, p := range n.Policies {
-			if p.Names(place.Labels, place.Networks) {
-				out = append(out, permits([]uint32{p.Number}, sources)...)
-			}
-		}
+		out = append(out, permits(listing(lists, place.Labels, place.Networks), sources)...)
 	}
 	slices.SortFunc(out, func(a, b netstate.Intent) int {
 		return cmp.Or(cmp.Compare(a.PolicyNumber, b.PolicyNumber), a.Source.Compare(b.Source))

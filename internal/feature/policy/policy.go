@@ -2,16 +2,19 @@
 //
 // A policy is stored in its network's record, but not all of its firewall rules belong to the network. The network owns
 // the rules for allowed ports and prefixes. Each endpoint owns the rules for the policies that select the endpoint or
-// allow it as a source. This split lets operations on different endpoints run without waiting for each other.
+// allow it as a source. This split lets most operations on different endpoints run without waiting for each other.
 package policy
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"reflect"
 	"slices"
+	"sync"
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/feature/attach"
@@ -64,7 +67,7 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 	for _, id := range slices.Concat(Changed(v, c), c.EgressTargets(v)) {
 		uses[id] = true
 	}
-	release, err := f.gates.enter(ctx, u, uses)
+	release, err := f.lock(ctx, u, v, c, uses)
 	if err != nil {
 		return err
 	}
@@ -76,6 +79,44 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 	return f.check(v, after, c)
 }
 
+// lock locks networks like gates.enter, and adds the cnm.PolicySources records that the change needs. It takes a lock
+// exclusively if it may change that record.
+func (f *Feature) lock(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change, uses map[string]bool) (release func(), _ error) {
+	maps.DeleteFunc(uses, func(id string, _ bool) bool { return f.gates.holds(u, id) })
+	restricted := func(id string) *cnm.Network {
+		if n := v.With(c).Network(id); n != nil && len(n.Policies) > 0 {
+			return n
+		}
+		return nil
+	}
+	for {
+		unlock, err := f.gates.enter(ctx, u, uses)
+		if err != nil {
+			return nil, err
+		}
+		left, settled := func() {}, true
+		leave := sync.OnceValue(func() (all map[string]bool) {
+			all, left = f.gates.leave(c.SandboxIDs())
+			return all
+		})
+		for id, exclusive := range uses {
+			if n := restricted(id); n != nil && !exclusive && !keepsSources(v, c, n, leave) {
+				uses[id], settled = true, false
+			}
+		}
+		if release = sync.OnceFunc(func() { left(); unlock() }); settled {
+			break
+		}
+		release()
+	}
+	for id, exclusive := range uses {
+		if n := restricted(id); n != nil && exclusive {
+			updateSources(v, c, n)
+		}
+	}
+	return release, nil
+}
+
 // check returns an error if the change leads to policies that cannot be enforced.
 func (f *Feature) check(v, after *cnm.View, c *cnm.Change) error {
 	concerned := make(map[string]bool)
@@ -83,7 +124,7 @@ func (f *Feature) check(v, after *cnm.View, c *cnm.Change) error {
 		if p.Is == nil || len(p.Is.Policies) == 0 || p.Was != nil && !edited(p) {
 			continue
 		}
-		if err := f.supports(v, p.Is); err != nil {
+		if err := cmp.Or(f.supports(v, p.Is), checkHosts(v, c, p)); err != nil {
 			return err
 		}
 		for _, ep := range after.EndpointsOf(p.Is.ID) {
@@ -160,7 +201,8 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) ([]netstate.Part, error) {
 		}
 	}
 	slices.Sort(sandboxes)
-	for _, id := range slices.Compact(sandboxes) {
+	sandboxes = slices.Compact(sandboxes)
+	for _, id := range sandboxes {
 		sb := v.Sandbox(id)
 		if sb == nil || !restricts(v, sb) {
 			continue
@@ -170,13 +212,48 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) ([]netstate.Part, error) {
 			return nil, err
 		}
 		for _, port := range ports {
-			if intents := append(port.intents(), portFilter(v, port.endpoint)...); len(intents) > 0 {
+			if intents := slices.Concat(restrict(v, port.link, port.by), permits(port.as, port.sources), portFilter(v, port.endpoint)); len(intents) > 0 {
 				out = append(out, netstate.Part{Owner: port.endpoint.Owner(), Intents: intents})
 			}
 		}
 		if intents := atUplink(v, sb); len(intents) > 0 {
 			out = append(out, netstate.Part{Owner: sb.Owner(), Intents: intents})
 		}
+	}
+	for _, id := range relisted(c) {
+		parts, err := f.otherSources(v, c, id, sandboxes)
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, parts...)
+	}
+	return out, nil
+}
+
+// otherSources returns the rules that list a network's containers as sources, except for those that the change covers anyway:
+// the given sandboxes, which are sorted, and the other hosts' containers if package overlay describes them.
+func (f *Feature) otherSources(v *cnm.View, c *cnm.Change, networkID string, covered []string) (out []netstate.Part, _ error) {
+	n := v.Network(networkID)
+	for _, ep := range v.EndpointsOf(networkID) {
+		sb := v.Sandbox(ep.SandboxID)
+		if _, is := slices.BinarySearch(covered, ep.SandboxID); is || sb == nil {
+			continue
+		}
+		lists := listing(sourcesOf(v, n), cnm.LabelsOf(ep, sb), cnm.SharedNetworks(v, sb.ID, n))
+		if len(lists) == 0 {
+			continue
+		}
+		parts, err := f.Attach.Sandbox(v, sb)
+		if err != nil {
+			return nil, err
+		}
+		one := onHost(ep, parts)
+		if one.dropOthers(v.Members(sb.ID)); one.link != "" {
+			out = append(out, netstate.Part{Owner: ep.Owner(), Intents: permits(lists, one.sources)})
+		}
+	}
+	if forwarding := v.Forwarding(networkID); forwarding != nil && !slices.Contains(c.NetworkIDs(), networkID) {
+		out = append(out, netstate.Part{Owner: n.Owner(), Intents: Elsewhere(v, n, maps.Collect(forwarding.Endpoints.All()))})
 	}
 	return out, nil
 }

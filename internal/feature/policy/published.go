@@ -170,7 +170,7 @@ func portFilter(v *cnm.View, entry *cnm.Endpoint) []netstate.Intent {
 func atUplink(v *cnm.View, sb *cnm.Sandbox) []netstate.Intent {
 	uplink, all := sb.Runtime.Uplink, cnm.RulesOf(v, v.Members(sb.ID)...)
 	if uplink.Gateway != "" {
-		return port{link: uplink.Gateway, by: numbers(all)}.intents()
+		return restrict(v, uplink.Gateway, all)
 	}
 	if len(all) == 0 {
 		return nil
@@ -244,11 +244,4 @@ func hostAddress(n *cnm.Network, container netip.Addr) netip.Addr {
 		}
 	}
 	return netip.Addr{}
-}
-
-func numbers(r cnm.Rules) (out []uint32) {
-	for _, one := range r {
-		out = append(out, one.Number)
-	}
-	return out
 }

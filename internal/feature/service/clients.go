@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net/netip"
 	"slices"
 	"time"
@@ -57,7 +56,7 @@ func (f *Feature) awaitClients(ctx context.Context, networkID string) {
 	var sandboxes []string
 	f.with(networkID, func(c *catalog) { // by now, the updates of the sandboxes' rules are queued
 		if c != nil {
-			sandboxes = slices.Collect(maps.Keys(c.sandboxes))
+			sandboxes = sandboxesIn(f.Core.View(), networkID)
 		}
 	})
 	for _, id := range sandboxes {

@@ -25,7 +25,7 @@ func (f *Feature) resolveConflicts(ctx context.Context, networkID string) (err e
 		if !ep.Balanced {
 			continue
 		}
-		switch vip := f.sharedVIP(ep); {
+		switch vip := sharedVIP(v, ep); {
 		case !vip.IsValid():
 		case ep.Implied:
 			err = errors.Join(err, f.recreate(ctx, n, ep, vip))
@@ -38,18 +38,16 @@ func (f *Feature) resolveConflicts(ctx context.Context, networkID string) (err e
 }
 
 // sharedVIP returns a VIP of the service that another endpoint has too, or the zero Addr if there is none.
-func (f *Feature) sharedVIP(service *cnm.Endpoint) (vip netip.Addr) {
-	f.with(service.NetworkID, func(c *catalog) {
-		if c == nil {
-			return
-		}
-		for _, address := range c.named[service.ID].Addresses {
-			if c.vips[address]+c.holders[address] > 1 {
-				vip = address
+func sharedVIP(v *cnm.View, service *cnm.Endpoint) netip.Addr {
+	d := cnm.DirectoryOf(v, service.NetworkID)
+	for _, vip := range cnm.Addresses(service) {
+		for other := range d.At(vip) {
+			if other.ID != service.ID && !other.Ended && d.Get(service.ID) != nil {
+				return vip
 			}
 		}
-	})
-	return vip
+	}
+	return netip.Addr{}
 }
 
 // recreate deletes an implicit service and creates it again, which allocates a new VIP.

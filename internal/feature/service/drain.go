@@ -3,7 +3,6 @@ package service
 import (
 	"context"
 	"errors"
-	"maps"
 	"slices"
 	"time"
 
@@ -122,7 +121,7 @@ func (f *Feature) quietTime(networkID string) time.Duration {
 // clientsCurrent reports whether all of this host's containers have the current VIP rules of a network.
 func (f *Feature) clientsCurrent(networkID string) (all bool) {
 	f.with(networkID, func(c *catalog) {
-		all = c == nil || !slices.ContainsFunc(slices.Collect(maps.Keys(c.sandboxes)), func(id string) bool { return f.Core.Queue.Busy(kindClient, id) })
+		all = c == nil || !slices.ContainsFunc(sandboxesIn(f.Core.View(), networkID), func(id string) bool { return f.Core.Queue.Busy(kindClient, id) })
 	})
 	return all
 }

@@ -14,7 +14,8 @@ import (
 // while they have backends. It returns false for a cluster network without quorum. A service therefore keeps its VIP if
 // its last backend restarts while there is no quorum.
 func (f *Feature) canSettle(n *cnm.Network) bool {
-	return n.Scope != cnm.Global || n.Dynamic || f.Table == nil || f.Core.View().Cluster().Live && !f.Table.Away()
+	c := f.Core.View().Cluster()
+	return n.Scope != cnm.Global || n.Dynamic || !f.Watching || c.Live && c.Outage == ""
 }
 
 func (f *Feature) createImplied(ctx context.Context, networkID, name string) error {
@@ -33,27 +34,14 @@ func (f *Feature) settle(ctx context.Context, networkID, name string) error {
 	}
 	f.settling.Lock()
 	defer f.settling.Unlock()
-	v, there, members := f.Core.View(), false, false
+	f.with(networkID, func(*catalog) {}) // let the catalog see a backend leave before its service does
+	v := f.Core.View()
+	d := cnm.DirectoryOf(v, networkID)
+	there, members := d.IsService(name), d.HasBackends(name)
 	var own *cnm.Endpoint
-	note := func(one cnm.Named) {
-		if there, members = there || one.Service, members || !one.Service; one.Service && one.Host == "" {
+	for one := range d.ServicesCalled(name) {
+		if one.Host == "" && slices.Contains(one.Names, name) {
 			own = v.Endpoint(one.ID)
-		}
-	}
-	known := false
-	f.with(networkID, func(c *catalog) {
-		if known = c != nil; known {
-			members = len(c.called[name]) > 0
-			for id := range c.services[name] {
-				note(c.named[id])
-			}
-		}
-	})
-	if !known {
-		for _, one := range v.Names(networkID) {
-			if slices.Contains(allNames(one), name) {
-				note(one)
-			}
 		}
 	}
 	var err error
@@ -83,23 +71,17 @@ func (f *Feature) DeleteUnused(ctx context.Context, service *cnm.Endpoint) error
 // created services that have no backends left. It also resolves VIP conflicts.
 func (f *Feature) settleAll(ctx context.Context, networkID string) error {
 	err := f.resolveConflicts(ctx, networkID)
-	there, wanted := make(map[string]bool), make(map[string]bool)
-	all := f.Core.View().EndpointsOf(networkID)
-	f.with(networkID, func(c *catalog) {
-		for _, ep := range all {
-			switch {
-			case ep.Implied:
-				wanted[ep.Name] = true
-			case ep.Service != "" && ep.SandboxID != "":
-				wanted[ep.Service] = true
-			}
+	v, wanted := f.Core.View(), make(map[string]bool)
+	for _, ep := range v.EndpointsOf(networkID) {
+		switch {
+		case ep.Implied:
+			wanted[ep.Name] = true
+		case ep.Service != "" && ep.SandboxID != "":
+			wanted[ep.Service] = true
 		}
-		for name := range wanted {
-			there[name] = c != nil && len(c.services[name]) > 0 && len(c.called[name]) > 0
-		}
-	})
+	}
 	for name := range wanted {
-		if !there[name] {
+		if d := cnm.DirectoryOf(v, networkID); !d.IsService(name) || !d.HasBackends(name) {
 			err = errors.Join(err, f.settle(ctx, networkID, name))
 		}
 	}

@@ -12,7 +12,7 @@ func (f *Feature) Load(v *cnm.View) {
 	f.catalogMu.Lock()
 	defer f.catalogMu.Unlock()
 	for _, n := range v.Networks() {
-		unknown := f.Table != nil && n.Scope == cnm.Global && !n.Dynamic && v.Elsewhere(n.ID) == nil
+		unknown := f.Watching && n.Scope == cnm.Global && !n.Dynamic && v.Elsewhere(n.ID) == nil
 		if unknown || anyService(v, n.ID) {
 			f.inherited[n.ID] = true
 			f.changed(n.ID)
@@ -32,13 +32,7 @@ func (f *Feature) rewriteInherited(networkID string) {
 		return // other hosts' backends are not known yet
 	}
 	delete(f.inherited, networkID)
-	var sandboxes []string
-	for _, ep := range v.EndpointsOf(networkID) {
-		if ep.SandboxID != "" {
-			sandboxes = append(sandboxes, ep.SandboxID)
-		}
-	}
-	f.wake(sandboxes, sys.Departed{})
+	f.wake(sandboxesIn(v, networkID), sys.Departed{})
 }
 
 // catalogLastView builds each network's index of services and backends from the on-disk cluster snapshot, without
@@ -47,7 +41,7 @@ func (f *Feature) rewriteInherited(networkID string) {
 func (f *Feature) catalogLastView() {
 	v := f.Core.View()
 	for _, n := range v.Networks() {
-		if v.Remotes(n.ID) != nil {
+		if v.Elsewhere(n.ID) != nil {
 			f.changed(n.ID)
 			f.with(n.ID, func(*catalog) {})
 		}

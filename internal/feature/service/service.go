@@ -16,7 +16,6 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/docker/libnetwork/internal/cluster/store"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/kernel/sys"
@@ -28,9 +27,8 @@ import (
 // Options are the feature's dependencies.
 type Options struct {
 	Core *core.Core
-	// Table is the local copy of the cluster store, used to check whether the cluster has quorum. It is nil on a host
-	// that does not watch a cluster store.
-	Table     *store.Table
+	// Watching is true if this host watches a cluster store.
+	Watching  bool
 	Container sys.Container
 	Log       *slog.Logger
 }
@@ -49,8 +47,8 @@ type Feature struct {
 	inherited map[string]bool
 
 	mu sync.Mutex // guards what follows; it may be taken while catalogMu is held
-	// due holds the endpoint changes that have not been applied to the service indexes yet, by network ID.
-	due map[string]*pending
+	// due is the set of IDs of the networks whose catalog may be behind the records.
+	due map[string]bool
 	// networks is the set of IDs of the networks with a service on any host. Changes to containers in other networks
 	// are ignored.
 	networks map[string]bool
@@ -73,7 +71,7 @@ const (
 func New(options Options) *Feature {
 	f := &Feature{
 		Options: options, writers: make(chan struct{}, maxWriters), catalogs: make(map[string]*catalog),
-		due: make(map[string]*pending), networks: make(map[string]bool), clients: make(map[string]*client),
+		due: make(map[string]bool), networks: make(map[string]bool), clients: make(map[string]*client),
 		checks: make(map[string]map[string]runningCheck), inherited: make(map[string]bool),
 	}
 	f.Core.Queue.Handle(kindCatalog, func(_ context.Context, id string) error { f.with(id, func(*catalog) {}); return nil })
@@ -116,6 +114,11 @@ func checkService(after *cnm.View, p cnm.Pair[cnm.Endpoint]) error {
 	if service.HealthCheck != was.HealthCheck && strings.HasPrefix(service.HealthCheck, cnm.CheckByProgram) && after.Network(service.NetworkID).Scope == cnm.Global {
 		return cnm.E("", cnm.Unsupported, fmt.Errorf("health check %q: %w", service.HealthCheck, errClusterExec))
 	}
+	if after.Network(service.NetworkID).Scope == cnm.Global {
+		if err := after.Require(cnm.ServiceRequirements(service.ServiceOptions), cnm.ServiceRequirements(was.ServiceOptions)); err != nil {
+			return err
+		}
+	}
 	added := slices.DeleteFunc(slices.Clone(service.MyAliases), func(alias string) bool { return slices.Contains(was.MyAliases, alias) })
 	for _, alias := range added {
 		if isService(after, service.NetworkID, alias) {
@@ -150,8 +153,10 @@ func (f *Feature) Parts(*cnm.View, *cnm.Change) ([]netstate.Part, error) { retur
 
 // Follow updates VIP rules, health checks, drains and automatically created services to match a committed change.
 func (f *Feature) Follow(_ context.Context, _ *cnm.View, c *cnm.Change) {
-	for _, id := range c.Learned() {
-		f.changed(id)
+	for _, p := range c.Elsewhere {
+		if id := cmp.Or(p.Is, p.Was).NetworkID; c.Cluster != nil || f.concerns(id, p) {
+			f.changed(id)
+		}
 	}
 	for _, ep := range c.Backends() {
 		f.syncChecks(ep.ID)
@@ -220,28 +225,34 @@ func (f *Feature) followSandboxes(c *cnm.Change) map[string]bool {
 	return stale
 }
 
-// note queues an update of the network's service index for a changed endpoint, if the network has services.
+// concerns reports whether a change of other hosts' endpoints can affect a service.
+func (f *Feature) concerns(networkID string, p cnm.Pair[cnm.Elsewhere]) bool {
+	f.mu.Lock()
+	has := f.networks[networkID]
+	f.mu.Unlock()
+	for _, d := range cnm.ChangedRemotes(p) {
+		if has || d.Was != nil && d.Was.Service || d.Is != nil && d.Is.Service {
+			return true
+		}
+	}
+	return cnm.HostsChanged(p)
+}
+
+// note queues an update of the network's catalog for a changed endpoint, if the network has services.
 func (f *Feature) note(ep *cnm.Endpoint) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if !ep.Balanced && !f.networks[ep.NetworkID] {
-		return
+	if ep.Balanced || f.networks[ep.NetworkID] {
+		f.due[ep.NetworkID] = true
+		f.Core.Queue.Add(kindCatalog, ep.NetworkID)
 	}
-	if f.due[ep.NetworkID] == nil {
-		f.due[ep.NetworkID] = &pending{endpoints: make(map[string]bool)}
-	}
-	f.due[ep.NetworkID].endpoints[ep.ID] = true
-	f.Core.Queue.Add(kindCatalog, ep.NetworkID)
 }
 
-// changed queues a full rebuild of a network's service index, including other hosts' endpoints.
+// changed queues an update of a network's catalog, and of its automatically created services.
 func (f *Feature) changed(networkID string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.due[networkID] == nil {
-		f.due[networkID] = &pending{endpoints: make(map[string]bool)}
-	}
-	f.due[networkID].all = true
+	f.due[networkID] = true
 	f.Core.Queue.Add(kindCatalog, networkID)
 	f.Core.Queue.Add(kindImplied, networkID)
 }

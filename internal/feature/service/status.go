@@ -61,25 +61,19 @@ func (f *Feature) Services(ctx context.Context, networkID, id string) (out []Sta
 		if c == nil {
 			return
 		}
-		add := func(service cnm.Named) {
-			one := Status{Named: service}
-			for _, member := range c.backends(service) {
+		add := func(service *cnm.Named) {
+			one := Status{Named: *service}
+			for _, member := range c.Backends(*service) {
 				one.Members = append(one.Members, Member{Named: member.Named})
 			}
 			out = append(out, one)
 		}
-		if one := c.named[id]; id != "" {
-			if one.Service {
-				add(one)
+		if id == "" {
+			for service := range c.Services() {
+				add(service)
 			}
-			return
-		}
-		for name, ids := range c.services {
-			for service := range ids {
-				if one := c.named[service]; one.Names[0] == name { // add it only once, although it is indexed under each of its names
-					add(one)
-				}
-			}
+		} else if one := c.Get(id); one != nil && one.Service {
+			add(one)
 		}
 	})
 	slices.SortFunc(out, func(a, b Status) int { return strings.Compare(a.Names[0], b.Names[0]) })
@@ -129,18 +123,4 @@ func (f *Feature) Member(ctx context.Context, ep *cnm.Endpoint) Member {
 	}
 	out.Connections, _ = f.connections(ctx, ep) // an exiting backend counts as having none
 	return out
-}
-
-// backends returns the backends of a service, ready or not, sorted by name.
-func (c *catalog) backends(service cnm.Named) []cnm.Backend {
-	var candidates cnm.Names
-	seen := make(map[string]bool)
-	for _, name := range service.Names {
-		for id := range c.called[name] {
-			if !seen[id] {
-				seen[id], candidates = true, append(candidates, c.named[id])
-			}
-		}
-	}
-	return candidates.Backends(service)
 }

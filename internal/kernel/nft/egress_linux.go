@@ -27,8 +27,7 @@ const egressSuffix = "-egress"
 // allowed.
 const (
 	setConfined  = "confined"     // maps a bridge port to the number of its first policy
-	setPlaced    = "placed"       // the keys of setPlaces, because Linux 6.1 cannot test whether a map has a key
-	setPlaces    = "places"       // maps a bridge port and an index into its list of policies to that policy's number
+	setPlaced    = "placed"       // the keys of setConfined, because Linux 6.1 cannot test whether a map has a key
 	setTags      = "tags"         // policy numbers
 	setRetired   = "retired"      // policies that were removed recently
 	setAudited   = "audited"      // audit-only policies
@@ -106,10 +105,10 @@ func egressShapes() []setShape {
 	policy, name, proto, port := nftables.TypeClassID, nftables.TypeIFName, nftables.TypeInetProto, nftables.TypeInetService
 	out := []setShape{
 		{name: setConfined, key: types(name), data: types(policy)},
-		{name: setPlaced, key: types(nftables.TypeMark, name)},
-		{name: setPlaces, key: types(nftables.TypeMark, name), data: types(policy)},
+		{name: setPlaced, key: types(name)},
 		{name: setHearing, key: types(name), learned: maxFlows},
 	}
+	out = append(out, egressPolicies().shapes()...)
 	for _, f := range families() {
 		address := f.addressType()
 		out = append(out,
@@ -138,8 +137,8 @@ func egressShapes() []setShape {
 func (o Options) egressFrames() layout {
 	l := layout{
 		table: &nftables.Table{Name: o.Table + egressSuffix, Family: nftables.TableFamilyBridge}, only: netstate.Intent.IsEgress, shapes: egressShapes(),
-		chains: []chain{
-			allows(), places(), byName(), granted(), allowed(), reports(), sends(), replies(), tagged("", forwardedReports()...), hearsPorts(), hears(),
+		chains: slices.Concat([]chain{allows()}, egressPolicies().loop(chainPlaces, chainAllows), []chain{
+			byName(), granted(), allowed(), reports(), sends(), replies(), tagged("", forwardedReports()...), hearsPorts(), hears(),
 			base("prerouting", nftables.ChainHookPrerouting, priorityOffset(bridgeFilter(), 2), nftables.ChainTypeFilter,
 				static("tag and check frames from containers with egress policies", tag(), goTo(chainSends))),
 			// Run before the receiver's inbound policies, which also use the packet priority.
@@ -148,8 +147,8 @@ func (o Options) egressFrames() layout {
 			// This chain records incoming flows, so that replies can be allowed. It runs after all policy chains, and
 			// so sees only accepted frames.
 			base("delivered", nftables.ChainHookForward, priorityOffset(bridgeFilter(), 1), nftables.ChainTypeFilter,
-				static("record flows to containers with egress policies, to accept their replies", policyAt(expr.MetaKeyOIFNAME, 0), inSet(setPlaced), goTo(chainHears))),
-		},
+				static("record flows to containers with egress policies, to accept their replies", meta(expr.MetaKeyOIFNAME, register1), inSet(setPlaced), goTo(chainHears))),
+		}),
 	}
 	o.addDenied(&l, "", isMulticast())
 	return l
@@ -332,18 +331,9 @@ func byName() chain {
 	return c
 }
 
-// places returns the chain that tries each egress policy of the sending container in turn. It accepts a frame if any
-// policy allows the destination address. Any other frame returns to the calling chain, with its priority overwritten by
-// a policy's number.
-func places() chain {
-	c := chain{name: chainPlaces}
-	for place := range netstate.MostPolicies {
-		at := policyAt(expr.MetaKeyIIFNAME, place)
-		c.rules = append(c.rules,
-			static("return after the container's last policy", at, notInSet(setPlaced), leave()),
-			static("try the container's next policy", at, inMap(setPlaces), storePriority(), jump(chainAllows)))
-	}
-	return c
+// egressPolicies returns the list of the sending bridge port's egress policies.
+func egressPolicies() policyList {
+	return policyList{name: "places", link: expr.MetaKeyIIFNAME, many: needManyEgress}
 }
 
 // allows returns the chain that accepts the frames that a single egress policy allows. The calling chain selects the
@@ -454,10 +444,8 @@ func egressElements(i netstate.Intent) (out []element) {
 	}
 	switch i.Kind {
 	case netstate.Egress:
-		key := join(native(uint32(i.Place)), linkName(i.Link))
-		add(setPlaced, key, nil)
-		add(setPlaces, key, number)
-		if i.Place == 0 {
+		if out = egressPolicies().elements(i); i.Place == 0 {
+			add(setPlaced, linkName(i.Link), nil)
 			add(setConfined, linkName(i.Link), number)
 			add(setConfined+routedSuffix, linkName(i.Link), nil)
 		}

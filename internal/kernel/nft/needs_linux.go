@@ -16,7 +16,7 @@ import (
 
 // needs is a bit set of conditions, such as "the host has VXLAN tunnels". Each condition enables some nftables rules
 // that are otherwise not installed.
-type needs uint8
+type needs uint16
 
 const (
 	// needLoopback is set if containers on some bridge could reach the host's loopback addresses. That is the case if
@@ -30,6 +30,11 @@ const (
 	// connection is established. The forward chain then cannot simply accept all established connections.
 	needStrict4
 	needStrict6
+	// needManyInbound and needManyEgress are set if a bridge port has more policies of that kind than one turn of a
+	// policyList's loop visits.
+	needManyInbound
+	needManyEgress
+	needMeter
 	// needReplyRouting is set if the host has routes or routing rules that select by source address. It is the only
 	// condition that is not derived from firewall rules. The nftables rules that it enables only rewrite replies, and
 	// drop nothing.
@@ -58,6 +63,16 @@ func needOf(i netstate.Intent) needs {
 		return needRelay
 	case netstate.FilterClients:
 		return needClientFilter
+	case netstate.Meter:
+		return needMeter
+	case netstate.Restrict:
+		if i.Place == loopSize {
+			return needManyInbound
+		}
+	case netstate.Egress:
+		if i.Place == loopSize {
+			return needManyEgress
+		}
 	case netstate.Separate:
 		return needStrict4 | needStrict6
 	case netstate.Confine:

@@ -44,7 +44,8 @@ func TestConditionalRulesCanBeRecognized(t *testing.T) {
 			for _, r := range c.rules {
 				comments[r.comment] = true
 			}
-			if c.hook == nil || len(comments) != len(c.rules) || len(c.rules) > 64 {
+			jumpedTo := c.hook == nil // such a chain must never be empty, which would delete it
+			if jumpedTo && !slices.ContainsFunc(c.rules, func(r rule) bool { return r.when|r.unless == 0 }) || len(comments) != len(c.rules) || len(c.rules) > 64 {
 				t.Errorf("table %q, chain %q: %d rules with %d comments; base chain: %t", id.table.Name, id.name, len(c.rules), len(comments), c.hook != nil)
 			}
 		}

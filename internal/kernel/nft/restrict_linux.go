@@ -1,6 +1,7 @@
 package nft
 
 import (
+	"slices"
 	"time"
 
 	"github.com/google/nftables"
@@ -15,8 +16,8 @@ const policySuffix = "-policy"
 
 // Sets and maps of the inbound policy table. Each comment describes the elements.
 const (
-	setRestricted  = "restricted" // a bridge port, and an index into its list of inbound policies
-	setPolicies    = "policies"   // maps the keys of setRestricted to policy numbers
+	setRestricted  = "restricted" // bridge ports that have inbound policies
+	setShares      = "shares"     // maps a policy and a bridge port to the policy whose senders it permits there
 	setNeighbour   = "neighbour"  // a policy, and a sender on the same bridge that it permits
 	setPermitted   = "permitted"  // a policy, and source addresses that it permits, on or off the bridge
 	setDestination = "allowports" // a policy and its permitted TCP ports; the function destinations names the other protocols' sets
@@ -35,6 +36,10 @@ const (
 	chainRouted    = "routed"
 	chainAnswers   = "answers"
 	chainForwarded = "forwarded"
+	chainNeighbour = "neighbour"
+	chainSenders   = "senders"
+	chainPrefixes  = "prefixes"
+	chainCountDrop = "count"
 	chainPermitted = "permitted"
 	chainPorts     = "ports"
 	chainDenied    = "denied"
@@ -75,12 +80,12 @@ func (o Options) restrictions() layout {
 	number, name := []nftables.SetDatatype{nftables.TypeClassID}, nftables.TypeIFName
 	l := layout{
 		table: &nftables.Table{Name: o.Table + policySuffix, Family: nftables.TableFamilyBridge}, only: netstate.Intent.Restricts,
-		shapes: []setShape{
-			{name: setRestricted, key: types(nftables.TypeMark, name)},
-			{name: setPolicies, key: types(nftables.TypeMark, name), data: number},
+		shapes: append(inboundPolicies().shapes(), []setShape{
+			{name: setRestricted, key: types(name)},
+			{name: setShares, key: types(nftables.TypeClassID, name), data: number},
 			{name: setAllowICMP, key: number}, {name: setAllowAll, key: number},
 			{name: setAsking, key: types(name), learned: maxFlows},
-		},
+		}...),
 	}
 	for _, protocol := range []netstate.Protocol{netstate.TCP, netstate.UDP, netstate.SCTP} {
 		l.shapes = append(l.shapes, setShape{name: destinations(protocol), key: append(number[:1:1], nftables.TypeInetService), interval: true})
@@ -96,13 +101,13 @@ func (o Options) restrictions() layout {
 			setShape{name: setAsked + f.suffix, key: types(name, address, nftables.TypeInetProto, nftables.TypeInetService, nftables.TypeInetService), learned: maxFlows},
 			setShape{name: setAskedBare + f.suffix, key: types(name, address, nftables.TypeInetProto), learned: maxFlows})
 	}
-	restricted := func(link expr.MetaKey) match { return all(policyAt(link, 0), inSet(setRestricted)) }
+	restricted := func(link expr.MetaKey) match { return all(meta(link, register1), inSet(setRestricted)) }
 	arrives := func(name, judge string) chain {
 		return chain{name: name, rules: []rule{static("accept replies and control traffic", jump(chainAnswers)), static("check the rest against the port's policies", goTo(judge))}}
 	}
 	drops := o.verdictLog(netstate.LogInboundDrop, expr.MetaKeyOIFNAME)
-	l.chains = []chain{
-		denied(drops), asksPorts(), asks(), answersToPort(), permittedPorts(), permitted(), forwarded(), arrives(chainArrives, chainForwarded), arrives(chainRouted, chainPermitted),
+	l.chains = slices.Concat(denied(drops), permitted(), forwarded(), []chain{
+		asksPorts(), asks(), answersToPort(), arrives(chainArrives, chainForwarded), arrives(chainRouted, chainPermitted),
 		base("prerouting", nftables.ChainHookPrerouting, priorityOffset(bridgeFilter(), 1), nftables.ChainTypeFilter,
 			static("record non-TCP flows from containers with policies, to accept their replies", noTCP(), restricted(expr.MetaKeyIIFNAME), jump(chainAsks))),
 		base("forward", nftables.ChainHookForward, bridgeFilter(), nftables.ChainTypeFilter,
@@ -110,7 +115,7 @@ func (o Options) restrictions() layout {
 		base("output", nftables.ChainHookOutput, bridgeFilter(), nftables.ChainTypeFilter,
 			static("accept connections whose client the userland proxy has checked", meta(expr.MetaKeyPRIORITY, register1), equals(native(CheckedPriority)...), setPriority(0), accept()),
 			static("check routed and host traffic to containers with policies", restricted(expr.MetaKeyOIFNAME), goTo(chainRouted))),
-	}
+	})
 	drops.addTo(&l)
 	return l
 }
@@ -145,35 +150,14 @@ func setPriority(value uint32) match {
 	return match{&expr.Immediate{Register: register1, Data: native(value)}, &expr.Meta{Key: expr.MetaKeyPRIORITY, SourceRegister: true, Register: register1}}
 }
 
-// policyAt loads a set key that identifies one of a link's policies. The key's fields are the policy's index, given in
-// the "place" parameter, and the link's name.
-//
-// The nft program cannot load a constant into a key. As a workaround, the rule loads the packet mark, masks it to zero
-// and XORs in the index. nft accepts this only in the first field of a key.
-func policyAt(link expr.MetaKey, place int) match {
-	return all(meta(expr.MetaKeyMARK, register1), match{
-		&expr.Bitwise{SourceRegister: register1, DestRegister: register1, Len: 4, Mask: native(0), Xor: native(uint32(place))},
-	}, meta(link, behindOne))
+// inboundPolicies returns the list of the receiving bridge port's inbound policies.
+func inboundPolicies() policyList {
+	return policyList{name: "policies", link: expr.MetaKeyOIFNAME, many: needManyInbound}
 }
 
-// choose returns a rule that selects one inbound policy of the output bridge port. The "place" parameter is an index
-// into the port's policies. The rule stores the policy's number in the packet's priority, where the rules from byPolicy
-// read it.
-//
-// The priority serves as a variable because the nft program cannot list a rule that uses a map's result in another
-// lookup. Overwriting the priority is safe, because no qdisc has seen the packet yet.
-func choose(place int) rule {
-	return static("select the port's next policy", policyAt(expr.MetaKeyOIFNAME, place), inMap(setPolicies), match{
-		&expr.Meta{Key: expr.MetaKeyPRIORITY, SourceRegister: true, Register: register1},
-	})
-}
-
-// byPolicy returns a rule that accepts a packet if an inbound policy permits both its source address and its
-// destination port. The policy's number must already be in the packet's priority. The source address is looked up in
-// the named set.
-func (f family) byPolicy(comment, set string) rule {
-	return static(comment, etherType(f.etherType()),
-		meta(expr.MetaKeyPRIORITY, register1), f.address(f.source, behindOne), inSet(set+f.suffix), jump(chainPorts))
+// allowedSource matches packets whose source address the named set has for the policy in the packet's priority.
+func (f family) allowedSource(set string) match {
+	return all(etherType(f.etherType()), meta(expr.MetaKeyPRIORITY, register1), f.address(f.source, behindOne), inSet(set+f.suffix))
 }
 
 // destinations returns the name of the set that holds the permitted destination ports for a protocol. Each protocol has
@@ -186,16 +170,16 @@ func destinations(protocol netstate.Protocol) string {
 	return setDestination + "-" + protocol.String()
 }
 
-// permittedPorts returns the chain that accepts a packet if an inbound policy permits its protocol and destination
+// permittedPorts returns a chain that gives a packet the verdict if an inbound policy permits its protocol and destination
 // port. The policy's number must already be in the packet's priority.
-func permittedPorts() chain {
-	policy, permit := meta(expr.MetaKeyPRIORITY, register1), all(setPriority(0), accept())
-	c := chain{name: chainPorts, rules: []rule{static("accept if the policy allows all protocols", policy, inSet(setAllowAll), permit)}}
+func permittedPorts(name string, verdict match) chain {
+	policy := meta(expr.MetaKeyPRIORITY, register1)
+	c := chain{name: name, rules: []rule{static("the policy allows all protocols", policy, inSet(setAllowAll), verdict)}}
 	for _, protocol := range []netstate.Protocol{netstate.TCP, netstate.UDP, netstate.SCTP} {
-		c.rules = append(c.rules, static("accept if the policy allows this port", transport(), equals(byte(protocol)), policy, destinationPort(behindOne), inSet(destinations(protocol)), permit))
+		c.rules = append(c.rules, static("the policy allows this port", transport(), equals(byte(protocol)), policy, destinationPort(behindOne), inSet(destinations(protocol)), verdict))
 	}
 	for _, protocol := range []byte{unix.IPPROTO_ICMP, unix.IPPROTO_ICMPV6} {
-		c.rules = append(c.rules, static("accept if the policy allows ICMP", transport(), equals(protocol), policy, inSet(setAllowICMP), permit))
+		c.rules = append(c.rules, static("the policy allows ICMP", transport(), equals(protocol), policy, inSet(setAllowICMP), verdict))
 	}
 	return c
 }
@@ -207,23 +191,46 @@ func (f family) etherType() uint16 {
 	return unix.ETH_P_IP
 }
 
-// forwarded returns the chain that applies inbound policies to frames from another port of the same bridge. The source
+// forwarded returns the chains that apply inbound policies to frames from another port of the same bridge. The source
 // address of such a frame cannot be spoofed.
-func forwarded() chain { return judge(chainForwarded, setNeighbour, goTo(chainPermitted)) }
-
-// permitted returns the chain that checks a packet's source address against the address ranges in the receiver's
-// inbound policies. The packet is dropped if no policy permits it.
-func permitted() chain { return judge(chainPermitted, setPermitted, goTo(chainDenied)) }
-
-// denied returns the chain that drops a packet that no inbound policy allows. The chain counts the drop once for each
-// policy of the receiving bridge port.
-func denied(drops verdictLog) chain {
-	c := chain{name: chainDenied, rules: []rule{static("drop broadcasts and multicasts without logging", isMulticast(), drop())}}
-	for place := range netstate.MostPolicies {
-		c.rules = append(c.rules, static("count the drop for the port's next policy", choose(place).expressions, drops.count()))
+//
+// The ports are checked first, because looking up a shared list of senders replaces the policy's number. If the list lacks
+// the sender, the loop goes on behind the last policy that shares it.
+func forwarded() []chain {
+	senders := chain{name: chainSenders, rules: []rule{
+		static("use the senders of another policy if it shares them", inboundPolicies().key(), inMap(setShares), storePriority()),
+	}}
+	for _, f := range families() {
+		senders.rules = append(senders.rules, static("accept if the policy allows this sender", f.allowedSource(setNeighbour), pass()))
 	}
-	c.rules = append(c.rules, static("log the drop", drops.log()), static("no policy allows this packet", drop()))
-	return c
+	return append([]chain{senders, permittedPorts(chainNeighbour, goTo(chainSenders))},
+		inboundPolicies().loop(chainForwarded, chainNeighbour, static("check the policies' address ranges", goTo(chainPermitted)))...)
+}
+
+// permitted returns the chains that check a packet's source address against the address ranges in the receiver's
+// inbound policies. The packet is dropped if no policy permits it.
+func permitted() []chain {
+	prefixes := chain{name: chainPrefixes}
+	for _, f := range families() {
+		prefixes.rules = append(prefixes.rules, static("check the destination port if the policy allows this source", f.allowedSource(setPermitted), goTo(chainPorts)))
+	}
+	return append([]chain{permittedPorts(chainPorts, pass()), prefixes},
+		inboundPolicies().loop(chainPermitted, chainPrefixes, static("no policy allows this packet", goTo(chainDenied)))...)
+}
+
+// denied returns the chains that drop a packet that no inbound policy allows. They count the drop once for each
+// policy of the receiving bridge port.
+func denied(drops verdictLog) []chain {
+	const counted = "counted"
+	return slices.Concat(
+		[]chain{{name: chainCountDrop, rules: []rule{static("count the drop for the policy", drops.count())}}},
+		inboundPolicies().loop(counted, chainCountDrop),
+		[]chain{{name: chainDenied, rules: []rule{
+			static("drop broadcasts and multicasts without logging", isMulticast(), drop()),
+			static("count the drop for each of the port's policies", jump(counted)),
+			static("log the drop", drops.log()),
+			static("no policy allows this packet", drop()),
+		}}})
 }
 
 // isMulticast matches broadcast and multicast frames.
@@ -231,24 +238,6 @@ func isMulticast() match {
 	out := isUnicast()
 	out[len(out)-1].(*expr.Cmp).Op = expr.CmpOpNeq
 	return out
-}
-
-// judge returns a chain that tries each inbound policy of the receiving bridge port in turn. The "set" parameter names
-// the set that holds each policy's permitted source addresses. The "otherwise" parameter is the verdict for a packet
-// that no policy accepts.
-func judge(name, set string, otherwise match) chain {
-	c := chain{name: name}
-	for place := range netstate.MostPolicies {
-		if place > 0 {
-			c.rules = append(c.rules, static("stop after the port's last policy", policyAt(expr.MetaKeyOIFNAME, place), notInSet(setRestricted), otherwise))
-		}
-		c.rules = append(c.rules, choose(place))
-		for _, f := range families() {
-			c.rules = append(c.rules, f.byPolicy("check the destination port if the policy allows this source", set))
-		}
-	}
-	c.rules = append(c.rules, static("no policy allows this packet", otherwise))
-	return c
 }
 
 // answersToPort returns the chain that accepts traffic that needs no policy, such as replies. The most frequent cases
@@ -373,9 +362,14 @@ func restriction(i netstate.Intent) []element {
 	case netstate.FilterClients, netstate.AllowClients:
 		return clientElements(i)
 	case netstate.Restrict:
-		key := join(native(uint32(i.Place)), linkName(i.Link))
-		add(setRestricted, nftables.SetElement{Key: key})
-		add(setPolicies, nftables.SetElement{Key: key, Val: number})
+		if out = inboundPolicies().elements(i); i.Place == 0 {
+			add(setRestricted, nftables.SetElement{Key: linkName(i.Link)})
+		}
+	case netstate.Share:
+		add(setShares, nftables.SetElement{Key: join(number, linkName(i.Link)), Val: native(i.Sources)})
+		if i.Place != 0 {
+			out = append(out, inboundPolicies().following(i.Link, i.Sources, i.Place))
+		}
 	case netstate.Permit:
 		if i.Source.IsValid() {
 			add(setNeighbour+suffix, nftables.SetElement{Key: join(number, i.Source.AsSlice())})

@@ -38,12 +38,13 @@ func (f *Filter) commitInSteps(gone, come []entry) error {
 	}
 	for e := range f.present {
 		if e.intent.Link != "" {
-			before[e.intent.PolicyNumber] = true
-			after[e.intent.PolicyNumber] = after[e.intent.PolicyNumber] || !going[e]
+			for _, number := range []uint32{e.intent.PolicyNumber, e.intent.Sources} {
+				before[number], after[number] = true, after[number] || !going[e]
+			}
 		}
 	}
 	for _, e := range come { // if a policy gets new rules, its old allow rules are removed first, because the ranges may overlap
-		after[e.intent.PolicyNumber] = true
+		after[e.intent.PolicyNumber], after[e.intent.Sources] = true, true
 	}
 	last, revoked := partition(revoked, func(e entry) bool { return e.intent.PolicyNumber != 0 && !after[e.intent.PolicyNumber] })
 	// Add the allow rules of new policies before the atomic batch that puts those policies in force. Do not do so if

@@ -28,7 +28,8 @@ func tunnelShapes() []setShape {
 	return []setShape{
 		{name: setAdmit + ipv4, key: types(nftables.TypeIPAddr, typeTunnelID)}, {name: setAdmit + ipv6, key: types(nftables.TypeIP6Addr, typeTunnelID)},
 		{name: setTunnelIn, key: tunnel, data: verdict}, {name: setTunnelOut, key: tunnel, data: verdict},
-		{name: setEncrypting, key: types(nftables.TypeIFName)},
+		{name: setEncrypting, key: types(nftables.TypeIFName)}, {name: string(netstate.Meter), key: types(nftables.TypeIFName)},
+		families()[0].recipients(), families()[1].recipients(),
 	}
 }
 
@@ -72,6 +73,7 @@ func (o Options) tunnelChains() []chain {
 		unless(chainIn+byWireGuard, "drop VXLAN that did not arrive through WireGuard", inClear(expr.MetaKeyIIFNAME), chainAdmitted),
 		unless(chainIn+byESP, "drop VXLAN that did not arrive through IPsec", cameClear, chainIn+byNothing),
 		{name: chainOut + byNothing, rules: []rule{
+			families()[0].noteRecipient(), families()[1].noteRecipient(),
 			static("accept VXLAN that carries the host's connections to published services", meta(expr.MetaKeyPRIORITY, register1), equals(native(netstate.TunnelPriority)...),
 				setPriority(0), match{&expr.Notrack{}}, accept()),
 			static("drop VXLAN that a local process sends", ofProcess(), drop()),

@@ -54,5 +54,8 @@ type ProbeSocket interface {
 	// Receive returns two lists of hosts' MAC addresses, without blocking. The first list has the hosts that answered
 	// our probes. The second has the hosts whose own probes said that they can reach the cluster store.
 	Receive() (answered, synced []netstate.MAC)
+	// Recipients returns the VTEP addresses to which any tunnel has lately sent more than probes. The firewall knows them
+	// only while it has a netstate.Meter rule.
+	Recipients() ([]netip.Addr, error)
 	Close() error
 }

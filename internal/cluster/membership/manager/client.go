@@ -15,6 +15,8 @@ type clusterClient struct {
 	daemon  Daemon
 	etcd    Etcd
 	current *membership.Current
+	// serviceMask is Options.ServiceMask.
+	serviceMask uint32
 }
 
 // openStore returns a new client for the cluster store. The client updates its etcd endpoints when the etcd membership

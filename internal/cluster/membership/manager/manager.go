@@ -104,7 +104,7 @@ func New(o Options) *Manager {
 	if o.Etcd == nil {
 		o.Etcd = storeProgram{o.Log}
 	}
-	client := &clusterClient{daemon: o.Daemon, etcd: o.Etcd, current: new(membership.Current)}
+	client := &clusterClient{daemon: o.Daemon, etcd: o.Etcd, current: new(membership.Current), serviceMask: o.ServiceMask}
 	return &Manager{Options: o, clusterClient: client, dir: membership.Client{Directory: membership.In(o.DataDir), Network: o.Network}}
 }
 

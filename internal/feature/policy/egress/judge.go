@@ -57,7 +57,7 @@ func peersAt(v *cnm.View, address netip.Addr) (out []peer) {
 				out = append(out, peer{n, cnm.LabelsOf(ep, v.Sandbox(ep.SandboxID)), ep.MemberOf()})
 			}
 		}
-		for _, place := range v.Remotes(n.ID) {
+		for place := range cnm.RemotesOf(v, n.ID).Values() {
 			if !place.MAC.IsZero() && slices.Contains(place.Addresses, address) {
 				out = append(out, peer{n, place.Labels, backendNames(place)})
 			}

@@ -32,7 +32,7 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) (out []netstate.Part, _ erro
 		// Add the rules that allow remote containers as destinations. Skip a network whose own record is part of this
 		// change, because package overlay adds the rules for such a network.
 		if n, forwarding := v.Network(id), v.Forwarding(id); forwarding != nil && !slices.Contains(c.NetworkIDs(), id) {
-			add(n.Owner(), Elsewhere(v, n, forwarding.Endpoints))
+			add(n.Owner(), Elsewhere(v, n, maps.Collect(forwarding.Endpoints.All())))
 		}
 	}
 	into := make(map[string][]cnm.EgressPolicy) // by network ID, the egress policies that may allow that network's containers
@@ -105,8 +105,12 @@ func (p port) policies(c cnm.Confinement) (out []netstate.Intent) {
 	if len(c.Policies) == 0 {
 		return []netstate.Intent{{Kind: netstate.Egress, Link: p.link, PolicyNumber: netstate.PendingPolicy}}
 	}
-	for place, policy := range inForce(c) {
-		out = append(out, netstate.Intent{Kind: netstate.Egress, Link: p.link, Place: place, PolicyNumber: policy.Number})
+	listed := make(map[uint32]bool) // a container with two endpoints in a network has its policies twice
+	for _, policy := range inForce(c) {
+		if !listed[policy.Number] {
+			out = append(out, netstate.Intent{Kind: netstate.Egress, Link: p.link, Place: len(out), PolicyNumber: policy.Number})
+		}
+		listed[policy.Number] = true
 	}
 	return out
 }

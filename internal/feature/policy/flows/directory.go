@@ -171,7 +171,7 @@ func (d *directory) find(networkID string, address netip.Addr) End {
 	v := d.f.Core.View()
 	local, isLocal := d.byAddress[address]
 	if n := v.Network(networkID); n != nil && n.Scope == cnm.Global && (!isLocal || local.networkID != n.ID) && within(n, address) {
-		for _, p := range d.f.Core.View().Remotes(n.ID) {
+		for p := range cnm.RemotesOf(v, n.ID).Values() {
 			if slices.Contains(p.Addresses, address) {
 				return d.withService(n, End{Address: address, Container: containerAt(n, p), Network: n.Name})
 			}
@@ -207,7 +207,7 @@ func (d *directory) withService(n *cnm.Network, end End) End {
 			consider(ep.Name)
 		}
 	}
-	for _, p := range d.f.Core.View().Remotes(n.ID) {
+	for p := range cnm.RemotesOf(d.f.Core.View(), n.ID).Values() {
 		if p.Service {
 			consider(p.Name)
 		}

@@ -66,9 +66,9 @@ func (f *Feature) everyService(v *cnm.View, c *cnm.Change) (all []service) {
 			all = append(all, swarm...)
 			continue
 		}
-		remotes := maps.Clone(v.Remotes(n.ID))
+		remotes := cnm.PublishersOf(v, n.ID)
 		for _, p := range c.Endpoints { // the record of a service that this host takes over is out of date
-			delete(remotes, cmp.Or(p.Is, p.Was).ID)
+			remotes = remotes.Without(cmp.Or(p.Is, p.Was).ID)
 		}
 		all = append(all, declared(n, after.EndpointsOf(n.ID), remotes)...)
 	}
@@ -79,7 +79,7 @@ func (f *Feature) everyService(v *cnm.View, c *cnm.Change) (all []service) {
 // viewKnown reports whether this host knows the other hosts' endpoints in all cluster networks.
 func viewKnown(v *cnm.View) bool {
 	return v.Cluster() == nil || !slices.ContainsFunc(v.Networks(), func(n *cnm.Network) bool {
-		return n.Scope == cnm.Global && !n.Dynamic && v.Remotes(n.ID) == nil
+		return n.Scope == cnm.Global && !n.Dynamic && v.Elsewhere(n.ID) == nil
 	})
 }
 

@@ -99,6 +99,9 @@ func (f *Feature) Reserve(_ context.Context, _ *undo.Stack, v *cnm.View, c *cnm.
 	if c.Repair || c.Here {
 		return nil
 	}
+	if err := f.checkNumbers(v, c); err != nil {
+		return err
+	}
 	return f.reserveClaims(v, c)
 }
 
@@ -108,8 +111,10 @@ func (f *Feature) Parts(*cnm.View, *cnm.Change) ([]netstate.Part, error) { retur
 
 // Follow queues a refresh of the published ports if the change affects their services, backends or hosts.
 func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
-	for _, id := range c.Learned() {
-		f.changed(id)
+	for _, p := range c.Elsewhere {
+		if id := cmp.Or(p.Is, p.Was).NetworkID; f.affected(id, p) {
+			f.changed(id)
+		}
 	}
 	for _, p := range c.RoutingMeshes {
 		f.changed(p.Is.NetworkID)
@@ -137,6 +142,28 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 		}
 	}
 	f.followNetworks(c)
+}
+
+// affected reports whether a change of other hosts' endpoints may affect a network's published ports.
+func (f *Feature) affected(networkID string, p cnm.Pair[cnm.Elsewhere]) bool {
+	published := make(map[string]bool)
+	f.mu.Lock()
+	for _, s := range f.services[networkID] {
+		for _, name := range s.names {
+			published[name] = true
+		}
+	}
+	f.mu.Unlock()
+	isPublished := func(name string) bool { return published[name] }
+	matters := func(r *cnm.Remote) bool {
+		return r != nil && (r.Publishes() || slices.ContainsFunc((&cnm.Named{Names: r.Names, Withheld: r.Withheld}).AllNames(), isPublished))
+	}
+	for _, d := range cnm.ChangedRemotes(p) {
+		if matters(d.Was) || matters(d.Is) {
+			return true
+		}
+	}
+	return cnm.HostsChanged(p)
 }
 
 // concerns reports whether a change to a record may affect the published ports.
@@ -216,6 +243,8 @@ type Answer struct {
 	Addresses []netip.Addr
 	// NoLoopback is true if the port is not served on 127.0.0.1, because its range is too long for the userland proxy.
 	NoLoopback bool
+	// PreferLocal is true if new connections go only to the backends in Own, unless there are none.
+	PreferLocal bool
 	// InRange is true if the port is published as part of a range. Backends need not listen on every port of a range.
 	InRange bool
 	// Conflicts lists the other services that wait for the port.
@@ -245,7 +274,7 @@ func (f *Feature) at(key portKey, address netip.Addr) (Answer, bool) {
 		return Answer{}, false
 	}
 	out, family := Answer{Network: p.network, Service: p.name, Port: p.port, Ready: make(map[string]int), Closed: p.closed, Addresses: p.addresses}, four
-	out.Conflicts = conflicts
+	out.Conflicts, out.PreferLocal = conflicts, p.preferLocal
 	if address.Is6() {
 		family = six
 	}

@@ -93,11 +93,36 @@ func (f *Feature) numbers() *numbers {
 	return n
 }
 
+func lastNumber(mask uint32) int { return 1<<(bits.OnesCount32(mask)-1) - 1 }
+
+// checkNumbers refuses a change that starts to publish on both encrypted and unencrypted networks, if the connection mark cannot
+// number each other host's end of both tunnels.
+func (f *Feature) checkNumbers(v *cnm.View, c *cnm.Change) error {
+	others := len(cmp.Or(v.Cluster(), &cnm.Cluster{}).Nodes)
+	if 2*others <= lastNumber(f.Mask) || !slices.ContainsFunc(c.Endpoints, asks) {
+		return nil
+	}
+	both := func(c *cnm.Change) bool {
+		kinds := make(map[bool]bool)
+		for _, s := range f.everyService(v, c) {
+			if needsTunnel(s.network) {
+				kinds[f.Drivers.PlanOf(s.network).Encrypted] = true
+			}
+		}
+		return len(kinds) == 2
+	}
+	if !both(c) || both(&cnm.Change{}) {
+		return nil
+	}
+	return cnm.E("", cnm.Exhausted, fmt.Errorf("publishing on both encrypted and unencrypted networks works with up to %d hosts, and the cluster has %d; "+
+		"publish on one kind only, or widen the setting servicemask on all hosts", lastNumber(f.Mask)/2+1, others+1))
+}
+
 func (n *numbers) of(e end) (int, error) {
 	if number := n.known[e]; number != 0 {
 		return number, nil
 	}
-	last := 1<<(bits.OnesCount32(n.mask)-1) - 1
+	last := lastNumber(n.mask)
 	for next := 1; next <= last; next++ {
 		if !n.taken[next] {
 			n.known[e], n.taken[next] = next, true

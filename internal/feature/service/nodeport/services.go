@@ -15,6 +15,9 @@ type service struct {
 	network *cnm.Network
 	name    string
 	ports   []cnm.PortBinding
+	// names are the name and aliases that select the backends.
+	names       []string
+	preferLocal bool
 	// claims are those of all the service's records, on any host.
 	claims []cnm.PortClaim
 	// records are this host's records of the service, and of the backends that publish its ports.
@@ -52,7 +55,7 @@ type member struct {
 const four, six = 0, 1
 
 // PublishedPorts returns the ports that services and their backends publish, by the name of the service.
-func PublishedPorts(endpoints []*cnm.Endpoint, places map[string]*cnm.Remote) map[string][]cnm.PortBinding {
+func PublishedPorts(endpoints []*cnm.Endpoint, places cnm.Remotes) map[string][]cnm.PortBinding {
 	ports := make(map[string][]cnm.PortBinding)
 	for _, s := range declared(nil, endpoints, places) {
 		if len(s.ports) > 0 {
@@ -63,7 +66,7 @@ func PublishedPorts(endpoints []*cnm.Endpoint, places map[string]*cnm.Remote) ma
 }
 
 // declared returns the services of a network that publish or keep ports, without their backends.
-func declared(n *cnm.Network, endpoints []*cnm.Endpoint, places map[string]*cnm.Remote) (out []service) {
+func declared(n *cnm.Network, endpoints []*cnm.Endpoint, places cnm.Remotes) (out []service) {
 	byName, own := make(map[string]*service), make(map[string]bool)
 	add := func(name string, ports []cnm.PortBinding, claims []cnm.PortClaim) {
 		if len(ports)+len(claims) == 0 {
@@ -83,7 +86,7 @@ func declared(n *cnm.Network, endpoints []*cnm.Endpoint, places map[string]*cnm.
 		own[ep.ID] = true
 		add(serviceOf(ep), ep.IngressPorts, ep.PortClaims)
 	}
-	for id, p := range places {
+	for id, p := range places.All() {
 		switch {
 		case own[id]: // a service that is moving to or from this host
 		case p.Service:
@@ -123,24 +126,23 @@ func (f *Feature) read(v *cnm.View, n *cnm.Network) (out []service, known bool) 
 	if n.Ingress {
 		return f.readSwarm(v, n)
 	}
-	places := v.Remotes(n.ID)
-	if n.Scope == cnm.Global && places == nil {
+	if n.Scope == cnm.Global && v.Elsewhere(n.ID) == nil {
 		return nil, false
 	}
-	out = declared(n, v.EndpointsOf(n.ID), places)
+	out = declared(n, v.EndpointsOf(n.ID), cnm.PublishersOf(v, n.ID))
 	if len(out) == 0 {
 		return nil, true
 	}
-	all := v.Names(n.ID)
+	all, places := cnm.DirectoryOf(v, n.ID), cnm.RemotesOf(v, n.ID)
 	for i := range out {
 		s := &out[i]
 		called := cnm.Named{Names: []string{s.name}} // a backend may publish a port before its service exists
 		if found := all.Service(s.name); found.Names[0] == s.name {
 			called = found
 		}
-		s.hosts = called.IngressHosts
+		s.names, s.hosts, s.preferLocal = called.Names, called.IngressHosts, called.PreferLocal
 		for _, backend := range all.Backends(called) {
-			switch m := f.member(v, backend.Named, places[backend.ID]); {
+			switch m := f.member(v, backend.Named, places.Get(backend.ID)); {
 			case backend.Lost: // drop it even if it is the last backend: probes to its host fail, and connections would use the same tunnel
 				s.lost = append(s.lost, m)
 			case backend.Reason == "":

@@ -11,7 +11,8 @@ import (
 )
 
 // This file assigns the load-balancing slots of a published port to its backends. All hosts compute the same table
-// without coordination, so a connection keeps its backend when a floating address moves.
+// without coordination, so a connection keeps its backend when a floating address moves. The exception is a service that
+// prefers local backends.
 
 const (
 	// leastSlots is the number of slots that each backend needs, so that one more is at most a fifth of its share.
@@ -29,7 +30,13 @@ const (
 // If only hosts that seem to be down have ready backends in this family, those backends are used. The probes may be wrong,
 // and the connections would otherwise be refused.
 func (p publication) slots(family int, number func(host string) int) []netstate.IngressSlot {
-	out := slots(p.members, family, p.port, number)
+	var out []netstate.IngressSlot
+	if p.preferLocal {
+		out = slots(slices.DeleteFunc(slices.Clone(p.members), func(m member) bool { return m.host != "" }), family, p.port, number)
+	}
+	if len(out) == 0 {
+		out = slots(p.members, family, p.port, number)
+	}
 	if len(out) == 0 {
 		out = slots(slices.DeleteFunc(slices.Clone(p.down), func(m member) bool { return !m.bypassed }), family, p.port, number)
 	}

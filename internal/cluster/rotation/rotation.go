@@ -1,9 +1,11 @@
-package overlay
+// Package rotation stores this host's WireGuard key, and replaces it without interrupting traffic.
+package rotation
 
 import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -13,8 +15,8 @@ import (
 	"github.com/docker/libnetwork/internal/cluster/store"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
-	"github.com/docker/libnetwork/internal/feature/event"
 	"github.com/docker/libnetwork/internal/kernel/sys"
+	"github.com/docker/libnetwork/internal/registry/providers"
 )
 
 const (
@@ -40,27 +42,45 @@ const (
 	idleTime = time.Hour
 )
 
-// rotation holds the state of a rotation of this host's WireGuard key. [cluster.Keys] describes the three steps.
-type rotation struct {
-	*Feature
+// Options are the dependencies and settings of a Rotation.
+type Options struct {
+	Core    *core.Core
+	Host    sys.Host
+	Drivers *providers.Set
+	// Table is nil without a cluster store.
+	Table *store.Table
+	// After is the age at which the key is replaced; zero keeps it until a rotation is requested.
+	After time.Duration
+	Log   *slog.Logger
+}
+
+// Rotation keeps this host's WireGuard key, and replaces it. [cluster.Keys] describes the three steps.
+type Rotation struct {
+	Options
 	kernel sys.WireGuard
 	// requested is the number of the last rotation that was requested on this host.
 	requested atomic.Int64
 	// wake has a buffer of one. It signals that the next step may be due.
 	wake chan struct{}
 
-	// Only RunRotation uses the remaining fields.
-	table *store.Table
-	keys  *cluster.Keys
+	// After LoadKeys, only Run uses the remaining fields.
+	keys *cluster.Keys
 	// warned is the reason given in the last warning about a delayed key rotation.
 	warned string
 }
 
-// RunRotation replaces this host's WireGuard key whenever the key is too old or any host requests a rotation. It runs
+// New returns a Rotation without a key; see LoadKeys.
+func New(options Options) *Rotation { return &Rotation{Options: options, wake: make(chan struct{}, 1)} }
+
+// encrypted returns the networks that WireGuard encrypts.
+func (r *Rotation) encrypted() []*cnm.Network {
+	return slices.DeleteFunc(r.Core.View().Tunneled(), func(n *cnm.Network) bool { return !r.Drivers.PlanOf(n).Encrypted })
+}
+
+// Run replaces this host's WireGuard key whenever the key is too old or any host requests a rotation. It runs
 // until ctx is done.
-func (f *Feature) RunRotation(ctx context.Context, table *store.Table) {
-	r := &f.rotation
-	if r.table = table; r.keys == nil {
+func (r *Rotation) Run(ctx context.Context) {
+	if r.keys == nil {
 		return
 	}
 	for {
@@ -75,24 +95,25 @@ func (f *Feature) RunRotation(ctx context.Context, table *store.Table) {
 }
 
 // Rotate makes all hosts of the cluster replace their keys, and returns the number of that rotation.
-func (f *Feature) Rotate(table *store.Table) (number int, err error) {
+func (r *Rotation) Rotate() (number int, err error) {
 	const op = "rotate the keys of encrypted networks"
-	self := f.Core.View().Self()
+	self := r.Core.View().Self()
 	switch {
-	case table == nil:
+	case r.Table == nil:
 		return 0, cnm.E(op, cnm.Unsupported, errors.New("this host has no cluster store"))
 	case self.NoWireGuard != nil:
 		return 0, cnm.Wrap(op, self.NoWireGuard)
-	case !table.Live() || self.Rotation == 0:
+	case !r.Table.Live() || self.Rotation == 0:
 		return 0, cnm.E(op, cnm.Unavailable, errors.New("the cluster store has not answered yet; try again in a moment"))
 	}
-	number = max(f.rotation.latest(table.Others()), self.Rotation) + 1
-	f.rotation.requested.Store(int64(number))
-	f.rotation.notify()
+	number = max(r.latest(r.Table.Others()), self.Rotation) + 1
+	r.requested.Store(int64(number))
+	r.Notify()
 	return number, nil
 }
 
-func (r *rotation) notify() {
+// Notify makes Run check whether the next step is due. Call it when the other hosts' records have changed.
+func (r *Rotation) Notify() {
 	select {
 	case r.wake <- struct{}{}:
 	default: // a check is pending already
@@ -100,12 +121,12 @@ func (r *rotation) notify() {
 }
 
 // advance performs all steps of the key rotation that are due, and returns how long to wait before the next call.
-func (r *rotation) advance(ctx context.Context) time.Duration {
+func (r *Rotation) advance(ctx context.Context) time.Duration {
 	for ctx.Err() == nil {
 		waits, err := r.due(ctx)
 		if errors.Is(err, errNotDue) {
-			if r.RotateAfter > 0 {
-				return min(idleTime, max(r.RotateAfter-r.keys.Age(), stepTime))
+			if r.After > 0 {
+				return min(idleTime, max(r.After-r.keys.Age(), stepTime))
 			}
 			return idleTime
 		}
@@ -117,7 +138,7 @@ func (r *rotation) advance(ctx context.Context) time.Duration {
 		if err != nil {
 			r.reportPending(ctx, err.Error())
 			// Repair the WireGuard links. A link may be missing, or may still have an earlier process's configuration.
-			if all := r.encrypted(r.Core.View()); len(all) > 0 {
+			if all := r.encrypted(); len(all) > 0 {
 				_ = r.Core.RepairSome(ctx, &core.Repair{}, all[:1], nil) // if this fails, the next step fails too and reports it
 			}
 			return retryTime
@@ -130,7 +151,7 @@ func (r *rotation) advance(ctx context.Context) time.Duration {
 
 // reportPending publishes why the key rotation is delayed, by updating this host's record in the cluster store. It also
 // logs a warning if the delay is long.
-func (r *rotation) reportPending(ctx context.Context, waits string) {
+func (r *Rotation) reportPending(ctx context.Context, waits string) {
 	if r.Core.View().Self().RotationWaits != waits {
 		_ = r.Core.SetSelf(ctx, func(self *cnm.Self) { self.RotationWaits = waits }) // on error, the next check tries again
 	} else if waits != r.warned && r.keys.Age() > handshakeTime {
@@ -143,14 +164,14 @@ var errNotDue = errors.New("the key is not due")
 
 // due returns a message that says what the next step of the key rotation is waiting for, or "" if the step can be taken
 // now. It returns errNotDue if no rotation is needed.
-func (r *rotation) due(ctx context.Context) (waits string, err error) {
-	hosts, keys := r.table.Others(), r.keys
+func (r *Rotation) due(ctx context.Context) (waits string, err error) {
+	hosts, keys := r.Table.Others(), r.keys
 	switch {
-	case !r.table.Live():
+	case !r.Table.Live():
 		return "", errNotDue
-	case keys.Changing() && r.table.Away():
+	case keys.Changing() && r.Table.Away():
 		return "the store, which does not answer", nil // wait, because without the store all other hosts would seem stopped
-	case keys.Changing() && len(r.encrypted(r.Core.View())) == 0:
+	case keys.Changing() && len(r.encrypted()) == 0:
 		return "", nil // no network is encrypted, so the step need not wait
 	case keys.Next != nil:
 		return r.awaitHandshakes(ctx, hosts)
@@ -158,14 +179,14 @@ func (r *rotation) due(ctx context.Context) (waits string, err error) {
 		return r.awaitDrain(ctx, hosts)
 	case keys.Rotation == 0 || r.latest(hosts) > keys.Rotation:
 		return "", nil
-	case r.RotateAfter > 0 && keys.Age() >= r.RotateAfter:
+	case r.After > 0 && keys.Age() >= r.After:
 		return "", nil
 	}
 	return "", errNotDue
 }
 
 // latest returns the sequence number of the last key rotation that any host has requested.
-func (r *rotation) latest(hosts []cluster.Host) int {
+func (r *Rotation) latest(hosts []cluster.Host) int {
 	number := int(r.requested.Load())
 	for _, h := range hosts {
 		number = max(number, h.Rotation)
@@ -174,8 +195,8 @@ func (r *rotation) latest(hosts []cluster.Host) int {
 }
 
 // step starts a rotation, or takes its next step.
-func (r *rotation) step(ctx context.Context) error {
-	was, number := r.keys, max(r.keys.Rotation, r.latest(r.table.Others()))
+func (r *Rotation) step(ctx context.Context) error {
+	was, number := r.keys, max(r.keys.Rotation, r.latest(r.Table.Others()))
 	if was.Rotation == 0 { // a new host: count the rotations requested before it joined as done
 		joined := *was
 		joined.Rotation = max(1, number)
@@ -193,12 +214,11 @@ func (r *rotation) step(ctx context.Context) error {
 	}
 	if !next.Changing() {
 		r.Log.Info("this host has a new key for encrypted networks, and the old one is gone")
-		r.Events.Add(event.Event{Type: event.Controller, Action: event.Rotate, Detail: "a new key for encrypted networks"})
 	}
 	return nil
 }
 
-func (r *rotation) commit(ctx context.Context, keys *cluster.Keys) error {
+func (r *Rotation) commit(ctx context.Context, keys *cluster.Keys) error {
 	err := r.commitKeys(ctx, keys)
 	if err == nil {
 		r.keys = keys
@@ -208,7 +228,7 @@ func (r *rotation) commit(ctx context.Context, keys *cluster.Keys) error {
 
 // awaitHandshakes returns a message that lists the hosts that this host reaches with its old key but not yet with the
 // new one. It returns "" if there are none. It does not wait for the handshakes.
-func (r *rotation) awaitHandshakes(ctx context.Context, hosts []cluster.Host) (string, error) {
+func (r *Rotation) awaitHandshakes(ctx context.Context, hosts []cluster.Host) (string, error) {
 	links := r.Core.View().Self().WireGuard
 	old, err := r.kernel.Met(ctx, links[0].Name)
 	if err != nil {
@@ -233,7 +253,7 @@ func (r *rotation) awaitHandshakes(ctx context.Context, hosts []cluster.Host) (s
 
 // waitsFor reports whether the key rotation must wait for host h, because h may still be using this host's old key. The
 // handshakes map holds, for each peer, the time of its last handshake with that old key.
-func (r *rotation) waitsFor(h cluster.Host, handshakes map[cluster.PublicKey]time.Time) bool {
+func (r *Rotation) waitsFor(h cluster.Host, handshakes map[cluster.PublicKey]time.Time) bool {
 	age := r.keys.Age()
 	if time.Since(h.Seen) > daemonTime && age > longestRotation {
 		return false // stop waiting: the host's daemon is stopped, and learns the new key when it restarts
@@ -244,18 +264,15 @@ func (r *rotation) waitsFor(h cluster.Host, handshakes map[cluster.PublicKey]tim
 
 // awaitDrain returns a message that lists the hosts that may still send to this host's old key. If there are none, it
 // sleeps for drainTime to let packets in flight arrive, and returns "".
-func (r *rotation) awaitDrain(ctx context.Context, hosts []cluster.Host) (string, error) {
+func (r *Rotation) awaitDrain(ctx context.Context, hosts []cluster.Host) (string, error) {
 	last := r.Core.View().Self().WireGuard[1]
 	old, err := r.kernel.Met(ctx, last.Name)
 	if err != nil {
 		return "", err
 	}
-	behind, err := r.table.Acks.Behind(ctx, last.Address)
-	if err != nil {
-		return "", err
-	}
+	behind := r.Table.Acks.Behind(last.Address)
 	var left []string
-	if behind[r.table.Node] {
+	if behind[r.Table.Node] {
 		left = append(left, "the store, which has yet to notify the other hosts")
 	}
 	for _, h := range hosts {

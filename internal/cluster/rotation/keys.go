@@ -1,4 +1,4 @@
-package overlay
+package rotation
 
 import (
 	"cmp"
@@ -17,18 +17,18 @@ const keyEncryption = "encryption"
 
 // LoadKeys copies this host's WireGuard keys from the local store into the host's record (cnm.Self). It generates a key
 // if none is stored, or that one is damaged. If WireGuard is unavailable, it puts the reason in the record instead.
-func (f *Feature) LoadKeys(ctx context.Context, disk cnm.Store) {
-	f.Core.CheckEntry(ctx, keyEncryption, func(value []byte) error { return decodeKeys(value, new(cluster.Keys)) })
+func (r *Rotation) LoadKeys(ctx context.Context, disk cnm.Store) {
+	r.Core.CheckEntry(ctx, keyEncryption, func(value []byte) error { return decodeKeys(value, new(cluster.Keys)) })
 	var err error
-	if f.rotation.kernel, err = f.Host.WireGuard(""); err != nil {
+	if r.kernel, err = r.Host.WireGuard(""); err != nil {
 		err = cnm.E("", cnm.Unsupported,
 			errors.New("this program has not linked encryption: import github.com/docker/libnetwork/encryption, or create the network with encrypted=false"))
-	} else if f.rotation.keys, err = loadKeys(ctx, disk); err != nil {
-		f.Log.Error("restore: encrypted networks are unavailable", "error", err)
+	} else if r.keys, err = loadKeys(ctx, disk); err != nil {
+		r.Log.Error("restore: encrypted networks are unavailable", "error", err)
 	}
-	f.Core.LoadSelf(func(self *cnm.Self) {
+	r.Core.LoadSelf(func(self *cnm.Self) {
 		if self.NoWireGuard = err; err == nil {
-			self.WireGuard, self.Rotation = linksFor(f.rotation.keys), f.rotation.keys.Rotation
+			self.WireGuard, self.Rotation = linksFor(r.keys), r.keys.Rotation
 		}
 	})
 }
@@ -77,13 +77,13 @@ func createKeys(ctx context.Context, disk cnm.Store) (*cluster.Keys, error) {
 }
 
 // commitKeys stores new keys, replaces the WireGuard links and updates this host's own record, as one change.
-func (f *Feature) commitKeys(ctx context.Context, keys *cluster.Keys) error {
+func (r *Rotation) commitKeys(ctx context.Context, keys *cluster.Keys) error {
 	value, err := json.Marshal(keys)
 	if err != nil {
 		return err
 	}
 	links := linksFor(keys)
-	return f.Core.SetSelf(ctx, func(self *cnm.Self) { self.WireGuard, self.Rotation, self.RotationWaits = links, keys.Rotation, "" },
+	return r.Core.SetSelf(ctx, func(self *cnm.Self) { self.WireGuard, self.Rotation, self.RotationWaits = links, keys.Rotation, "" },
 		cnm.KeyValue{Key: keyEncryption, Value: value})
 }
 
@@ -97,16 +97,16 @@ func linksFor(keys *cluster.Keys) (out []cnm.WireGuardLink) {
 
 // Received returns the number of bytes received from each other host, by WireGuard public key. It returns nil on a host
 // without WireGuard.
-func (f *Feature) Received(ctx context.Context) map[cluster.PublicKey]int64 {
-	links := f.Core.View().Self().WireGuard
+func (r *Rotation) Received(ctx context.Context) map[cluster.PublicKey]int64 {
+	links := r.Core.View().Self().WireGuard
 	if links == nil {
 		return nil
 	}
 	received := make(map[cluster.PublicKey]int64)
 	for _, link := range links {
-		by, err := f.rotation.kernel.Received(ctx, link.Name)
+		by, err := r.kernel.Received(ctx, link.Name)
 		if err != nil {
-			f.Log.Debug("read the counters of traffic from other hosts", "error", err)
+			r.Log.Debug("read the counters of traffic from other hosts", "error", err)
 		}
 		for key, bytes := range by {
 			received[key] += bytes

@@ -1,0 +1,149 @@
+package liveness
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/kernel/sys"
+	"github.com/docker/libnetwork/internal/util/intervals"
+)
+
+// This file decides which paths get a probe in a tick.
+//
+// In a small cluster, a host probes at each tick all hosts whose backends it may use. In a large one (cnm.IngressTunnel.Large)
+// that would grow with the square of the hosts. There it probes at each tick only those of them that it has lately sent to,
+// and its neighbours: the next hosts in the order of their IDs. The others take turns. A host publishes which of its neighbours
+// are down, and the others then probe those at once, so each still judges for itself.
+
+// These durations are in ticks.
+const (
+	// idleTicks is the shortest time between probes to a host that is up and is not probed at each tick.
+	idleTicks = 12
+	// roundTicks is the longest such time. Probes also show that their sender's daemon runs, so it stays well below the time
+	// after which a daemon counts as silent.
+	roundTicks = 64
+	// These constants delay the first probe to a remote host, so that container traffic, not a probe, starts the
+	// WireGuard handshake. firstTicks applies to a host that is probed at each tick, and firstIdleTicks otherwise. This host adds
+	// staggerTicks if its ID is the higher of the two, because simultaneous handshakes both fail and are retried only after 5 s.
+	firstTicks, firstIdleTicks, staggerTicks = 4, 25, 2
+	// usageTicks is the time between two reads of the hosts in use.
+	usageTicks = 2
+)
+
+const (
+	// neighbours is the number of neighbours that are not down.
+	neighbours = 3
+	// turnsPerTick is the number of hosts that take their turn in one tick, unless a round would then exceed roundTicks.
+	turnsPerTick = 2
+)
+
+// Round returns how long a host takes to probe each of so many others.
+func Round(hosts int) time.Duration {
+	return time.Duration(min(max(idleTicks, hosts/turnsPerTick), roundTicks)) * intervals.Get().Probe
+}
+
+// usage is the last reading of the hosts that tunnels have lately sent to.
+type usage struct {
+	tick int
+	// addresses is nil if the read has failed. All hosts then count as in use.
+	addresses map[netip.Addr]bool
+}
+
+func (u usage) includes(p *path) bool {
+	return u.addresses == nil || slices.ContainsFunc(p.sources, func(a netip.Addr) bool { return u.addresses[a] })
+}
+
+func (m *Monitor) readUsage(socket sys.ProbeSocket) {
+	if m.used.tick != 0 && m.ticks < m.used.tick+usageTicks {
+		return
+	}
+	m.used = usage{tick: m.ticks}
+	addresses, err := socket.Recipients()
+	if err != nil {
+		m.log.Debug("all hosts with backends are probed at the full rate", "error", err)
+		return
+	}
+	m.used.addresses = make(map[netip.Addr]bool, len(addresses))
+	for _, address := range addresses {
+		m.used.addresses[address] = true
+	}
+}
+
+// schedule returns those of a tunnel's paths that get a probe in this tick, and counts the probes as unanswered. The paths must
+// be sorted by host ID.
+func (m *Monitor) schedule(tunnel cnm.IngressTunnel, socket sys.ProbeSocket, paths []*path) (due []*path) {
+	self, large := m.view.Self().ID, tunnel.Large()
+	thrifty := large && len(m.view.Self().Routed) == 0 // a standby must see at once whether only the holder is down
+	if thrifty {
+		m.readUsage(socket)
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	next, _ := slices.BinarySearchFunc(paths, self, func(p *path, id string) int { return cmp.Compare(p.Node, id) })
+	var waiting []*path
+	watched := 0
+	for _, p := range slices.Concat(paths[next:], paths[:next]) {
+		if p.neighbour = large && watched < neighbours; p.neighbour && p.State != Down {
+			watched++
+		}
+		p.quick = p.backends && (!thrifty || m.used.includes(p)) || p.neighbour && p.State != Down
+		switch {
+		case p.misses > 0 && p.misses <= lostMisses(), p.suspect && p.State != Unknown, p.quick && p.mayProbe(self):
+			due = append(due, p)
+		case p.mayProbe(self):
+			waiting = append(waiting, p)
+		}
+		p.suspect = false
+	}
+	if turns := max(turnsPerTick, (len(paths)+roundTicks-1)/roundTicks); large && len(waiting) > turns {
+		slices.SortStableFunc(waiting, func(a, b *path) int { return cmp.Compare(a.sent, b.sent) })
+		waiting = waiting[:turns]
+	}
+	due = append(due, waiting...)
+	for _, p := range due {
+		p.misses, p.sent = p.misses+1, m.ticks
+	}
+	return due
+}
+
+// mayProbe reports whether enough time has passed since the path was added, or since its last reply.
+func (p *path) mayProbe(self string) bool {
+	if p.State != Unknown {
+		return p.quick || p.idle >= idleTicks
+	}
+	first := firstIdleTicks
+	if p.quick {
+		first = firstTicks
+	}
+	if self > p.Node {
+		first += staggerTicks
+	}
+	return p.age > first
+}
+
+// Suspect makes the next tick probe a host, because there is a sign that it has gone down or come up.
+func (m *Monitor) Suspect(node string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, encrypted := range []bool{false, true} {
+		if p := m.paths[Path{node, encrypted}]; p != nil {
+			p.suspect = true
+		}
+	}
+}
+
+// DownNeighbours returns the sorted IDs of the neighbours to which a path is down. A small cluster has no neighbours.
+func (m *Monitor) DownNeighbours() (out []string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, p := range m.paths {
+		if p.neighbour && p.State == Down {
+			out = append(out, p.Node)
+		}
+	}
+	slices.Sort(out)
+	return slices.Compact(out)
+}

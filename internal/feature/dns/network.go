@@ -1,0 +1,236 @@
+package dns
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/dns/resolver"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// networkNames holds the DNS names of one network. They follow its cnm.Directory: each change updates the records that it
+// affects, so a query never waits for more than a map lookup.
+type networkNames struct {
+	id string
+	// version is incremented by each change to the network's names.
+	version atomic.Uint64
+	// tables is nil until the first update.
+	tables atomic.Pointer[tables]
+	// docker returns the names that Docker's DNS server would resolve in this network. They are nil unless the network is
+	// one of Docker's single-host networks.
+	docker atomic.Pointer[func() *resolver.Names]
+
+	updating sync.Mutex // guards directory, and serializes updates
+	// directory is the version that the tables have.
+	directory cnm.Directory
+}
+
+// tables holds a network's records, and what they take from the network's own record.
+type tables struct {
+	name     string
+	prefixes []netip.Prefix
+	// inside is served to containers. outside is for clients that cannot reach VIPs: in it, services resolve to their backends.
+	inside, outside *resolver.Names
+}
+
+// current returns a network's names. If outside is true, it returns the variant for clients that cannot reach VIPs. A process
+// without DNS servers updates them only here.
+func (f *Feature) current(n *networkNames, outside bool) *resolver.Names {
+	if f.Silent || n.tables.Load() == nil {
+		f.update(n)
+	}
+	if outside {
+		return n.tables.Load().outside
+	}
+	return n.tables.Load().inside
+}
+
+// changed updates the names of a network, if a DNS server may be asked for them.
+func (f *Feature) changed(networkID string) {
+	if f.Outside.IsValid() && f.Core.View().Network(networkID) != nil {
+		f.network(networkID)
+	}
+	f.mu.Lock()
+	n := f.networks[networkID]
+	f.mu.Unlock()
+	if n == nil {
+		return
+	}
+	if !f.Silent {
+		f.update(n)
+	}
+	n.version.Add(1)
+}
+
+// update applies what has changed in a network's directory.
+func (f *Feature) update(n *networkNames) {
+	n.updating.Lock()
+	defer n.updating.Unlock()
+	v, fresh := f.Core.View(), &tables{name: n.id}
+	rec := v.Network(n.id)
+	if rec != nil {
+		fresh.name = rec.Name
+		for _, subnet := range slices.Concat(rec.Subnets4, rec.Subnets6) {
+			fresh.prefixes = append(fresh.prefixes, subnet.Pool.Prefix)
+		}
+	}
+	t := n.tables.Load()
+	if t == nil || t.name != fresh.name || !slices.Equal(t.prefixes, fresh.prefixes) {
+		t, n.directory = fresh, cnm.Directory{}
+		t.inside, t.outside = resolver.NewNames(nil, nil, t.prefixes), resolver.NewNames(nil, nil, t.prefixes)
+	}
+	// Serve no names for the gateway network, because containers of unrelated networks share it. Still list that
+	// network's subnets, so that reverse queries for their addresses are not forwarded upstream.
+	if rec == nil || !rec.IsGateway() {
+		was, is := n.directory, cnm.DirectoryOf(v, n.id)
+		ids := affected(was, is, t.name)
+		resolver.Update(t.inside, horizon{was, t.name, false}.zone(ids), horizon{is, t.name, false}.zone(ids))
+		resolver.Update(t.outside, horizon{was, t.name, true}.zone(ids), horizon{is, t.name, true}.zone(ids))
+		n.directory = is
+	}
+	n.docker.Store(new(sync.OnceValue(func() *resolver.Names { return dockerNames(v, n.id) })))
+	n.tables.Store(t)
+}
+
+// affected returns the IDs of the containers and services whose records may differ between two versions of a directory.
+// This host's come first, so that they win reverse lookups.
+func affected(was, is cnm.Directory, network string) []string {
+	ids := make(map[string]bool)
+	for p := range is.Since(was) {
+		sameNames := p.Was != nil && p.Is != nil && p.Was.Service == p.Is.Service && p.Was.RoundRobin == p.Is.RoundRobin && slices.Equal(p.Was.Names, p.Is.Names)
+		for _, one := range []*cnm.Named{p.Was, p.Is} {
+			if one == nil {
+				continue
+			}
+			if ids[one.ID] = true; !one.Service || !sameNames {
+				addDependents(ids, is, one, network)
+			}
+		}
+	}
+	var local, others []string
+	for id := range ids {
+		if one := is.Get(id); one != nil && one.Host == "" {
+			local = append(local, id)
+		} else {
+			others = append(others, id)
+		}
+	}
+	return append(local, others...)
+}
+
+// addDependents adds the IDs of those whose records depend on a container or service: a service takes its names away from
+// containers, and SRV records list backends.
+func addDependents(ids map[string]bool, d cnm.Directory, on *cnm.Named, network string) {
+	for _, name := range on.AllNames() {
+		if !on.Service {
+			for service := range d.ServicesCalled(name) {
+				if len(service.ServicePorts) > 0 {
+					ids[service.ID] = true
+				}
+			}
+			continue
+		}
+		for _, spelling := range []string{name, name + "." + network} {
+			for container := range d.ContainersCalled(spelling) {
+				ids[container.ID] = true
+			}
+		}
+	}
+}
+
+// allMembers is the prefix that makes a service's name resolve to all of its backends instead of its VIP, as in Docker's
+// "tasks.NAME".
+const allMembers = "tasks."
+
+// horizon derives a network's DNS records for one kind of client.
+type horizon struct {
+	cnm.Directory
+	network string
+	// outside is true for clients that cannot reach VIPs.
+	outside bool
+}
+
+func (h horizon) zone(ids []string) (out resolver.Zone) {
+	for _, id := range ids {
+		if one := h.Get(id); one != nil {
+			out.Records = append(out.Records, namesFor(h.network, h.names(one), one.Addresses)...)
+			out.Services = append(out.Services, h.ports(one)...)
+		}
+	}
+	return out
+}
+
+// names returns the names that resolve to a container's or service's addresses. If a service has a VIP that the client can
+// reach, its name resolves to the VIP, and only "tasks.NAME" resolves to its backends.
+func (h horizon) names(one *cnm.Named) (out []string) {
+	if one.Service {
+		if h.outside {
+			return nil
+		}
+		return one.Names
+	}
+	for _, name := range one.Names {
+		if h.outside || !h.hasVIP(name) {
+			out = append(out, name)
+		}
+		if h.IsService(name) {
+			out = append(out, allMembers+name)
+		}
+	}
+	return slices.Compact(out)
+}
+
+// hasVIP reports whether a name, in any spelling, is that of a service with a VIP. A container's address must not be added to it.
+func (h horizon) hasVIP(name string) bool {
+	for _, spelling := range []string{name, strings.TrimSuffix(strings.ToLower(name), "."+strings.ToLower(h.network))} {
+		for service := range h.ServicesCalled(spelling) {
+			if !service.RoundRobin {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// ports returns the SRV records for a service's named ports. A record normally points to the service's name. It points to
+// the backends instead if the service has no VIP, or if the client cannot reach it.
+func (h horizon) ports(service *cnm.Named) (out []resolver.Service) {
+	if !service.Service || len(service.ServicePorts) == 0 {
+		return nil
+	}
+	targets := service.Names[:1]
+	if service.RoundRobin || h.outside {
+		targets = nil
+		for _, backend := range h.Backends(*service) {
+			if backend.Reason == "" {
+				targets = append(targets, backend.Names[0])
+			}
+		}
+	}
+	for _, p := range service.ServicePorts {
+		for _, name := range service.Names {
+			record := resolver.Service{Name: name, Port: p.Name, Proto: netstate.Protocol(p.Protocol).String(), Number: p.Port.Port, Targets: targets}
+			out = append(out, record)
+			record.Name += "." + h.network
+			out = append(out, record)
+		}
+	}
+	return out
+}
+
+// namesFor returns the records that give each name both as NAME and as NAME.NETWORK. A reverse lookup returns the first.
+func namesFor(networkName string, names []string, addresses []netip.Addr) (out []resolver.Record) {
+	if len(addresses) == 0 {
+		return nil
+	}
+	for i, name := range names {
+		out = append(out,
+			resolver.Record{Name: name + "." + networkName, Addrs: addresses, Reverse: i == 0},
+			resolver.Record{Name: name, Addrs: addresses})
+	}
+	return out
+}

@@ -1,0 +1,77 @@
+package dns
+
+import (
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"net/netip"
+	"slices"
+	"testing"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/core"
+	"github.com/docker/libnetwork/internal/dns/resolver"
+)
+
+// answers returns all that a network's names say about the given names and addresses.
+func answers(f *Feature, names []string, addresses int) (out []string) {
+	for _, outside := range []bool{false, true} {
+		view := resolver.NewView(nil, f.current(f.network("app"), outside))
+		for _, name := range names {
+			for _, form := range []string{"%s", "%s.app", "tasks.%s", "tasks.%s.app"} {
+				found, known := view.Lookup(fmt.Sprintf(form, name))
+				slices.SortFunc(found, netip.Addr.Compare)
+				out = append(out, fmt.Sprint(outside, fmt.Sprintf(form, name), found, known))
+			}
+			var targets []string
+			for _, target := range view.LookupService("_http._tcp." + name) {
+				targets = append(targets, target.Name)
+			}
+			slices.Sort(targets)
+			out = append(out, fmt.Sprint(outside, name, targets))
+		}
+		for i := range addresses {
+			name, _ := view.LookupAddr(netip.AddrFrom4([4]byte{10, 0, 0, byte(i)}))
+			out = append(out, fmt.Sprint(outside, i, name))
+		}
+	}
+	return out
+}
+
+// After any history of containers, services and hosts that go down, the names are those of a fresh start.
+func TestUpdatedNamesEqualFreshOnes(t *testing.T) {
+	const endpoints = 8
+	names := []string{"web", "Web", "web.app", "db", "tasks", "app", "tasks.web"}
+	log, random := slog.New(slog.DiscardHandler), rand.New(rand.NewPCG(1, 2))
+	learn := func(f *Feature, there *cnm.Elsewhere) {
+		f.Core.Learn(&cnm.Change{Elsewhere: []cnm.Pair[cnm.Elsewhere]{{Was: f.Core.View().Elsewhere("app"), Is: there}}})
+	}
+	start := func() *Feature {
+		f := New(Options{Core: core.New(nil, nil, log), Log: log})
+		f.Core.Use(f)
+		return f
+	}
+	updated, there := start(), cnm.Elsewhere{NetworkID: "app"}
+	for step := range 1000 {
+		number := random.IntN(endpoints)
+		r := &cnm.Remote{Node: fmt.Sprint(random.IntN(2)), Service: random.IntN(3) == 0, Addresses: []netip.Addr{netip.AddrFrom4([4]byte{10, 0, 0, byte(number)})}}
+		for range random.IntN(4) {
+			r.Names = append(r.Names, names[random.IntN(len(names))])
+		}
+		if r.Service && random.IntN(2) == 0 {
+			r.ServicePorts = []cnm.ServicePort{{Name: "http", Port: cnm.Port{Protocol: 6, Port: 80}}}
+		}
+		if r.RoundRobin = r.Service && random.IntN(3) == 0; r.RoundRobin {
+			r.Addresses = nil
+		}
+		if there.Endpoints = there.Endpoints.With(fmt.Sprint(number), r); random.IntN(5) == 0 {
+			there.Down = map[string]bool{fmt.Sprint(random.IntN(3)): true}
+		}
+		fresh := start()
+		learn(updated, new(there))
+		learn(fresh, new(there))
+		if got, want := answers(updated, names, endpoints), answers(fresh, names, endpoints); !slices.Equal(got, want) {
+			t.Fatalf("step %d: the names are\n%q, want\n%q", step, got, want)
+		}
+	}
+}
