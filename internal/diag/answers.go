@@ -33,6 +33,8 @@ type hostQuestion struct {
 	// Connect lists TCP ports of the requesting host. If it is set, the answering host opens test connections to them,
 	// and skips its ping tests.
 	Connect []uint16 `json:"connect,omitempty"`
+	// Port is like Connect, for one port that a container publishes. The answering host has no record of such ports.
+	Port uint16 `json:"port,omitempty"`
 	// Faults asks for a faultReport instead of a measurement.
 	Faults bool `json:"faults,omitempty"`
 }
@@ -89,8 +91,9 @@ func AnswerHosts(o Options) {
 	m := &meter{Options: o, heard: make(map[cluster.PublicKey]time.Time), failing: make(map[cluster.PublicKey]time.Time)}
 	store.Handle(shared.Requests, "faults", (&reporter{Options: o}).report)
 	store.Handle(shared.Requests, "connect", func(ctx context.Context, from string, ports []uint16) measurement {
-		return measurement{Connections: m.connectBack(ctx, from, ports[:min(len(ports), mostConnections)])}
+		return m.connectToServices(ctx, from, ports[:min(len(ports), mostConnections)])
 	})
+	store.Handle(shared.Requests, "port", m.connectToPort)
 	store.Handle(shared.Requests, "packet", func(ctx context.Context, _ string, p packet) (out measurement) {
 		if p.Ingress == "" {
 			out = m.measure(ctx, false)

@@ -50,7 +50,7 @@ func (x *examination) tryServices(ctx context.Context, e engine.Inside) {
 			}
 		}
 	}
-	x.attempts = x.cluster.askClients(ctx, e, outside, ports[outside], mostClients)
+	x.attempts = x.cluster.askClients(ctx, e, outside, hostQuestion{Connect: ports[outside][:min(len(ports[outside]), mostConnections)]}, mostClients)
 	ports[outside] = slices.DeleteFunc(ports[outside], func(port uint16) bool {
 		return slices.ContainsFunc(x.attempts, func(a attempt) bool { return a.Port == port })
 	})
@@ -107,9 +107,13 @@ func unservedServices(e engine.Inside) (out []complaint) {
 	return out
 }
 
-// askClients asks up to "most" other hosts to open test connections to the given ports of this host. A host that
+// askClients asks up to "most" other hosts to open test connections to the question's ports of this host. A host that
 // runs an older release answers without connecting.
-func (h *clusterHealth) askClients(ctx context.Context, e engine.Inside, outside netip.Addr, ports []uint16, most int) (out []attempt) {
+func (h *clusterHealth) askClients(ctx context.Context, e engine.Inside, outside netip.Addr, q hostQuestion, most int) (out []attempt) {
+	ports := q.Connect
+	if q.Port != 0 {
+		ports = []uint16{q.Port}
+	}
 	// Skip hosts that are down, and hosts that are reached through a relay, whose path differs from a real client's.
 	clients := slices.DeleteFunc(slices.Clone(h.peers), func(p agent.Peer) bool {
 		path, steered := h.paths.paths[p.ID]
@@ -127,7 +131,7 @@ func (h *clusterHealth) askClients(ctx context.Context, e engine.Inside, outside
 	ctx, cancel := context.WithTimeout(ctx, connectTime+answerTime) // a dropped connection takes all of connectTime
 	defer cancel()
 	// Ignore the error: if no other host answers, this host opens the test connections itself.
-	answers, _ := e.Shared.Requests.Ask(ctx, ids, hostQuestion{Connect: ports[:min(len(ports), mostConnections)]}, ids)
+	answers, _ := e.Shared.Requests.Ask(ctx, ids, q, ids)
 	slices.SortFunc(clients, func(a, b agent.Peer) int { return cmp.Compare(a.Name, b.Name) })
 	for _, p := range clients {
 		var m measurement

@@ -52,6 +52,10 @@ func dockerComplaints(e *engine.Engine, sb *cnm.Sandbox, name string, services m
 			out = append(out, warn("connect it to a network that is not internal, too, or use addresses",
 				"container %q: has no route from internal network %q to the daemon's DNS server, so it resolves only this host's Docker containers", name, n.Name))
 		}
+		_, canBeAhead := sb.Labels[cnm.LabelEngineNamespace]
+		if !canBeAhead && !n.Internal && n.TunnelID != 0 && !e.Inside().Config.DNS.IsValid() && cnm.RemotesOf(v, n.ID).Len() > 0 {
+			out = append(out, warn(dockerDNSFix, "container %q: cannot resolve the names of other hosts on network %q, because Docker before 28 does not ask dnet", name, n.Name))
+		}
 		if len(sb.Runtime.Uplink.Ports) > 0 && len(cnm.Selecting(n, cnm.LabelsOf(ep, sb))) > 0 {
 			out = append(out, warn("publish the ports on 0.0.0.0 only, or disconnect the container from Docker's own networks",
 				"container %q: policies of network %q do not cover clients that docker-proxy relays to its published ports", name, n.Name))

@@ -32,6 +32,15 @@ type connections struct {
 	Lost int `json:"lost,omitempty"`
 }
 
+// count adds the result of one of the connections that were tried.
+func (c *connections) count(err error) {
+	if errors.Is(err, syscall.ECONNREFUSED) {
+		c.Refused++
+	} else if err != nil {
+		c.Lost++
+	}
+}
+
 // connect opens test TCP connections to the given ports of the address "to", and returns the results by port. It tests
 // only ports at which a service with ready backends is published, and sends no data. The source parameter is the client
 // address against which policies are checked; it is the zero Addr if unknown.
@@ -59,11 +68,7 @@ func connect(ctx context.Context, e engine.Inside, source, to netip.Addr, ports 
 				err := e.Connect(ctx, netip.AddrPortFrom(to, c.Port))
 				mu.Lock()
 				defer mu.Unlock()
-				if errors.Is(err, syscall.ECONNREFUSED) {
-					c.Refused++
-				} else if err != nil {
-					c.Lost++
-				}
+				c.count(err)
 			})
 		}
 	}
@@ -123,26 +128,48 @@ func labelsByNetwork(e engine.Inside, own *cnm.Network, endpointID string, addre
 	return out
 }
 
-// connectBack opens test connections to the host that requested them, acting as an outside client. That host is
-// untrusted and cannot choose the target: connections go only to its verified address, and only to published service
-// ports. It returns nil if a test for the same host is already running.
-func (m *meter) connectBack(ctx context.Context, asker string, ports []uint16) []connections {
+// connectBack has try open test connections to the host that requested them, acting as an outside client. That host is
+// untrusted and cannot choose the target: it is always its verified address. Nothing is tried if a test for the same host is
+// already running.
+func (m *meter) connectBack(ctx context.Context, asker string, try func(e engine.Inside, source, to netip.Addr) []connections) (out measurement) {
 	if _, busy := m.connecting.LoadOrStore(asker, nil); busy {
-		return nil
+		return out
 	}
 	defer m.connecting.Delete(asker)
 	e := m.Engine.Inside()
 	to, err := e.Shared.VerifiedAddress(ctx, asker)
 	if err != nil || !to.IsGlobalUnicast() {
-		return nil
+		return out
 	}
 	source := e.Source(ctx, to)
 	if !source.IsValid() || source == to { // there is no route to the requesting host, or its address now belongs to this host
-		return nil
+		return out
 	}
 	if reach := e.Self().Reach; reach != nil && (reach.NAT || reach.Translated) {
 		source = netip.Addr{}
 	}
-	wanted := slices.DeleteFunc(e.ServicePorts(netstate.TCP), func(port uint16) bool { return !slices.Contains(ports, port) })
-	return connect(ctx, e, source, to, wanted[:min(len(wanted), mostConnections)])
+	return measurement{Connections: try(e, source, to)}
+}
+
+// connectToServices answers hostQuestion.Connect. It tries only the published ports of services.
+func (m *meter) connectToServices(ctx context.Context, asker string, ports []uint16) measurement {
+	return m.connectBack(ctx, asker, func(e engine.Inside, source, to netip.Addr) []connections {
+		wanted := slices.DeleteFunc(e.ServicePorts(netstate.TCP), func(port uint16) bool { return !slices.Contains(ports, port) })
+		return connect(ctx, e, source, to, wanted[:min(len(wanted), mostConnections)])
+	})
+}
+
+// connectToPort answers hostQuestion.Port. A worker gets no connection, because it could scan its NAT router with it. An
+// administrator could publish a service on that port anyway.
+func (m *meter) connectToPort(ctx context.Context, asker string, port uint16) measurement {
+	return m.connectBack(ctx, asker, func(e engine.Inside, _, to netip.Addr) []connections {
+		if e.Shared.Restricted(asker) {
+			return nil
+		}
+		ctx, cancel := context.WithTimeout(ctx, connectTime)
+		defer cancel()
+		c := connections{Port: port, Tried: 1}
+		c.count(e.Connect(ctx, netip.AddrPortFrom(to, port)))
+		return []connections{c}
+	})
 }

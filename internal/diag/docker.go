@@ -143,3 +143,25 @@ func (w *walk) relayed() bool {
 		cmp.Or(publisher, ": another program publishes the port"), "to follow that connection: dnet why host CONTAINER-ADDRESS:PORT")
 	return true
 }
+
+// dockerDNSFix makes Docker's DNS server pass on the queries that it cannot answer to dnet's.
+const dockerDNSFix = "dnet setup docker --restart # makes the daemon the containers' DNS server"
+
+// confirmWithDocker looks up a name of dnet's at the DNS server that the sending container really asks, and reports whether
+// the trace continues.
+func (w *walk) confirmWithDocker(name string) bool {
+	addresses, err := w.askDocker(name, w.destination.Is6())
+	if len(addresses) == 0 {
+		what := fmt.Sprintf("Docker's DNS server, which the container asks, has no address for %q", name)
+		if err != nil {
+			what = fmt.Sprintf("Docker's DNS server, which the container asks, does not answer for %q", name)
+		}
+		w.drop(w.place(), fmt.Sprintf("%s, although dnet's has %s", what, w.destination), "", dockerDNSFix)
+		return false
+	}
+	if !slices.Contains(addresses, w.destination) {
+		w.destination = addresses[0]
+	}
+	w.step(w.place(), fmt.Sprintf("its DNS server answers %q with %s, through Docker's", name, w.destination), "", "")
+	return true
+}

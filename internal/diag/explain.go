@@ -39,8 +39,9 @@ const (
 // The protocol is "tcp" (the default), "udp", "sctp", or "icmp" for a ping, which has no port.
 //
 // If the destination is a container on another host, Explain pings it and asks that host's daemon. If the
-// ping is forbidden or unanswered, it probes the tunnel. For a published TCP service, it has another host connect from
-// outside. For an external name, it tests the sender's own firewall with an empty datagram. It sends nothing else.
+// ping is forbidden or unanswered, it probes the tunnel. For a published TCP port, it has another host connect from
+// outside. For an external name, it tests the sender's own firewall with an empty datagram. If Docker's DNS server gets a
+// container's queries first, it looks up a container's name there. It sends nothing else.
 //
 // An unknown sender is a NotFound error, and an ambiguous name is Invalid. An unknown destination is reported in the
 // explanation, not as an error.
@@ -71,6 +72,9 @@ func explain(ctx context.Context, o Options, q question) (httpapi.Explanation, e
 		resolve: o.Engine.Resolve, byDocker: o.Engine.Inside().Naming.AnsweredByDocker,
 		names: o.Engine.Inside().View().Names, egress: o.Engine.Inside().Egress, elsewhere: o.Engine.Inside().Elsewhere,
 		detention: func(id string) resolver.Detention { return o.Engine.Inside().Naming.Detention(ctx, id) },
+	}
+	w.askDocker = func(name string, ipv6 bool) ([]netip.Addr, error) {
+		return o.Engine.Inside().Naming.AskDocker(ctx, w.container, name, ipv6)
 	}
 	w.sharedOnly, w.asked = q.sharedOnly, targetText(q.to, w.port, number)
 	if err := w.sender(q.from); err != nil {
@@ -104,6 +108,7 @@ func explain(ctx context.Context, o Options, q question) (httpapi.Explanation, e
 // trace follows the packet to its resolved destination.
 func (w *walk) trace(ctx context.Context, o Options) {
 	e := o.Engine.Inside()
+	client, entrance := w.source, netip.AddrPortFrom(w.destination, w.port)
 	w.service, w.floating, w.hostID = e.PublishedAtAddress, e.FloatingAddresses(), e.ID()
 	if w.withinAccess() && w.toService(e) && w.leavesSender(ctx) {
 		w.start()
@@ -121,8 +126,8 @@ func (w *walk) trace(ctx context.Context, o Options) {
 	if w.mesh != nil && w.arrived {
 		w.followMesh(ctx, o)
 	}
-	if w.mesh != nil && w.from == placeOutside && w.outcome() == httpapi.OutcomeArrives && !w.sharedOnly {
-		w.connectFromOutside(ctx, e)
+	if (w.mesh != nil || w.reached != nil) && w.from == placeOutside && w.outcome() == httpapi.OutcomeArrives && !w.sharedOnly {
+		w.connectFromOutside(ctx, e, client, entrance)
 	}
 	w.whichPath(ctx, o)
 }
@@ -407,6 +412,9 @@ func (w *walk) ask(name string) (known bool, err error) {
 		w.drop(where, fmt.Sprintf("%q resolves, but to no address that the source can use", name), "",
 			"connect both to a network on which they share an IP family: "+connectCommand("NETWORK", w.container.Called()))
 		return false, nil
+	}
+	if w.container.Namespace.Kind == cnm.Handover && w.container.Runtime.Namespace != "" && !answer.Serving {
+		return w.confirmWithDocker(name), nil
 	}
 	w.step(where, fmt.Sprintf("its DNS server answers %q with %s, from network %s", name, strings.Join(texts, ", "), strings.Join(answer.Networks, ", ")), "", "")
 	return true, nil

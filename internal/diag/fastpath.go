@@ -70,7 +70,11 @@ func (w *walk) endpointMember(who string, fast map[string]netstate.FastPath, ep 
 	if cnm.WantsFullPath(ep, w.sandboxes[ep.SandboxID]) {
 		return fmt.Errorf("%s has the label %s", who, cnm.LabelFullPath)
 	}
-	return w.member(who, fast, w.portOf(ep).Name, address, ep.Owner())
+	link := w.portOf(ep).Name
+	if _, there := fast[link]; !there && w.sandboxes[ep.SandboxID] != nil && w.sandboxes[ep.SandboxID].Access.Kind != "" {
+		return fmt.Errorf("%s is the sandbox of host access or a peer, whose rules need the firewall", who)
+	}
+	return w.member(who, fast, link, address, ep.Owner())
 }
 
 // member checks that a link's eBPF fast path handles packets for the given address. It returns nil if so, and otherwise

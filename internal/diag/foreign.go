@@ -82,16 +82,21 @@ func (w *walk) atBackendHost(ctx context.Context, e engine.Inside, id, name stri
 
 // connectFromOutside has another host connect to the published TCP port, because no rule on this host shows a firewall in front of
 // it. The result is certain only if that host is the packet's source: a firewall may treat other clients differently.
-func (w *walk) connectFromOutside(ctx context.Context, e engine.Inside) {
-	h, at := healthOf(e), netip.AddrPortFrom(w.mesh.Address, w.mesh.Port)
+func (w *walk) connectFromOutside(ctx context.Context, e engine.Inside, client netip.Addr, at netip.AddrPort) {
+	h := healthOf(e)
 	if len(h.peers) == 0 || w.protocol != netstate.TCP || at.Addr() != e.Self().Address {
 		return
 	}
-	i := slices.IndexFunc(h.peers, func(p agent.Peer) bool { return p.Address.IsValid() && p.Address == w.mesh.Source })
+	i := slices.IndexFunc(h.peers, func(p agent.Peer) bool { return p.Address.IsValid() && p.Address == client })
 	if i >= 0 {
 		h.peers = h.peers[i : i+1]
 	}
-	attempts := h.askClients(ctx, e, at.Addr(), []uint16{at.Port()}, 1)
+	var attempts []attempt
+	if w.mesh != nil {
+		attempts = h.askClients(ctx, e, at.Addr(), hostQuestion{Connect: []uint16{at.Port()}}, 1)
+	} else if i >= 0 || !hasPolicies(e.View(), w.reached) { // a policy that allows the client may refuse the other host
+		attempts = h.askClients(ctx, e, at.Addr(), hostQuestion{Port: at.Port()}, 1)
+	}
 	if len(attempts) == 0 || attempts[0].Tried == 0 {
 		w.step(placeOutside, "a firewall in front of this host would go unnoticed: no other host played an outside client", "", "")
 		return
@@ -110,6 +115,14 @@ func (w *walk) connectFromOutside(ctx context.Context, e engine.Inside) {
 	default:
 		w.step(placeOutside, fmt.Sprintf("host %q connects to %s", plain(a.client.Name), at), "", pass)
 	}
+}
+
+// hasPolicies reports whether a policy restricts who may reach a container.
+func hasPolicies(v *cnm.View, sb *cnm.Sandbox) bool {
+	return slices.ContainsFunc(v.Members(sb.ID), func(ep *cnm.Endpoint) bool {
+		n := v.Network(ep.NetworkID)
+		return n != nil && len(cnm.Selecting(n, cnm.LabelsOf(ep, sb))) > 0
+	})
 }
 
 // hostsOf returns the cluster's hosts with the given IDs.

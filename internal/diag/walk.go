@@ -26,7 +26,9 @@ type walk struct {
 	resolve func(sandboxID, name string) (engine.Resolution, error)
 	// byDocker returns the network of Docker's from which a container gets its answer for a name, and whether that is known.
 	byDocker func(sandboxID, name string) (network string, known bool)
-	egress   egressJudge
+	// askDocker looks up a name at Docker's DNS server in the sending container.
+	askDocker func(name string, ipv6 bool) ([]netip.Addr, error)
+	egress    egressJudge
 	// names returns the DNS names of a network's containers and services, on all hosts.
 	names func(networkID string) cnm.Names
 	// detention reports whether the host refuses to forward a sandbox's DNS queries upstream. The host refuses if the

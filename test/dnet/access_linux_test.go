@@ -99,6 +99,9 @@ func TestHostAccess(t *testing.T) {
 	vip := m.reachesByName(m.host, hostDNS, "web.app", "one", "two")
 	one := other.reachesByName(other.host, hostDNS, "one.app", "one")
 	m.says("arrives", "why", "--format", "{{.Outcome}}", "host", "two.app:80")
+	if out := m.dnet("why", "host", "two.app:80"); strings.Contains(out, "dnet repair") {
+		t.Errorf("why advises a repair of an intact host:\n%s", out)
+	}
 	if address, err := resolve(m.host, hostDNS, "udp", "ip4", "three.later"); err == nil {
 		t.Errorf("a network without host access resolves to %s", address)
 	}

@@ -29,6 +29,15 @@ func TestDoctorConnectsToServices(t *testing.T) {
 	run(t, other.host, "nft", "flush table ip way; add rule ip way out tcp dport 8080 drop") // as a provider's does
 	m.says(`from host "rack2" to service "web.app" at 192.0.2.1:8080 failed: 0 refused, 1 unanswered`, "doctor")
 	m.says("dropped", "why", "--format", "{{.Outcome}}", "192.0.2.2", "192.0.2.1:8080")
+
+	// The same for a port that a container publishes itself.
+	m.dnet("network", "create", "local")
+	m.connect("local", "solo", "--publish", "8081:80")
+	kerneltest.Serve(t, m.dnet("sandbox", "key", "solo"), "solo", 80)
+	m.says(`host "rack2" connects to 192.0.2.1:8081`, "why", "outside", "host:8081")
+	run(t, other.host, "nft", "add rule ip way out tcp dport 8081 drop")
+	m.says("dropped", "why", "--format", "{{.Outcome}}", "192.0.2.2", "192.0.2.1:8081")
+	m.says("unknown", "why", "--format", "{{.Outcome}}", "outside", "host:8081")
 	run(t, other.host, "nft", "delete table ip way")
 
 	// A port that a policy closes is no fault, and no pass either.

@@ -55,9 +55,26 @@ func TestDockerOnClusterNetworks(t *testing.T) {
 	for _, name := range []string{"primary", s.dockerDo("inspect", "--format", "{{.Id}}", "db")[:12]} { // Docker 25 has moved them out of its aliases
 		s.awaitName(s.client, name, s.addressOf("db", "app"))
 	}
+	s.whyKnowsDockersDNS()
 	s.policies()
 	s.services()
 	s.followsMTU()
+}
+
+// whyKnowsDockersDNS asks why for a name that only dnet has. Before Docker 28, a container resolves it only with --dns.
+func (s *clusterSite) whyKnowsDockersDNS() {
+	s.run("plain", "--network", "app")
+	s.await("the container", func() error { return s.says("plain", "ps") })
+	for _, container := range []string{"db", "plain"} {
+		s.await("why to agree with the lookup in "+container, func() error {
+			_, err := s.tryDocker("exec", container, "timeout", "3", "ping", "-c", "1", "client")
+			if out, _ := s.tryDnet("why", container, "client"); strings.Contains(out, ": arrives") != (err == nil) || container == "db" && err != nil {
+				return errors.Join(err, errors.New(out))
+			}
+			return nil
+		})
+	}
+	s.dockerDo("rm", "--force", "plain")
 }
 
 // followsMTU lowers the host's MTU under a running container.

@@ -183,3 +183,14 @@ func (b *sandboxDNS) behind(path string, o *resolver.Options) {
 		return b.splitDomains()
 	}
 }
+
+// AskDocker looks up a name at Docker's DNS server in a container. Unless ours runs ahead of it, only Docker knows whether it passes
+// a query on to ours.
+func (f *Feature) AskDocker(ctx context.Context, sb *cnm.Sandbox, name string, ipv6 bool) ([]netip.Addr, error) {
+	conn, err := f.Host.Container().Dial(ctx, sb.Runtime.Namespace, "udp", netip.AddrPortFrom(resolverAddress(), dnsPort).String())
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close() //nolint:errcheck // nothing is buffered
+	return resolver.Query(ctx, conn, name, ipv6)
+}
