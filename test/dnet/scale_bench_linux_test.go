@@ -2,12 +2,13 @@ package dnet
 
 import (
 	"fmt"
-	"os"
 	"regexp"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/test/stats"
@@ -37,22 +38,13 @@ func (a asker) cycle(b *testing.B, name string) {
 }
 
 // cpuTime returns what a daemon has used, in user space and in the kernel.
-func (m *machine) cpuTime() (used time.Duration) {
+func (m *machine) cpuTime() time.Duration {
 	m.t.Helper()
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", m.daemon.Process.Pid))
-	if err != nil {
+	var used unix.Timespec
+	if err := unix.ClockGettime(int32(^m.daemon.Process.Pid<<3|2), &used); err != nil { // the clock of clock_getcpuclockid(3)
 		m.t.Fatal(err)
 	}
-	const utime, stime, tick = 11, 12, 10 * time.Millisecond // proc_pid_stat(5), counted from the field after the name
-	fields := strings.Fields(string(text[strings.LastIndexByte(string(text), ')')+1:]))
-	for _, field := range []int{utime, stime} {
-		ticks, err := strconv.Atoi(fields[field])
-		if err != nil {
-			m.t.Fatal(err)
-		}
-		used += time.Duration(ticks) * tick
-	}
-	return used
+	return time.Duration(used.Nano())
 }
 
 // BenchmarkGuardCycleAmongMany compares the CPU time that both daemons of a cluster take for a container's start and stop, beside 100

@@ -36,6 +36,8 @@ var allowedSleeps = map[string]int{
 	"test/dnet/cluster_linux_test.go":                         1,
 	"test/dnet/encrypted_linux_test.go":                       1,
 	"test/dnet/ingress_linux_test.go":                         2,
+	"test/dnet/limits_bench_linux_test.go":                    1,
+	"test/dnet/rest_bench_linux_test.go":                      3,
 	"test/dnet/recover_linux_test.go":                         2,
 	"test/dnet/restart_linux_test.go":                         1,
 	"test/dnet/scale_bench_linux_test.go":                     3,
