@@ -46,7 +46,7 @@ linters:
         vocabulary:
           list-mode: strict
           files: ["${config-path}/internal/cnm/*.go", "${config-path}/internal/netstate/*.go", "!$test"]
-          allow: [$gostd, github.com/docker/libnetwork/internal/netstate$, github.com/docker/libnetwork/internal/util/undo$, github.com/docker/libnetwork/internal/util/shellcmd$]
+          allow: [$gostd, github.com/docker/libnetwork/internal/netstate$, github.com/docker/libnetwork/internal/util/immutable$, github.com/docker/libnetwork/internal/util/undo$, github.com/docker/libnetwork/internal/util/shellcmd$]
         kernel libraries:
           files:
             - "!${config-path}/internal/kernel/**"

@@ -21,7 +21,7 @@ const PreferLocalFormat = 6
 
 // ManyPoliciesFormat is the first record format version whose hosts enforce more than FewPolicies ingress or egress
 // policies on a container.
-const ManyPoliciesFormat, FewPolicies = 6, 16
+const ManyPoliciesFormat, FewPolicies = 6, 16 //nolint:revive // the one is defined by the other
 
 // Requirement states the minimum record format version that every host must support before an option can be used. All
 // hosts meet the zero Requirement.

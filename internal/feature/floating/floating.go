@@ -146,16 +146,23 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 		c.Later(f.await)
 	}
 	for _, p := range c.Elsewhere {
-		due = due || inUse && cnm.HostsChanged(p)
-		for _, d := range cnm.ChangedRemotes(p) {
-			for _, r := range []*cnm.Remote{d.Was, d.Is} {
-				due = due || r != nil && concerns(r.Service, r.IngressPorts)
-			}
-		}
+		due = due || inUse && cnm.HostsChanged(p) || anyRemote(p, concerns)
 	}
 	if due {
 		f.Core.Queue.Add(kindElections, "")
 	}
+}
+
+// anyRemote reports whether another host's endpoint that has changed passes a test, before or after the change.
+func anyRemote(p cnm.Pair[cnm.Elsewhere], test func(service bool, ports []cnm.PortBinding) bool) bool {
+	for _, d := range cnm.ChangedRemotes(p) {
+		for _, r := range []*cnm.Remote{d.Was, d.Is} {
+			if r != nil && test(r.Service, r.IngressPorts) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // changesList reports whether a change of an endpoint adds to the listed floating addresses, or takes one from a service.
