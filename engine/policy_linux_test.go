@@ -189,14 +189,12 @@ func TestPoliciesRefused(t *testing.T) {
 		}
 	}
 	for i := range 15 {
-		p.create(fmt.Sprint("more", i), "app=db", []string{"all"})
-	}
-	draft := must[engine.Policy](t)(engine.NewPolicy("last", "app=db", nil))
-	if err := e.CreatePolicy(t.Context(), p.network, draft); !errors.Is(err, engine.Exhausted) {
-		t.Errorf("a seventeenth policy for a container: %v", err)
+		p.create(fmt.Sprint("more", i), "app=db", []string{fmt.Sprint("app=absent", i)})
 	}
 	p.add("other", "other")
-	p.want("other", "db", "tcp", 80, true) // by the last one
+	p.want("other", "db", "tcp", 80, false)
+	p.create("seventeenth", "app=db", []string{"app=other"})
+	p.want("other", "db", "tcp", 80, true)
 	if _, err := e.AddContainer(t.Context(), "liar", engine.WithNetwork(p.network, func(draft *engine.Endpoint) error {
 		draft.Options = map[string]string{"com.docker.network.endpoint.source_check": "false"}
 		return nil
