@@ -48,7 +48,9 @@ func (t *Table) requirements() (out []cnm.Requirement) {
 	for _, places := range t.places {
 		for _, p := range places {
 			out = append(out, cnm.PortRequirements(p.IngressPorts)...)
-			out = append(out, cnm.RoutedRequirements(t.local.Core.View(), cnm.FloatingAddresses(p.IngressPorts)...)...)
+			for _, address := range cnm.FloatingAddresses(p.IngressPorts) {
+				out = append(out, cnm.RoutedRequirements(t.local.Core.View(), address)...)
+			}
 			out = append(out, cnm.ServiceRequirements(p.ServiceOptions)...)
 		}
 	}
