@@ -94,7 +94,7 @@ func (w *walk) connectFromOutside(ctx context.Context, e engine.Inside, client n
 	var attempts []attempt
 	if w.mesh != nil {
 		attempts = h.askClients(ctx, e, at.Addr(), hostQuestion{Connect: []uint16{at.Port()}}, 1)
-	} else if i >= 0 || !hasPolicies(e.View(), w.reached) { // a policy that allows the client may refuse the other host
+	} else if i >= 0 || len(cnm.RulesOf(e.View(), e.View().Members(w.reached.ID)...)) == 0 { // a policy that allows the client may refuse the other host
 		attempts = h.askClients(ctx, e, at.Addr(), hostQuestion{Port: at.Port()}, 1)
 	}
 	if len(attempts) == 0 || attempts[0].Tried == 0 {
@@ -115,14 +115,6 @@ func (w *walk) connectFromOutside(ctx context.Context, e engine.Inside, client n
 	default:
 		w.step(placeOutside, fmt.Sprintf("host %q connects to %s", plain(a.client.Name), at), "", pass)
 	}
-}
-
-// hasPolicies reports whether a policy restricts who may reach a container.
-func hasPolicies(v *cnm.View, sb *cnm.Sandbox) bool {
-	return slices.ContainsFunc(v.Members(sb.ID), func(ep *cnm.Endpoint) bool {
-		n := v.Network(ep.NetworkID)
-		return n != nil && len(cnm.Selecting(n, cnm.LabelsOf(ep, sb))) > 0
-	})
 }
 
 // hostsOf returns the cluster's hosts with the given IDs.

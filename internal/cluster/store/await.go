@@ -105,7 +105,7 @@ func (a *Acks) receiptsFrom(networkID string) map[string]receipt {
 	return out
 }
 
-// within waits for at most awaitTime until done returns true or the store is away. It reports whether either has happened.
+// within waits for at most awaitTime until done returns true or the store is unreachable. It reports whether either has happened.
 func (a *Acks) within(ctx context.Context, done func() bool) bool {
 	return a.table.AwaitFor(ctx, awaitTime, func() bool { return a.table.Away() || done() })
 }

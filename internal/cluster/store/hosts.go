@@ -316,9 +316,11 @@ func (t *Table) setHosts(first bool, changes []cnm.StoreChange, dirty map[string
 // noteSuspects has the hosts probed that another host has started or stopped to suspect.
 func (t *Table) noteSuspects(was, is []string) {
 	const most = 1 << 10 // the lists are untrusted
-	was, is = was[:min(len(was), most)], is[:min(len(is), most)]
+	sorted := func(nodes []string) []string { return slices.Sorted(slices.Values(nodes[:min(len(nodes), most)])) }
+	was, is = sorted(was), sorted(is)
 	for _, node := range slices.Concat(was, is) {
-		if slices.Contains(was, node) != slices.Contains(is, node) {
+		_, before := slices.BinarySearch(was, node)
+		if _, after := slices.BinarySearch(is, node); before != after {
 			t.liveness.Suspect(node)
 		}
 	}

@@ -31,10 +31,9 @@ func (d *declaration) admits(host string) bool {
 func declared(v *cnm.View) (all map[netip.Addr]*declaration, complete bool) {
 	all, complete = make(map[netip.Addr]*declaration), true
 	for _, n := range v.Networks() {
-		remotes := v.Remotes(n.ID)
-		complete = complete && (n.Scope != cnm.Global || n.Dynamic || remotes != nil)
+		complete = complete && (n.Scope != cnm.Global || n.Dynamic || v.Elsewhere(n.ID) != nil)
 		ports, hosts := make(map[string][]cnm.PortBinding), make(map[string][]string)
-		for id, r := range remotes {
+		for id, r := range cnm.RemotesOf(v, n.ID).All() {
 			switch {
 			case !r.Service:
 				ports[r.MemberOf] = append(ports[r.MemberOf], r.IngressPorts...)

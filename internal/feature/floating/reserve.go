@@ -171,7 +171,7 @@ func remoteUser(v *cnm.View, address netip.Addr) string {
 		if !mayBeOnLAN(n) {
 			continue
 		}
-		for _, r := range v.Remotes(n.ID) {
+		for r := range cnm.RemotesOf(v, n.ID).Values() {
 			if slices.Contains(r.Addresses, address) {
 				return fmt.Sprintf("endpoint %q in network %q", r.Name, n.Name)
 			}
