@@ -146,6 +146,6 @@ type ClusterKey struct {
 	// Time is the key's Lamport timestamp from the cluster's manager, which orders the keys by age. If there are
 	// several keys, the second oldest encrypts outgoing messages.
 	Time uint64 `json:"time"`
-	// Secret is the key itself: 16, 24 or 32 bytes.
+	// Secret is the key itself: 16, 24 or 32 bytes. In JSON they are an array of numbers, or a string in base64.
 	Secret []byte `json:"secret"`
 }

@@ -68,9 +68,9 @@ type Subnet struct {
 	Gateway netip.Addr `json:"gateway,omitzero"`
 	// Used counts the addresses in use.
 	Used int `json:"used"`
-	// Available counts the addresses left for automatic allocation, capped at 2^53-1. It is omitted if the
+	// Available counts the addresses left for automatic allocation, up to 2^64-1. It is omitted if the
 	// IPAM driver does not report it.
-	Available *uint64 `json:"available,omitempty"`
+	Available *uint64 `json:"available,omitempty" format:"uint64"`
 	// Holders lists each allocated address with what uses it, sorted by address. It is omitted in responses that list
 	// networks.
 	Holders []Holder `json:"holders,omitempty"`

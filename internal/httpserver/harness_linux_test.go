@@ -265,7 +265,7 @@ func validate(document map[string]any, schema any, value any) error {
 func withinBounds(schema map[string]any, value any) bool {
 	text, ok := value.(json.Number)
 	number, whole := new(big.Int).SetString(string(text), 10)
-	if !ok || !whole || number.BitLen() > map[any]int{"int32": 31, "int64": 53}[schema["format"]] { // JavaScript has only 53 bits
+	if !ok || !whole || number.BitLen() > map[any]int{"int32": 31, "int64": 53, "uint64": 64}[schema["format"]] { // JavaScript has only 53 bits
 		return false
 	}
 	minimum, from := schema["minimum"].(float64)

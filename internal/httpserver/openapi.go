@@ -150,7 +150,7 @@ func operationID(r route) string {
 }
 
 // of returns the schema of a type as encoding/json writes it. Integers have the formats int32 and int64, which all
-// generators know. It panics on a kind that it does not know, so a new field cannot get a wrong type unnoticed.
+// generators know, unless a field's tag names another. It panics on a kind that it does not know, so a new field cannot get a wrong type unnoticed.
 func (s *schemas) of(t reflect.Type) map[string]any {
 	switch {
 	case t == reflect.TypeFor[time.Time]():
@@ -159,8 +159,6 @@ func (s *schemas) of(t reflect.Type) map[string]any {
 		return map[string]any{}
 	case t.Implements(textType()):
 		return map[string]any{"type": "string"}
-	case t == reflect.TypeFor[[]byte]():
-		return map[string]any{"type": "string", "format": "byte", "contentEncoding": "base64"}
 	}
 	switch t.Kind() {
 	case reflect.Pointer:
@@ -218,6 +216,9 @@ func (s *schemas) fields(t reflect.Type, into map[string]any) (always []string) 
 		}
 		property := s.of(field.Type)
 		property["description"] = s.descriptions[t.Name()+"."+field.Name]
+		if format := field.Tag.Get("format"); format != "" {
+			property["format"] = format
+		}
 		into[name] = property
 		if options == "" {
 			always = append(always, name)

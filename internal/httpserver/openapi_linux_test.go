@@ -168,12 +168,12 @@ func TestSchemasHoldTheValues(t *testing.T) {
 	}
 	_, list := operationOf(document, "GET", "/networks")
 	answer := d.ask("GET", "/networks", "")
-	if err := checkAnswer(document, list, answer); err != nil || !strings.Contains(answer.Body.String(), `"available":9007199254740991`) {
+	if err := checkAnswer(document, list, answer); err != nil || !strings.Contains(answer.Body.String(), `"available":184467440737095516`) {
 		t.Errorf("%v: %s", err, answer.Body)
 	}
 
 	for name, body := range map[string]map[string]any{
-		"MemberDrain": {"seconds": json.Number("0.5")}, "Apply": {"confirm_seconds": json.Number("1.5")}, "ClusterKey": {"secret": "c2VjcmV0"},
+		"MemberDrain": {"seconds": json.Number("0.5")}, "Apply": {"confirm_seconds": json.Number("1.5")}, "ClusterKey": {"secret": []any{json.Number("255")}},
 	} {
 		if err := validate(document, map[string]any{"$ref": name}, body); err != nil {
 			t.Errorf("%s: %v", name, err)

@@ -13,9 +13,6 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// maxExactNumber is the largest integer that all JSON parsers read exactly (RFC 7493, section 2.2).
-const maxExactNumber = 1<<53 - 1
-
 func (s *Server) summary(ep *engine.Endpoint) httpapi.EndpointSummary {
 	return httpapi.EndpointSummary{Name: ep.Name, ID: ep.ID, Network: s.networkName(ep.NetworkID)}
 }
@@ -38,7 +35,7 @@ func (s *Server) networkView(n *engine.Network, holders bool) httpapi.Network {
 	for _, subnet := range used {
 		view := httpapi.Subnet{Pool: subnet.Pool, Range: subnet.Range, Gateway: subnet.Gateway, Used: len(subnet.Holders)}
 		if subnet.Known {
-			view.Available = new(min(subnet.Available, maxExactNumber))
+			view.Available = new(subnet.Available)
 		}
 		if holders {
 			view.Holders = []httpapi.Holder{}
