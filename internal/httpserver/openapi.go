@@ -150,7 +150,9 @@ func operationID(r route) string {
 }
 
 // of returns the schema of a type as encoding/json writes it. Integers have the formats int32 and int64, which all
-// generators know, unless a field's tag names another. It panics on a kind that it does not know, so a new field cannot get a wrong type unnoticed.
+// generators know, unless a field's tag names another. A byte slice is an array, which holds only for requests:
+// encoding/json reads that form, but writes base64. It panics on a kind that it does not know, so a new field cannot get
+// a wrong type unnoticed.
 func (s *schemas) of(t reflect.Type) map[string]any {
 	switch {
 	case t == reflect.TypeFor[time.Time]():

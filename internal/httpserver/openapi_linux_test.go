@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/httpserver"
 )
 
@@ -168,7 +169,7 @@ func TestSchemasHoldTheValues(t *testing.T) {
 	}
 	_, list := operationOf(document, "GET", "/networks")
 	answer := d.ask("GET", "/networks", "")
-	if err := checkAnswer(document, list, answer); err != nil || !strings.Contains(answer.Body.String(), `"available":184467440737095516`) {
+	if err := checkAnswer(document, list, answer); err != nil || !strings.Contains(answer.Body.String(), `"available":18446744073709551614}`) {
 		t.Errorf("%v: %s", err, answer.Body)
 	}
 
@@ -177,6 +178,14 @@ func TestSchemasHoldTheValues(t *testing.T) {
 	} {
 		if err := validate(document, map[string]any{"$ref": name}, body); err != nil {
 			t.Errorf("%s: %v", name, err)
+		}
+	}
+
+	// The document names the array, and the Go client sends base64.
+	for _, secret := range []string{`[1,255]`, `"Af8="`} {
+		var key httpapi.ClusterKey
+		if err := json.Unmarshal([]byte(`{"secret":`+secret+`}`), &key); err != nil || string(key.Secret) != "\x01\xff" {
+			t.Errorf("the secret %s becomes %q: %v", secret, key.Secret, err)
 		}
 	}
 

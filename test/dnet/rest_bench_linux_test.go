@@ -16,9 +16,9 @@ import (
 // loggedDown is what a daemon logs when it takes a host for down.
 const loggedDown = "a host answers no probes"
 
-// BenchmarkFiftyHosts runs 50 daemons, each with a backend of one encrypted network. It compares a host's traffic at rest
+// BenchmarkGoalFiftyHosts runs 50 daemons, each with a backend of one encrypted network. It compares a host's traffic at rest
 // among 10 and 30 of them, starts all 50 at once, and then switches one off. It needs programs with the intervals of a release.
-func BenchmarkFiftyHosts(b *testing.B) {
+func BenchmarkGoalFiftyHosts(b *testing.B) {
 	for b.Loop() {
 		hosts := newHosts(b, 50)
 		line, joined := joinLine(b, hosts[0].dnet("cluster", "init")), 0
